@@ -44,6 +44,8 @@ fn every_event_counts_once_while_the_coordinator_and_a_publisher_are_killed() {
     let cluster = Cluster::up(5);
     let job = start(&cluster);
     const COUNT: u64 = 12_000;
+    // A publisher makes five batches in a second.
+    const PER_BATCH: u64 = 400;
     let arguments = [
         "events",
         "publish",
@@ -122,11 +124,11 @@ fn every_event_counts_once_while_the_coordinator_and_a_publisher_are_killed() {
         bursts: Bursts::default(),
         regions: Vec::new(),
     };
-    let made = |generation| {
+    let made = |generation, from| {
         let options = options(generation);
-        (0..COUNT).map(move |n| options.event(n)).map(|event| (event.line, event.is_valid))
+        (from..COUNT).map(move |n| options.event(n)).map(|event| (event.line, event.is_valid))
     };
-    let (windows, dead) = model((0..2).flat_map(made));
+    let (windows, dead) = model(made(0, 0).chain(made(1, 0)));
     let all = cluster.rows("analytics.window");
     compare(&all, &windows);
     compare_days(&all, &cluster.rows("metrics.daily"), &windows);
@@ -138,7 +140,7 @@ fn every_event_counts_once_while_the_coordinator_and_a_publisher_are_killed() {
     cluster.cortado(&follow).run().ok();
     assert_eq!(behind(), Some(0));
     compare_audit(&cluster, &file, &windows);
-    replay_publisher(&cluster, &windows, &model(made(1)).0);
+    replay_publisher(&cluster, &windows, |batch| model(made(1, batch * PER_BATCH)).0);
     assert_eq!(end["events"]["received"], 2 * COUNT);
     // Any node gives the same rows, from any cursor on.
     let cursor = all[all.len() / 2]["cursor"].as_str().unwrap();
@@ -230,16 +232,16 @@ fn compare_audit(cluster: &Cluster, file: &str, windows: &BTreeMap<i64, Model>) 
 fn replay_publisher(
     cluster: &Cluster,
     windows: &BTreeMap<i64, Model>,
-    newest: &BTreeMap<i64, Model>,
+    from_batch: impl Fn(u64) -> BTreeMap<i64, Model>,
 ) {
     let replay =
         |publisher, batch| ["events", "replay", "--publisher", publisher, "--from-batch", batch];
-    let replayed = |batch| cluster.json(&replay("north", batch))["windows"].as_u64().unwrap();
-    let (first, last) = (newest.keys().next().unwrap(), newest.keys().last().unwrap());
-    let of_newest = windows.range(*first..=*last).count() as u64;
-    assert_eq!(replayed("0"), of_newest);
-    let later = replayed("3");
-    assert!(later > 0 && later < of_newest, "{later} of {of_newest} windows");
+    for batch in ["0", "3", "15"] {
+        let own = from_batch(batch.parse().unwrap());
+        let (first, last) = (own.keys().next().unwrap(), own.keys().last().unwrap());
+        let replayed = cluster.json(&replay("north", batch));
+        assert_eq!(replayed["windows"], windows.range(first..=last).count(), "from batch {batch}");
+    }
     let wrong = |publisher, batch, message| {
         let _ = cluster.cortado(&replay(publisher, batch)).run().exits(3, &[message]);
     };
