@@ -41,7 +41,7 @@ impl<'p> Counting<'p> {
         if let Some(found) = self.found.get(&self.fields).filter(|_| is_whole) {
             return Ok(*found);
         }
-        let (keys, paths) = counted_by(self.plan, &event.value())?;
+        let (keys, paths) = texts_of(self.plan, |path| plain_at(event, path))?;
         let mut numbers =
             |texts: &[String]| texts.iter().map(|text| self.texts.number(text)).collect();
         let number = self.all.len() as u32;
@@ -62,11 +62,15 @@ impl<'p> Counting<'p> {
     }
 }
 
+fn plain_at<'e>(event: Node<'e>, path: &[String]) -> Option<Plain<'e>> {
+    path.iter().try_fold(event, |value, field| value.get(field))?.plain()
+}
+
 /// Adds all texts on which [`counted_by`] depends.
 fn add_fields(to: &mut String, plan: &StreamPlan, event: Node<'_>) -> Option<()> {
     let add = |to: &mut String, path: &[String]| {
         let start = to.len();
-        add_text(to, path.iter().try_fold(event, |value, field| value.get(field))?.plain()?)?;
+        add_text(to, plain_at(event, path)?)?;
         to.push(SEPARATOR);
         Some(start..to.len() - 1)
     };
@@ -92,20 +96,29 @@ pub(crate) fn counted_by(
     plan: &StreamPlan,
     event: &Value,
 ) -> Result<(Vec<String>, Vec<String>), (Kind, Invalid)> {
+    texts_of(plan, |path| Plain::of(path.iter().try_fold(event, |value, field| value.get(field))?))
+}
+
+/// [`counted_by`] for an event in any form: `at` returns its value at a path.
+fn texts_of<'e>(
+    plan: &StreamPlan,
+    at: impl Fn(&[String]) -> Option<Plain<'e>>,
+) -> Result<(Vec<String>, Vec<String>), (Kind, Invalid)> {
+    let wanted_at = |path: &[String]| wanted(at(path), path);
     let mut keys = Vec::new();
     for path in plan.windows().iter().flat_map(|window| &window.group_by) {
-        keys.push(wanted_at(event, path)?);
+        keys.push(wanted_at(path)?);
     }
     let mut paths = Vec::new();
     for (number, rollup) in plan.rollups().iter().enumerate() {
         let mut path = number.to_string();
         for field in rollup.per.iter().chain([&rollup.by]) {
             path.push(SEPARATOR);
-            path.push_str(&wanted_at(event, field)?);
+            path.push_str(&wanted_at(field)?);
         }
         let by = path.rsplit(SEPARATOR).next().unwrap_or_default();
         for metric in rollup.metrics.get(by).into_iter().flatten() {
-            let text = wanted_at(event, &metric.path)?;
+            let text = wanted_at(&metric.path)?;
             if !metric.is_rate || text == "true" {
                 paths.push(format!("{path}{SEPARATOR}{}{SEPARATOR}{text}", metric.name));
             }
@@ -115,22 +128,17 @@ pub(crate) fn counted_by(
     Ok((keys, paths))
 }
 
-/// The text at a path that the plan counts by.
-fn wanted_at(event: &Value, path: &[String]) -> Result<String, (Kind, Invalid)> {
-    text_at(event, path).ok_or_else(|| {
+/// The text of the value at a path that the plan counts by.
+fn wanted(value: Option<Plain<'_>>, path: &[String]) -> Result<String, (Kind, Invalid)> {
+    let mut text = String::new();
+    let added = value.and_then(|value| add_text(&mut text, value));
+    added.map(|()| text).ok_or_else(|| {
         let reason = format!(
             "the plan counts by {}, which is no text of up to {KEY_BYTES} bytes, number or boolean",
             path.join(".")
         );
         (Kind::Processing, Invalid { reason, path: format!("/{}", path.join("/")) })
     })
-}
-
-fn text_at(event: &Value, path: &[String]) -> Option<String> {
-    let mut text = String::new();
-    let value = path.iter().try_fold(event, |value, field| value.get(field))?;
-    add_text(&mut text, Plain::of(value)?)?;
-    Some(text)
 }
 
 /// Adds a value to a text; `None` if events can't be counted by it.

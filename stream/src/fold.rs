@@ -15,7 +15,7 @@ use cortado_protocol::{Edge, frame};
 use serde::{Deserialize, Serialize};
 
 use crate::cut::Cut;
-use crate::event::{Fact, Facts, SEPARATOR, facts_of};
+use crate::event::{Facts, SEPARATOR, facts_of};
 use crate::ids::{IdIndex, IdSpan};
 use crate::plan::{StreamPlan, WindowKey, start_of};
 use crate::text_list::TextList;
@@ -26,7 +26,7 @@ mod seen;
 mod wanted;
 
 use elsewhere::{Elsewhere, Looking};
-use seen::{Seen, see};
+use seen::{Events, OfId};
 pub use wanted::{Wanted, WantedWindow};
 
 /// The part of a slot in one window.
@@ -64,7 +64,7 @@ pub(crate) struct Conflict {
 pub struct WindowFold<'a> {
     plan: &'a StreamPlan,
     wanted: &'a Wanted,
-    windows: BTreeMap<WindowKey, (usize, BTreeMap<String, Seen>)>,
+    windows: BTreeMap<WindowKey, (usize, Events)>,
     elsewhere: Elsewhere,
     texts: Texts,
     /// The texts by which events are counted: the numbers of those by which the window groups, then those
@@ -78,7 +78,7 @@ impl<'a> WindowFold<'a> {
     #[must_use]
     pub fn new(plan: &'a StreamPlan, wanted: &'a Wanted) -> Self {
         let windows = wanted.windows.iter().enumerate();
-        let windows = windows.map(|(at, window)| (window.key, (at, BTreeMap::new()))).collect();
+        let windows = windows.map(|(at, window)| (window.key, (at, Events::default()))).collect();
         let (elsewhere, texts) = (Elsewhere::default(), Texts::default());
         Self { plan, wanted, windows, elsewhere, texts, counted: Interned::default(), bytes: 0 }
     }
@@ -100,24 +100,23 @@ impl<'a> WindowFold<'a> {
         }
         let numbers: Vec<_> = texts.iter().map(|text| self.texts.number(text)).collect();
         let mut counted = Vec::new();
-        for fact in facts {
-            let Fact { id, at_ms, content, position, keys, paths } = fact;
-            let origin = (at_ms, Place { edge, batch, position });
-            let mut keys = keys.as_slice();
+        for fact in &facts {
+            let place = Place { edge, batch, position: fact.position };
+            let mut keys = fact.keys.as_slice();
             for (number, window) in self.plan.windows().iter().enumerate() {
                 let (own, rest) = keys.split_at_checked(window.group_by.len()).ok_or(malformed)?;
                 keys = rest;
-                let key = (number as u16, start_of(at_ms, window.every_ms));
+                let key = (number as u16, start_of(fact.at_ms, window.every_ms));
                 let Some((at, seen)) = self.windows.get_mut(&key) else { continue };
                 let batches = &self.wanted.windows[*at].batches;
                 let covered =
                     batches.iter().any(|(of, numbers)| *of == edge && numbers.contains(batch));
                 if covered {
-                    let paths = if number == 0 { &paths[..] } else { &[] };
+                    let paths = if number == 0 { &fact.paths[..] } else { &[] };
                     counted.clear();
                     counted.extend(own.iter().chain(paths).map(|text| numbers[*text as usize]));
                     let counted = self.counted.number(&counted);
-                    self.bytes += see(seen, id, (origin, content), counted);
+                    self.bytes += seen.add(fact, place, counted);
                 }
             }
         }
@@ -128,7 +127,7 @@ impl<'a> WindowFold<'a> {
     pub fn look_up(&mut self, index: &IdIndex, span: &IdSpan) {
         let (horizon, shortest) = (self.plan.horizon_ms(), self.plan.shortest_ms());
         let times = self.plan.id_span(span.start_ms);
-        for (key, (window, seen)) in &self.windows {
+        for (key, (window, seen)) in &mut self.windows {
             let range = (key.1, self.plan.end_of(*key));
             let from = range.0.saturating_sub(horizon);
             if times.end <= from || times.start > range.1.saturating_add(horizon) {
@@ -136,9 +135,9 @@ impl<'a> WindowFold<'a> {
             }
             let wanted = &self.wanted.windows[*window];
             let of = Looking { window: *window, wanted, range, shortest, horizon, span };
-            for (id, seen) in seen {
-                for at in index.find(span.start_ms, id) {
-                    self.elsewhere.take(&of, (id, seen), at);
+            for of_id in seen.by_id() {
+                for at in index.find(span.start_ms, of_id.first.hash) {
+                    self.elsewhere.take(&of, of_id, at);
                 }
             }
         }
@@ -158,8 +157,8 @@ impl<'a> WindowFold<'a> {
     pub fn check(&mut self, of: (Edge, u64), delta: &[u8]) -> Result<(), DeltaError> {
         let time_of = |window: usize, id: &str| {
             let key = self.wanted.windows[window].key;
-            let (_, seen) = self.windows.get(&key)?;
-            Some((key.1, seen.get(id)?.origin.0))
+            let (_, seen) = self.windows.get_mut(&key)?;
+            Some((key.1, seen.first_ms(id)?))
         };
         let horizon = self.plan.horizon_ms();
         self.elsewhere.check(of, &facts_of(delta)?.facts, horizon, time_of);
@@ -188,7 +187,7 @@ impl<'a> WindowFold<'a> {
         for ((at, later), cut) in self.elsewhere.touched() {
             parts[*at].touches.push((*later, cut.clone()));
         }
-        for ((number, _), (at, seen)) in self.windows {
+        for ((number, _), (at, mut seen)) in self.windows {
             let window = self.plan.windows().get(usize::from(number));
             let (ids, keys) = window.map_or((false, 0), |of| (of.ids, of.group_by.len()));
             let split = |counted: u32| self.counted.value(counted).split_at(keys);
@@ -196,34 +195,32 @@ impl<'a> WindowFold<'a> {
             let wanted = &self.wanted.windows[at];
             let mut counts: BTreeMap<u32, u64> = BTreeMap::new();
             let mut added: BTreeMap<u32, TextList> = BTreeMap::new();
-            for (id, Seen { origin: (_, origin), content, counted, others }) in seen {
-                if let Some(counts) = self.elsewhere.first(at, &id) {
-                    let all = others.into_iter().map(|(other, _)| other).chain([origin]);
-                    let all: Vec<_> = all.collect();
+            for of_id @ OfId { id, first, others } in seen.by_id() {
+                if let Some(counts) = self.elsewhere.first(at, id) {
                     // If one of them is new, the others may have counted before, although the event in
                     // the other window was there.
-                    let is_news = !all.iter().chain([&counts]).all(|of| wanted.had(of));
-                    let conflict = |origin| Conflict { origin, id: id.clone(), counts, is_news };
-                    part.conflicts.extend(all.into_iter().map(conflict));
+                    let is_news = !of_id.places().chain([counts]).all(|of| wanted.had(&of));
+                    let conflict = |origin| Conflict { origin, id: id.to_owned(), counts, is_news };
+                    part.conflicts.extend(of_id.places().map(conflict));
                     continue;
                 }
-                *counts.entry(counted).or_default() += 1;
-                let mut copies = others.iter().map(|(other, _)| other).chain([&origin]);
-                if !copies.any(|copy| wanted.had(copy)) {
-                    let parts = split(counted).1.iter().filter(|path| is_part[**path as usize]);
-                    parts.for_each(|path| added.entry(*path).or_default().push(&id));
+                *counts.entry(first.counted).or_default() += 1;
+                if !of_id.places().any(|copy| wanted.had(&copy)) {
+                    let paths = split(first.counted).1.iter();
+                    let parts = paths.filter(|path| is_part[**path as usize]);
+                    parts.for_each(|path| added.entry(*path).or_default().push(id));
                 }
-                for (other, of) in &others {
-                    if *of == content {
+                for other in others {
+                    if other.content == first.content {
                         part.duplicates += 1;
                     } else {
-                        let (origin, id, counts) = (*other, id.clone(), origin);
+                        let (origin, id, counts) = (other.place, id.to_owned(), first.place);
                         let is_news = !(wanted.had(&origin) && wanted.had(&counts));
                         part.conflicts.push(Conflict { origin, id, counts, is_news });
                     }
                 }
                 if ids {
-                    part.ids.push(&id);
+                    part.ids.push(id);
                 }
             }
             for (counted, count) in counts {

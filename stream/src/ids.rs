@@ -19,6 +19,13 @@ use crate::plan::{StreamPlan, start_of};
 /// Number of folds after which an unused span is dropped.
 const UNUSED_FOLDS: u64 = 20;
 
+/// The hash by which an id is found. The low bits of its content hash choose the slot, so they are equal
+/// for all ids of an index. A table chooses buckets by the low bits, too: they are mixed with the high ones.
+pub(crate) fn hash_of(id: &str) -> u64 {
+    let hash = content_hash(id.as_bytes());
+    hash ^ (hash >> 32)
+}
+
 /// A span of event time in which ids are looked for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IdSpan {
@@ -132,7 +139,7 @@ impl IdIndex {
             if own.is_none() {
                 ids.sightings.push(Sighting { window_ms, edge, batch });
             }
-            let (hash, sighting) = (content_hash(fact.id.as_bytes()), sighting as u32);
+            let (hash, sighting) = (hash_of(fact.id), sighting as u32);
             let same = |seen: &Seen| seen.hash() == hash && seen.sighting == sighting;
             if ids.seen.find(hash, same).is_none() {
                 ids.seen.insert_unique(hash, Seen::new(hash, sighting), Seen::hash);
@@ -140,9 +147,8 @@ impl IdIndex {
         }
     }
 
-    /// The places in a span where an id may occur.
-    pub(crate) fn find(&self, start_ms: i64, id: &str) -> impl Iterator<Item = Sighting> {
-        let hash = content_hash(id.as_bytes());
+    /// The places in a span where an id with this hash may occur.
+    pub(crate) fn find(&self, start_ms: i64, hash: u64) -> impl Iterator<Item = Sighting> {
         let ids = self.spans.get(&start_ms);
         ids.into_iter().flat_map(move |ids| {
             let of_id = ids.seen.iter_hash(hash).filter(move |seen| seen.hash() == hash);
@@ -210,6 +216,14 @@ mod tests {
     }
 
     #[test]
+    fn the_ids_of_one_slot_use_all_buckets_of_a_table() {
+        let ids = (0..100_000).map(|number| format!("id-{number}"));
+        let of_slot = ids.filter(|id| cortado_engine::slot_of(id.as_bytes(), 64).0 == 7);
+        let buckets = of_slot.fold(0_u64, |used, id| used | 1 << (hash_of(&id) % 64));
+        assert_eq!(buckets.count_ones(), 64);
+    }
+
+    #[test]
     fn an_id_is_found_in_each_batch_and_window_that_has_it_and_unused_spans_go() {
         let (plan, edge) = (plan(), Edge::publisher("p", 0));
         assert_eq!(plan.id_spans(-10..2_500).collect::<Vec<_>>(), [-1_000, 0, 1_000, 2_000]);
@@ -220,7 +234,7 @@ mod tests {
         }
         index.add(&plan, 1_000, (edge, 8), &facts);
         let found = |start, id: &str| {
-            let found = index.find(start, id).map(|of| (of.window_ms, of.batch));
+            let found = index.find(start, hash_of(id)).map(|of| (of.window_ms, of.batch));
             let mut found: Vec<_> = found.collect();
             found.sort_unstable();
             found
@@ -237,6 +251,6 @@ mod tests {
             index.begin(&[span(1_000)]);
         }
         assert_eq!((missing(&index, 0).len(), missing(&index, 1_000).len()), (1, 1));
-        assert_eq!(index.find(1_000, "a").count(), 1);
+        assert_eq!(index.find(1_000, hash_of("a")).count(), 1);
     }
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cortado_protocol::Edge;
 use cortado_protocol::stream::Place;
 
-use super::seen::Seen;
+use super::seen::OfId;
 use super::wanted::WantedWindow;
 use crate::cut::Cut;
 use crate::event::Fact;
@@ -37,14 +37,14 @@ impl Elsewhere {
     }
 
     /// Adds a possible event with an id of a window.
-    pub(super) fn take(&mut self, of: &Looking<'_>, (id, seen): (&str, &Seen), at: Sighting) {
+    pub(super) fn take(&mut self, of: &Looking<'_>, of_id: OfId<'_>, at: Sighting) {
         let Looking { window, wanted, range, shortest, horizon, span } = *of;
         let (start, end) = (at.window_ms, at.window_ms.saturating_add(shortest));
         // Events of the window itself are known already.
         if range.0 <= start && end <= range.1 {
             return;
         }
-        let (time, _) = seen.origin;
+        let (id, time) = (of_id.id, of_id.first.at_ms);
         let earliest = time.saturating_sub(horizon);
         if start <= time && end > earliest && span.has(at.edge, at.batch) {
             self.open.entry(id.to_owned()).or_default().entry(window).or_default().insert(at);
@@ -52,8 +52,7 @@ impl Elsewhere {
         let latest = time.saturating_add(horizon);
         if end > time && start <= latest {
             let key = wanted.key;
-            let places = seen.others.iter().map(|(place, _)| place).chain([&seen.origin.1]);
-            for new in places.filter(|place| !wanted.had(place)) {
+            for new in of_id.places().filter(|place| !wanted.had(place)) {
                 for later in [start.max(time), latest.min(end.saturating_sub(1))] {
                     let later = (key.0, start_of(later, range.1 - range.0));
                     if later > key {
@@ -78,7 +77,7 @@ impl Elsewhere {
         (edge, batch): (Edge, u64),
         facts: &[Fact<'_>],
         horizon: i64,
-        time_of: impl Fn(usize, &str) -> Option<(i64, i64)>,
+        mut time_of: impl FnMut(usize, &str) -> Option<(i64, i64)>,
     ) {
         for fact in facts {
             let Some(of_id) = self.open.get(fact.id) else { continue };
