@@ -9,7 +9,7 @@
 //! Both protocols use this layout. This module encodes and decodes messages; the transport reads
 //! them from streams and writes them to streams.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -41,36 +41,26 @@ pub enum FrameError {
 /// Encodes a frame, prefix included.
 pub fn encode<T: Serialize>(head: &T, tail: &[u8]) -> Bytes {
     let mut bytes = start(head, tail.len(), tail.len());
-    bytes.put_slice(tail);
-    bytes.freeze()
+    bytes.extend_from_slice(tail);
+    bytes.into()
 }
 
 /// Encodes the beginning of a frame whose tail of `tail_len` bytes is sent separately, so that a
 /// large tail need not be copied.
 pub fn encode_head<T: Serialize>(head: &T, tail_len: usize) -> Bytes {
-    start(head, tail_len, 0).freeze()
+    start(head, tail_len, 0).into()
 }
 
 /// The frame up to its tail, with room for `room` more bytes.
-fn start<T: Serialize>(head: &T, tail_len: usize, room: usize) -> BytesMut {
-    let mut bytes = BytesMut::with_capacity(128 + room);
-    bytes.put_bytes(0, 8);
-    let extended = postcard::to_extend(head, Extender(bytes));
-    let mut bytes = extended.expect("messages serialize to memory").0;
+fn start<T: Serialize>(head: &T, tail_len: usize, room: usize) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(128 + room);
+    bytes.resize(8, 0);
+    let mut bytes = postcard::to_extend(head, bytes).expect("messages serialize to memory");
     let head_len = bytes.len() - 8;
     let frame_len = (bytes.len() - PREFIX_BYTES + tail_len) as u32;
     bytes[..4].copy_from_slice(&frame_len.to_le_bytes());
     bytes[4..8].copy_from_slice(&(head_len as u32).to_le_bytes());
     bytes
-}
-
-/// Collects the bytes of postcard, which takes the collector by value.
-struct Extender(BytesMut);
-
-impl Extend<u8> for Extender {
-    fn extend<I: IntoIterator<Item = u8>>(&mut self, bytes: I) {
-        self.0.extend(bytes);
-    }
 }
 
 /// The length of the frame that follows the prefix, checked against the connection's limit.

@@ -1,5 +1,6 @@
 //! Identifiers of nodes, jobs and logs.
 
+use std::cmp::Ordering;
 use std::fmt;
 use std::str::FromStr;
 
@@ -24,7 +25,7 @@ pub enum IdError {
 /// numbers are keyed on it, never on an address or a membership identity.
 ///
 /// A short inline string: cheap to copy, ordered bytewise (in an election the highest id wins).
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct NodeId([u8; NODE_ID_BYTES]);
 
 impl NodeId {
@@ -45,6 +46,27 @@ impl NodeId {
     /// The names, with `separator` between them.
     pub fn join<'a>(nodes: impl IntoIterator<Item = &'a Self>, separator: &str) -> String {
         nodes.into_iter().map(Self::as_str).collect::<Vec<_>>().join(separator)
+    }
+}
+
+impl Ord for NodeId {
+    /// The order of the bytes, eight at a time: names are the keys of most maps of a node.
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        let words = |id: &Self| {
+            let (words, _) = id.0.as_chunks();
+            let word = |at: usize| u64::from_be_bytes(words[at]);
+            (word(0), word(1), word(2))
+        };
+        const { assert!(NODE_ID_BYTES == 3 * 8) };
+        words(self).cmp(&words(other))
+    }
+}
+
+impl PartialOrd for NodeId {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 
@@ -192,6 +214,16 @@ mod tests {
         for name in ["", "Node", "a b", "ä", "aaaaaaaaaaaaaaaaaaaaaaaaa", "a/b"] {
             assert!(name.parse::<NodeId>().is_err(), "{name}");
         }
+    }
+
+    #[test]
+    fn node_names_have_the_order_of_their_texts() {
+        let names = (0..NODE_ID_BYTES - 1)
+            .flat_map(|len| ["a", "az", "za"].map(|end| "n".repeat(len) + end));
+        let mut names: Vec<_> = names.collect();
+        names.sort_unstable();
+        let ids: Vec<NodeId> = names.iter().map(|name| name.parse().unwrap()).collect();
+        assert!(ids.is_sorted_by(|a, b| a < b), "{ids:?}");
     }
 
     #[test]

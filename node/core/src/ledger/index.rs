@@ -247,6 +247,11 @@ impl EdgeIndex {
                 }
             });
         }
+        // Usually all batches are held in the same slots.
+        if by_set.len() <= 1 {
+            let of = |(slots, coverage)| EdgeCoverage { edge, slots, coverage };
+            return by_set.into_iter().map(of).collect();
+        }
         let mut by_pattern: BTreeMap<Vec<SlotSet>, SlotSet> = BTreeMap::new();
         for slot in slots.iter() {
             let pattern: Vec<_> = by_set.keys().filter(|set| set.contains(slot)).copied().collect();
