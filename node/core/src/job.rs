@@ -341,6 +341,12 @@ impl JobLog {
         }
     }
 
+    /// Whether the job has ended without a manifest here. Another coordinator may have written one, and
+    /// then that applies.
+    pub(crate) fn may_end_otherwise(&self) -> bool {
+        !self.has_manifest() && self.ended().is_some()
+    }
+
     /// Why the job has failed without a manifest, if so: it has ended processes of nodes. This follows
     /// from the log alone, like a cancellation. If a coordinator wrote a manifest for it, that could
     /// contradict a result that another coordinator has just published.

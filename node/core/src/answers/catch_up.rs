@@ -144,14 +144,19 @@ impl Answers {
     }
 }
 
-/// The answer if no reachable node knows the job. A job is acknowledged on W nodes, so it does not
-/// exist if fewer than W members are missing or have lost their logs, as far as this node knows. A node that
-/// sees no majority may have joined during a cut, and not know the number of members.
+/// Whether a catch-up finds every acknowledged entry. Such an entry is on W nodes, so it does if fewer than W
+/// members are missing or have lost their logs, as far as this node knows. A node that sees no majority may
+/// have joined during a cut, and not know the number of members.
+pub(super) fn finds_all(facts: &Facts) -> bool {
+    let is_sure = !facts.misses_too_many() && (facts.away() == 0 || !facts.peers.is_blank());
+    is_sure && 2 * facts.members.reachable.len() > facts.expected_members()
+}
+
+/// The answer if no reachable node knows the job.
 pub(super) fn not_found(facts: &Facts, job: JobId) -> ClientResponse {
-    let (here, away) = (facts.members.reachable.len(), facts.away());
+    let away = facts.away();
     tracing::debug!(%job, away, reachable = ?facts.members.reachable, "nobody knows the job");
-    let is_sure = !facts.misses_too_many() && (away == 0 || !facts.peers.is_blank());
-    if is_sure && 2 * here > facts.expected_members() {
+    if finds_all(facts) {
         let message = format!("there is no job {job}; see `cortado jobs`");
         ClientResponse::error(ErrorKind::NotFound, message)
     } else {

@@ -10,7 +10,7 @@ use cortado_protocol::limits::{BATCHES, JOBS_PER_ANSWER};
 use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::{Edge, JobId, SlotSet};
 
-use super::catch_up::not_found;
+use super::catch_up::{finds_all, not_found};
 use super::reply::answer;
 use super::status::{self, coverage};
 use super::{Answers, Next};
@@ -143,6 +143,11 @@ impl Answers {
                     self.tell(facts, out, progress, job, vec![origin]);
                     return Next::Nothing;
                 }
+                // On this disk alone, a cancellation would hide an end that other nodes have.
+                if let Err(reason) = facts.replicas_suffice() {
+                    answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, reason));
+                    return Next::Nothing;
+                }
                 // With a manifest it is too late to cancel. The client then gets the job's outcome
                 // when the manifest is durable.
                 let ended = facts.jobs[job].manifest().map(JobEntry::Manifest);
@@ -163,6 +168,9 @@ impl Answers {
                         Next::Nothing
                     }
                 };
+            }
+            ClientRequest::Result { .. } if !searched && log.may_end_otherwise() => {
+                return self.search(facts, out, (origin, job), asked);
             }
             ClientRequest::Result { chunk, .. } => match result(facts, job, chunk) {
                 Ok(record) => {
@@ -397,6 +405,10 @@ fn deletable(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Result<(), 
 /// none.
 fn result(facts: &Facts, job: JobId, chunk: u64) -> Result<Option<Located>, ClientError> {
     let log = &facts.jobs[job];
+    if log.may_end_otherwise() && !finds_all(facts) {
+        let message = "members that are away, or have lost their logs, may have the job's result";
+        return Err(ClientError::new(ErrorKind::Unavailable, message));
+    }
     let chunks = match log.manifest() {
         Some(Manifest::Done { chunks, .. }) => chunks,
         _ => {

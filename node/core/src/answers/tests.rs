@@ -10,7 +10,7 @@ use super::*;
 use crate::facts::tests::facts_of;
 use crate::outbox::Out;
 use crate::purpose::Purpose;
-use crate::testing::{node, own_jobs, restore, sent, spec_of};
+use crate::testing::{node, own_jobs, reach, restore, sent, spec_of};
 
 /// Node `a` of three, the coordinator of a job. Clients ask it through `b`.
 struct Bench {
@@ -207,6 +207,35 @@ fn a_cancellation_that_comes_too_late_is_answered_with_the_outcome_of_the_job() 
     bench.durable(done(0));
     let [(1, ClientResponse::Status(status))] = &bench.answered()[..] else { panic!("an answer") };
     assert_eq!(status.state, JobState::Done);
+}
+
+/// Seed 125011501.
+#[test]
+fn a_node_alone_records_no_cancellation() {
+    let mut bench = Bench::fresh();
+    reach(&mut bench.facts, &["a"]);
+    assert!(matches!(bench.ask(1, ClientRequest::Cancel(bench.job)), Next::Nothing));
+    assert_eq!(bench.errors(), [(1, ErrorKind::Unavailable)]);
+}
+
+/// Seed 125011501.
+#[test]
+fn the_result_of_a_cancelled_job_is_denied_only_if_no_member_can_have_one() {
+    let mut bench = Bench::fresh();
+    bench.facts.config.expected_nodes = 3;
+    bench.durable(JobEntry::Cancel);
+    let answer = |bench: &mut Bench| {
+        let request = ClientRequest::Result { job: bench.job, chunk: 0 };
+        assert!(matches!(bench.ask(1, request), Next::Nothing));
+        assert_eq!(bench.catch_up(), [1], "the members are asked for a manifest");
+        bench.errors()
+    };
+    assert_eq!(answer(&mut bench), [(1, ErrorKind::Ended)]);
+    // Two of five are away, and have been for long.
+    bench.facts.config.expected_nodes = 5;
+    bench.facts.began = Some(Duration::ZERO);
+    bench.facts.now += Duration::from_secs(60);
+    assert_eq!(answer(&mut bench), [(1, ErrorKind::Unavailable)]);
 }
 
 #[test]
