@@ -1,12 +1,14 @@
 //! The nodes of a cluster as containers.
 
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, UdpSocket};
-use std::ops::Deref;
+use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::ops::{Deref, Range};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use serde_json::Value;
 
 use super::engine::{Engine, docker, run};
@@ -39,6 +41,9 @@ pub fn compose_files(nodes: usize) -> [String; 2] {
 
 /// Lines of each node's log that a failed test prints.
 const LOG_LINES: &str = "40";
+/// Published ports lie below those of local clusters and those that the system gives to outgoing sockets.
+/// So no other test takes one while its container is down.
+const PORTS: Range<u16> = 7_500..10_000;
 /// Distance between the published ports of two nodes in the compose file.
 const PORT_STEP: u16 = 10;
 /// Seconds until a cluster is whole, at its start or after a fault.
@@ -322,14 +327,17 @@ fn is_confined(found: &Value) -> bool {
         && host["SecurityOpt"] == serde_json::json!(["no-new-privileges:true"])
 }
 
-/// The first of the nodes' published ports, all of which are free at the moment.
+/// The first of the nodes' published ports. All are free at the moment: those for clients (UDP), and those
+/// for HTTP (TCP), which follow the first one.
 fn free_ports(nodes: usize) -> u16 {
-    wait_for("free ports", 10, || {
-        let bind = |port| UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).ok();
-        let socket = bind(0)?;
-        let first = socket.local_addr().ok()?.port();
-        let last = u16::try_from(nodes).ok()?.checked_mul(PORT_STEP)?.checked_add(first)?;
-        let others = (first..last).step_by(PORT_STEP.into()).skip(1);
-        others.map(bind).collect::<Option<Vec<_>>>().map(|_| first)
-    })
+    let nodes = u16::try_from(nodes).expect("a few nodes");
+    let is_free = |first: &u16| {
+        (0..nodes).all(|node| {
+            UdpSocket::bind((Ipv4Addr::LOCALHOST, first + node * PORT_STEP)).is_ok()
+                && TcpListener::bind((Ipv4Addr::LOCALHOST, first + 1 + node)).is_ok()
+        })
+    };
+    let mut rng = StdRng::seed_from_u64(std::process::id().into());
+    let firsts = PORTS.start..PORTS.end - nodes * PORT_STEP;
+    wait_for("free ports", 10, || Some(rng.random_range(firsts.clone())).filter(is_free))
 }
