@@ -37,7 +37,8 @@ if ! command -v c++ >/dev/null; then
     echo "skipped: a C++ compiler (c++) is missing, which libFuzzer needs; on Debian: apt-get install g++"
     exit 0
 fi
-folder=$PWD/target/fuzz
+folder=$(realpath -m "${CARGO_TARGET_DIR:-target}")/fuzz
+bin=${CARGO_TARGET_DIR:-target}/debug
 
 # The compiler pass that cargo-fuzz uses, without the address sanitizer: this project has no unsafe
 # code, and only nightly toolchains have the sanitizer. The pass applies to the crates of this
@@ -48,25 +49,23 @@ flags="-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-level=4 \
 # Built with the whole workspace: alone it would have other features, and need a build of
 # everything.
 cargo build -q --workspace --bin seeds
-mkdir -p "$folder"
+mapfile -t known < <("$bin/seeds")
+[[ ${#targets[@]} -gt 0 ]] || targets=("${known[@]}")
+for target in "${targets[@]}"; do
+    if [[ " ${known[*]} " != *" $target "* ]]; then
+        echo "there is no target $target; see --list" >&2
+        exit 2
+    fi
+done
+"$bin/seeds" "$folder/seeds"
+# Cargo keeps what this wrapper builds apart, and shares all other crates with the usual build.
 cat >"$folder/rustc" <<END
 #!/bin/sh
-rustc=\$1
-shift
-case "\$CARGO_MANIFEST_DIR/ \$*" in
-    *"build_script"* | *" proc-macro "*) ;;
-    "$PWD"/*) exec "\$rustc" "\$@" $flags ;;
-esac
-exec "\$rustc" "\$@"
+exec "\$@" $flags
 END
 chmod +x "$folder/rustc"
-RUSTC_WRAPPER=$folder/rustc cargo build -q --locked --manifest-path fuzz/Cargo.toml --bins \
-    --target-dir "${CARGO_TARGET_DIR:-target}"
-seeds=${CARGO_TARGET_DIR:-target}/debug/seeds
-"$seeds" "$folder/seeds"
-if [[ ${#targets[@]} -eq 0 ]]; then
-    mapfile -t targets < <("$seeds")
-fi
+RUSTC_WORKSPACE_WRAPPER=$folder/rustc cargo build -q --workspace --bin fuzz --features fuzz/libfuzzer \
+    --config profile.dev.package.cortado-core.opt-level=0
 
 # At most 16 KiB of input, 10 s per input, 1 GiB of memory in all and 256 MiB at once. The
 # allocation test of the crate checks more exactly what an input may cost.
@@ -75,16 +74,16 @@ limits=(-max_len=16384 -timeout=10 -rss_limit_mb=1024 -malloc_limit_mb=256)
 # fuzz TARGET: runs a target, and prints a line about it.
 fuzz() {
     local target=$1 input
-    local program=${CARGO_TARGET_DIR:-target}/debug/$target corpus=$folder/corpus/$target
+    local program=$bin/fuzz corpus=$folder/corpus/$target
     local log=$folder/$target.log
     mkdir -p "$corpus" "$folder/artifacts"
-    if ! "$program" "${limits[@]}" -max_total_time="$seconds" -print_final_stats=1 \
+    if ! FUZZ_TARGET=$target "$program" "${limits[@]}" -max_total_time="$seconds" -print_final_stats=1 \
         -artifact_prefix="$folder/artifacts/$target-" "$corpus" "$folder/seeds/$target" \
         >"$log" 2>&1; then
         grep -v '^#' "$log" | tail -n 60 >&2
         input=$(sed -n 's/.*Test unit written to //p' "$log" | tail -n 1)
         echo "$target FAILED with the input $input; the whole output is in $log" >&2
-        echo "repeat it: $program $input" >&2
+        echo "repeat it: FUZZ_TARGET=$target $program $input" >&2
         return 1
     fi
     stat() { sed -n "s/^stat::$1: *//p" "$log"; }
@@ -93,12 +92,6 @@ fuzz() {
         "$(find "$corpus" -type f | wc -l)" "$(stat peak_rss_mb)"
 }
 
-for target in "${targets[@]}"; do
-    if [[ ! -x ${CARGO_TARGET_DIR:-target}/debug/$target ]]; then
-        echo "there is no target $target; see --list" >&2
-        exit 2
-    fi
-done
 # As many targets at a time as there are cores.
 running=0 failed=0
 for target in "${targets[@]}"; do

@@ -28,7 +28,7 @@ trap finish EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-if ! python3 -m venv "$folder/venv" || ! "$folder/venv/bin/pip" install -q "schemathesis==$version"; then
+if ! python3 -m venv "$folder/venv" || ! "$folder/venv/bin/pip" install -q --no-compile "schemathesis==$version"; then
     echo "schemathesis can't be had here (Python with venv, and PyPI): the description was not checked with it"
     exit 0
 fi

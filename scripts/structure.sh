@@ -3,4 +3,5 @@
 # (docs/architecture.md, "The core in parts"). Exit code 1 if a check fails.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-cargo run -q -p structure -- .
+# With the whole workspace: alone its dependencies would have other features, and be built again.
+cargo run -q --bin structure -- .

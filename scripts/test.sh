@@ -5,7 +5,7 @@
 #
 #   scripts/test.sh
 #   scripts/test.sh --quick             without processes, containers and fuzzing
-#   scripts/test.sh --extras            only simulation, fuzzing, and comparisons with other programs
+#   scripts/test.sh --extras            only lints, documentation, simulation, fuzzing, and comparisons
 #   SEEDS=0..10000 scripts/test.sh      more simulated clusters
 #   FUZZ_SECONDS=600 scripts/test.sh    more seconds for each fuzz target
 #   EXTRA_WITHIN_MINUTES=600 …          simulation and fuzzing although the machine is slow
@@ -211,15 +211,20 @@ dependencies() {
 }
 
 locked() {
-    local manifest
-    for manifest in Cargo.toml fuzz/Cargo.toml; do
-        cargo metadata --locked --format-version 1 --manifest-path "$manifest" >/dev/null || return
-    done
+    cargo metadata --locked --format-version 1 >/dev/null
+}
+
+lints() {
+    step 'lints' cargo clippy --workspace --all-targets -q -- -D warnings
+    step 'documentation' env RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps -q
 }
 
 if [[ -n $extras ]]; then
     step 'build' cargo build --workspace --bins --tests -q
+    # First a step that does not lock the folder of the build: the tests need the lock to begin.
     extra "simulation, seeds $seeds" "$bin/simulate" --seeds "$seeds"
+    lints
+    step 'documentation examples' cargo test --workspace --doc -q
     extra 'expressions against DuckDB' scripts/expressions.sh
     extra 'schemas against the JSON Schema test suite' scripts/schema_suite.sh
     extra 'HTTP as described' env OPENAPI_BIN="$bin" scripts/openapi.sh
@@ -227,21 +232,19 @@ if [[ -n $extras ]]; then
     step 'leftovers' no_leftovers
     summary
 fi
-step 'lock files' locked
+step 'lock file' locked
 step 'format' cargo fmt --all --check
-step 'lints' cargo clippy --workspace --all-targets -q -- -D warnings
-step 'documentation' env RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps -q
 # With the tests, so that crates have the same features in both and are built once.
 step 'build' cargo build --workspace --bins --tests -q
 step 'structure' scripts/structure.sh
 if [[ -n $quick ]]; then
+    lints
     step 'tests without processes' quick_tests
     step 'simulation, seeds 0..100' "$bin/simulate" --seeds 0..100
     summary
 fi
 begin_extras
 step 'tests' tests
-step 'documentation examples' cargo test --workspace --doc -q
 end_extras
 step 'dependencies' dependencies
 step 'leftovers' no_leftovers

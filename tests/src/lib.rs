@@ -1,7 +1,5 @@
-//! End-to-end, simulation and fault tests of Cortado.
+//! End-to-end and fault tests of Cortado. Simulated clusters are in the crate `sim`.
 //!
-//! - [`sim`] runs the shipped cores, detectors and logs with a virtual clock, a simulated network
-//!   and simulated disks: one seed gives one run.
 //! - [`cluster`] runs the real programs as processes, [`containers`] runs them in containers.
 //! - [`oracle`] computes the expected results.
 //! - [`storm`] kills nodes for minutes, [`outage`] measures how long dead nodes are missed,
@@ -21,5 +19,4 @@ pub mod kernel;
 pub mod oracle;
 pub mod outage;
 pub mod packages;
-pub mod sim;
 pub mod storm;

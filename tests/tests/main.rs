@@ -32,7 +32,6 @@ mod posting;
 mod prometheus;
 mod rights;
 mod security;
-mod simulation;
 mod sizes;
 mod slow_node;
 mod storm;

@@ -1,0 +1,237 @@
+//! Runs simulations by seed. `simulate --seeds 0..1000` stops at the first seed that fails, and
+//! prints which of its faults are needed.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::ops::Range;
+use std::process::{Command, ExitCode};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use clap::Parser;
+use cortado_core::PlantedBug;
+use sim::{Dials, Fault, Outcome, Shrunk, World, shrink};
+
+/// Run simulated clusters, one per seed.
+#[derive(Debug, Parser)]
+struct Flags {
+    /// Seeds to run, for example 0..1000, or 7..8 for one of them again.
+    #[arg(long, value_parser = parse_range)]
+    seeds: Range<u64>,
+    /// Of the faults drawn for a seed only these, by their place in its list: 0,3 or none.
+    #[arg(long, value_parser = parse_places)]
+    keep: Option<Places>,
+    /// Instead of drawn runs, short jobs with a single fault of this kind: prints how long the slowest job of
+    /// each run takes.
+    #[arg(long, value_parser = parse_fault, value_name = "FAULT")]
+    one: Option<Fault>,
+    /// Put a fault into the program itself, to see whether it is found.
+    #[arg(long, value_parser = parse_bug, value_name = "BUG")]
+    plant: Option<PlantedBug>,
+    /// Virtual seconds after which a run that has not ended has failed.
+    #[arg(long, default_value_t = 180)]
+    limit_seconds: u64,
+    /// Write what the cores say to stderr.
+    #[arg(long)]
+    trace: bool,
+    /// Seeds that run at a time; by default one for each processor, and one with --trace.
+    #[arg(long)]
+    threads: Option<usize>,
+}
+
+impl Flags {
+    fn threads(&self) -> usize {
+        let processors = || std::thread::available_parallelism().map_or(1, usize::from);
+        self.threads.unwrap_or_else(|| if self.trace { 1 } else { processors() }).max(1)
+    }
+}
+
+#[derive(Clone, Debug)]
+struct Places(Vec<usize>);
+
+fn parse_places(text: &str) -> Result<Places, String> {
+    if text == "none" {
+        return Ok(Places(Vec::new()));
+    }
+    let places = text.split(',').map(str::parse).collect::<Result<_, _>>();
+    places.map(Places).map_err(|_| format!("'{text}': expected places such as 0,3, or none"))
+}
+
+fn parse_range(text: &str) -> Result<Range<u64>, String> {
+    let expected = || format!("'{text}': expected FIRST..END, for example 0..1000");
+    let (first, end) = text.split_once("..").ok_or_else(expected)?;
+    match (first.parse(), end.parse()) {
+        (Ok(first), Ok(end)) if first < end => Ok(first..end),
+        _ => Err(expected()),
+    }
+}
+
+fn parse_fault(text: &str) -> Result<Fault, String> {
+    let kinds = || Fault::ALL.into_iter().chain(Fault::GRAY);
+    let named = kinds().find(|fault| format!("{fault:?}") == text);
+    named.ok_or_else(|| format!("'{text}': expected one of {:?}", kinds().collect::<Vec<_>>()))
+}
+
+fn parse_bug(text: &str) -> Result<PlantedBug, String> {
+    let named = PlantedBug::ALL.into_iter().find(|bug| format!("{bug:?}") == text);
+    named.ok_or_else(|| format!("'{text}': expected one of {:?}", PlantedBug::ALL))
+}
+
+thread_local! {
+    /// The seed that this thread runs.
+    static SEED: Cell<Option<u64>> = const { Cell::new(None) };
+}
+
+/// A release build ends at a panic, before [`report`] can name the seed.
+fn name_seeds_in_panics() {
+    let usual = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        usual(panic);
+        if let Some(seed) = SEED.get() {
+            eprintln!("seed {seed} panicked; again: {}", command_for(seed));
+        }
+    }));
+}
+
+fn command_for(seed: u64) -> String {
+    format!("cargo run --release -p sim -- --seeds {seed}..{}", seed + 1)
+}
+
+fn main() -> ExitCode {
+    let flags = Flags::parse();
+    name_seeds_in_panics();
+    if flags.trace {
+        let level = tracing_subscriber::EnvFilter::new("sim=trace,cortado_core=debug");
+        let lines = tracing_subscriber::fmt().with_env_filter(level).without_time();
+        lines.with_writer(std::io::stderr).init();
+    }
+    let limit = Duration::from_secs(flags.limit_seconds);
+    let outcomes = match run_all(&flags, limit) {
+        Ok(outcomes) => outcomes,
+        Err(Failure { seed, dials, message }) => {
+            report(seed, &dials, &message, flags.keep.is_none().then_some(limit));
+            return ExitCode::FAILURE;
+        }
+    };
+    let (mut seen, mut traces) = (BTreeMap::<_, u32>::new(), DefaultHasher::new());
+    let (mut acknowledged, mut virtual_time) = (0, Duration::ZERO);
+    for outcome in outcomes.values() {
+        for (fault, count) in &outcome.seen {
+            *seen.entry(*fault).or_default() += count;
+        }
+        outcome.trace.hash(&mut traces);
+        virtual_time += outcome.took;
+        acknowledged += outcome.acknowledged;
+    }
+    println!(
+        "{} seeds passed in {virtual_time:.0?} of virtual time, {acknowledged} batches \
+         acknowledged; all that happened hashes to {:016x}; faults: {seen:?}",
+        outcomes.len(),
+        traces.finish()
+    );
+    if flags.one.is_some() {
+        print_slowest(&outcomes);
+    }
+    ExitCode::SUCCESS
+}
+
+/// Prints the times of the slowest jobs, in virtual time.
+fn print_slowest(outcomes: &BTreeMap<u64, Outcome>) {
+    let mut times: Vec<_> =
+        outcomes.iter().map(|(seed, outcome)| (outcome.slowest, seed)).collect();
+    times.sort_unstable();
+    let at = |share: usize| times.get(times.len() * share / 100).or(times.last());
+    for (name, found) in [("median", at(50)), ("90 %", at(90)), ("slowest", times.last())] {
+        let Some((took, seed)) = found else { continue };
+        println!("{name}: {:.2} s (seed {seed})", took.as_secs_f32());
+    }
+}
+
+/// A seed that failed, and why.
+struct Failure {
+    seed: u64,
+    dials: Box<Dials>,
+    message: String,
+}
+
+/// Runs all seeds, on as many threads as wanted, until one fails.
+fn run_all(flags: &Flags, limit: Duration) -> Result<BTreeMap<u64, Outcome>, Failure> {
+    let (next, failure) = (AtomicU64::new(flags.seeds.start), Mutex::new(None::<Failure>));
+    let outcomes = Mutex::new(BTreeMap::new());
+    let work = || {
+        loop {
+            let seed = next.fetch_add(1, Ordering::Relaxed);
+            if seed >= flags.seeds.end {
+                return;
+            }
+            match run(seed, flags, limit) {
+                Ok(outcome) => drop(locked(&outcomes).insert(seed, outcome)),
+                Err(failed) => {
+                    // No seed is begun any more. Of two that fail at once the lower one is reported.
+                    next.store(flags.seeds.end, Ordering::Relaxed);
+                    let mut failure = locked(&failure);
+                    if failure.as_ref().is_none_or(|known| failed.seed < known.seed) {
+                        *failure = Some(failed);
+                    }
+                }
+            }
+        }
+    };
+    std::thread::scope(|scope| {
+        (0..flags.threads()).for_each(|_| drop(scope.spawn(work)));
+    });
+    let failure = locked(&failure).take();
+    failure.map_or_else(|| Ok(std::mem::take(&mut *locked(&outcomes))), Err)
+}
+
+fn locked<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
+    value.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn run(seed: u64, flags: &Flags, limit: Duration) -> Result<Outcome, Failure> {
+    SEED.set(Some(seed));
+    let drawn = flags.one.map_or_else(|| Dials::drawn(seed), Dials::one);
+    let mut dials = Dials { planted: flags.plant, ..drawn };
+    if let Some(Places(keep)) = &flags.keep {
+        let kept = keep.iter().filter_map(|place| dials.faults.get(*place).copied());
+        dials.faults = kept.collect();
+    }
+    let world = World::new(seed, dials.clone());
+    let run = std::panic::AssertUnwindSafe(|| world.run(limit));
+    std::panic::catch_unwind(run)
+        .unwrap_or_else(|_| Err("a panic, see above".into()))
+        .map_err(|message| Failure { seed, dials: Box::new(dials), message })
+}
+
+/// Prints the failure and the command that repeats it; shrinks the list of faults if time permits.
+fn report(seed: u64, dials: &Dials, message: &str, shrink_within: Option<Duration>) {
+    println!("seed {seed} failed at commit {}: {message}", commit());
+    println!("{dials:?}");
+    let again = command_for(seed);
+    let Some(limit) = shrink_within else {
+        println!("again: {again}");
+        return;
+    };
+    // The message already contains the panic, so further attempts print none.
+    std::panic::set_hook(Box::new(|_| ()));
+    let shrunk = shrink(seed, dials, limit);
+    let _ = std::panic::take_hook();
+    match shrunk {
+        Some(Shrunk { kept, message }) => {
+            let needed: Vec<_> = kept.iter().map(|place| dials.faults[*place]).collect();
+            println!("fewest faults: {needed:?}: {message}");
+            let places: Vec<_> = kept.iter().map(ToString::to_string).collect();
+            let places = if kept.is_empty() { "none".to_owned() } else { places.join(",") };
+            println!("again, with a trace: {again} --trace --keep {places}");
+        }
+        None => println!("again: {again} (it did not fail a second time: a bug of the simulator)"),
+    }
+}
+
+fn commit() -> String {
+    let git = Command::new("git").args(["describe", "--always", "--dirty"]).output();
+    let text = git.ok().filter(|output| output.status.success()).map(|output| output.stdout);
+    text.map_or("unknown".into(), |text| String::from_utf8_lossy(&text).trim().to_owned())
+}

@@ -1,0 +1,426 @@
+//! The owner of a stream.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::job::JobSpec;
+use cortado_protocol::stream::{
+    Cursor, Place, Row, Seal, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
+};
+use cortado_protocol::{Edge, JobId, NodeId, frame};
+use serde_json::Value;
+
+use super::asking::Asking;
+use super::feed::Feed;
+use super::schemas;
+use crate::client::Sent;
+use crate::dials::Retention;
+
+const PLAN: &str = r#"
+name = "sim"
+[stream]
+id = "id"
+time = "at"
+lateness = "300ms"
+idle = "4s"
+skew = "30d"
+seal = "6s"
+horizon = "2100ms"
+[[windows]]
+output = "rows"
+every = "1s"
+group_by = ["key"]
+ids = true
+[[rollups]]
+output = "sums"
+every = "5s"
+per = ["key"]
+by = "n"
+[[webhooks]]
+output = "rows"
+webhook = "http://webhook"
+retry = "linear"
+first = "200ms"
+attempts = 3
+"#;
+
+/// What a stream keeps that forgets: what is young, or as little as it may.
+const RETENTION: &str = "retention = \"2500ms\"\n[[windows]]";
+const LITTLE: &str = "retention = \"90s\"\nretention_bytes = 2_000\n[[windows]]";
+
+const ALERTS: &str = r#"
+[[alerts]]
+output = "alerts"
+window = "rows"
+history = 4
+least = 1
+probability = 0.1
+"#;
+
+/// How long the owner of a stream that forgets waits for that before it ends the stream.
+const LINGER: Duration = Duration::from_secs(5);
+
+enum Owning {
+    Submit,
+    PutSchemas,
+    /// Reads and waits for the publishers, then stops.
+    Read,
+    Look,
+    /// Reads events of a publisher.
+    Events,
+    Stop,
+    /// Reads to the end.
+    Drain,
+    /// Asks how the stream stood at its end.
+    Last,
+    Over,
+}
+
+/// A client that makes the stream, reads it and ends it.
+pub(crate) struct StreamOwner {
+    job: JobId,
+    pub(super) feeds: Vec<Feed>,
+    slots: u8,
+    step: Owning,
+    asking: Asking,
+    stopping: bool,
+    /// Which output is read, and how far each was.
+    output: usize,
+    cursors: [Cursor; OUTPUTS.len()],
+    /// Rows by their place, of each output.
+    pub(super) rows: [BTreeMap<(Edge, u64, u32), Value>; OUTPUTS.len()],
+    ended: [bool; OUTPUTS.len()],
+    /// Events that were read, and the batch of each publisher up to which they were.
+    pub(super) events: BTreeMap<Place, (String, String)>,
+    read: Vec<u64>,
+    /// Events that are on no disk any more: of batches that were not acknowledged.
+    pub(super) lost: u64,
+    /// Whether the stream keeps its events for a few seconds only, and then alerts have nothing to compare
+    /// with.
+    pub(super) retention: Retention,
+    /// How many publishers go for good.
+    leaving: usize,
+    /// Batches of rows and of events that were gone before they were read.
+    pub(super) gone: [u64; 2],
+    /// The newest schema set, and when each later one is put in force.
+    pub(super) set: u32,
+    reloads: Vec<Duration>,
+    /// When all publishers were seen to have ended.
+    ended_at: Option<Duration>,
+    /// How the stream stood at its end.
+    pub(super) end: Option<StreamStatus>,
+    /// Which batches count of publishers that were sealed. They leave the status with the publishers.
+    seals: BTreeMap<Edge, Seal>,
+    /// The publisher whose events are read.
+    reads: usize,
+    pub(crate) failed: Option<String>,
+}
+
+const OUTPUTS: [&str; 3] = ["rows", "deadletter.validation", "sums"];
+
+impl StreamOwner {
+    pub(crate) fn new(
+        job: JobId,
+        feeds: Vec<Feed>,
+        slots: u8,
+        retention: Retention,
+        leaving: usize,
+    ) -> Self {
+        Self {
+            leaving,
+            retention,
+            gone: [0; 2],
+            set: 0,
+            reloads: Vec::new(),
+            ended_at: None,
+            end: None,
+            seals: BTreeMap::new(),
+            job,
+            read: vec![0; feeds.len()],
+            events: BTreeMap::new(),
+            reads: 0,
+            lost: 0,
+            feeds,
+            slots,
+            step: Owning::Submit,
+            asking: Asking::default(),
+            stopping: false,
+            output: 0,
+            cursors: Default::default(),
+            rows: Default::default(),
+            ended: Default::default(),
+            failed: None,
+        }
+    }
+
+    /// The same, but it puts further schema sets in force at these times.
+    pub(crate) fn reloading(self, reloads: Vec<Duration>) -> Self {
+        Self { reloads, ..self }
+    }
+
+    pub(crate) fn job(&self) -> JobId {
+        self.job
+    }
+
+    pub(crate) fn is_over(&self) -> bool {
+        matches!(self.step, Owning::Over)
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        let step = match self.step {
+            Owning::Submit => "submitting",
+            Owning::PutSchemas => "putting schemas",
+            Owning::Read => "reading",
+            Owning::Look => "looking",
+            Owning::Events => "reading events",
+            Owning::Stop => "stopping",
+            Owning::Drain => "draining",
+            Owning::Last => "asking for the end",
+            Owning::Over => "over",
+        };
+        format!("owner of the stream {step}, {} rows", self.rows[0].len())
+    }
+
+    /// Takes in the next generations of publishers that were sealed and returned.
+    fn follow(&mut self) {
+        let next = self.feeds.iter().filter_map(|feed| feed.learned.next.get().cloned());
+        let is_new =
+            |next: &Feed| !self.feeds.iter().any(|feed| Arc::ptr_eq(&feed.learned, &next.learned));
+        let next: Vec<_> = next.filter(is_new).collect();
+        self.feeds.extend(next);
+        self.read.resize(self.feeds.len(), 0);
+    }
+
+    pub(crate) fn poll(&mut self, now: Duration) -> Vec<(Option<NodeId>, Sent)> {
+        self.follow();
+        if self.is_over() || !self.asking.may_ask(now) {
+            return Vec::new();
+        }
+        if matches!(self.step, Owning::Read)
+            && self.reloads.get(self.set as usize).is_some_and(|at| now >= *at)
+        {
+            self.set += 1;
+            self.step = Owning::PutSchemas;
+        }
+        let request = match &self.step {
+            Owning::Submit => {
+                let (job, slots, tables) = (self.job, self.slots, Vec::new());
+                let plan_toml = match self.retention {
+                    Retention::Time => PLAN.replace("[[windows]]", RETENTION),
+                    Retention::Bytes => PLAN.replace("[[windows]]", LITTLE),
+                    Retention::None => format!("{PLAN}{ALERTS}"),
+                };
+                let plan_toml = match self.reloads.is_empty() {
+                    true => plan_toml,
+                    false => schemas::with_schemas(&plan_toml),
+                };
+                let plan_name = "sim".to_owned();
+                let owner = String::new();
+                let spec = JobSpec { job, owner, plan_name, plan_toml, slots, tables };
+                return self.asking.ask(now, ClientRequest::Submit(spec));
+            }
+            Owning::PutSchemas => {
+                let (set, has_schemas) = (self.set, !self.reloads.is_empty());
+                let files = if has_schemas { schemas::files(set) } else { Vec::new() };
+                StreamRequest::PutSchemas { set, files }
+            }
+            Owning::Look | Owning::Last => StreamRequest::Status,
+            Owning::Events => {
+                let (edge, from) = (self.feeds[self.reads].edge(), self.read[self.reads]);
+                StreamRequest::Events { edge, from, batches: 3 }
+            }
+            Owning::Stop => StreamRequest::Stop,
+            Owning::Read | Owning::Drain | Owning::Over => {
+                let output = OUTPUTS[self.output].to_owned();
+                let after = self.cursors[self.output].clone();
+                StreamRequest::Rows { output, after }
+            }
+        };
+        self.asking.ask(now, ClientRequest::Stream(self.job, request))
+    }
+
+    pub(crate) fn on_response(&mut self, now: Duration, response: ClientResponse, tail: &Bytes) {
+        match self.asking.answered(now, &response) {
+            Ok(true) => {}
+            Ok(false) => return,
+            // A coordinator that others do not see may lack the newest set. The user tries again.
+            Err(message) if message.contains("next schema set") => {
+                self.asking.rest_until = now + Duration::from_millis(500);
+                return;
+            }
+            Err(message) => {
+                self.failed = Some(message);
+                return;
+            }
+        }
+        if let ClientResponse::Stream(StreamResponse::Status(status)) = &response {
+            let sealed = status.publishers.iter();
+            let sealed = sealed.filter_map(|of| Some((of.publisher.edge(), of.sealed.clone()?)));
+            self.seals.extend(sealed);
+        }
+        match (&self.step, response) {
+            (Owning::Submit, ClientResponse::Status(_)) => self.step = Owning::PutSchemas,
+            (Owning::PutSchemas, ClientResponse::Status(_)) => self.step = Owning::Read,
+            (Owning::Look, ClientResponse::Stream(StreamResponse::Status(status))) => {
+                let left = self.feeds.iter().filter(|feed| feed.learned.is_left.load(Relaxed));
+                let left: Vec<_> = left.map(Feed::edge).collect();
+                let ended = status.publishers.iter().filter(|of| of.ended);
+                let ended = ended.filter(|of| !left.contains(&of.publisher.edge())).count();
+                let over = status.retired.map_or(0, |retired| retired.publishers) as usize;
+                let counts = status.events;
+                let found =
+                    counts.counted + counts.duplicates + counts.dead + counts.open + counts.retired;
+                if counts.received != found {
+                    self.failed = Some(format!("events are lost: {counts:?}"));
+                }
+                // A stream that forgets is given a while to do so.
+                let is_away = self.feeds.iter().any(|feed| feed.learned.is_away.load(Relaxed));
+                let all_ended =
+                    !is_away && ended + over >= self.feeds.len() - self.leaving - left.len();
+                let forgets = self.retention != Retention::None;
+                let lingers = forgets && over == 0;
+                let since = *self.ended_at.get_or_insert(now);
+                if !all_ended {
+                    self.ended_at = None;
+                }
+                self.step = match all_ended && !(lingers && now < since + LINGER) {
+                    true => Owning::Stop,
+                    false => Owning::Events,
+                };
+            }
+            (
+                Owning::Events,
+                ClientResponse::Stream(StreamResponse::Events { next, prefix: _, lost, gone }),
+            ) => {
+                self.lost += lost;
+                self.gone[1] += gone;
+                if let Err(message) = self.take_events(next, tail) {
+                    self.failed = Some(message);
+                }
+                self.step = match (self.stopping, self.ended.iter().all(|ended| *ended)) {
+                    (false, _) => Owning::Read,
+                    (true, true) if self.end.is_none() => Owning::Last,
+                    (true, true) if self.has_all_events() => Owning::Over,
+                    (true, true) => Owning::Events,
+                    (true, false) => Owning::Drain,
+                };
+            }
+            // A coordinator that has just begun may not know yet that the stream has ended, nor its publishers.
+            (Owning::Last, ClientResponse::Stream(StreamResponse::Status(status)))
+                if !status.ended =>
+            {
+                self.asking.rest_until = now + Duration::from_millis(150);
+            }
+            (Owning::Last, ClientResponse::Stream(StreamResponse::Status(status))) => {
+                (self.end, self.step) = (Some(*status), Owning::Events);
+                if self.has_all_events() {
+                    self.step = Owning::Over;
+                }
+            }
+            (Owning::Stop, ClientResponse::Status(_)) => {
+                (self.stopping, self.step) = (true, Owning::Drain);
+            }
+            (
+                Owning::Read | Owning::Drain,
+                ClientResponse::Stream(StreamResponse::Rows { ended, cursor, gone }),
+            ) => {
+                self.gone[0] += gone;
+                let Ok(rows) = frame::from_postcard::<Vec<Row>>(tail) else {
+                    self.failed = Some("rows that can't be read".to_owned());
+                    return;
+                };
+                let which = self.output;
+                for row in rows {
+                    let json = serde_json::from_str(&row.json).unwrap_or_default();
+                    if self.rows[which].insert((row.edge, row.batch, row.row), json).is_some() {
+                        self.failed = Some("a row came twice".to_owned());
+                    }
+                }
+                (self.cursors[which], self.ended[which]) = (cursor, ended);
+                self.output = (which + 1) % OUTPUTS.len();
+                self.asking.rest_until = now + Duration::from_millis(150);
+                self.step = if self.stopping { Owning::Events } else { Owning::Look };
+            }
+            _ => {}
+        }
+    }
+
+    /// Takes events in that were read, and turns to the next publisher of which some are missing.
+    fn take_events(&mut self, next: u64, tail: &Bytes) -> Result<(), String> {
+        let edge = self.feeds[self.reads].edge();
+        let parts = if tail.is_empty() {
+            Vec::new()
+        } else {
+            frame::from_postcard::<Vec<Bytes>>(tail).map_err(|error| error.to_string())?
+        };
+        for part in parts {
+            let events: Vec<StoredEvent> =
+                frame::from_postcard(&part).map_err(|error| error.to_string())?;
+            for StoredEvent { batch, position, id, raw, .. } in events {
+                let place = Place { edge, batch, position };
+                let event = (id, String::from_utf8_lossy(&raw).into_owned());
+                if self.events.insert(place, event).is_some() {
+                    return Err("an event came twice".to_owned());
+                }
+            }
+        }
+        self.read[self.reads] = next;
+        let count = self.feeds.len();
+        let others = (1..=count).map(|turn| (self.reads + turn) % count);
+        self.reads = others.into_iter().find(|of| !self.has_events(*of)).unwrap_or(self.reads);
+        Ok(())
+    }
+
+    /// The rows of windows that were read.
+    pub(crate) fn rows(&self) -> impl Iterator<Item = String> {
+        self.rows[0].values().map(Value::to_string)
+    }
+
+    /// Which batches of a publisher count, if it was sealed.
+    pub(crate) fn seal_of(&self, edge: Edge) -> Option<&Seal> {
+        self.seals.get(&edge)
+    }
+
+    /// Whether nothing was kept of a publisher in the end.
+    pub(super) fn has_left(&self, of: usize) -> bool {
+        let edge = self.feeds[of].edge();
+        let is_gone =
+            |end: &StreamStatus| end.publishers.iter().all(|of| of.publisher.edge() != edge);
+        self.feeds[of].learned.is_open.load(Relaxed) && self.end.as_ref().is_some_and(is_gone)
+    }
+
+    /// Whether it is known of all publishers which batches count.
+    pub(super) fn is_sure(&self) -> bool {
+        (0..self.feeds.len()).all(|of| {
+            let is_known = self.seal_of(self.feeds[of].edge()).is_some();
+            !self.has_left(of) || is_known || self.feeds[of].learned.is_whole.load(Relaxed)
+        })
+    }
+
+    /// How many batches there are of a publisher in the end: none if it never opened its edge.
+    pub(super) fn end_of(&self, of: usize) -> u64 {
+        let edge = self.feeds[of].edge();
+        match (&self.end, self.seal_of(edge)) {
+            (_, Some(seal)) => seal.end,
+            (Some(end), None)
+                if !self.has_left(of)
+                    && end.publishers.iter().all(|of| of.publisher.edge() != edge) =>
+            {
+                0
+            }
+            _ => self.feeds[of].end() + 1,
+        }
+    }
+
+    fn has_events(&self, of: usize) -> bool {
+        self.read[of] >= self.end_of(of) || self.has_left(of)
+    }
+
+    fn has_all_events(&self) -> bool {
+        (0..self.feeds.len()).all(|of| self.has_events(of))
+    }
+}

@@ -1,0 +1,130 @@
+//! Simulated clusters of the shipped cores: a virtual clock, one seed for each run, and the model's
+//! result.
+
+use std::time::Duration;
+
+use cortado_core::PlantedBug;
+use sim::{Dials, Fault, Outcome, World};
+
+const LIMIT: Duration = Duration::from_secs(180);
+
+fn run(seed: u64, dials: Dials) -> Outcome {
+    World::new(seed, dials).run(LIMIT).unwrap_or_else(|error| panic!("seed {seed}: {error}"))
+}
+
+#[test]
+fn a_calm_cluster_of_any_size_gives_the_models_answer() {
+    for nodes in 1..=5 {
+        for seed in 0..3 {
+            let outcome = run(seed, Dials::calm(nodes, 1));
+            assert!(outcome.seen.is_empty());
+        }
+    }
+}
+
+#[test]
+fn three_cores_with_loss_broken_links_and_a_crash_give_the_models_answer() {
+    for seed in 0..40 {
+        let dials = Dials::calm(3, 1).with(seed, Fault::Crash, 1).with(!seed, Fault::BreakLink, 9);
+        run(seed, Dials { datagram_loss: 0.05, ..dials });
+    }
+}
+
+#[test]
+fn a_stream_on_a_calm_cluster_of_any_size_is_the_models() {
+    for nodes in 1..=5 {
+        for seed in 0..8 {
+            run(seed, Dials { publishers: 3, ..Dials::calm(nodes, 0) });
+        }
+    }
+}
+
+#[test]
+fn a_stream_with_new_schemas_wrong_clocks_and_replayed_dead_letters_is_the_models() {
+    let at = |times: [u64; 2]| times.map(Duration::from_millis).to_vec();
+    for seed in 0..20 {
+        let (schemas, replays) = (at([900, 1_500]), at([2_500, 4_000]));
+        let dials = Dials { publishers: 3, wrong_clocks: true, ..Dials::calm(3, 0) };
+        run(seed, Dials { schemas, replays, ..dials });
+    }
+}
+
+#[test]
+fn each_kind_of_fault_happens_and_is_survived() {
+    for fault in Fault::ALL.into_iter().chain(Fault::GRAY) {
+        let mut seen = 0;
+        // Some need luck to happen.
+        for seed in 0..12 {
+            if seed >= 5 && seen > 0 {
+                break;
+            }
+            let outcome = run(seed, Dials::calm(5, 2).with(seed, fault, 3));
+            seen += outcome.seen.get(&fault).copied().unwrap_or(0);
+        }
+        assert!(seen > 0, "{fault:?} never happened");
+    }
+}
+
+/// A node that is half dead is passed over within some 2.5 s, and then its share is done by others. The time is
+/// virtual: it says nothing about this machine.
+#[test]
+fn a_node_that_is_half_dead_delays_no_job_for_longer_than_it_takes_to_notice() {
+    const LONGEST: Duration = Duration::from_millis(3_500);
+    for fault in Fault::GRAY {
+        for seed in 0..20 {
+            let slowest = run(seed, Dials::one(fault)).slowest;
+            assert!(slowest < LONGEST, "seed {seed}: a job took {slowest:?} with {fault:?}");
+        }
+    }
+}
+
+#[test]
+fn mixed_faults_are_survived() {
+    // scripts/test.sh runs those before with `simulate`.
+    for seed in 300..350 {
+        run(seed, Dials::drawn(seed));
+    }
+}
+
+#[test]
+fn the_same_seed_is_the_same_run() {
+    let dials = |seed| Dials::drawn(seed);
+    assert_eq!(run(7, dials(7)), run(7, dials(7)));
+    assert_ne!(run(7, dials(7)).trace, run(8, dials(8)).trace);
+}
+
+/// The first seed at which each planted bug was found last. Some bugs show only once in a thousand runs, and at
+/// another seed after a change of the core: `simulate --plant BUG --seeds 0..5000` finds it, in a release build.
+fn found_at(bug: PlantedBug) -> u64 {
+    match bug {
+        PlantedBug::AcknowledgeBeforeFsync
+        | PlantedBug::SkipDuplicateCheck
+        | PlantedBug::FloatSums => 1,
+        PlantedBug::ForgetHandoff | PlantedBug::FinishWithGap => 2,
+        PlantedBug::DropCancel => 4,
+        PlantedBug::ExpireAlone => 59,
+        PlantedBug::DropLate => 38,
+        PlantedBug::ReuseNumbers => 184,
+        PlantedBug::IgnoreTouches => 48,
+        PlantedBug::CountLostCopies => 346,
+    }
+}
+
+/// A simulator that does not find planted bugs proves nothing.
+#[test]
+fn planted_bugs_are_found() {
+    // A bug may also show as a failed assertion inside the core, which counts as found.
+    std::panic::set_hook(Box::new(|_| ()));
+    let found = |bug: PlantedBug, seed: u64| {
+        let dials = Dials { planted: Some(bug), ..Dials::drawn(seed) };
+        let run = || World::new(seed, dials).run(LIMIT).is_ok();
+        !std::panic::catch_unwind(run).unwrap_or(false)
+    };
+    let seeds = |bug| std::iter::once(found_at(bug)).chain(0..200);
+    let first = |bug| seeds(bug).find(|seed| found(bug, *seed));
+    let finds = PlantedBug::ALL.map(|bug| (bug, first(bug)));
+    let _ = std::panic::take_hook();
+    println!("first seeds: {finds:?}");
+    let missed: Vec<_> = finds.iter().filter(|(_, seed)| seed.is_none()).collect();
+    assert!(missed.is_empty(), "not found, look further with simulate --plant: {missed:?}");
+}
