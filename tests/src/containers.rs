@@ -20,4 +20,4 @@ pub use healing::Hit;
 use nodes::WHOLE;
 pub use nodes::{Containers, State, compose_files};
 pub use own_engine::OwnEngine;
-use repository::repository;
+pub use repository::repository;

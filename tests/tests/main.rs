@@ -18,6 +18,7 @@ mod healing;
 mod health;
 mod hosts;
 mod http;
+mod image;
 mod input;
 mod intruders;
 mod jobs;

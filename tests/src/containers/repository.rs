@@ -3,6 +3,7 @@
 use std::path::Path;
 
 /// The path of this repository.
-pub(super) fn repository() -> &'static Path {
+#[must_use]
+pub fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate lies in the repository")
 }
