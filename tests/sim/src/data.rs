@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cortado_engine::csv::{Cut, Cutter, HeaderRead, read_header};
 use cortado_engine::{Durability, Plan, Recompute, ReportFile};
 use cortado_protocol::job::{BatchHeader, FileSpec, JobSpec, TableFiles, trace_id};
-use cortado_protocol::{JobId, content_hash};
+use cortado_protocol::{JobId, content_hash, frame, limits};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -69,6 +69,26 @@ impl Dataset {
             tables.push(batches);
         }
         Self { spec, tables }
+    }
+
+    /// Adds so many files without rows, and makes the specification a kilobyte shorter than the longest head of
+    /// a frame. The last files have headers of their own, with one more column of a long name.
+    pub(crate) fn filled(mut self, files: usize) -> Self {
+        const LONG_HEADERS: usize = 40;
+        if files == 0 {
+            return self;
+        }
+        let header = self.spec.tables[0].files[0].header.clone();
+        let file = |n| FileSpec { name: format!("{n:090}.csv"), bytes: 1, header: header.clone() };
+        self.spec.tables[0].files.extend((0..files).map(file));
+        let long = files.min(LONG_HEADERS);
+        let room = limits::HEAD_BYTES - 1_024 - frame::to_postcard(&self.spec).len();
+        let length = room / long - frame::to_postcard(&&header[..]).len() - 8;
+        for (n, file) in self.spec.tables[0].files.iter_mut().rev().take(long).enumerate() {
+            let column = format!("{n:04}{}", "x".repeat(length));
+            file.header = header.iter().cloned().chain([column]).collect();
+        }
+        self
     }
 
     /// What one process computes from all batches.

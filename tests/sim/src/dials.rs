@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use cortado_core::PlantedBug;
+use cortado_protocol::limits;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
@@ -147,6 +148,8 @@ pub struct Dials {
     pub stop: Option<(usize, Duration)>,
     /// Rows of a table at most.
     pub rows: usize,
+    /// Further files of each job, without rows. Their names and headers fill the head of a frame.
+    pub filling_files: usize,
     /// Longest time that a task takes one of a node's two workers, in virtual milliseconds; without
     /// it all tasks run side by side.
     pub task_ms: Option<u64>,
@@ -191,6 +194,7 @@ impl Dials {
             upload: Duration::ZERO,
             stop: None,
             rows: 400,
+            filling_files: 0,
             task_ms: None,
             outputs: 1 << 26,
             queues: None,
@@ -215,6 +219,14 @@ impl Dials {
         let begin = Duration::from_secs(6)..Duration::from_secs(14);
         let faults = vec![(Duration::from_secs(8), fault)];
         Self { begin, faults, quick: true, ..Self::calm(5, 4) }
+    }
+
+    /// The faults of a seed, and one job whose specification is near the limit of a frame: it has nearly as
+    /// many files as a job may have, or few with long headers.
+    #[must_use]
+    pub fn large(seed: u64) -> Self {
+        let filling_files = if seed.is_multiple_of(2) { limits::FILES - 10 } else { 40 };
+        Self { filling_files, clients: 1, publishers: 0, queues: None, ..Self::drawn(seed) }
     }
 
     /// Dials drawn from a seed ("swarm testing", Groce et al., ISSTA 2012: each run has its own mix

@@ -123,6 +123,7 @@ impl World {
         let job = |client: usize| JobId::v7(START_MS, client as u32);
         let client = |number| {
             let data = Dataset::coffee(job(number), rng.random(), 8, dials.rows);
+            let data = data.filled(dials.filling_files);
             let stop = dials.stop.filter(|_| number == 0);
             let deletes = number == 0 && dials.rows.is_multiple_of(2);
             let client = SimClient::new(data, number < dials.cancels, dials.job_ttl.is_some());

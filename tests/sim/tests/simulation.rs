@@ -87,6 +87,13 @@ fn mixed_faults_are_survived() {
 }
 
 #[test]
+fn jobs_whose_files_and_headers_fill_a_frame_survive_mixed_faults() {
+    for seed in 0..8 {
+        run(seed, Dials::large(seed));
+    }
+}
+
+#[test]
 fn the_same_seed_is_the_same_run() {
     let dials = |seed| Dials::drawn(seed);
     assert_eq!(run(7, dials(7)), run(7, dials(7)));

@@ -15,7 +15,7 @@ use cortado_core::PlantedBug;
 use sim::{Dials, Fault, Outcome, Shrunk, World, shrink};
 
 /// Run simulated clusters, one per seed.
-#[derive(Debug, Parser)]
+#[derive(Clone, Debug, Parser)]
 struct Flags {
     /// Seeds to run, for example 0..1000, or 7..8 for one of them again.
     #[arg(long, value_parser = parse_range)]
@@ -27,6 +27,9 @@ struct Flags {
     /// each run takes.
     #[arg(long, value_parser = parse_fault, value_name = "FAULT")]
     one: Option<Fault>,
+    /// With the faults of each seed, one job whose files and headers fill a frame.
+    #[arg(long, conflicts_with = "one")]
+    large: bool,
     /// Put a fault into the program itself, to see whether it is found.
     #[arg(long, value_parser = parse_bug, value_name = "BUG")]
     plant: Option<PlantedBug>,
@@ -42,6 +45,15 @@ struct Flags {
 }
 
 impl Flags {
+    /// The command that runs a seed again.
+    fn command_for(&self, seed: u64) -> String {
+        let mut command = format!("cargo run --release -p sim -- --seeds {seed}..{}", seed + 1);
+        command.extend(self.large.then_some(" --large"));
+        command.extend(self.one.map(|fault| format!(" --one {fault:?}")));
+        command.extend(self.plant.map(|bug| format!(" --plant {bug:?}")));
+        command
+    }
+
     fn threads(&self) -> usize {
         let processors = || std::thread::available_parallelism().map_or(1, usize::from);
         self.threads.unwrap_or_else(|| if self.trace { 1 } else { processors() }).max(1)
@@ -85,23 +97,19 @@ thread_local! {
 }
 
 /// A release build ends at a panic, before [`report`] can name the seed.
-fn name_seeds_in_panics() {
+fn name_seeds_in_panics(flags: Flags) {
     let usual = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         usual(panic);
         if let Some(seed) = SEED.get() {
-            eprintln!("seed {seed} panicked; again: {}", command_for(seed));
+            eprintln!("seed {seed} panicked; again: {}", flags.command_for(seed));
         }
     }));
 }
 
-fn command_for(seed: u64) -> String {
-    format!("cargo run --release -p sim -- --seeds {seed}..{}", seed + 1)
-}
-
 fn main() -> ExitCode {
     let flags = Flags::parse();
-    name_seeds_in_panics();
+    name_seeds_in_panics(flags.clone());
     if flags.trace {
         let level = tracing_subscriber::EnvFilter::new("sim=trace,cortado_core=debug");
         let lines = tracing_subscriber::fmt().with_env_filter(level).without_time();
@@ -111,7 +119,7 @@ fn main() -> ExitCode {
     let outcomes = match run_all(&flags, limit) {
         Ok(outcomes) => outcomes,
         Err(Failure { seed, dials, message }) => {
-            report(seed, &dials, &message, flags.keep.is_none().then_some(limit));
+            report(&flags, seed, &dials, &message, flags.keep.is_none().then_some(limit));
             return ExitCode::FAILURE;
         }
     };
@@ -192,7 +200,11 @@ fn locked<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
 
 fn run(seed: u64, flags: &Flags, limit: Duration) -> Result<Outcome, Failure> {
     SEED.set(Some(seed));
-    let drawn = flags.one.map_or_else(|| Dials::drawn(seed), Dials::one);
+    let drawn = match flags.one {
+        Some(fault) => Dials::one(fault),
+        None if flags.large => Dials::large(seed),
+        None => Dials::drawn(seed),
+    };
     let mut dials = Dials { planted: flags.plant, ..drawn };
     if let Some(Places(keep)) = &flags.keep {
         let kept = keep.iter().filter_map(|place| dials.faults.get(*place).copied());
@@ -206,10 +218,10 @@ fn run(seed: u64, flags: &Flags, limit: Duration) -> Result<Outcome, Failure> {
 }
 
 /// Prints the failure and the command that repeats it; shrinks the list of faults if time permits.
-fn report(seed: u64, dials: &Dials, message: &str, shrink_within: Option<Duration>) {
+fn report(flags: &Flags, seed: u64, dials: &Dials, message: &str, shrink_within: Option<Duration>) {
     println!("seed {seed} failed at commit {}: {message}", commit());
     println!("{dials:?}");
-    let again = command_for(seed);
+    let again = flags.command_for(seed);
     let Some(limit) = shrink_within else {
         println!("again: {again}");
         return;
