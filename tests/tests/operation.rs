@@ -50,7 +50,9 @@ fn sighup_reads_certificates_and_the_log_filter_again_and_loses_no_connection() 
             fs::write(file, text).unwrap();
             hang_up(&cluster, name);
         }
-        wait_for("all to have read it", 10, || (names.map(times) > before).then_some(()));
+        for (name, before) in names.into_iter().zip(before) {
+            wait_for(&format!("{name} to read it"), 10, || (times(name) > before).then_some(()));
+        }
     };
     let mine = Authority::load(
         &cluster.dir().join("authority/client.pem"),
@@ -72,6 +74,17 @@ fn sighup_reads_certificates_and_the_log_filter_again_and_loses_no_connection() 
     hang_up(&cluster, "node-1");
     cluster.await_line("node-1", "certificates stay as they were");
     cluster.cortado(&["nodes", "--connect", &cluster.address("node-1")]).run().ok();
+}
+
+#[test]
+fn a_data_folder_that_is_a_link_is_wiped_where_it_leads() {
+    let cluster = Cluster::up(1);
+    cluster.kill("node-1");
+    let (link, disk) = (cluster.dir().join("node-1/data"), cluster.path("disk"));
+    fs::rename(&link, &disk).unwrap();
+    std::os::unix::fs::symlink(&disk, &link).unwrap();
+    cluster.local("wipe-disk").args(&["node-1"]).run().ok();
+    assert!(link.is_symlink() && fs::read_dir(&disk).unwrap().next().is_none());
 }
 
 #[test]
