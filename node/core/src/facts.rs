@@ -259,11 +259,23 @@ impl Facts {
     /// A sentence that says how many are missing.
     pub(crate) fn replicas_suffice(&self) -> Result<(), String> {
         let (live, needed) = (self.members.live.len(), usize::from(self.config.min_copies));
-        if live >= needed {
-            Ok(())
-        } else {
+        if live < needed {
             Err(format!("waiting for replicas: {live} of {needed}"))
+        } else if self.would_acknowledge_unseen() {
+            Err("this node has joined or returned, and waits for an older member".to_owned())
+        } else {
+            Ok(())
         }
+    }
+
+    /// Whether this node's own copy would acknowledge an entry that the other members never ask for. W is 1,
+    /// and the node is not settled: it has roles only to answer clients ([`Facts::settled_of`]).
+    pub(crate) fn would_acknowledge_unseen(&self) -> bool {
+        let me = self.config.node;
+        self.config.min_copies == 1
+            && self.members.live == [me]
+            && self.roster.is_new(me)
+            && self.roster.known().any(|node| node != me)
     }
 
     /// The durable entries of these batches that speak for any of the slots.

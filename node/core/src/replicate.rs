@@ -165,6 +165,9 @@ impl Replicator {
         (from, log): (NodeId, LogId),
         (key, slots): (EntryKey, SlotSet),
     ) -> Option<(Entry, bool)> {
+        if from == facts.config.node && facts.would_acknowledge_unseen() {
+            return None;
+        }
         let outstanding = self.outstanding.get_mut(&key)?;
         let copies = outstanding.copies.entry(from).or_insert((log, SlotSet::EMPTY));
         copies.1 = copies.1.or(slots);
@@ -350,16 +353,14 @@ mod tests {
     use bytes::Bytes;
     use cortado_protocol::entry::Source;
     use cortado_protocol::expiry::Forgotten;
+    use cortado_protocol::peer::RosterNews;
     use cortado_protocol::{Edge, Slot};
 
     use super::*;
     use crate::effect::Effect;
     use crate::facts::tests::facts_of;
     use crate::outbox::Out;
-
-    fn node(name: &str) -> NodeId {
-        name.parse().unwrap()
-    }
+    use crate::testing::{node, reach};
 
     /// A batch of one slot on its way from node `a` of three, W = 2.
     struct Bench {
@@ -428,6 +429,22 @@ mod tests {
         assert!(replicator.replicate(facts, out, entry, asker).is_none());
         let refused = BatchOutcome::Refused(dropped(job, Reason::Deleted));
         assert_eq!(bench.said(), (vec![], vec![refused]));
+    }
+
+    /// Seed 125149446.
+    #[test]
+    fn a_node_that_is_not_settled_acknowledges_nothing_alone_even_if_one_copy_is_enough() {
+        let mut bench = Bench::new();
+        bench.facts.config.min_copies = 1;
+        // It has left with generation 1, and is back with generation 2.
+        let (known, departed) = (vec![(node("a"), 2), (node("b"), 1)], vec![(node("a"), 1)]);
+        let news = RosterNews { known, departed, settled: Vec::new(), barred: Vec::new() };
+        bench.facts.roster.hear(node("b"), &news);
+        reach(&mut bench.facts, &["a"]);
+        assert!(bench.facts.replicas_suffice().is_err());
+        assert!(!bench.stored("a"));
+        assert!(bench.facts.roster.settle(node("a"), 1));
+        assert!(bench.facts.replicas_suffice().is_ok() && bench.stored("a"));
     }
 
     #[test]
