@@ -14,12 +14,14 @@ use self::kept::Kept;
 use self::moments::Moments;
 use self::ordered::Ordered;
 use self::sums::Sums;
-use crate::batch::{Column, Texts, VALUE, Values};
+use crate::batch::{Column, Texts, VALUE};
 use crate::exact::ExactSums;
 use crate::expr::{Aggregate, Outcome, State};
 use crate::types::{ColumnType, Type};
-use crate::wire::{Cell, DeltaError, Reader, put_int, put_too_large, put_uint};
+use crate::wire::{Cell, DeltaError, Reader, put_int, put_too_large, put_uint, signed};
 use crate::{float, nearest, number};
+
+const TOO_MANY: DeltaError = DeltaError::Malformed("count beyond 64 bits");
 
 /// The states of one aggregate, indexed by group.
 pub(crate) struct Accumulator {
@@ -128,15 +130,6 @@ impl Accumulator {
             groups.iter().for_each(|group| self.counts[*group as usize] += 1);
             return;
         };
-        if let (Values::Numbers(values), true, States::Sums(sums)) =
-            (&column.values, column.states.is_empty(), &mut self.states)
-        {
-            for (row, group) in rows.iter().zip(groups) {
-                sums.numbers[*group as usize] += i128::from(values[*row as usize]);
-                self.counts[*group as usize] += 1;
-            }
-            return;
-        }
         let order = order.unwrap_or(column);
         for (&row, &group) in rows.iter().zip(groups) {
             let (row, group) = (row as usize, group as usize);
@@ -178,12 +171,61 @@ impl Accumulator {
 
     /// Whether the encoded state has the number of values: it is needed for the result, or to tell
     /// null from a value.
-    fn sends_count(&self) -> bool {
+    pub(crate) fn sends_count(&self) -> bool {
         let needed = match self.outcome {
             Outcome::Count | Outcome::Mean | Outcome::Spread(_) => true,
             Outcome::State => false,
         };
         needed || self.nullable
+    }
+
+    /// If the encoded state of a group with values is only varints: the least value of each. A count comes
+    /// first.
+    pub(crate) fn least_numbers(&self) -> Option<&'static [u64]> {
+        let with_value: &[u64] = if self.sends_count() { &[1, 0] } else { &[0] };
+        match &self.states {
+            States::Nothing => Some(&[1]),
+            States::Sums(_) => Some(with_value),
+            States::Extremes(values, _) => (!values.is_text()).then_some(with_value),
+            States::FloatSums(_) | States::Ordered(_) => None,
+            States::Moments(_) | States::Distinct(_) => None,
+        }
+    }
+
+    /// Merges a state of [`Accumulator::least_numbers`] into each of the groups. One begins at every
+    /// `width`-th number. Returns how many numbers a state has.
+    pub(crate) fn merge_numbers(
+        &mut self,
+        groups: &[u32],
+        numbers: &[u64],
+        width: usize,
+    ) -> Result<usize, DeltaError> {
+        let (own, has_count) = (self.least_numbers().map_or(1, <[u64]>::len), self.sends_count());
+        let state = |at: usize| {
+            let count = if has_count { numbers[at * width] } else { 1 };
+            (count, signed(numbers[at * width + own - 1]))
+        };
+        let all = groups.iter().enumerate().map(|(at, group)| (*group as usize, state(at)));
+        let counts = &mut self.counts[..];
+        match &mut self.states {
+            States::Nothing => count_each(all, counts, |_, _, _| ()),
+            States::Sums(sums) => {
+                count_each(all, counts, |group, _, value| sums.add(group, 0, value))
+            }
+            States::Extremes(kept, wanted) => {
+                let (kept, greatest) = (&mut kept.numbers[..], wanted.is_gt());
+                count_each(all, counts, |group, empty, value| {
+                    if empty || if greatest { value > kept[group] } else { value < kept[group] } {
+                        kept[group] = value;
+                    }
+                })
+            }
+            States::FloatSums(_)
+            | States::Ordered(_)
+            | States::Moments(_)
+            | States::Distinct(_) => Err(DeltaError::Malformed("numbers for another state")),
+        }?;
+        Ok(own)
     }
 
     /// Appends the state of a group.
@@ -236,7 +278,7 @@ impl Accumulator {
             States::Distinct(values) => count = values.merge(group, count, is_text, reader)?,
         }
         let total = self.counts[group].checked_add(count);
-        self.counts[group] = total.ok_or(DeltaError::Malformed("count beyond 64 bits"))?;
+        self.counts[group] = total.ok_or(TOO_MANY)?;
         Ok(())
     }
 
@@ -297,6 +339,21 @@ impl Accumulator {
             },
         }
     }
+}
+
+/// Adds counts to groups. `add` gets each group, whether it was empty, and the number for it.
+#[inline(never)]
+fn count_each(
+    all: impl Iterator<Item = (usize, (u64, i128))>,
+    counts: &mut [u64],
+    mut add: impl FnMut(usize, bool, i128),
+) -> Result<(), DeltaError> {
+    for (group, (count, value)) in all {
+        let before = counts[group];
+        counts[group] = before.checked_add(count).ok_or(TOO_MANY)?;
+        add(group, before == 0, value);
+    }
+    Ok(())
 }
 
 /// A sum divided by a number, as the nearest float.

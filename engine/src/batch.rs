@@ -2,7 +2,7 @@
 //! payload; only unescaped texts and the plan's literals are in a side buffer.
 
 use crate::types::ColumnType;
-use crate::wire::{Cell, put_bytes, put_int, put_int64};
+use crate::wire::{Cell, put_int, put_int64, put_uint};
 
 /// State of a value in a column.
 pub(crate) const VALUE: u8 = 0;
@@ -100,10 +100,18 @@ pub(crate) struct Texts<'a> {
 }
 
 impl<'a> Texts<'a> {
+    #[inline]
     pub(crate) fn get(&self, (start, end): Span) -> &'a [u8] {
         let (start, end) = (start as usize, end as usize);
         let len = self.payload.len();
         if start < len { &self.payload[start..end] } else { &self.side[start - len..end - len] }
+    }
+
+    /// A text and all that follows it in its buffer.
+    #[inline]
+    pub(crate) fn onwards(&self, (start, _): Span) -> &'a [u8] {
+        let (start, len) = (start as usize, self.payload.len());
+        if start < len { &self.payload[start..] } else { &self.side[start - len..] }
     }
 
     /// The last eight bytes of the payload up to the end of a text of one to eight bytes, and the
@@ -124,6 +132,7 @@ impl<'a> Texts<'a> {
     }
 
     /// Appends a row's value in the encoding of deltas.
+    #[inline(always)]
     pub(crate) fn put(&self, out: &mut Vec<u8>, column: &Column, ty: ColumnType, row: usize) {
         if ty.nullable {
             let present = column.state(row) == VALUE;
@@ -135,7 +144,19 @@ impl<'a> Texts<'a> {
         match &column.values {
             Values::Numbers(values) => put_int64(out, values[row]),
             Values::Wide(values) => put_int(out, values[row]),
-            Values::Texts(spans) => put_bytes(out, self.get(spans[row])),
+            Values::Texts(spans) => {
+                let (start, end) = spans[row];
+                put_uint(out, u64::from(end - start));
+                let (text, len) = (self.onwards(spans[row]), (end - start) as usize);
+                match text.first_chunk::<16>().filter(|chunk| len <= chunk.len()) {
+                    // A copy of a fixed length needs no call.
+                    Some(chunk) => {
+                        out.extend_from_slice(chunk);
+                        out.truncate(out.len() - chunk.len() + len);
+                    }
+                    None => out.extend_from_slice(&text[..len]),
+                }
+            }
         }
     }
 }

@@ -4,6 +4,7 @@
 //! it.
 
 mod columns;
+mod fixed;
 mod value;
 
 use cortado_protocol::limits::RECORD_BYTES;
@@ -18,6 +19,9 @@ use value::ValueProblem;
 /// Above this many columns the reason does not name the exact number, which limits the number of
 /// different reasons.
 const MOST_FIELDS_TOLD: usize = 100;
+
+/// Rows whose fields are found together, as long as all rows are regular.
+const RUN: usize = 64;
 
 /// Why a row is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,6 +167,11 @@ impl<'p> RowSpans<'p> {
         let fields = self.layout.fields;
         let mut rest = &places[..];
         let mut start = 0;
+        while let Some((run, after)) = rest.split_at_checked(RUN * fields)
+            && let Some(next) = self.regular(payload, start, run)
+        {
+            (start, rest) = (next, after);
+        }
         while !rest.is_empty() {
             // Nearly always the next line break ends the last field.
             let row = match rest.split_at_checked(fields) {
@@ -179,6 +188,41 @@ impl<'p> RowSpans<'p> {
             };
             start = self.row(payload, start, row);
         }
+    }
+
+    /// Takes [`RUN`] rows with these separators column by column, and returns where the next row starts.
+    /// Takes nothing unless all of them are records with the right number of fields.
+    fn regular(&mut self, payload: &[u8], start: u32, separators: &[u32]) -> Option<u32> {
+        // A row of one field may be a blank line.
+        let fields = Some(self.layout.fields).filter(|fields| *fields > 1)?;
+        let rows = || separators.chunks_exact(fields);
+        let mut starts = [start; RUN + 1];
+        for (next, row) in starts[1..].iter_mut().zip(rows()) {
+            *next = row[fields - 1].checked_sub(BREAK)? + 1;
+        }
+        let [starts @ .., next] = starts;
+        let breaks: u32 = separators.iter().map(|place| place / BREAK).sum();
+        let is_comment = |start: &u32| self.dialect.is_comment(payload.get(*start as usize));
+        if breaks as usize != RUN
+            || (next - start) as usize > RECORD_BYTES
+            || starts.iter().any(is_comment)
+        {
+            return None;
+        }
+        for (spans, &(field, _)) in self.spans.iter_mut().zip(&self.layout.wanted) {
+            if field == 0 {
+                spans.extend(starts.iter().zip(rows()).map(|(start, row)| (*start, row[0])));
+            } else if field + 1 < fields {
+                spans.extend(rows().map(|row| (row[field - 1] + 1, row[field])));
+            } else {
+                spans.extend(rows().map(|row| {
+                    let (from, end) = (row[field - 1] + 1, row[field] & !BREAK);
+                    (from, end - u32::from(end > from && payload[end as usize - 1] == b'\r'))
+                }));
+            }
+        }
+        self.starts.extend(starts);
+        Some(next)
     }
 
     /// Takes the row that starts at `start` and has these separators; returns where the next row
@@ -275,4 +319,28 @@ fn place(field: &Field, payload: &[u8], dialect: &Dialect, side: &mut Vec<u8>) -
     let start = payload.len() + side.len();
     field.unescape(payload, dialect, side);
     (start as u32, (payload.len() + side.len()) as u32)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn runs_of_rows_are_found_like_single_rows_whatever_stands_among_them(
+            mut lines in prop::collection::vec("a?,b{0,2},c?\r?\n", 0..3 * RUN),
+            odd in prop::collection::vec((any::<usize>(), "#,,\n|,\n\n|,,,\n,\n|[a,\r]{0,5}\n"), 0..3),
+        ) {
+            odd.into_iter().for_each(|(at, line)| lines.insert(at % (lines.len() + 1), line));
+            let payload = lines.concat().into_bytes();
+            let layout = Layout { fields: 3, wanted: vec![(0, 0), (1, 1), (2, 2)] };
+            let dialect = Dialect { comment: Some(b'#'), ..Dialect::default() };
+            let [mut runs, mut single] = [(); 2].map(|()| RowSpans::new(&layout, dialect, 0));
+            runs.without_quotes(&payload, separators(&payload, b','));
+            single.with_quotes(&payload, &mut Vec::new());
+            prop_assert_eq!((runs.starts, runs.spans, runs.problems), (single.starts, single.spans, single.problems));
+        }
+    }
 }

@@ -1,16 +1,17 @@
 //! Folds the deltas of a slot into its state, by an operation that is commutative and associative.
 //! Owners call it once a slot's ledger is complete.
 
-use bytes::Bytes;
-use cortado_protocol::content_hash;
-use hashbrown::HashTable;
-use hashbrown::hash_table::Entry;
+mod keys;
+mod states;
 
+use bytes::Bytes;
+
+use self::keys::{Encoded, Keys};
+use self::states::{Run, States};
 use crate::accumulate::Accumulator;
 use crate::plan::{Plan, Query, Shape, Stage};
-use crate::rows::Rows;
+use crate::rows::{Rows, text_rank};
 use crate::tally::Tally;
-use crate::types::ColumnType;
 use crate::wire::{DeltaError, Reader, put_bytes, put_uint};
 
 /// Folds the deltas of one slot, of all tables, in any order.
@@ -21,21 +22,9 @@ pub struct SlotFold {
     folded: Vec<Tally>,
 }
 
-/// Encoded rows or keys, one after the other.
-#[derive(Default)]
-struct Encoded {
-    bytes: Vec<u8>,
-    ends: Vec<usize>,
-}
-
 struct StageFold {
-    key_types: Vec<ColumnType>,
-    keys: Encoded,
-    /// Hashes of the keys; empty for rows.
-    hashes: Vec<u64>,
-    /// Finds a group by its key; empty for rows.
-    table: HashTable<u32>,
-    states: Vec<Accumulator>,
+    keys: Keys,
+    states: States,
     grouped: bool,
 }
 
@@ -81,8 +70,7 @@ impl SlotFold {
     /// find.
     #[doc(hidden)]
     pub fn plant_float_sums(&mut self) {
-        let states = self.stages.iter_mut().flat_map(|stage| &mut stage.states);
-        states.for_each(Accumulator::plant_float_sums);
+        self.stages.iter_mut().for_each(|stage| stage.states.plant_float_sums());
     }
 
     /// Adds a delta of the table. The ledger makes sure that each delta is added once.
@@ -91,9 +79,13 @@ impl SlotFold {
     /// If the bytes are not a delta of this plan and table. After an error the fold can't be used
     /// any more.
     pub fn add(&mut self, table: usize, delta: &[u8]) -> Result<(), DeltaError> {
+        self.add_with(table, delta, &mut Run::default())
+    }
+
+    fn add_with(&mut self, table: usize, delta: &[u8], run: &mut Run) -> Result<(), DeltaError> {
         let own = self.plan.stages().len();
         for section in sections(delta) {
-            let Section { number, entries, mut content } = section?;
+            let Section { number, entries, content } = section?;
             let owner = match number.checked_sub(own) {
                 None => self.plan.stages()[number].table,
                 Some(keying) => self.plan.keyings().get(keying).ok_or(UNKNOWN_SECTION)?.table,
@@ -106,10 +98,7 @@ impl SlotFold {
             }
             self.folded[number].add(entries, content.0);
             let stage = &mut self.stages[self.plan.stages()[number].into];
-            for _ in 0..entries {
-                stage.add(&mut content)?;
-            }
-            if !content.is_empty() {
+            if !stage.add(entries, content, run)?.is_empty() {
                 return Err(TRAILING);
             }
         }
@@ -131,8 +120,13 @@ impl SlotFold {
                 *groups += entries.min(content.0.len() as u64) as usize;
             }
         }
-        self.stages.iter_mut().zip(groups).for_each(|(stage, groups)| stage.reserve(groups));
-        deltas.iter().try_for_each(|(table, delta)| self.add(*table, delta))
+        for ((stage, groups), folded) in self.stages.iter_mut().zip(groups).zip(&self.folded) {
+            // Where most entries so far were of known groups, a small table fits the caches better.
+            let grows = stage.grouped && 2 * stage.keys.len() as u64 >= folded.entries;
+            stage.keys.expect(if grows { groups } else { 0 });
+        }
+        let mut run = Run::default();
+        deltas.iter().try_for_each(|(table, delta)| self.add_with(*table, delta, &mut run))
     }
 
     /// Bytes of memory that each stage takes.
@@ -165,85 +159,34 @@ impl SlotFold {
     }
 }
 
-impl Encoded {
-    fn len(&self) -> usize {
-        self.ends.len()
-    }
-
-    fn get(&self, at: usize) -> &[u8] {
-        let start = if at == 0 { 0 } else { self.ends[at - 1] };
-        &self.bytes[start..self.ends[at]]
-    }
-
-    fn push(&mut self, bytes: &[u8]) {
-        self.bytes.extend_from_slice(bytes);
-        self.ends.push(self.bytes.len());
-    }
-}
-
 impl StageFold {
     fn new(plan: &Plan, stage: &Stage) -> Self {
         let (states, grouped) = match &stage.shape {
-            Shape::Rows(_) => (Vec::new(), false),
-            Shape::Groups { aggregates, .. } => {
-                (aggregates.iter().map(Accumulator::new).collect(), true)
-            }
+            Shape::Rows(_) => (States::new(&[]), false),
+            Shape::Groups { aggregates, .. } => (States::new(aggregates), true),
         };
-        let key_types = plan.key_types(stage);
-        let (keys, hashes, table) = (Encoded::default(), Vec::new(), HashTable::new());
-        Self { key_types, keys, hashes, table, states, grouped }
+        Self { keys: Keys::new(plan.key_types(stage)), states, grouped }
     }
 
     fn bytes(&self) -> usize {
-        let keys = self.keys.bytes.capacity() + self.keys.ends.capacity() * size_of::<usize>();
-        // A group's number and a byte of its hash, plus the free room of a hash table.
-        let table = self.table.capacity() * (size_of::<u32>() + 1) * 8 / 7;
-        let states: usize = self.states.iter().map(Accumulator::bytes).sum();
-        keys + self.hashes.capacity() * size_of::<u64>() + table + states
+        self.keys.bytes() + self.states.all.iter().map(Accumulator::bytes).sum::<usize>()
     }
 
-    fn reserve(&mut self, groups: usize) {
-        if self.grouped {
-            let hashes = &self.hashes;
-            self.table.reserve(groups, |group| hashes[*group as usize]);
-            self.hashes.reserve(groups);
-            self.keys.ends.reserve(groups);
-        }
-    }
-
-    fn add(&mut self, reader: &mut Reader<'_>) -> Result<(), DeltaError> {
-        if !self.grouped && reader.is_empty() {
-            return Err(DeltaError::Truncated);
-        }
-        let key = reader.values(&self.key_types)?;
-        if !self.grouped {
-            self.keys.push(key);
-            return Ok(());
-        }
-        // The lowest bits chose the slot (`slot_of`), so all its keys have the same ones. A table that began its
-        // search by them would have its groups in a few places.
-        let hash = content_hash(key).rotate_right(32);
-        let (keys, hashes) = (&self.keys, &self.hashes);
-        let equal =
-            |group: &u32| hashes[*group as usize] == hash && keys.get(*group as usize) == key;
-        let group = match self.table.entry(hash, equal, |group| hashes[*group as usize]) {
-            Entry::Occupied(entry) => *entry.get() as usize,
-            Entry::Vacant(entry) => {
-                let group = keys.len();
-                entry.insert(group as u32);
-                self.keys.push(key);
-                self.hashes.push(hash);
-                self.states.iter_mut().for_each(|state| state.resize(group + 1));
-                group
-            }
-        };
-        for state in &mut self.states {
-            state.merge(group, reader)?;
-        }
-        if self.states.is_empty() && self.key_types.is_empty() {
+    /// Adds the entries of a section, and returns what follows them.
+    fn add<'d>(
+        &mut self,
+        entries: u64,
+        mut content: Reader<'d>,
+        run: &mut Run,
+    ) -> Result<Reader<'d>, DeltaError> {
+        if entries > 0 && self.states.all.is_empty() && self.keys.types.is_empty() {
             return Err(DeltaError::Malformed("entry of nothing"));
         }
-        Ok(())
+        if self.grouped {
+            return self.states.merge(&mut self.keys, entries, content, run);
+        }
+        (0..entries).try_for_each(|_| self.keys.add_row(&mut content))?;
+        Ok(content)
     }
 
     /// Appends the rows of a query, in an order that does not depend on the order of deltas.
@@ -287,9 +230,10 @@ impl StageFold {
                 self.query_row(query, at, &mut row);
                 encoded.push(&row);
             }
-            let mut order: Vec<_> = (0..encoded.len()).collect();
-            order.sort_unstable_by(|a, b| encoded.get(*a).cmp(encoded.get(*b)));
-            order.iter().for_each(|at| content.extend_from_slice(encoded.get(*at)));
+            let ranked = (0..encoded.len()).map(|at| (text_rank(encoded.get(at)), encoded.get(at)));
+            let mut order: Vec<_> = ranked.collect();
+            order.sort_unstable();
+            order.iter().for_each(|(_, row)| content.extend_from_slice(row));
             encoded.len()
         };
         put_uint(output, count as u64);
@@ -298,10 +242,10 @@ impl StageFold {
 
     /// The query's columns of a group or row: all keys, then its aggregates.
     fn query_row(&self, query: &Query, at: usize, row: &mut Vec<u8>) {
-        row.extend_from_slice(self.keys.get(at));
-        let keys = self.key_types.len();
+        row.extend_from_slice(self.keys.encoded.get(at));
+        let keys = self.keys.types.len();
         for (place, (_, ty)) in query.base.iter().zip(&query.columns).skip(keys) {
-            self.states[place - keys].finish(at, *ty, row);
+            self.states.all[place - keys].finish(at, *ty, row);
         }
     }
 }

@@ -30,6 +30,7 @@ mod map;
 mod names;
 mod nearest;
 mod number;
+mod partial;
 mod plan;
 mod receipt;
 mod recompute;

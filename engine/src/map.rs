@@ -10,12 +10,12 @@ use cortado_protocol::job::BatchHeader;
 use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::{META_SLOT, Slot};
 
-use crate::accumulate::Accumulator;
 use crate::batch::{Batch, Column, ERROR, VALUE, Values};
 use crate::budget::{MAP_BYTES, MapError, map_bytes};
 use crate::decode::{Decoded, Problem, decode};
 use crate::expr::{Aggregate, Evaluation};
 use crate::group::group_rows;
+use crate::partial::Grouped;
 use crate::plan::{Keying, Layout, Plan, Shape, Stage, slot_of};
 use crate::summary::{BatchSummary, StageCount};
 use crate::tally::Tally;
@@ -180,6 +180,9 @@ fn select(stage: &Stage, evaluation: &Evaluation<'_>, rows: usize) -> Selection 
 /// Initial capacity of a section; most grow beyond it.
 const SECTION_BYTES: usize = 256;
 
+/// Groups whose entries are written together, column by column.
+const RUN: usize = 64;
+
 /// All deltas together are larger than an entry.
 struct Full;
 
@@ -199,11 +202,25 @@ impl Sections {
 
     /// Appends an entry with its key to the open section of the key's slot.
     fn put(&mut self, key: &[u8], rest: impl FnOnce(&mut Vec<u8>)) -> Result<(), Full> {
-        let slot = slot_of(key, self.slots.len());
+        self.put_in(self.slot(key), key, rest)
+    }
+
+    #[inline]
+    fn slot(&self, key: &[u8]) -> Slot {
+        slot_of(key, self.slots.len())
+    }
+
+    #[inline]
+    fn put_in(
+        &mut self,
+        slot: Slot,
+        start: &[u8],
+        rest: impl FnOnce(&mut Vec<u8>),
+    ) -> Result<(), Full> {
         let (_, section, entries) = &mut self.slots[usize::from(slot.0)];
         *entries += 1;
         let before = section.len();
-        section.extend_from_slice(key);
+        section.extend_from_slice(start);
         rest(section);
         self.bytes += section.len() - before;
         if self.bytes > ENTRY_BYTES { Err(Full) } else { Ok(()) }
@@ -256,6 +273,7 @@ fn put_rows(
     Ok(())
 }
 
+#[inline(never)]
 fn put_groups(
     rows: &[u32],
     keys: &[&Column],
@@ -266,22 +284,33 @@ fn put_groups(
 ) -> Result<(), Full> {
     let texts = evaluation.texts();
     let groups = group_rows(rows, keys, texts);
-    let mut states: Vec<_> = aggregates.iter().map(Accumulator::new).collect();
-    for (state, aggregate) in states.iter_mut().zip(aggregates) {
-        state.resize(groups.first_row.len());
+    let grouped = Grouped::new(rows, &groups.of_row, groups.first_row.len());
+    let partial = |aggregate: &Aggregate| {
         let column = aggregate.arg.map(|node| evaluation.column(node));
         let order = aggregate.order.map(|order| evaluation.column(order.node));
-        state.update(rows, &groups.of_row, column, order, texts);
-    }
-    let mut key_bytes = Vec::new();
-    for (group, &row) in groups.first_row.iter().enumerate() {
-        key_bytes.clear();
+        grouped.aggregate(aggregate, column, order, texts)
+    };
+    let states: Vec<_> = aggregates.iter().map(partial).collect();
+    let mut entries = vec![Vec::new(); RUN.min(groups.first_row.len())];
+    let mut slots = Vec::new();
+    for (run, rows) in groups.first_row.chunks(RUN).enumerate() {
+        let entries = &mut entries[..rows.len()];
         for (key, ty) in keys.iter().zip(types) {
-            texts.put(&mut key_bytes, key, *ty, row as usize);
+            let mut bytes = 0;
+            for (entry, row) in entries.iter_mut().zip(rows) {
+                texts.put(entry, key, *ty, *row as usize);
+                bytes += entry.len();
+            }
+            if bytes > ENTRY_BYTES {
+                return Err(Full);
+            }
         }
-        sections.put(&key_bytes, |section| {
-            states.iter().for_each(|state| state.encode(group, section));
-        })?;
+        slots.extend(entries.iter().map(|key| sections.slot(key)));
+        states.iter().for_each(|state| grouped.encode(state, run * RUN, entries));
+        for (entry, slot) in entries.iter_mut().zip(slots.drain(..)) {
+            sections.put_in(slot, entry, |_| ())?;
+            entry.clear();
+        }
     }
     Ok(())
 }

@@ -44,18 +44,32 @@ pub(crate) const fn are_digits(values: u64) -> bool {
     (values | values.wrapping_add(0x7676_7676_7676_7676)) & 0x8080_8080_8080_8080 == 0
 }
 
+/// Turns the digits in the last `len` of these bytes, 1 to 8, into their values, and the bytes before them into
+/// zeros.
+#[inline]
+pub(crate) fn digit_values(eight: [u8; 8], len: usize) -> u64 {
+    const ZEROS: u64 = u64::from_le_bytes([b'0'; 8]);
+    (u64::from_le_bytes(eight) ^ ZEROS) & u64::MAX << (64 - 8 * len as u32)
+}
+
+/// The number that has these eight [`digit_values`].
+#[inline]
+pub(crate) fn from_digits(digits: u64) -> i64 {
+    let pairs = digits * 10 + (digits >> 8);
+    let value = ((pairs & 0x0000_00ff_0000_00ff).wrapping_mul(0x000f_4240_0000_0064))
+        .wrapping_add((pairs >> 16 & 0x0000_00ff_0000_00ff).wrapping_mul(0x0000_2710_0000_0001));
+    i64::from((value >> 32) as u32)
+}
+
 /// Reads a decimal of digits and at most one `POINT`, as nearly every field is. The field is the last
 /// `len` of these eight bytes, 1 to 8. It reads all digits at once, within a word, since loops over
 /// a varying number of bytes are mispredicted (Lemire, "Quickly parsing eight digits", 2018).
 /// `None` if only [`parse_decimal`] can tell what the field is.
 #[inline]
 pub(crate) fn parse_eight<const POINT: u8>(eight: [u8; 8], len: usize, scale: u8) -> Option<i64> {
-    const ZEROS: u64 = u64::from_le_bytes([b'0'; 8]);
     const LOW: u64 = 0x7f7f_7f7f_7f7f_7f7f;
     let points = u64::from_le_bytes([POINT ^ b'0'; 8]);
-    // Turns digits into their values, and the bytes before the field into zeros.
-    let before = 64 - 8 * len as u32;
-    let mut digits = ((u64::from_le_bytes(eight) ^ ZEROS) >> before) << before;
+    let mut digits = digit_values(eight, len);
     let other = digits ^ points;
     let points = !(((other & LOW) + LOW) | other | LOW);
     let mut fraction = 0;
@@ -71,11 +85,7 @@ pub(crate) fn parse_eight<const POINT: u8>(eight: [u8; 8], len: usize, scale: u8
     if !are_digits(digits) || alone {
         return None;
     }
-    let pairs = digits * 10 + (digits >> 8);
-    let value = ((pairs & 0x0000_00ff_0000_00ff).wrapping_mul(0x000f_4240_0000_0064))
-        .wrapping_add((pairs >> 16 & 0x0000_00ff_0000_00ff).wrapping_mul(0x0000_2710_0000_0001))
-        >> 32;
-    let value = i64::from(value as u32);
+    let value = from_digits(digits);
     match u32::from(scale).checked_sub(fraction) {
         Some(missing) if missing <= 10 => Some(value * 10i64.pow(missing)),
         // A whole number exported as `1038745.0`.

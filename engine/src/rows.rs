@@ -10,11 +10,19 @@ use hashbrown::hash_table::Entry;
 use crate::batch::{Column, ERROR, NULL, VALUE, Values};
 use crate::group::mix;
 use crate::plan::{Order, Top};
-use crate::types::{ColumnType, Type};
+use crate::types::ColumnType;
 use crate::wire::{DeltaError, Reader, check_text, put_bytes, put_int};
 
 /// With more rows per group than this, selecting the best is not cheaper than sorting all.
 const MANY: u64 = 64;
+
+/// A number that orders texts as their first 16 bytes do.
+pub(crate) fn text_rank(text: &[u8]) -> u128 {
+    let mut first = [0; 16];
+    let length = text.len().min(first.len());
+    first[..length].copy_from_slice(&text[..length]);
+    u128::from_be_bytes(first)
+}
 
 #[derive(Clone, Debug, Default)]
 struct RowColumn {
@@ -211,7 +219,7 @@ impl Rows {
     }
 
     fn sort(&self, places: Vec<usize>, order: &[Order]) -> Vec<usize> {
-        let rank = |row| order.first().map_or((false, 0), |first| self.rank(first, row));
+        let rank = |row| order.first().map_or(0, |first| self.rank(first, row));
         let mut places: Vec<_> = places.into_iter().map(|row| (rank(row), row)).collect();
         places.sort_unstable_by(|(rank_a, a), (rank_b, b)| {
             rank_a
@@ -224,26 +232,17 @@ impl Rows {
 
     /// A number that orders rows as the column does, wherever the numbers of two rows differ: then
     /// most comparisons of a sort need not read the rows.
-    fn rank(&self, order: &Order, row: usize) -> (bool, u64) {
+    fn rank(&self, order: &Order, row: usize) -> u128 {
         let values = &self.columns[order.column];
         if values.nulls[row] {
-            return (true, 0);
+            return u128::MAX;
         }
         let rank = if self.types[order.column].ty.is_text() {
-            let text = values.text(row);
-            let mut first = [0; 8];
-            let length = text.len().min(8);
-            first[..length].copy_from_slice(&text[..length]);
-            u64::from_be_bytes(first)
+            text_rank(values.text(row))
         } else {
-            let number = values.numbers[row];
-            // Nearly all UUIDs are beyond 64 bits, and most differ in the higher ones.
-            let is_uuid = self.types[order.column].ty == Type::Uuid;
-            let number = if is_uuid { number >> 64 } else { number };
-            let clamped = number.clamp(i128::from(i64::MIN), i128::from(i64::MAX)) as i64;
-            clamped.cast_unsigned() ^ 1 << 63
+            values.numbers[row].cast_unsigned() ^ 1 << 127
         };
-        (false, if order.descending { !rank } else { rank })
+        if order.descending { !rank } else { rank }
     }
 
     /// The indices of all rows that can be among the top: those with fewer than `n` better rows in

@@ -31,9 +31,29 @@ pub enum DeltaError {
     Having(usize),
 }
 
-/// Appends an unsigned varint.
-#[inline]
-pub(crate) fn put_uint(out: &mut Vec<u8>, mut value: u64) {
+/// The bits of eight bytes of a varint that say that another byte follows.
+const MORE: u64 = 0x8080_8080_8080_8080;
+
+/// Appends an unsigned varint. Up to eight bytes are made within a word: the end of a loop over them could
+/// not be predicted.
+#[inline(always)]
+pub(crate) fn put_uint(out: &mut Vec<u8>, value: u64) {
+    if value < 0x80 {
+        return out.push(value as u8);
+    }
+    if value >> 56 != 0 {
+        return put_long(out, value);
+    }
+    let word = (value & 0x0fff_ffff) | (value >> 28) << 32;
+    let word = (word & 0x0000_3fff_0000_3fff) | (word & 0x0fff_c000_0fff_c000) << 2;
+    let word = (word & 0x007f_007f_007f_007f) | (word & 0x3f80_3f80_3f80_3f80) << 1;
+    let unused = word.leading_zeros() / 8;
+    out.extend_from_slice(&(word | MORE >> 8 >> (8 * unused)).to_le_bytes());
+    out.truncate(out.len() - unused as usize);
+}
+
+#[inline(never)]
+fn put_long(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
         value >>= 7;
@@ -42,7 +62,7 @@ pub(crate) fn put_uint(out: &mut Vec<u8>, mut value: u64) {
 }
 
 /// Appends a signed varint.
-#[inline]
+#[inline(always)]
 pub(crate) fn put_int(out: &mut Vec<u8>, value: i128) {
     match i64::try_from(value) {
         Ok(value) => put_int64(out, value),
@@ -51,11 +71,18 @@ pub(crate) fn put_int(out: &mut Vec<u8>, value: i128) {
 }
 
 /// Appends a signed varint, with the same bytes as [`put_int`].
-#[inline]
+#[inline(always)]
 pub(crate) fn put_int64(out: &mut Vec<u8>, value: i64) {
     put_uint(out, ((value << 1) ^ (value >> 63)).cast_unsigned());
 }
 
+/// The signed number that the value of a varint stands for.
+#[inline]
+pub(crate) fn signed(value: u64) -> i128 {
+    i128::from((value >> 1) as i64 ^ -((value & 1) as i64))
+}
+
+#[inline(never)]
 fn put_wide(out: &mut Vec<u8>, value: i128) {
     let mut rest = ((value << 1) ^ (value >> 127)) as u128;
     while rest >= 0x80 {
@@ -128,13 +155,60 @@ impl<'a> Reader<'a> {
         self.0.is_empty()
     }
 
+    #[inline]
     pub(crate) fn byte(&mut self) -> Result<u8, DeltaError> {
         let (&first, rest) = self.0.split_first().ok_or(DeltaError::Truncated)?;
         self.0 = rest;
         Ok(first)
     }
 
+    /// Reads a varint within a word. Reads nothing if it has more than eight bytes, or has several and is
+    /// too near the end for that.
+    #[inline(always)]
+    pub(crate) fn short(&mut self) -> Option<u64> {
+        if let [first @ ..0x80, rest @ ..] = self.0 {
+            self.0 = rest;
+            return Some(u64::from(*first));
+        }
+        let word = u64::from_le_bytes(*self.0.first_chunk()?);
+        let ends = !word & MORE;
+        if ends == 0 {
+            return None;
+        }
+        self.0 = &self.0[ends.trailing_zeros() as usize / 8 + 1..];
+        let word = word & (ends ^ (ends - 1));
+        let word = (word & 0x007f_007f_007f_007f) | (word & 0x7f00_7f00_7f00_7f00) >> 1;
+        let word = (word & 0x0000_3fff_0000_3fff) | (word & 0x3fff_0000_3fff_0000) >> 2;
+        Some((word & 0x0fff_ffff) | (word >> 32) << 28)
+    }
+
+    #[inline(always)]
     pub(crate) fn uint(&mut self) -> Result<u64, DeltaError> {
+        match self.short() {
+            Some(value) => Ok(value),
+            None => self.aside(Self::any_uint),
+        }
+    }
+
+    #[inline(always)]
+    pub(crate) fn int(&mut self) -> Result<i128, DeltaError> {
+        match self.short() {
+            Some(value) => Ok(signed(value)),
+            None => self.aside(Self::any_int),
+        }
+    }
+
+    /// Reads with a copy, so that this reader can stay in registers.
+    #[inline(always)]
+    fn aside<T>(&mut self, read: fn(&mut Self) -> T) -> T {
+        let mut copy = *self;
+        let value = read(&mut copy);
+        *self = copy;
+        value
+    }
+
+    #[inline(never)]
+    fn any_uint(&mut self) -> Result<u64, DeltaError> {
         let mut value = 0u64;
         for shift in (0..64).step_by(7) {
             let byte = self.byte()?;
@@ -149,7 +223,8 @@ impl<'a> Reader<'a> {
         Err(DeltaError::Malformed("number beyond 64 bits"))
     }
 
-    pub(crate) fn int(&mut self) -> Result<i128, DeltaError> {
+    #[inline(never)]
+    fn any_int(&mut self) -> Result<i128, DeltaError> {
         let mut value = 0u128;
         for shift in (0..128).step_by(7) {
             let byte = self.byte()?;
@@ -190,6 +265,7 @@ impl<'a> Reader<'a> {
         i64::try_from(self.int()?).map_err(|_| DeltaError::Malformed("number beyond 64 bits"))
     }
 
+    #[inline(always)]
     pub(crate) fn take(&mut self, len: u64) -> Result<&'a [u8], DeltaError> {
         let len = usize::try_from(len).map_err(|_| DeltaError::Truncated)?;
         let (bytes, rest) = self.0.split_at_checked(len).ok_or(DeltaError::Truncated)?;
@@ -197,6 +273,7 @@ impl<'a> Reader<'a> {
         Ok(bytes)
     }
 
+    #[inline(always)]
     pub(crate) fn bytes(&mut self) -> Result<&'a [u8], DeltaError> {
         let len = self.uint()?;
         self.take(len)
@@ -215,13 +292,28 @@ impl<'a> Reader<'a> {
     /// The encoded bytes of the next values, which have these types. Bytes that this accepts can be
     /// read again without an error.
     pub(crate) fn values(&mut self, types: &[ColumnType]) -> Result<&'a [u8], DeltaError> {
+        self.values_with(types, check_text)
+    }
+
+    /// Like [`Reader::values`], but texts need not be UTF-8.
+    #[inline(always)]
+    pub(crate) fn skip_values(&mut self, types: &[ColumnType]) -> Result<&'a [u8], DeltaError> {
+        self.values_with(types, |_| Ok(()))
+    }
+
+    #[inline(always)]
+    fn values_with(
+        &mut self,
+        types: &[ColumnType],
+        check: impl Fn(&[u8]) -> Result<(), DeltaError>,
+    ) -> Result<&'a [u8], DeltaError> {
         let before = self.0;
         for column in types {
             if column.nullable && !self.present()? {
                 continue;
             }
             if column.ty.is_text() {
-                check_text(self.bytes()?)?;
+                check(self.bytes()?)?;
             } else {
                 self.int()?;
             }
@@ -230,6 +322,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The byte before a value that may be null.
+    #[inline(always)]
     pub(crate) fn present(&mut self) -> Result<bool, DeltaError> {
         match self.byte()? {
             0 => Ok(false),
@@ -241,6 +334,9 @@ impl<'a> Reader<'a> {
 
 /// Checks that a text from elsewhere is UTF-8, as columns guarantee.
 pub(crate) fn check_text(text: &[u8]) -> Result<(), DeltaError> {
+    if text.is_ascii() {
+        return Ok(());
+    }
     match simdutf8::basic::from_utf8(text) {
         Ok(_) => Ok(()),
         Err(_) => Err(DeltaError::Malformed("text is not UTF-8")),
@@ -265,6 +361,20 @@ mod tests {
             prop_assert_eq!(reader.uint().unwrap(), unsigned);
             prop_assert_eq!(reader.bytes().unwrap(), &tail[..]);
             prop_assert!(reader.is_empty());
+        }
+
+        #[test]
+        fn numbers_within_a_word_have_the_bytes_of_all_others(value: u64, tail: [u8; 8]) {
+            for value in (0..64).flat_map(|bit| [value >> bit, 1 << bit, (1 << bit) - 1]) {
+                let (mut out, mut expected) = (Vec::new(), Vec::new());
+                put_uint(&mut out, value);
+                put_long(&mut expected, value);
+                prop_assert_eq!(&out, &expected);
+                out.extend(tail);
+                let mut reader = Reader(&out);
+                prop_assert_eq!((reader.uint(), reader.0), (Ok(value), &tail[..]));
+                prop_assert_eq!(Reader(&out).int(), Reader(&out).any_int());
+            }
         }
 
         #[test]

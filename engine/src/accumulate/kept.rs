@@ -6,7 +6,7 @@ use crate::wire::Cell;
 /// A number or a text for each group.
 pub(super) struct Kept {
     is_text: bool,
-    numbers: Vec<i128>,
+    pub(super) numbers: Vec<i128>,
     texts: Vec<Box<[u8]>>,
     /// Bytes of all texts.
     text_bytes: usize,

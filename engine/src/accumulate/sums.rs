@@ -23,6 +23,7 @@ impl Sums {
     }
 
     /// Adds `carry * 2^128 + value` to a sum.
+    #[inline]
     pub(super) fn add(&mut self, group: usize, carry: i64, value: i128) {
         let (sum, over) = self.numbers[group].overflowing_add(value);
         self.numbers[group] = sum;

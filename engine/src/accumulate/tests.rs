@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::batch::Values;
 use crate::expr::{AggregateKind, RowOrder};
 
 /// The state of one group with these values and their places in an order.

@@ -1,5 +1,6 @@
 //! Reads one column of a batch: from texts to values.
 
+use super::fixed;
 use super::value::ValueProblem;
 use crate::batch::{Column, NULL, Span, Texts, VALUE, Values};
 use crate::csv::Dialect;
@@ -54,6 +55,9 @@ impl ColumnReader<'_> {
         let converted = self.files.is_converted();
         match &self.files.null {
             None if !converted => {
+                if let Some(values) = self.fixed(&spans, texts) {
+                    return Column { values: Values::Numbers(values), states: Vec::new() };
+                }
                 self.values(spans, texts, valid_utf8, |span: Span| span.0 == span.1, on_problem)
             }
             words => {
@@ -75,6 +79,14 @@ impl ColumnReader<'_> {
                 self.values(spans, texts, valid_utf8, is_null, on_problem)
             }
         }
+    }
+
+    /// The numbers of a column of [`fixed`] form, if all fit its type.
+    fn fixed(self, spans: &[Span], texts: Texts<'_>) -> Option<Vec<i64>> {
+        let (point, scale) = (self.files.spelling().decimal, self.column.ty.ty.scale()?);
+        let values = fixed::read(texts.payload, spans, point, scale)?;
+        let limit = 10i64.checked_pow(u32::from(self.column.digits));
+        limit.is_none_or(|limit| values.iter().all(|value| *value < limit)).then_some(values)
     }
 
     fn trimmed(self, span: Span, texts: Texts<'_>) -> Span {

@@ -98,6 +98,7 @@ pub(crate) struct Join {
 
 /// The slot of a key: `xxh3(key) % slots`.
 #[must_use]
+#[inline]
 pub fn slot_of(key: &[u8], slots: usize) -> Slot {
     let (hash, slots) = (content_hash(key), slots.max(1) as u64);
     // The mask gives the same for powers of two, which are usual, without a division for each row.
