@@ -12,6 +12,8 @@ use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 const FREE_BYTES: u64 = 64 << 20;
 /// Most unpacked bytes for each packed one. Exports reach some hundreds at most.
 const MOST_RATIO: u64 = 900;
+/// Packed bytes that are read at once.
+const READ_BYTES: usize = 128 << 10;
 /// Most memory of the window of a zstd or xz archive.
 const WINDOW_BYTES: u64 = 128 << 20;
 
@@ -43,7 +45,7 @@ pub(super) fn open(
     raw: impl Read + Send + 'static,
     consumed: &Arc<AtomicU64>,
 ) -> io::Result<Box<dyn Read + Send>> {
-    let raw = BufReader::with_capacity(64 << 10, raw);
+    let raw = BufReader::with_capacity(READ_BYTES, raw);
     let unpacked: Box<dyn Read + Send> = match compression {
         Compression::None => return Ok(Box::new(raw)),
         Compression::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(raw)),

@@ -165,7 +165,7 @@ impl Source {
     pub(super) fn read(&mut self, buffer: &mut Vec<u8>, most: u64) -> Result<usize, Error> {
         let read = match &mut self.reader {
             Reader::Plain(file) => file.take(most).read_to_end(buffer),
-            Reader::Other(reader) => reader.take(most).read_to_end(buffer),
+            Reader::Other(reader) => append(reader, buffer, most as usize),
         };
         read.map_err(|source| failed(&self.path, source))
     }
@@ -187,6 +187,28 @@ impl Source {
             Reader::Other(_) => Some(self.consumed.load(Ordering::Relaxed)),
         }
     }
+}
+
+/// Appends up to `most` bytes. `read_to_end` would ask for small pieces first, and a decompressor copies its
+/// window after each piece.
+fn append(reader: &mut impl Read, buffer: &mut Vec<u8>, most: usize) -> io::Result<usize> {
+    /// Fits the processor's caches, from its zeroing until it is filled.
+    const PIECE_BYTES: usize = 256 << 10;
+    let (start, mut end) = (buffer.len(), buffer.len());
+    let outcome = loop {
+        if end - start == most {
+            break Ok(most);
+        }
+        buffer.resize(end + PIECE_BYTES.min(most - (end - start)), 0);
+        match reader.read(&mut buffer[end..]) {
+            Ok(0) => break Ok(end - start),
+            Ok(read) => end += read,
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => break Err(error),
+        }
+    };
+    buffer.truncate(end);
+    outcome
 }
 
 /// The text of unpacked bytes, and its encoding: a byte-order mark tells it, and is left out.
