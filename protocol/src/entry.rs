@@ -194,20 +194,28 @@ impl Entry {
     /// Length of the bytes that [`Entry::encode`] returns.
     #[must_use]
     pub fn encoded_len(&self) -> usize {
-        let head =
-            postcard::to_stdvec(&self.head).expect("an entry head has no unserializable type");
-        4 + head.len() + self.data.len()
+        self.head.begin(0).len() + self.data.len()
     }
 
     /// The bytes for the wire and for the log.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        let head =
-            postcard::to_stdvec(&self.head).expect("an entry head has no unserializable type");
-        let mut bytes = BytesMut::with_capacity(4 + head.len() + self.data.len());
-        bytes.put_u32_le(head.len() as u32);
-        bytes.put_slice(&head);
+        let mut bytes = self.head.begin(self.data.len());
         bytes.put_slice(&self.data);
+        bytes.freeze()
+    }
+
+    /// The bytes of [`Entry::restrict`], with one copy of the deltas instead of two.
+    #[must_use]
+    pub fn encode_slots(&self, slots: SlotSet) -> Bytes {
+        let head = self.head.restrict(slots);
+        self.append_deltas(head.begin(head.data_len() as usize), slots)
+    }
+
+    fn append_deltas(&self, mut bytes: BytesMut, slots: SlotSet) -> Bytes {
+        for (_, delta) in self.deltas().filter(|(slot, _)| slots.contains(*slot)) {
+            bytes.put_slice(&delta);
+        }
         bytes.freeze()
     }
 
@@ -265,15 +273,22 @@ impl Entry {
         if kept == self.head.slots {
             return self.clone();
         }
-        let mut data = BytesMut::new();
-        for (_, delta) in self.deltas().filter(|(slot, _)| kept.contains(*slot)) {
-            data.put_slice(&delta);
-        }
-        Self { head: self.head.restrict(slots), data: data.freeze() }
+        let head = self.head.restrict(slots);
+        let data = self.append_deltas(BytesMut::with_capacity(head.data_len() as usize), kept);
+        Self { head, data }
     }
 }
 
 impl EntryHead {
+    /// The beginning of an encoded entry, with room for so many bytes of data.
+    fn begin(&self, room: usize) -> BytesMut {
+        let head = postcard::to_stdvec(self).expect("an entry head has no unserializable type");
+        let mut bytes = BytesMut::with_capacity(4 + head.len() + room);
+        bytes.put_u32_le(head.len() as u32);
+        bytes.put_slice(&head);
+        bytes
+    }
+
     /// Reads the head of an encoded entry, whether the data follows it or not.
     ///
     /// # Errors

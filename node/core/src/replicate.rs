@@ -7,13 +7,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use bytes::Bytes;
 use cortado_engine::mebi;
 use cortado_protocol::client::{BatchOutcome, ClientError, ErrorKind};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::expiry::Reason;
+use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::peer::{NotStored, PeerMessage};
-use cortado_protocol::{EntryKey, JobId, LogId, NodeId, SlotSet};
+use cortado_protocol::{Edge, EntryKey, JobId, LogId, NodeId, SlotSet};
 
 use crate::config::PlantedBug;
 use crate::facts::Facts;
@@ -90,8 +92,13 @@ impl Outstanding {
 
 fn conflict(key: EntryKey) -> ClientError {
     let number = key.number;
-    let message =
-        format!("batch {number} was recorded before with other content; did the dataset change?");
+    let message = if key.edge.is_publisher()
+        || key.edge == Edge::JOB && JobEntry::is_of_publisher(number)
+    {
+        "other content was recorded before under this publisher's name: use another name".to_owned()
+    } else {
+        format!("batch {number} was recorded before with other content; did the dataset change?")
+    };
     ClientError::new(ErrorKind::Conflict, message)
 }
 
@@ -145,13 +152,17 @@ impl Replicator {
         let placement = facts.placement(key.job);
         let Some(outstanding) = self.outstanding.get_mut(&key) else { return };
         outstanding.sent_at = facts.now;
+        // With no more nodes than replicas, all owners get the same bytes.
+        let mut encoded = (SlotSet::EMPTY, Bytes::new());
         for (owner, slots) in &placement.by_owner {
             let sent = outstanding.sent.entry(*owner).or_default();
             let wanted = slots.and(outstanding.entry.head.slots).minus(*sent);
             if !wanted.is_empty() {
                 *sent = sent.or(wanted);
-                let bytes = outstanding.entry.restrict(wanted).encode();
-                out.send_with(*owner, PeerMessage::Store, bytes);
+                if encoded.0 != wanted {
+                    encoded = (wanted, outstanding.entry.encode_slots(wanted));
+                }
+                out.send_with(*owner, PeerMessage::Store, encoded.1.clone());
             }
         }
     }
@@ -350,11 +361,10 @@ fn check_size(entry: &Entry) -> Result<(), ClientError> {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
+    use cortado_protocol::Slot;
     use cortado_protocol::entry::Source;
     use cortado_protocol::expiry::Forgotten;
     use cortado_protocol::peer::RosterNews;
-    use cortado_protocol::{Edge, Slot};
 
     use super::*;
     use crate::effect::Effect;
