@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use tests::cluster::{Cluster, Coffee, Shape, job_id, path_text, uploaded_percent, wait_for};
+use tests::cluster::{
+    Cluster, Coffee, Shape, job_id, path_text, plain_events, short_windows, uploaded_percent,
+    wait_for,
+};
 
 /// Time limit in seconds for both sides of a cut to mark the other side as down.
 const KNOWN: u64 = 20;
@@ -163,6 +166,38 @@ fn alone_a_node_promises_nothing_and_says_what_it_waits_for() {
     }
     let _ = cluster.run_coffee(data.dir(), &second, "second").run().ok();
     data.check(&cluster, &second, "second");
+}
+
+/// Each side took the publisher for a new one and acknowledged its batch 0, and only one of them counted.
+#[test]
+fn a_publisher_that_starts_on_both_sides_of_a_cut_waits_and_loses_no_event() {
+    let cluster = Cluster::up_for_trouble(4);
+    cluster.start_stream(&short_windows());
+    cluster.await_moves();
+    // Each side has an owner of the stream's log, and enough nodes to acknowledge.
+    let groups = [names(&[1, 2]), names(&[3, 4])];
+    cut(&cluster, &groups);
+    await_groups(&cluster, &groups, KNOWN);
+    let publish = |node: &str| {
+        let (file, events) = (cluster.path(&format!("{node}.ndjson")), plain_events(node, 0));
+        std::fs::write(&file, (0..100).map(|n| events.event(n).line + "\n").collect::<String>())
+            .unwrap();
+        let from = ["--from", &path_text(&file), "--connect", &cluster.address(node)];
+        cluster.cortado(&["events", "publish", "--publisher", "p"]).args(&from)
+    };
+    let sides = ["node-1", "node-3"];
+    for running in sides.map(|node| publish(node).args(&["--timeout", "5"]).spawn()) {
+        let _ = running.wait().exits(5, &["publishers can't start"]);
+    }
+    heal(&cluster, "two and two");
+    for (node, events) in sides.into_iter().zip([100, 200]) {
+        let _ = publish(node).run().ok();
+        wait_for("its events to count", 30, || {
+            let status = cluster.json(&["events", "status"]);
+            let has_ended = status["publishers"].as_array()?.iter().all(|of| of["ended"] == true);
+            (has_ended && status["events"]["counted"] == events).then_some(())
+        });
+    }
 }
 
 #[test]

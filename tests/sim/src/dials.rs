@@ -119,8 +119,7 @@ pub struct Dials {
     pub schemas: Vec<Duration>,
     /// Whether the clocks of most publishers are wrong.
     pub wrong_clocks: bool,
-    /// Whether the clocks of publishers run. It is not drawn: during a cut a publisher that is started twice may be
-    /// opened on both sides, with two times, and then it can't publish any more (seeds 571 and 970).
+    /// Whether the clocks of publishers run. Then a publisher that is started twice is opened with two times.
     pub running_clocks: bool,
     /// When clients send the dead letters of the stream again.
     pub replays: Vec<Duration>,
@@ -288,6 +287,7 @@ impl Dials {
             rests: rests(seed),
             schemas: schemas(seed),
             wrong_clocks: wrong_clocks(seed),
+            running_clocks: StdRng::seed_from_u64(seed ^ 0x7_1c5).random_bool(0.5),
             replays: replays(seed),
             stop: stop(seed),
             task_ms: task_ms(seed),

@@ -8,6 +8,7 @@ use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobEntry, JobSpec, Manifest};
 use cortado_protocol::limits::{BATCHES, JOBS_PER_ANSWER};
 use cortado_protocol::rights::{Caller, Right};
+use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{Edge, JobId, SlotSet};
 
 use super::catch_up::{finds_all, not_found};
@@ -116,6 +117,15 @@ impl Answers {
             ClientRequest::Stream(..) if !brief.is_stream() => {
                 let message = format!("job {job} is no stream");
                 answer(out, origin, ClientResponse::error(ErrorKind::BadInput, message));
+            }
+            ClientRequest::Stream(_, request) if takes_numbers(&request) && !finds_all(facts) => {
+                let message = format!(
+                    "{} of {} nodes are away, and may have acknowledged what the others lack: publishers \
+                     can't start and schemas can't change until more are back (or cortado forget NODE)",
+                    facts.away(),
+                    facts.expected_members()
+                );
+                answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
             }
             ClientRequest::Stream(_, request) => {
                 return Next::Stream { origin, job, request: Box::new(request) };
@@ -268,6 +278,18 @@ fn list(
         let _ = table.missing.split_off(MISSING_IN_LISTS);
     }
     jobs
+}
+
+/// Whether a request takes the next generation or schema set of a stream, or asks for the next batch number. If
+/// both sides of a cut answered it, they would acknowledge different entries under one number.
+fn takes_numbers(request: &StreamRequest) -> bool {
+    // Set 0 is a part of the stream's start.
+    matches!(
+        request,
+        StreamRequest::Open(_)
+            | StreamRequest::PutSchemas { set: 1.., .. }
+            | StreamRequest::Coverage { whole: false, .. }
+    )
 }
 
 fn no_such_table() -> ClientError {

@@ -30,6 +30,9 @@ struct Flags {
     /// With the faults of each seed, one job whose files and headers fill a frame.
     #[arg(long, conflicts_with = "one")]
     large: bool,
+    /// Only the seeds that have a stream, about a third.
+    #[arg(long, conflicts_with_all = ["one", "large"])]
+    streams: bool,
     /// Put a fault into the program itself, to see whether it is found.
     #[arg(long, value_parser = parse_bug, value_name = "BUG")]
     plant: Option<PlantedBug>,
@@ -173,6 +176,9 @@ fn run_all(flags: &Flags, limit: Duration) -> Result<BTreeMap<u64, Outcome>, Fai
             let seed = next.fetch_add(1, Ordering::Relaxed);
             if seed >= flags.seeds.end {
                 return;
+            }
+            if flags.streams && Dials::drawn(seed).publishers == 0 {
+                continue;
             }
             match run(seed, flags, limit) {
                 Ok(outcome) => drop(locked(&outcomes).insert(seed, outcome)),
