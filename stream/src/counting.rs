@@ -17,7 +17,7 @@ use crate::texts::Texts;
 const KEY_BYTES: usize = 1_024;
 
 /// The texts by which the events of a batch are counted.
-pub(crate) struct Counting<'p> {
+pub struct Counting<'p> {
     plan: &'p StreamPlan,
     texts: Texts,
     /// The relevant fields of an event, each with a separator behind it, and the place in `all`.
@@ -29,13 +29,18 @@ pub(crate) struct Counting<'p> {
 }
 
 impl<'p> Counting<'p> {
-    pub(crate) fn new(plan: &'p StreamPlan) -> Self {
+    /// Without any event.
+    #[must_use]
+    pub fn new(plan: &'p StreamPlan) -> Self {
         let (texts, found) = (Texts::default(), HashMap::new());
         Self { plan, texts, found, all: Vec::new(), fields: String::new() }
     }
 
     /// The number of the texts by which an event is counted.
-    pub(crate) fn of(&mut self, event: Node<'_>) -> Result<u32, (Kind, Invalid)> {
+    ///
+    /// # Errors
+    /// If the event lacks one of them.
+    pub fn of(&mut self, event: Node<'_>) -> Result<u32, (Kind, Invalid)> {
         self.fields.clear();
         let is_whole = add_fields(&mut self.fields, self.plan, event).is_some();
         if let Some(found) = self.found.get(&self.fields).filter(|_| is_whole) {
@@ -104,35 +109,46 @@ fn texts_of<'e>(
     plan: &StreamPlan,
     at: impl Fn(&[String]) -> Option<Plain<'e>>,
 ) -> Result<(Vec<String>, Vec<String>), (Kind, Invalid)> {
-    let wanted_at = |path: &[String]| wanted(at(path), path);
+    let add = |to: &mut String, path: &[String]| add_wanted(to, at(path), path);
     let mut keys = Vec::new();
     for path in plan.windows().iter().flat_map(|window| &window.group_by) {
-        keys.push(wanted_at(path)?);
+        let mut key = String::new();
+        add(&mut key, path)?;
+        keys.push(key);
     }
     let mut paths = Vec::new();
     for (number, rollup) in plan.rollups().iter().enumerate() {
-        let mut path = number.to_string();
+        let mut path = String::with_capacity(128);
+        path.push_str(&number.to_string());
         for field in rollup.per.iter().chain([&rollup.by]) {
             path.push(SEPARATOR);
-            path.push_str(&wanted_at(field)?);
+            add(&mut path, field)?;
         }
         let by = path.rsplit(SEPARATOR).next().unwrap_or_default();
         for metric in rollup.metrics.get(by).into_iter().flatten() {
-            let text = wanted_at(&metric.path)?;
-            if !metric.is_rate || text == "true" {
-                paths.push(format!("{path}{SEPARATOR}{}{SEPARATOR}{text}", metric.name));
+            let part = path.len();
+            path.push(SEPARATOR);
+            path.push_str(&metric.name);
+            path.push(SEPARATOR);
+            let text = path.len();
+            add(&mut path, &metric.path)?;
+            if !metric.is_rate || &path[text..] == "true" {
+                paths.push(path.clone());
             }
+            path.truncate(part);
         }
         paths.push(path);
     }
     Ok((keys, paths))
 }
 
-/// The text of the value at a path that the plan counts by.
-fn wanted(value: Option<Plain<'_>>, path: &[String]) -> Result<String, (Kind, Invalid)> {
-    let mut text = String::new();
-    let added = value.and_then(|value| add_text(&mut text, value));
-    added.map(|()| text).ok_or_else(|| {
+/// Adds the text of the value at a path that the plan counts by.
+fn add_wanted(
+    to: &mut String,
+    value: Option<Plain<'_>>,
+    path: &[String],
+) -> Result<(), (Kind, Invalid)> {
+    value.and_then(|value| add_text(to, value)).ok_or_else(|| {
         let reason = format!(
             "the plan counts by {}, which is no text of up to {KEY_BYTES} bytes, number or boolean",
             path.join(".")
@@ -150,7 +166,7 @@ fn add_text(to: &mut String, value: Plain<'_>) -> Option<()> {
         Plain::Bool(bool) => write!(to, "{bool}").ok()?,
     }
     let text = &to[start..];
-    (text.len() <= KEY_BYTES && !text.contains(SEPARATOR)).then_some(())
+    (text.len() <= KEY_BYTES && text.bytes().all(|byte| byte != SEPARATOR as u8)).then_some(())
 }
 
 #[cfg(test)]

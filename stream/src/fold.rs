@@ -94,7 +94,7 @@ impl<'a> WindowFold<'a> {
         delta: &[u8],
     ) -> Result<(), DeltaError> {
         let malformed = DeltaError::Malformed("facts of events");
-        let Facts { texts, facts } = facts_of(delta)?;
+        let Facts { texts, facts, numbers: of_facts } = facts_of(delta)?;
         for span in self.wanted.near.iter().filter(|span| span.has(edge, batch)) {
             index.add(self.plan, span.start_ms, (edge, batch), &facts);
         }
@@ -102,7 +102,7 @@ impl<'a> WindowFold<'a> {
         let mut counted = Vec::new();
         for fact in &facts {
             let place = Place { edge, batch, position: fact.position };
-            let mut keys = fact.keys.as_slice();
+            let mut keys = &of_facts[fact.keys.clone()];
             for (number, window) in self.plan.windows().iter().enumerate() {
                 let (own, rest) = keys.split_at_checked(window.group_by.len()).ok_or(malformed)?;
                 keys = rest;
@@ -112,7 +112,7 @@ impl<'a> WindowFold<'a> {
                 let covered =
                     batches.iter().any(|(of, numbers)| *of == edge && numbers.contains(batch));
                 if covered {
-                    let paths = if number == 0 { &fact.paths[..] } else { &[] };
+                    let paths = if number == 0 { &of_facts[fact.paths.clone()] } else { &[] };
                     counted.clear();
                     counted.extend(own.iter().chain(paths).map(|text| numbers[*text as usize]));
                     let counted = self.counted.number(&counted);

@@ -211,7 +211,7 @@ mod tests {
     }
 
     fn fact(id: &str, at_ms: i64) -> Fact<'_> {
-        let (content, position, keys, paths) = (0, 0, Vec::new(), Vec::new());
+        let (content, position, keys, paths) = (0, 0, 0..0, 0..0);
         Fact { id, at_ms, content, position, keys, paths }
     }
 

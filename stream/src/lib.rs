@@ -31,6 +31,7 @@ mod texts;
 mod time;
 
 pub use alerts::Recent;
+pub use counting::Counting;
 pub use cut::Cut;
 pub use delivery::{failed_row, key_of};
 pub use event::stored_events;

@@ -1,7 +1,9 @@
 //! Turns a batch of events into deltas, one for each slot: a pure function of the batch, the plan and
 //! the schema set that the batch names. Mappers call it.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_engine::{MapError, Mapped, slot_of};
@@ -37,7 +39,7 @@ pub fn map_events(
         return Err(MapError::Events(lines));
     }
     let slots = slots.clamp(1, SLOTS);
-    let mut deltas: Vec<Delta<'_>> = (0..slots).map(|_| Delta::default()).collect();
+    let mut of_slots: Vec<_> = (0..slots).map(|_| Vec::with_capacity(2 * lines / slots)).collect();
     let mut windows: BTreeMap<WindowKey, u32> = BTreeMap::new();
     let mut dead = Vec::new();
     let (mut received, mut valid) = (0, 0);
@@ -51,10 +53,8 @@ pub fn map_events(
                     let start = start_of(event.at_ms, window.every_ms);
                     *windows.entry((number as u16, start)).or_default() += 1;
                 }
-                let slot = slot_of(event.id.as_bytes(), slots);
-                let delta = &mut deltas[usize::from(slot.0)];
-                delta.events.push((position, event));
-                delta.lines.push(line);
+                let slot = slot_of(reader.ids[event.id.clone()].as_bytes(), slots);
+                of_slots[usize::from(slot.0)].push((position, event));
             }
             Err(invalid) => dead.push(dead_letter(position, line, invalid)),
         }
@@ -63,9 +63,7 @@ pub fn map_events(
     let windows = windows.into_iter().map(|(key, events)| WindowCount { key, events }).collect();
     let bytes = u32::try_from(payload.len()).unwrap_or(u32::MAX);
     let summary = Summary { header: header.clone(), received, valid, bytes, windows, dead };
-    let used = (0..).zip(&deltas).filter(|(_, delta)| !delta.events.is_empty());
-    let mut deltas: Vec<_> =
-        used.map(|(slot, delta)| (Slot(slot), delta.encode(&reader.counting))).collect();
+    let mut deltas = reader.deltas(&of_slots);
     deltas.push((META_SLOT, summary.encode()));
     if deltas.iter().map(|(_, delta)| delta.len()).sum::<usize>() > ENTRY_BYTES / 2 {
         return Err(MapError::Output(payload.len()));
@@ -104,50 +102,14 @@ fn dead_letter(position: u32, line: &[u8], (kind, invalid): (Kind, Invalid)) -> 
     DeadLetter { position, kind, reason, path, raw: Bytes::copy_from_slice(line) }
 }
 
-/// The content of a slot's delta.
-#[derive(Default)]
-struct Delta<'a> {
-    /// The events, with their positions in the batch.
-    events: Vec<(u32, Event)>,
-    lines: Vec<&'a [u8]>,
-}
-
 /// Marks a text that is not in the delta.
 const NONE: u32 = u32::MAX;
 
-impl Delta<'_> {
-    fn encode(&self, counting: &Counting<'_>) -> Bytes {
-        // The delta contains only the texts of its own events, in the order of their first use.
-        let mut places = vec![NONE; counting.texts().all().count()];
-        let (mut texts, mut numbers) = (Vec::new(), Vec::new());
-        for (_, event) in &self.events {
-            let (keys, paths) = counting.numbers(event.counted);
-            for number in keys.iter().chain(paths) {
-                let place = &mut places[*number as usize];
-                if *place == NONE {
-                    *place = texts.len() as u32;
-                    texts.push(counting.texts().value(*number));
-                }
-                numbers.push(*place);
-            }
-        }
-        let mut rest = numbers.as_slice();
-        let facts = self.events.iter().map(|(position, event)| {
-            let (keys, paths) = counting.numbers(event.counted);
-            let (keys, others) = rest.split_at(keys.len());
-            let (paths, others) = others.split_at(paths.len());
-            rest = others;
-            let Event { id, at_ms, content, .. } = event;
-            Fact { id, at_ms: *at_ms, content: *content, position: *position, keys, paths }
-        });
-        let facts = facts.collect();
-        Facts { texts, facts }.encode(&self.lines)
-    }
-}
-
-/// The part of an event that windows need.
-struct Event {
-    id: String,
+/// An event's line, and what windows need of it.
+struct Event<'b> {
+    line: &'b [u8],
+    /// The place of its id in [`Reader::ids`].
+    id: Range<usize>,
     at_ms: i64,
     content: u64,
     /// The number of the texts by which it is counted; see [`Counting`].
@@ -163,16 +125,55 @@ struct Reader<'b> {
     event: Document<'b>,
     /// Buffer for the hashed form of an event, kept for the next one.
     text: Vec<u8>,
+    /// The ids of all valid events, one behind the other.
+    ids: String,
 }
 
 impl<'b> Reader<'b> {
     fn new(plan: &'b StreamPlan, schemas: &'b SchemaSet, header: &'b StreamHeader) -> Self {
         let (counting, event, text) = (Counting::new(plan), Document::default(), Vec::new());
-        Self { plan, schemas, header, counting, event, text }
+        Self { plan, schemas, header, counting, event, text, ids: String::new() }
     }
 
-    fn read(&mut self, line: &'b [u8]) -> Result<Event, (Kind, Invalid)> {
-        let Self { plan, schemas, header, counting, event, text } = self;
+    /// The deltas of the slots that have events. Each event comes with its position in the batch.
+    fn deltas(&self, of_slots: &[Vec<(u32, Event<'_>)>]) -> Vec<(Slot, Bytes)> {
+        let mut places = vec![NONE; self.counting.texts().all().count()];
+        let (mut all, mut deltas) = (Facts::default(), Vec::new());
+        for (slot, events) in (0..).zip(of_slots).filter(|(_, events)| !events.is_empty()) {
+            // A delta contains only the texts of its own events, in the order of their first use.
+            let mut list = |numbers: &[u32]| {
+                for number in numbers {
+                    let place = &mut places[*number as usize];
+                    if *place == NONE {
+                        *place = all.texts.len() as u32;
+                        all.texts.push(self.counting.texts().value(*number));
+                    }
+                    all.numbers.push(*place);
+                }
+                all.numbers.len() - numbers.len()..all.numbers.len()
+            };
+            for &(position, Event { ref id, at_ms, content, counted, .. }) in events {
+                let (id, (keys, paths)) = (&self.ids[id.clone()], self.counting.numbers(counted));
+                all.facts.push(Fact {
+                    id,
+                    at_ms,
+                    content,
+                    position,
+                    keys: list(keys),
+                    paths: list(paths),
+                });
+            }
+            deltas.push((Slot(slot), all.encode(events.iter().map(|(_, event)| event.line))));
+            places.fill(NONE);
+            all.texts.clear();
+            all.facts.clear();
+            all.numbers.clear();
+        }
+        deltas
+    }
+
+    fn read(&mut self, line: &'b [u8]) -> Result<Event<'b>, (Kind, Invalid)> {
+        let Self { plan, schemas, header, counting, event, text, ids } = self;
         let at = |path: &str, reason: String| {
             let path = if path.is_empty() { String::new() } else { format!("/{path}") };
             (Kind::Validation, Invalid { reason, path })
@@ -206,12 +207,14 @@ impl<'b> Reader<'b> {
         text.clear();
         event.write(text);
         let content = content_hash(text);
-        Ok(Event { id: canonical(id), at_ms, content, counted })
+        let first = ids.len();
+        ids.push_str(&canonical(id));
+        Ok(Event { line, id: first..ids.len(), at_ms, content, counted })
     }
 }
 
 /// The same id for all spellings of a UUID (RFC 9562 §4: letters of either case).
-fn canonical(id: &str) -> String {
+fn canonical(id: &str) -> Cow<'_, str> {
     let is_uuid = |id: &str| {
         let fits = |(at, byte): (usize, u8)| match at {
             8 | 13 | 18 | 23 => byte == b'-',
@@ -220,7 +223,7 @@ fn canonical(id: &str) -> String {
         id.len() == 36 && id.bytes().enumerate().all(fits)
     };
     let has_capitals = id.bytes().any(|byte| byte.is_ascii_uppercase());
-    if has_capitals && is_uuid(id) { id.to_ascii_lowercase() } else { id.to_owned() }
+    if has_capitals && is_uuid(id) { id.to_ascii_lowercase().into() } else { id.into() }
 }
 
 #[cfg(test)]

@@ -53,7 +53,7 @@ impl SchemaSet {
     /// Checks an event.
     pub(crate) fn check(&self, plan: &StreamPlan, event: Node<'_>) -> Result<(), Invalid> {
         if let Some(name) = plan.envelope() {
-            self.validate(name, event, "")?;
+            self.validate(name, event)?;
         }
         if let Some(payload) = plan.payload() {
             let file = file_of(payload, event)?;
@@ -62,27 +62,30 @@ impl SchemaSet {
                 reason: format!("the field '{field}' is missing"),
                 path: String::new(),
             })?;
-            self.validate(&file, part, &format!("/{field}"))?;
+            self.validate(&file, part).map_err(|Invalid { reason, path }| Invalid {
+                reason,
+                path: format!("/{field}{path}"),
+            })?;
         }
         Ok(())
     }
 
-    fn validate(&self, file: &str, part: Node<'_>, at: &str) -> Result<(), Invalid> {
+    fn validate(&self, file: &str, part: Node<'_>) -> Result<(), Invalid> {
         let Some(schema) = self.schemas.get(file) else {
             // A part of an event may be long.
             let file: String = file.chars().take(REASON_CHARS).collect();
-            return Err(Invalid { reason: format!("there is no schema {file}"), path: at.into() });
+            return Err(Invalid {
+                reason: format!("there is no schema {file}"),
+                path: String::new(),
+            });
         };
-        schema.validate(part).map_err(|Invalid { reason, path }| {
-            let path = format!("{at}{path}");
-            Invalid { reason, path }
-        })
+        schema.validate(part)
     }
 }
 
 /// The name of the schema file of an event's payload.
 fn file_of(payload: &Payload, event: Node<'_>) -> Result<String, Invalid> {
-    let mut name = String::new();
+    let mut name = String::with_capacity(64);
     for piece in &payload.file {
         match piece {
             Piece::Text(text) => name.push_str(text),

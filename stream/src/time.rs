@@ -1,6 +1,7 @@
 //! Times: RFC 3339 texts and milliseconds since the Unix epoch.
 
 use jiff::Timestamp;
+use jiff::fmt::temporal::DateTimePrinter;
 
 /// Reads an RFC 3339 time with `Z` or an offset, rounded down to a millisecond.
 #[must_use]
@@ -19,7 +20,7 @@ pub fn parse_time(text: &str) -> Option<i64> {
 #[must_use]
 pub fn time_text(unix_ms: i64) -> String {
     match Timestamp::from_millisecond(unix_ms) {
-        Ok(time) => time.to_string(),
+        Ok(time) => DateTimePrinter::new().timestamp_to_string(&time),
         Err(_) => format!("{unix_ms} ms"),
     }
 }

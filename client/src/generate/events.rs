@@ -6,8 +6,15 @@
 use std::fmt::Write as _;
 
 use cortado_stream::time_text;
+use itoa::Buffer;
+use uuid::Uuid;
 
 use super::Random;
+
+/// Appends texts. `write!` is slower, and a publisher often shares its processors with the nodes.
+macro_rules! put {
+    ($to:expr, $($text:expr),+) => {{ $($to.push_str($text);)+ }};
+}
 
 /// The options of synthetic events.
 #[derive(Clone, Debug)]
@@ -80,7 +87,7 @@ impl EventOptions {
     /// numbers.
     fn burst(&self, n: u64) -> Option<(u64, Random)> {
         let Bursts { probability, size } = self.bursts;
-        let first = n - n.checked_rem(size)?;
+        let first = n - n.checked_rem(size).filter(|_| probability > 0.0)?;
         let mut random = self.random(first, "burst");
         chance(&mut random, probability).then_some((first, random))
     }
@@ -88,16 +95,20 @@ impl EventOptions {
     /// Event `n`.
     #[must_use]
     pub fn event(&self, n: u64) -> Event {
-        let mut random = self.random(n, "kind");
-        if n > 0 && chance(&mut random, self.duplicates) {
-            let earlier = n - 1 - random.below(n.min(COPY_REACH));
-            return Event { is_copy: true, ..self.original(earlier) };
+        if n > 0 && self.duplicates > 0.0 {
+            let mut random = self.random(n, "kind");
+            if chance(&mut random, self.duplicates) {
+                let earlier = n - 1 - random.below(n.min(COPY_REACH));
+                return Event { is_copy: true, ..self.original(earlier) };
+            }
         }
         self.original(n)
     }
 
     fn random(&self, n: u64, what: &str) -> Random {
-        Random::new(self.seed, &format!("{what} {} {n}", self.publisher))
+        let mut name = String::with_capacity(self.publisher.len() + 32);
+        put!(name, what, " ", &self.publisher, " ", Buffer::new().format(n));
+        Random::new(self.seed, &name)
     }
 
     fn original(&self, n: u64) -> Event {
@@ -116,14 +127,12 @@ impl EventOptions {
         let (source, payload) = payload(&mut random, kind, n);
         let mut line = String::with_capacity(400);
         let time = time_text(at_ms);
-        write!(
-            line,
-            "{{\"event_id\":\"{id}\",\"timestamp\":\"{time}\",\"region\":\"{region}\",\
-             \"source\":\"{source}\",\"schema_version\":\"1.0\",\"correlation_id\":\"c-{:x}\",\
-             \"payload\":{payload}}}",
-            random.next_u64()
-        )
-        .expect("a text takes everything");
+        put!(line, "{\"event_id\":\"", id.hyphenated().encode_lower(&mut Uuid::encode_buffer()));
+        put!(line, "\",\"timestamp\":\"", &time, "\",\"region\":\"", region);
+        put!(line, "\",\"source\":\"", source, "\",\"schema_version\":\"1.0\"");
+        write!(line, ",\"correlation_id\":\"c-{:x}", random.next_u64())
+            .expect("a text takes everything");
+        put!(line, "\",\"payload\":", &payload, "}");
         let is_valid = !chance(&mut random, self.invalid);
         if !is_valid {
             line = spoil(&mut random, &line, &time, region);
@@ -145,40 +154,38 @@ fn spoil(random: &mut Random, line: &str, time: &str, region: &str) -> String {
 }
 
 fn payload(random: &mut Random, kind: u64, n: u64) -> (&'static str, String) {
+    let (mut text, mut number) = (String::with_capacity(192), Buffer::new());
     match kind {
         0..=5 => {
             let crime = pick(random, &["theft", "robbery", "assault", "fraud", "vandalism"]);
             let severity = ["low", "medium", "high"][skewed(random, 3)];
-            let (latitude, longitude) = (degrees(random, 12), degrees(random, 7));
+            put!(text, "{\"crime_type\":\"", crime, "\",\"severity\":\"", severity);
+            for degrees in ["\",\"location\":{\"latitude\":12.", ",\"longitude\":7."] {
+                // Four digits, with zeros in front.
+                put!(text, degrees, &number.format(10_000 + random.below(10_000))[1..]);
+            }
             let by = pick(random, &["citizen", "officer", "camera"]);
-            let text = format!(
-                "{{\"crime_type\":\"{crime}\",\"severity\":\"{severity}\",\"location\":{{\"latitude\":\
-                 {latitude},\"longitude\":{longitude}}},\"reported_by\":\"{by}\"}}"
-            );
+            put!(text, "},\"reported_by\":\"", by, "\"}");
             ("security.incident", text)
         }
         6..=7 => {
             let kind = pick(random, &["burglary", "theft", "threat", "fraud"]);
-            let text = format!(
-                "{{\"survey_id\":\"s-{n}\",\"respondent_age\":{},\"victimization_type\":\"{kind}\",\
-                 \"incident_date\":\"2026-0{}-1{}\",\"reported\":{}}}",
-                18 + random.below(70),
-                1 + random.below(9),
-                random.below(10),
-                random.below(3) == 0
-            );
+            put!(text, "{\"survey_id\":\"s-", number.format(n));
+            put!(text, "\",\"respondent_age\":", number.format(18 + random.below(70)));
+            put!(text, ",\"victimization_type\":\"", kind);
+            put!(text, "\",\"incident_date\":\"2026-0", number.format(1 + random.below(9)));
+            put!(text, "-1", number.format(random.below(10)));
+            put!(text, "\",\"reported\":", pick(random, &["true", "false", "false"]), "}");
             ("survey.victimization", text)
         }
         _ => {
             let kind = pick(random, &["asylum", "work", "study", "family"]);
             let status = pick(random, &["pending", "approved", "rejected", "in_review"]);
             let country = pick(random, &["Freedonia", "Sylvania", "Ruritania", "Graustark"]);
-            let text = format!(
-                "{{\"case_id\":\"m-{n}\",\"case_type\":\"{kind}\",\"status\":\"{status}\",\
-                 \"origin_country\":\"{country}\",\"application_date\":\"2026-0{}-2{}\"}}",
-                1 + random.below(9),
-                random.below(9)
-            );
+            put!(text, "{\"case_id\":\"m-", number.format(n), "\",\"case_type\":\"", kind);
+            put!(text, "\",\"status\":\"", status, "\",\"origin_country\":\"", country);
+            put!(text, "\",\"application_date\":\"2026-0", number.format(1 + random.below(9)));
+            put!(text, "-2", number.format(random.below(9)), "\"}");
             ("migration.case", text)
         }
     }
@@ -195,10 +202,6 @@ fn pick<'t>(random: &mut Random, texts: &[&'t str]) -> &'t str {
 /// A place in a list, with a preference for the first ones.
 fn skewed(random: &mut Random, len: usize) -> usize {
     random.below(len as u64).min(random.below(len as u64)) as usize
-}
-
-fn degrees(random: &mut Random, around: i64) -> String {
-    format!("{around}.{:04}", random.below(10_000))
 }
 
 #[cfg(test)]

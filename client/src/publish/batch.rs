@@ -25,7 +25,7 @@ pub(super) fn batch(
         sent_at_ms,
         last,
     };
-    let lines = payload.iter().filter(|byte| **byte == b'\n').count() as u64;
+    let lines = memchr::memchr_iter(b'\n', &payload).count() as u64;
     let header =
         BatchHeader::of_events(stream, number, content_hash(&payload), trace_id(job, 0, number));
     Batch { header, payload, lines }

@@ -121,7 +121,7 @@ impl Maker {
         let options = synthetic.events(name, *opened_ms, disorder_ms);
         let per_batch = ((rate / BATCHES_PER_SECOND) as u64).clamp(1, BATCH_EVENTS);
         let end = count.unwrap_or(u64::MAX);
-        let mut next = 0;
+        let (mut next, mut room) = (0, 0);
         while next < end {
             let from = next;
             next = end.min(next.saturating_add(per_batch));
@@ -138,11 +138,12 @@ impl Maker {
             if let Ok(wait) = u64::try_from(due_ms - now_ms()) {
                 std::thread::sleep(Duration::from_millis(wait));
             }
-            let mut payload = String::new();
+            let mut payload = String::with_capacity(room);
             for n in from..next {
                 payload.push_str(&options.event(n).line);
                 payload.push('\n');
             }
+            room = payload.len() + payload.len() / 16;
             let low = options.low_watermark_ms(next);
             self.send(payload.into(), low, due_ms, false)?;
         }

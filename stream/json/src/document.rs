@@ -99,15 +99,30 @@ impl<'a> Document<'a> {
 
     /// Ends an object whose members begin at this place.
     fn close_members(&mut self, first: usize) -> Item<'a> {
-        self.open_members[first..].sort_by(|(a, _), (b, _)| a.cmp(b));
+        // Most names differ in their first bytes, and a loop finds that sooner than `memcmp` is called.
+        self.open_members[first..].sort_by(|(a, _), (b, _)| a.bytes().cmp(b.bytes()));
         let start = self.members.len();
         for member in self.open_members.drain(first..) {
             match self.members[start..].last_mut() {
-                Some(last) if last.0 == member.0 => *last = member,
+                Some(last) if is_same(&last.0, &member.0) => *last = member,
                 _ => self.members.push(member),
             }
         }
         Item::Object(start..self.members.len())
+    }
+}
+
+/// Whether two names are equal. Those of 4 to 16 bytes are compared by their ends, without a call.
+#[inline]
+fn is_same(a: &str, b: &str) -> bool {
+    fn ends<const N: usize>(a: &[u8], b: &[u8]) -> bool {
+        a.first_chunk::<N>() == b.first_chunk() && a.last_chunk::<N>() == b.last_chunk()
+    }
+    match a.len() {
+        len if len != b.len() => false,
+        4..8 => ends::<4>(a.as_bytes(), b.as_bytes()),
+        8..=16 => ends::<8>(a.as_bytes(), b.as_bytes()),
+        _ => a == b,
     }
 }
 
@@ -393,7 +408,7 @@ impl<'a> Members<'a> {
     /// Objects of events have few members: looking at each one costs less than a search.
     fn find(&self, name: &str) -> Option<Node<'a>> {
         let mut members = self.members.clone();
-        let (_, item) = members.find(|(other, _)| other == name)?;
+        let (_, item) = members.find(|(other, _)| is_same(other, name))?;
         Some(Node { document: self.document, item })
     }
 }
@@ -483,6 +498,16 @@ mod tests {
                 }),
             ]
         })
+    }
+
+    #[test]
+    fn names_that_differ_in_any_byte_are_not_the_same() {
+        for (len, at) in (1..20).flat_map(|len| (0..len).map(move |at| (len, at))) {
+            let (name, mut other) = ("a".repeat(len), "a".repeat(len));
+            assert!(is_same(&name, &other) && !is_same(&name, &other[1..]));
+            other.replace_range(at..=at, "b");
+            assert!(!is_same(&name, &other), "{other}");
+        }
     }
 
     proptest! {

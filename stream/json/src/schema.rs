@@ -43,6 +43,10 @@ impl Schema {
     /// If it is not valid: the first reason.
     pub fn validate(&self, value: Node<'_>) -> Result<(), Invalid> {
         let Self(schema) = self;
+        // This is faster, because it keeps no paths.
+        if schema.is_valid(value) {
+            return Ok(());
+        }
         schema.validate(value).map_err(|error| Invalid {
             // The message repeats the value, which may be long.
             reason: error.to_string().chars().take(REASON_CHARS).collect(),

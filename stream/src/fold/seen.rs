@@ -99,7 +99,7 @@ mod tests {
 
     fn add(events: &mut Events, all: &[(&str, i64, u32)]) {
         for &(id, at_ms, position) in all {
-            let fact = Fact { id, at_ms, content: 0, position, keys: vec![], paths: vec![] };
+            let fact = Fact { id, at_ms, content: 0, position, keys: 0..0, paths: 0..0 };
             events.add(&fact, Place { edge: Edge::publisher("p", 0), batch: 0, position }, 0);
         }
     }
