@@ -11,7 +11,7 @@ import time
 import uuid
 
 from broker import Broker, chain
-from cluster import Cluster, measured
+from cluster import Cluster, Watched, measured
 
 EVENTS = 1_000_000
 # Events in a second of event time: a file has as many windows of 5 s as this makes.
@@ -33,7 +33,7 @@ class Events:
     def run(self):
         print("| what | measured |")
         print("|---|---|")
-        for measure in [self.sustained, self.latency, self.broker]:
+        for measure in [self.sustained, self.latency, self.audit, self.broker]:
             for what, value in measure():
                 print(f"| {what} | {value} |", flush=True)
 
@@ -101,7 +101,7 @@ class Events:
 
     def latency(self):
         """Synthetic events at a fixed rate."""
-        for rate in [1_000, 20_000]:
+        for rate, seconds in [(1_000, 30), (20_000, 30), (150_000, 60)]:
             with self.bench.cluster(NODES) as cluster:
                 cluster.json("events", "start")
                 waits = []
@@ -116,8 +116,8 @@ class Events:
 
                 reader = threading.Thread(target=read)
                 reader.start()
-                publish = cluster.command("events", "publish", "--json", "--rate", str(rate), "--for", "30s")
-                _, text = measured(publish, cluster.log)
+                publish = cluster.command("events", "publish", "--json", "--rate", str(rate), "--for", f"{seconds}s")
+                cost, text = measured(publish, cluster.log)
                 cluster.json("events", "stop")
                 reader.join()
                 tail.wait()
@@ -125,9 +125,27 @@ class Events:
                 # The last ones are closed by the end of the publisher.
                 closed = waits[:-2]
                 what = f"at {rate:,} events/s"
+                yield f"acknowledged in {seconds} s {what}, events/s", f"{rate * seconds / cost.seconds:,.0f}"
                 yield f"batch sent to acknowledged {what}, ms (p50, p99)", f"{took['p50']:.1f}, {took['p99']:.1f}"
                 yield (f"end of a window to its row {what}, with 2 s of lateness, s (median, most)",
                        f"{statistics.median(closed):.2f}, {max(closed):.2f}")
+
+    def audit(self, rate: int = 80_000, seconds: int = 30):
+        """Synthetic events at a fixed rate, and an audit file that follows them."""
+        with self.bench.cluster(NODES) as cluster:
+            cluster.json("events", "start")
+            file = self.bench.work / "audit.db"
+            file.unlink(missing_ok=True)
+            audit = Watched(cluster.command("events", "audit", "--json", "--follow", "--out", str(file)), cluster.log)
+            sent, _ = measured(cluster.command("events", "publish", "--rate", str(rate), "--for", f"{seconds}s"),
+                               cluster.log)
+            cluster.json("events", "stop")
+            cost, text = audit.wait()
+            file.unlink()
+        if json.loads(text)["counted"] != rate * seconds:
+            raise SystemExit(f"not every event is in the audit file: {text}")
+        yield (f"{seconds} s at {rate:,} events/s with an audit file: until acknowledged, until in the file, s",
+               f"{sent.seconds:.1f}, {cost.seconds:.1f}")
 
     def broker(self):
         """The same file through RabbitMQ and a chain of Python processes."""

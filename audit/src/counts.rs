@@ -15,6 +15,8 @@ pub struct AuditCounts {
     pub conflicts: u64,
     /// Rows of metrics.
     pub metrics: u64,
+    /// Events that [`AuditFile::prune`] has dropped. They are in none of the other numbers.
+    pub pruned: u64,
 }
 
 impl AuditFile {
@@ -23,7 +25,7 @@ impl AuditFile {
     /// # Errors
     /// If SQLite can't read the file.
     pub fn counts(&self) -> Result<AuditCounts, AuditError> {
-        let mut counts = AuditCounts::default();
+        let mut counts = AuditCounts { pruned: self.pruned()?, ..AuditCounts::default() };
         let all = "SELECT contribution_type, count(*) FROM events_in GROUP BY contribution_type";
         let mut statement = self.sql(self.db.prepare(all))?;
         let rows = statement.query_map([], |row| Ok((row.get::<_, String>(0)?, row.get(1)?)));

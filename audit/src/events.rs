@@ -1,16 +1,17 @@
 //! Events: which of them count, and in which metrics.
 
-use std::collections::HashMap;
-
+use cortado_json::{Document, Node};
 use cortado_protocol::Edge;
 use cortado_protocol::stream::{Place, Publisher, StoredEvent};
-use cortado_stream::{Cut, NotValid, StreamPlan, metric_ids, time_text};
-use rusqlite::types::Value as Sql;
-use rusqlite::{OptionalExtension, Statement, Transaction, params, params_from_iter};
+use cortado_stream::{Counting, Cut, NotValid, StreamPlan, metric_ids, time_text};
+use hashbrown::hash_map::{Entry, HashMap};
+use rusqlite::types::{ToSqlOutput, Value as Sql, ValueRef};
+use rusqlite::{Connection, OptionalExtension, Statement, params};
 use serde_json::Value;
 
 use crate::error::AuditError;
 use crate::file::{AuditFile, columns};
+use crate::ids::Ids;
 
 /// The event counts.
 pub(crate) const COUNTED: &str = "counted";
@@ -44,27 +45,28 @@ impl AuditFile {
         events: &[StoredEvent],
         next: u64,
     ) -> Result<(), AuditError> {
-        let Self { db, path, plan, metrics } = self;
+        let Self { db, path, plan, ids } = self;
         let failed = |source| AuditError::Sqlite { path: path.clone(), source };
-        // A transaction that fails has changed the numbers of metrics in memory, but not in the
-        // file.
-        let mut known = metrics.clone();
+        // A transaction that fails has changed the ids in memory, but not those in the file.
+        let mut known = std::mem::replace(ids, Ids::new(plan));
         let transaction = db.transaction().map_err(failed)?;
         let mut adding = Adding::new(&transaction, plan).map_err(failed)?;
+        let mut document = Document::default();
         for event in events {
-            let json: Value = serde_json::from_slice(&event.raw).map_err(|error| {
+            let json = document.read(&event.raw).map_err(|error| {
                 let (batch, position) = (event.batch, event.position);
                 let place = Place { edge: publisher.edge(), batch, position }.to_text();
                 NotValid { place, why: error.to_string() }
             })?;
-            adding.add(publisher, event, &json, &mut known).map_err(failed)?;
+            adding.add(publisher, event, json, &mut known).map_err(failed)?;
         }
         drop(adding);
+        known.write(&transaction).map_err(failed)?;
         let of = params![publisher.name, publisher.generation, next];
         let put = "INSERT OR REPLACE INTO publishers VALUES (?1, ?2, ?3)";
         transaction.execute(put, of).map_err(failed)?;
         transaction.commit().map_err(failed)?;
-        *metrics = known;
+        *ids = known;
         Ok(())
     }
 }
@@ -72,7 +74,13 @@ impl AuditFile {
 /// The statements of a transaction.
 struct Adding<'t> {
     plan: &'t StreamPlan,
-    known: Statement<'t>,
+    db: &'t Connection,
+    counting: Counting<'t>,
+    /// Numbers of the metrics of events, by their number in `counting` and their window.
+    metrics: HashMap<(u32, i64), Vec<i64>>,
+    /// Buffer for a payload, kept for the next one.
+    payload: Vec<u8>,
+    repeat: Statement<'t>,
     counts: Statement<'t>,
     earliest: Statement<'t>,
     before: Statement<'t>,
@@ -88,40 +96,44 @@ struct Adding<'t> {
 type Origin = (i64, Place);
 
 impl<'t> Adding<'t> {
-    fn new(db: &'t Transaction<'_>, plan: &'t StreamPlan) -> rusqlite::Result<Self> {
+    fn new(db: &'t Connection, plan: &'t StreamPlan) -> rusqlite::Result<Self> {
         let columns = columns(plan.audit_columns());
         let values = ", ?".repeat(plan.audit_columns().len());
         Ok(Self {
             plan,
-            known: db.prepare("SELECT 1 FROM events_in WHERE event_id = ?1 LIMIT 1")?,
+            db,
+            counting: Counting::new(plan),
+            metrics: HashMap::new(),
+            payload: Vec::new(),
+            repeat: db.prepare("UPDATE events_in SET repeated = 1 WHERE event = ?1 AND NOT repeated")?,
             counts: db.prepare(
                 "SELECT publisher, generation, batch, position, at_ms, content FROM events_in
-                 WHERE event_id = ?1 AND window_ms = ?2 AND contribution_type = 'counted'",
+                 WHERE repeated AND event_id = ?1 AND window_ms = ?2 AND contribution_type = 'counted'",
             )?,
             earliest: db.prepare(
-                "SELECT min(at_ms) FROM events_in WHERE event_id = ?1 AND window_ms = ?2",
+                "SELECT min(at_ms) FROM events_in WHERE repeated AND event_id = ?1 AND window_ms = ?2",
             )?,
             before: db.prepare(
-                "SELECT 1 FROM events_in WHERE event_id = ?1 AND at_ms >= ?2 AND at_ms < ?3 LIMIT 1",
+                "SELECT 1 FROM events_in WHERE repeated AND event_id = ?1 AND at_ms >= ?2 AND at_ms < ?3 LIMIT 1",
             )?,
             demote: db.prepare(
                 "UPDATE events_in SET contribution_type = iif(content = ?3, 'duplicate', 'conflict')
-                 WHERE event_id = ?1 AND window_ms = ?2",
+                 WHERE repeated AND event_id = ?1 AND window_ms = ?2",
             )?,
             contradict: db.prepare(
                 "UPDATE events_in SET contribution_type = 'conflict'
-                 WHERE event_id = ?1 AND window_ms = ?2",
+                 WHERE repeated AND event_id = ?1 AND window_ms = ?2",
             )?,
             contradict_later: db.prepare(
                 "UPDATE events_in SET contribution_type = 'conflict'
-                 WHERE event_id = ?1 AND window_ms IN (SELECT window_ms FROM events_in
-                     WHERE event_id = ?1 AND at_ms >= ?2 AND at_ms <= ?3
+                 WHERE repeated AND event_id = ?1 AND window_ms IN (SELECT window_ms FROM events_in
+                     WHERE repeated AND event_id = ?1 AND at_ms >= ?2 AND at_ms <= ?3
                      AND contribution_type = 'counted')",
             )?,
             insert: db.prepare(&format!(
-                "INSERT INTO events_in (event_id, timestamp, payload_json, publisher, batch, position, \
-                 generation, contribution_type, window_ms, at_ms, {columns} content)
-                 VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?{values}, ?)"
+                "INSERT INTO events_in ({columns} event_id, timestamp, payload_json, publisher, batch, \
+                 position, generation, contribution_type, window_ms, at_ms, content, repeated)
+                 VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?{values})"
             ))?,
             name: db.prepare(
                 "INSERT INTO metric_names (metric_id) VALUES (?1)
@@ -131,12 +143,9 @@ impl<'t> Adding<'t> {
         })
     }
 
-    /// Whether an event counts, and how that changes other events with its id. The first one counts, by
+    /// Whether a repeated event counts, and how that changes other events with its id. The first one counts, by
     /// time and place, and those that follow closely do not (see [`cortado_stream::WindowFold`]).
     fn kind(&mut self, id: &str, origin: Origin, content: i64) -> rusqlite::Result<&'static str> {
-        if !self.known.exists(params![id])? {
-            return Ok(COUNTED);
-        }
         let (at_ms, horizon) = (origin.0, self.plan.horizon_ms());
         let window = self.plan.span_of(at_ms, at_ms);
         let latest = at_ms.saturating_add(horizon);
@@ -173,44 +182,63 @@ impl<'t> Adding<'t> {
         &mut self,
         publisher: &Publisher,
         event: &StoredEvent,
-        json: &Value,
-        metrics: &mut HashMap<String, i64>,
+        json: Node<'_>,
+        ids: &mut Ids,
     ) -> rusqlite::Result<()> {
-        let StoredEvent { batch, position, at_ms, id, content, raw } = event;
-        let (window_ms, content) = (self.plan.window_start(*at_ms), *content as i64);
-        let place = Place { edge: publisher.edge(), batch: *batch, position: *position };
-        let kind = self.kind(id, (*at_ms, place), content)?;
-        let payload = match self.plan.audit_payload() {
-            Some(field) => json.get(field).unwrap_or(&Value::Null).to_string(),
-            None => String::from_utf8_lossy(raw).into_owned(),
-        };
-        let first: [Sql; 10] = [
-            id.clone().into(),
-            time_text(*at_ms).into(),
-            payload.into(),
-            publisher.name.clone().into(),
-            (*batch as i64).into(),
-            (*position).into(),
-            publisher.generation.into(),
-            kind.to_owned().into(),
-            window_ms.into(),
-            (*at_ms).into(),
-        ];
-        let columns = self.plan.audit_columns().iter().map(|name| sql_of(json.get(name)));
-        let values = first.into_iter().chain(columns).chain([content.into()]);
-        let number = self.insert.insert(params_from_iter(values))?;
-        for metric in metric_ids(self.plan, json, *at_ms) {
-            let of = match metrics.get(&metric) {
-                Some(of) => *of,
-                None => {
-                    let of = self.name.query_row(params![metric], |row| row.get(0))?;
-                    metrics.insert(metric, of);
-                    of
-                }
-            };
-            self.contribute.execute(params![of, number])?;
+        let StoredEvent { batch, position, at_ms, ref id, content, ref raw } = *event;
+        let (window, content, horizon) =
+            (self.plan.span_of(at_ms, at_ms), content as i64, self.plan.horizon_ms());
+        let near = window.start.saturating_sub(horizon)..=window.end.saturating_add(horizon);
+        let others = ids.find(self.db, id, near)?;
+        for other in &others {
+            self.repeat.execute([other])?;
         }
-        Ok(())
+        let repeated = !others.is_empty();
+        let origin = || (at_ms, Place { edge: publisher.edge(), batch, position });
+        let kind = if repeated { self.kind(id, origin(), content)? } else { COUNTED };
+        self.payload.clear();
+        match self.plan.audit_payload().map(|field| json.get(field)) {
+            Some(Some(payload)) => payload.write(&mut self.payload),
+            Some(None) => self.payload.extend_from_slice(b"null"),
+            None => self.payload.extend_from_slice(raw),
+        }
+        let columns = self.plan.audit_columns();
+        for (at, value) in (1..).zip(columns.iter().map(|name| json.get(name))) {
+            match value.and_then(Node::text) {
+                Some(text) => self.insert.raw_bind_parameter(at, text)?,
+                None => {
+                    self.insert.raw_bind_parameter(at, sql_of(value.map(Node::value).as_ref()))?
+                }
+            }
+        }
+        let (time, payload) =
+            (time_text(at_ms), ToSqlOutput::Borrowed(ValueRef::Text(&self.payload)));
+        let (name, generation, start) = (&publisher.name, publisher.generation, window.start);
+        let own = params![
+            id, time, payload, name, batch, position, generation, kind, start, at_ms, content,
+            repeated
+        ];
+        for (at, value) in (columns.len() + 1..).zip(own) {
+            self.insert.raw_bind_parameter(at, value)?;
+        }
+        self.insert.raw_execute()?;
+        let number = self.db.last_insert_rowid();
+        ids.add(self.db, id, at_ms, number as u64)?;
+        self.trace(number, json, window.start)
+    }
+
+    /// Adds an event of a window to its metrics.
+    fn trace(&mut self, event: i64, json: Node<'_>, window_ms: i64) -> rusqlite::Result<()> {
+        let Ok(counted) = self.counting.of(json) else { return Ok(()) };
+        let metrics = match self.metrics.entry((counted, window_ms)) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(place) => {
+                let names = metric_ids(self.plan, &json.value(), window_ms).into_iter();
+                let numbers = names.map(|name| self.name.query_row([name], |row| row.get(0)));
+                place.insert(numbers.collect::<Result<_, _>>()?)
+            }
+        };
+        metrics.iter().try_for_each(|metric| self.contribute.execute([*metric, event]).map(drop))
     }
 }
 

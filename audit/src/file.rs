@@ -1,6 +1,5 @@
 //! The file and its tables.
 
-use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
 use cortado_protocol::stream::Cursor;
@@ -8,17 +7,17 @@ use cortado_stream::StreamPlan;
 use rusqlite::{Connection, OptionalExtension, params};
 
 use crate::error::AuditError;
+use crate::ids::Ids;
 
 /// Version of the tables.
-const FORMAT: &str = "2";
+const FORMAT: &str = "3";
 
 /// An audit file that is open for writing.
 pub struct AuditFile {
     pub(crate) db: Connection,
     pub(crate) path: PathBuf,
     pub(crate) plan: StreamPlan,
-    /// Numbers of metrics.
-    pub(crate) metrics: HashMap<String, i64>,
+    pub(crate) ids: Ids,
 }
 
 impl AuditFile {
@@ -29,7 +28,7 @@ impl AuditFile {
     pub fn open(path: &Path, stream: &str, plan: &StreamPlan) -> Result<Self, AuditError> {
         let failed = |source| AuditError::Sqlite { path: path.to_owned(), source };
         let db = Connection::open(path).map_err(failed)?;
-        let file = Self { db, path: path.to_owned(), plan: plan.clone(), metrics: HashMap::new() };
+        let file = Self { db, path: path.to_owned(), plan: plan.clone(), ids: Ids::new(plan) };
         // A file that does not exist, or is empty, has no tables.
         let tables = "SELECT count(*) FROM sqlite_schema";
         let tables: i64 = file.sql(file.db.query_row(tables, [], |row| row.get(0)))?;
@@ -40,6 +39,13 @@ impl AuditFile {
         let of = file.db.query_row(get, [], |row| row.get::<_, String>(0)).optional();
         match of {
             Ok(Some(of)) if of == format!("{stream} {FORMAT}") => {}
+            Ok(Some(of)) if of.starts_with(&format!("{stream} ")) => {
+                let path = path.display();
+                let message = format!(
+                    "{path} has the tables of another version: keep it, and go on in a new file"
+                );
+                return Err(AuditError::Other(message));
+            }
             Ok(of) => {
                 let of = of.unwrap_or_default();
                 let message =
@@ -61,7 +67,8 @@ impl AuditFile {
         let (events, metrics) =
             (columns(self.plan.audit_columns()), columns(&self.plan.rollup_fields()));
         format!(
-            "BEGIN;
+            "PRAGMA page_size = 16384;
+             BEGIN;
              CREATE TABLE audit (key TEXT PRIMARY KEY, value TEXT NOT NULL);
              INSERT INTO audit VALUES ('stream', '{stream} {FORMAT}');
              CREATE TABLE publishers (publisher TEXT, generation INTEGER, next_batch INTEGER NOT NULL,
@@ -70,8 +77,11 @@ impl AuditFile {
                  payload_json TEXT NOT NULL, publisher TEXT NOT NULL, batch INTEGER NOT NULL,
                  position INTEGER NOT NULL, generation INTEGER NOT NULL,
                  contribution_type TEXT NOT NULL, window_ms INTEGER NOT NULL,
-                 at_ms INTEGER NOT NULL, content INTEGER NOT NULL, event INTEGER PRIMARY KEY);
-             CREATE INDEX events_by_id ON events_in (event_id, at_ms);
+                 at_ms INTEGER NOT NULL, content INTEGER NOT NULL, repeated INTEGER NOT NULL,
+                 event INTEGER PRIMARY KEY);
+             CREATE INDEX events_by_id ON events_in (event_id, at_ms) WHERE repeated;
+             CREATE TABLE ids (span INTEGER NOT NULL, pairs BLOB NOT NULL);
+             CREATE INDEX ids_by_span ON ids (span);
              CREATE TABLE metric_names (metric INTEGER PRIMARY KEY, metric_id TEXT NOT NULL UNIQUE);
              CREATE TABLE event_metrics (metric INTEGER NOT NULL, event INTEGER NOT NULL,
                  PRIMARY KEY (metric, event)) WITHOUT ROWID;

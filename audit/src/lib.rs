@@ -16,6 +16,8 @@ mod counts;
 mod error;
 mod events;
 mod file;
+mod ids;
+mod pruning;
 mod query;
 mod rows;
 #[cfg(test)]

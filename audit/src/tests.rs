@@ -73,7 +73,7 @@ fn each_event_is_there_once_and_the_one_with_the_smallest_origin_counts() {
     let read = file.read_so_far().unwrap();
     assert_eq!((read.of(second.edge()), read.of(first.edge())), (2, 0));
     file.add_events(&first, &[event(7, 0, "y", "lost")], 8).unwrap();
-    let expected = AuditCounts { counted: 2, duplicates: 2, conflicts: 1, metrics: 0 };
+    let expected = AuditCounts { counted: 2, duplicates: 2, conflicts: 1, metrics: 0, pruned: 0 };
     assert_eq!(file.counts().unwrap(), expected);
     let counted = "SELECT publisher, batch FROM events_in WHERE event_id = 'y'
                    AND contribution_type = 'counted'";
@@ -184,4 +184,34 @@ fn only_the_audit_file_of_the_same_stream_goes_on_and_queries_do_not_write() {
     }
     assert!(query(&path, "SELECT missing").unwrap_err().to_string().contains("no such column"));
     assert!(query(&folder.path().join("none.db"), "SELECT 1").is_err());
+}
+
+#[test]
+fn pruning_drops_retired_events_and_their_metrics_but_keeps_the_horizon() {
+    let folder = tempfile::tempdir().unwrap();
+    let (path, of) = (folder.path().join("a.db"), publisher("a"));
+    let at = |batch, id, minutes: i64| later(event(batch, 0, id, "pending"), minutes * 60_000);
+    let mut file = AuditFile::open(&path, "job", &plan()).unwrap();
+    file.add_events(&of, &[at(0, "yesterday", -1_440), at(1, "old", -11), at(2, "near", -9)], 3)
+        .unwrap();
+    let rows = ["2023-12-31", "2024-01-01"].map(|date| {
+        let id = format!("metrics.daily/{date}/norte");
+        let json =
+            json!({ "metric_id": id, "date": date, "revision": 3, "cut": "aa", "metrics": {} });
+        Row { edge: of.edge(), batch: 0, row: 0, json: json.to_string() }
+    });
+    file.add_rows("metrics.daily", &rows, &Cursor::default()).unwrap();
+    file.prune(AT_MS).unwrap();
+    assert_eq!(all(&path, "SELECT event_id FROM trace"), [[json!("near")]]);
+    assert_eq!(all(&path, "SELECT date FROM metrics_out"), [[json!("2024-01-01")]]);
+    file.add_events(&of, &[at(3, "near", 0)], 4).unwrap();
+    let expected = AuditCounts { counted: 1, duplicates: 0, conflicts: 1, metrics: 1, pruned: 2 };
+    assert_eq!(file.counts().unwrap(), expected);
+
+    // SQLite gives the numbers of dropped events and metrics to new ones.
+    file.prune(AT_MS + 3_600_000).unwrap();
+    file.add_events(&of, &[at(4, "new", 61)], 5).unwrap();
+    assert_eq!(all(&path, "SELECT event_id FROM trace"), [[json!("new")]]);
+    assert_eq!(all(&path, "SELECT count(*) FROM event_metrics"), [[json!(1)]]);
+    assert_eq!(AuditFile::open(&path, "job", &plan()).unwrap().counts().unwrap().pruned, 4);
 }

@@ -2,6 +2,7 @@
 //! counts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -36,8 +37,8 @@ pub async fn plan(cluster: &Cluster, job: JobId) -> Result<StreamPlan, Error> {
     StreamPlan::parse(&text).map_err(|error| Error::BadInput(error.to_string()))
 }
 
-/// Visits the valid events of a publisher in batch order, from a batch up to the end of the gap-free
-/// durable prefix. `visit` receives events, and the number of the batch after them. Returns that number at
+/// Visits the valid events of a publisher in batch order, from the first of `batches` until they or the
+/// gap-free durable prefix end. `visit` receives events, and the number of the batch after them. Returns that number at
 /// the end, the number of events that are on no disk any more, and the number of retired batches.
 ///
 /// # Errors
@@ -45,17 +46,20 @@ pub async fn plan(cluster: &Cluster, job: JobId) -> Result<StreamPlan, Error> {
 pub async fn each_event(
     cluster: &Arc<Cluster>,
     job: JobId,
-    (publisher, from): (&Publisher, u64),
+    (publisher, batches): (&Publisher, Range<u64>),
     mut visit: impl FnMut(Vec<StoredEvent>, u64) -> Result<(), Error>,
 ) -> Result<(u64, u64, u64), Error> {
+    let from = batches.start;
     let (sender, mut pages) = mpsc::channel(AHEAD);
     // Aborts the task when it is dropped.
     let mut reading = JoinSet::new();
-    reading.spawn(read_pages(Arc::clone(cluster), job, (publisher.edge(), from), sender));
+    reading.spawn(read_pages(Arc::clone(cluster), job, (publisher.edge(), batches), sender));
     let (mut end, mut all_lost, mut all_gone) = (from, 0, 0);
     while let Some(page) = pages.recv().await {
         let Page { events, next, lost, gone } = page?;
         tokio::task::block_in_place(|| visit(events, next))?;
+        // The next page may always be ready, and the caller may have more to do.
+        tokio::task::yield_now().await;
         end = next;
         all_lost += lost;
         all_gone += gone;
@@ -74,11 +78,11 @@ struct Page {
 async fn read_pages(
     cluster: Arc<Cluster>,
     job: JobId,
-    (edge, mut from): (Edge, u64),
+    (edge, Range { start: mut from, end }): (Edge, Range<u64>),
     sender: mpsc::Sender<Result<Page, Error>>,
 ) {
     let mut batches = BATCHES;
-    loop {
+    while from < end {
         let page = match stream::events(&cluster, job, (edge, from, batches)).await {
             Ok(answer) if answer.next > from => {
                 from = answer.next;
@@ -227,7 +231,10 @@ pub async fn all_events(
         for of in &status.publishers {
             let publisher = &of.publisher;
             let from = read.of(publisher.edge());
-            let reading = each_event(cluster, job, (publisher, from), |events, next| {
+            // A publisher may be faster than this reader, which would then never come to the next one.
+            let end =
+                if of.ended || of.sealed.is_some() { u64::MAX } else { of.prefix.max(from + 1) };
+            let reading = each_event(cluster, job, (publisher, from..end), |events, next| {
                 visit(publisher, events, next)
             });
             let (next, now_lost, now_gone) = reading.await?;

@@ -1,9 +1,12 @@
 //! `cortado events audit`.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use cortado_audit::{AuditError, AuditFile, Table, query};
@@ -38,12 +41,19 @@ impl Drop for Temporary {
     }
 }
 
+/// How a file is kept up to date: the options of the command.
+pub(super) struct Options<'o> {
+    pub(super) follow: bool,
+    pub(super) prune: bool,
+    pub(super) lag_file: Option<LagFile<'o>>,
+}
+
 /// Writes or continues an audit file, and queries it.
 pub(super) async fn run(
     cluster: &Arc<Cluster>,
     job: JobId,
     (out, sql): (Option<&Path>, Option<&str>),
-    (follow, lag_file): (bool, Option<LagFile<'_>>),
+    Options { follow, prune, lag_file }: Options<'_>,
     output: Output,
 ) -> Result<(), Error> {
     let temporary = match out {
@@ -55,26 +65,26 @@ pub(super) async fn run(
     let mut file = AuditFile::open(path, &job.to_string(), &plan).map_err(wrong)?;
     let moment = now(cluster, job, &plan, &file).await?;
     let before = file.counts().map_err(wrong)?;
-    let mut written = before.counted + before.duplicates + before.conflicts;
-    let mut told = None::<Instant>;
-    let lag = loop {
-        let step = advance(cluster, job, &plan, (&mut file, &mut written)).await?;
-        let done = if follow { step.ended && !step.news } else { step.rows.reaches(&moment) };
-        if done {
-            break step.lag;
-        }
-        if told.is_none_or(|told| told.elapsed() >= LINE_EVERY) {
-            if told.is_some() {
-                output::note(&format!("{} events behind", grouped(step.lag)));
+    let written =
+        AtomicU64::new(before.counted + before.duplicates + before.conflicts + before.pruned);
+    let writing = async {
+        loop {
+            let step = advance(cluster, job, &plan, (&mut file, &written)).await?;
+            if let Some(retired_ms) = step.retired_ms.filter(|_| prune) {
+                file.prune(retired_ms).map_err(wrong)?;
             }
-            told = Some(Instant::now());
-            if let Some(file) = lag_file {
-                file.write(step.lag)?;
+            let done = if follow { step.ended && !step.news } else { step.rows.reaches(&moment) };
+            if done {
+                return lag_of(cluster, job, &written).await;
+            }
+            if !step.news {
+                tokio::time::sleep(POLL_EVERY).await;
             }
         }
-        if !step.news {
-            tokio::time::sleep(POLL_EVERY).await;
-        }
+    };
+    let lag = tokio::select! {
+        lag = writing => lag?,
+        Err(error) = tell_lag(cluster, job, &written, lag_file) => return Err(error),
     };
     if let Some(file) = lag_file {
         file.write(lag)?;
@@ -86,11 +96,16 @@ pub(super) async fn run(
     }
     let value = json!({
         "file": path, "counted": counts.counted, "duplicates": counts.duplicates,
-        "conflicts": counts.conflicts, "metrics": counts.metrics, "lag": lag,
+        "conflicts": counts.conflicts, "metrics": counts.metrics, "pruned": counts.pruned,
+        "lag": lag,
     });
     output.show(&value, |_| {
+        let pruned = match counts.pruned {
+            0 => String::new(),
+            pruned => format!("{} pruned, ", grouped(pruned)),
+        };
         format!(
-            "{}: {} events that count, {} duplicates, {} conflicts, {} rows of metrics, {} events behind",
+            "{}: {} events that count, {} duplicates, {} conflicts, {pruned}{} rows of metrics, {} events behind",
             path.display(),
             grouped(counts.counted),
             grouped(counts.duplicates),
@@ -99,6 +114,35 @@ pub(super) async fn run(
             grouped(lag),
         )
     })
+}
+
+/// The number of valid events that the file lacks.
+async fn lag_of(cluster: &Cluster, job: JobId, written: &AtomicU64) -> Result<u64, Error> {
+    let now = stream::status(cluster, job).await?;
+    let dead = now.publishers.iter().map(|of| of.dead).sum::<u64>();
+    Ok(now.events.received.saturating_sub(dead).saturating_sub(written.load(Relaxed)))
+}
+
+/// Reports the lag by the clock: a step takes the longer, the further the file is behind.
+async fn tell_lag(
+    cluster: &Cluster,
+    job: JobId,
+    written: &AtomicU64,
+    file: Option<LagFile<'_>>,
+) -> Result<Infallible, Error> {
+    let began = Instant::now();
+    loop {
+        // The writing finds out whether the cluster is gone.
+        if let Ok(lag) = lag_of(cluster, job, written).await {
+            if began.elapsed() >= LINE_EVERY {
+                output::note(&format!("{} events behind", grouped(lag)));
+            }
+            if let Some(file) = file {
+                file.write(lag)?;
+            }
+        }
+        tokio::time::sleep(LINE_EVERY).await;
+    }
 }
 
 /// The position of a reader that has read all present rows.
@@ -128,8 +172,8 @@ struct Step {
     /// The position up to which the rows of all outputs were read, at least.
     rows: Cursor,
     ended: bool,
-    /// Events that the file lacks.
-    lag: u64,
+    /// Windows that end by this time are retired, in milliseconds since the Unix epoch.
+    retired_ms: Option<i64>,
 }
 
 /// Adds what is new: first the events, at least those that the new rows include, and then the rows.
@@ -137,7 +181,7 @@ async fn advance(
     cluster: &Arc<Cluster>,
     job: JobId,
     plan: &StreamPlan,
-    (file, written): (&mut AuditFile, &mut u64),
+    (file, written): (&mut AuditFile, &AtomicU64),
 ) -> Result<Step, Error> {
     let mut news = false;
     let mut wanted = Vec::new();
@@ -168,7 +212,7 @@ async fn advance(
     };
     let before = file.read_so_far().map_err(wrong)?;
     let add = |publisher: &Publisher, events: Vec<StoredEvent>, next| {
-        *written += events.len() as u64;
+        written.fetch_add(events.len() as u64, Relaxed);
         news = true;
         file.add_events(publisher, &events, next).map_err(wrong)
     };
@@ -188,10 +232,8 @@ async fn advance(
     for (output, answer) in wanted {
         file.add_rows(output, &answer.rows, &answer.cursor).map_err(wrong)?;
     }
-    let now = stream::status(cluster, job).await?;
-    let dead = now.publishers.iter().map(|of| of.dead).sum::<u64>();
-    let lag = now.events.received.saturating_sub(dead).saturating_sub(*written);
-    Ok(Step { news, rows, ended: stood.status.ended, lag })
+    let retired_ms = stood.status.retired.map(|retired| retired.before_ms);
+    Ok(Step { news, rows, ended: stood.status.ended, retired_ms })
 }
 
 /// Writes the valid events of a stream, one JSON object a line.

@@ -120,7 +120,7 @@ pub(super) async fn run(
             };
             second_count::replay(&cluster, job, wanted, out.as_deref(), output).await
         }
-        EventsCommand::Audit { out, sql, follow, lag_file, jsonl, stream } => {
+        EventsCommand::Audit { out, sql, follow, prune, lag_file, jsonl, stream } => {
             let job = stream::find(&cluster, &stream.stream).await?;
             match jsonl {
                 Some(path) => audit_command::lines(&cluster, job, &path, output).await,
@@ -128,7 +128,8 @@ pub(super) async fn run(
                     let files = (out.as_deref(), sql.as_deref());
                     let name = &stream.stream;
                     let lag_file = lag_file.as_deref().map(|path| LagFile { path, stream: name });
-                    audit_command::run(&cluster, job, files, (follow, lag_file), output).await
+                    let options = audit_command::Options { follow, prune, lag_file };
+                    audit_command::run(&cluster, job, files, options, output).await
                 }
             }
         }

@@ -237,7 +237,7 @@ pub(super) async fn replay(
                 return Err(Error::NotFound(message));
             };
             let mut times = (i64::MAX, i64::MIN);
-            history::each_event(cluster, job, (publisher, from), |events, _| {
+            history::each_event(cluster, job, (publisher, from..u64::MAX), |events, _| {
                 for event in events {
                     times = (times.0.min(event.at_ms), times.1.max(event.at_ms));
                 }

@@ -57,6 +57,9 @@ fn a_stream_forgets_what_is_older_than_its_retention_and_still_accounts_for_ever
     let oldest = first.iter().map(|row| row["window_start"].as_str().unwrap()).min().unwrap();
     assert!(cortado_stream::parse_time(oldest).unwrap() > options.start_ms, "rows are gone, too");
 
+    let early = path_text(&cluster.path("early.db"));
+    let audited = cluster.json(&["events", "audit", "--out", &early])["counted"].as_u64().unwrap();
+
     // With one node away, nothing is retired, and the status names the missing node.
     let victim = &cluster.nodes()[2].name().to_string();
     cluster.kill(victim);
@@ -68,6 +71,15 @@ fn a_stream_forgets_what_is_older_than_its_retention_and_still_accounts_for_ever
     cluster.start(victim);
     let status_of_b = retired(24_000);
     assert_eq!(status_of_b["events"]["counted"], 3_000);
+
+    // An audit file keeps retired events until it is pruned.
+    let audit = |more: &[&str]| {
+        let counts = cluster.json(&[&["events", "audit", "--out", &early], more].concat());
+        (counts["counted"].as_u64().unwrap(), counts["pruned"].as_u64().unwrap())
+    };
+    let (all, (kept, pruned)) = (audit(&[]), audit(&["--prune"]));
+    assert_eq!(all, (kept + pruned, 0));
+    assert!(audited > 0 && pruned >= audited && kept >= 400, "{audited} {pruned} {kept}");
 
     // Events for a retired window are not counted, and are reported.
     assert_eq!(publish("late", 3_000..3_001)["events"], 1);

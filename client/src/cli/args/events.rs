@@ -137,7 +137,7 @@ Examples:
 Tables: events_in, metrics_out, trace (event_id, metric_id, contribution_type)
 Examples:
   cortado events audit --out audit.db
-  cortado events audit --out audit.db --follow
+  cortado events audit --out audit.db --follow --prune
   cortado events audit --sql \"SELECT region, count(*) FROM events_in GROUP BY region\"")]
     Audit {
         /// The file
@@ -149,11 +149,14 @@ Examples:
         /// Go on while the stream lives
         #[arg(long)]
         follow: bool,
+        /// Drop from the file what the stream has retired, so that the plan's retention limits it, too
+        #[arg(long, requires = "out")]
+        prune: bool,
         /// Keep how many events the file is behind in this one, for Prometheus (textfile collector)
         #[arg(long, value_name = "FILE.prom", requires = "follow")]
         lag_file: Option<PathBuf>,
         /// Write the valid events to this file instead, one JSON object a line
-        #[arg(long, value_name = "FILE", conflicts_with_all = ["out", "sql", "follow"])]
+        #[arg(long, value_name = "FILE", conflicts_with_all = ["out", "sql", "follow", "prune"])]
         jsonl: Option<PathBuf>,
         #[command(flatten)]
         stream: StreamArgument,
