@@ -55,6 +55,8 @@ struct OpenFile {
     buffer: Buffer,
     /// Where the bytes that are not cut yet start in the buffer.
     start: usize,
+    /// Where they end. What follows is left from an earlier use of the buffer.
+    end: usize,
     /// Their offset in the text, or in the file if that is the text.
     offset: u64,
     /// Number of their first line, from 1.
@@ -146,7 +148,7 @@ impl OpenFile {
         let path = root.join(&spec.name);
         let source = Source::open(&path, schema)?;
         let cutter = Cutter::with(schema.files.dialect(), target);
-        let buffer = buffers.take(cutter.window() + READ_BYTES);
+        let buffer = buffers.take_used(cutter.window() + READ_BYTES);
         let mut open = Self {
             path,
             offset: source.start,
@@ -158,17 +160,18 @@ impl OpenFile {
             buffer,
             buffers: buffers.clone(),
             start: 0,
+            end: 0,
             line: 1,
             eof: false,
         };
         loop {
-            match prologue::read(&open.buffer, open.eof, schema) {
+            match prologue::read(&open.buffer[..open.end], open.eof, schema) {
                 Ok(Some(found)) if *found.fields == *spec.header => {
                     open.pass(found.bytes, found.lines);
                     return Ok(open);
                 }
-                Ok(None) if !open.eof && open.buffer.len() <= 2 * limits::RECORD_BYTES => {
-                    open.fill(open.buffer.len() + READ_BYTES)?;
+                Ok(None) if !open.eof && open.end <= 2 * limits::RECORD_BYTES => {
+                    open.fill(open.end + READ_BYTES)?;
                 }
                 _ => return Err(open.changed("its header is another one")),
             }
@@ -177,7 +180,7 @@ impl OpenFile {
 
     fn next_piece(&mut self) -> Result<Option<Piece>, Error> {
         loop {
-            match self.cutter.next(&self.buffer[self.start..], self.eof) {
+            match self.cutter.next(&self.buffer[self.start..self.end], self.eof) {
                 Cut::Batch { len, lines } => {
                     let (offset, line) = (self.offset, self.line);
                     let payload = self.take(len);
@@ -208,14 +211,14 @@ impl OpenFile {
     /// and only the rest is copied; a small piece must not hold a whole buffer.
     fn take(&mut self, len: usize) -> Bytes {
         let cut = self.start..self.start + len;
-        let rest = &self.buffer[cut.end..];
+        let rest = &self.buffer[cut.end..self.end];
         if rest.len() > len / 8 || len < self.buffer.capacity() / 2 {
             self.start = cut.end;
             return Bytes::copy_from_slice(&self.buffer[cut]);
         }
-        let mut fresh = self.buffers.take(self.cutter.window() + READ_BYTES);
-        fresh.extend_from_slice(rest);
-        self.start = 0;
+        let mut fresh = self.buffers.take_used(self.cutter.window() + READ_BYTES);
+        first_bytes(&mut fresh, rest.len()).copy_from_slice(rest);
+        (self.start, self.end) = (0, rest.len());
         std::mem::replace(&mut self.buffer, fresh).freeze().slice(cut)
     }
 
@@ -227,11 +230,11 @@ impl OpenFile {
 
     /// Reads until the buffer has `wanted` bytes that are not cut yet, or the file ends.
     fn fill(&mut self, wanted: usize) -> Result<(), Error> {
-        self.buffer.drain(..self.start);
-        self.start = 0;
-        let missing = (wanted.max(self.buffer.len() + 1) - self.buffer.len()) as u64;
-        let read = self.source.read(&mut self.buffer, missing)?;
-        self.eof = (read as u64) < missing;
+        self.buffer.copy_within(self.start..self.end, 0);
+        (self.start, self.end) = (0, self.end - self.start);
+        let wanted = wanted.max(self.end + 1);
+        self.end += self.source.fill(&mut first_bytes(&mut self.buffer, wanted)[self.end..])?;
+        self.eof = self.end < wanted;
         Ok(())
     }
 
@@ -241,6 +244,12 @@ impl OpenFile {
             self.path.display()
         ))
     }
+}
+
+/// The first bytes of a buffer, which grows if it has fewer.
+fn first_bytes(buffer: &mut Vec<u8>, len: usize) -> &mut [u8] {
+    buffer.resize(len.max(buffer.len()), 0);
+    &mut buffer[..len]
 }
 
 #[cfg(test)]
@@ -313,6 +322,19 @@ mod tests {
             assert_eq!(second.header.first_line, 3 + long.matches('\n').count() as u64);
             assert!(reader.next_batch().unwrap().is_none());
         }
+    }
+
+    #[test]
+    fn a_short_file_gets_nothing_of_a_long_one_that_had_its_buffer() {
+        let rows = [(0..500_000).map(|n| format!("{n}\n")).collect(), "x\ny".to_owned()];
+        let files = [("a.csv", format!("id\n{}", rows[0])), ("b.csv", format!("id\n{}", rows[1]))];
+        let root = tempfile::tempdir().unwrap();
+        let mut reader = reader(&files, root.path(), limits::BATCH_TARGET_BYTES);
+        let mut texts = [Vec::new(), Vec::new()];
+        while let Some(batch) = reader.next_batch().unwrap() {
+            texts[batch.header.file as usize].extend_from_slice(&batch.payload);
+        }
+        assert!(texts == rows.map(String::into_bytes));
     }
 
     #[test]

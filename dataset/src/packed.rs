@@ -12,8 +12,8 @@ use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 const FREE_BYTES: u64 = 64 << 20;
 /// Most unpacked bytes for each packed one. Exports reach some hundreds at most.
 const MOST_RATIO: u64 = 900;
-/// Packed bytes that are read at once.
-const READ_BYTES: usize = 128 << 10;
+/// Most packed bytes that are read at once.
+const READ_BYTES: usize = 512 << 10;
 /// Most memory of the window of a zstd or xz archive.
 const WINDOW_BYTES: u64 = 128 << 20;
 

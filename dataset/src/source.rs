@@ -163,11 +163,30 @@ impl Source {
     /// # Errors
     /// If the file can't be read, unpacked or decoded.
     pub(super) fn read(&mut self, buffer: &mut Vec<u8>, most: u64) -> Result<usize, Error> {
-        let read = match &mut self.reader {
-            Reader::Plain(file) => file.take(most).read_to_end(buffer),
-            Reader::Other(reader) => append(reader, buffer, most as usize),
-        };
+        let read = self.reader().take(most).read_to_end(buffer);
         read.map_err(|source| failed(&self.path, source))
+    }
+
+    /// Like [`Source::read`], but overwrites a buffer. It asks for all bytes at once: a decompressor copies its
+    /// window after each piece.
+    pub(super) fn fill(&mut self, buffer: &mut [u8]) -> Result<usize, Error> {
+        let mut end = 0;
+        while end < buffer.len() {
+            match self.reader().read(&mut buffer[end..]) {
+                Ok(0) => break,
+                Ok(read) => end += read,
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(failed(&self.path, error)),
+            }
+        }
+        Ok(end)
+    }
+
+    fn reader(&mut self) -> &mut dyn Read {
+        match &mut self.reader {
+            Reader::Plain(file) => file,
+            Reader::Other(reader) => reader,
+        }
     }
 
     /// Whether nothing was written to the file since it was opened.
@@ -187,28 +206,6 @@ impl Source {
             Reader::Other(_) => Some(self.consumed.load(Ordering::Relaxed)),
         }
     }
-}
-
-/// Appends up to `most` bytes. `read_to_end` would ask for small pieces first, and a decompressor copies its
-/// window after each piece.
-fn append(reader: &mut impl Read, buffer: &mut Vec<u8>, most: usize) -> io::Result<usize> {
-    /// Fits the processor's caches, from its zeroing until it is filled.
-    const PIECE_BYTES: usize = 256 << 10;
-    let (start, mut end) = (buffer.len(), buffer.len());
-    let outcome = loop {
-        if end - start == most {
-            break Ok(most);
-        }
-        buffer.resize(end + PIECE_BYTES.min(most - (end - start)), 0);
-        match reader.read(&mut buffer[end..]) {
-            Ok(0) => break Ok(end - start),
-            Ok(read) => end += read,
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) => break Err(error),
-        }
-    };
-    buffer.truncate(end);
-    outcome
 }
 
 /// The text of unpacked bytes, and its encoding: a byte-order mark tells it, and is left out.
@@ -255,7 +252,10 @@ pub(super) struct Counted {
 
 impl Read for Counted {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let read = self.file.read(buffer)?;
+        // Little is read ahead at first: it would hide a high ratio, and often only a sample is needed.
+        let most =
+            (self.bytes.load(Ordering::Relaxed) as usize / 8).max(SAMPLE_BYTES).min(buffer.len());
+        let read = self.file.read(&mut buffer[..most])?;
         self.bytes.fetch_add(read as u64, Ordering::Relaxed);
         Ok(read)
     }

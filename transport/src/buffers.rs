@@ -49,12 +49,20 @@ impl BufferPool {
     /// An empty buffer with room for `capacity` bytes.
     #[must_use]
     pub fn take(&self, capacity: usize) -> Buffer {
+        let mut buffer = self.take_used(capacity);
+        buffer.clear();
+        buffer
+    }
+
+    /// The same with the bytes of its last use, if any. A reader can overwrite them without zeroing first.
+    #[must_use]
+    pub fn take_used(&self, capacity: usize) -> Buffer {
         if capacity < SMALLEST_KEPT {
             return Buffer { bytes: Vec::with_capacity(capacity), shelf: None };
         }
         // The buffer used last is likely still in the processor's caches.
-        let mut bytes = self.0.free().pop().unwrap_or_default();
-        bytes.reserve_exact(capacity);
+        let bytes = self.0.free().pop().filter(|bytes| bytes.capacity() >= capacity);
+        let bytes = bytes.unwrap_or_else(|| Vec::with_capacity(capacity));
         Buffer { bytes, shelf: Some(Arc::clone(&self.0)) }
     }
 }
@@ -109,7 +117,6 @@ impl Drop for Buffer {
         }
         let mut free = shelf.free();
         if free.len() < shelf.most {
-            self.bytes.clear();
             free.push(std::mem::take(&mut self.bytes));
         }
     }
