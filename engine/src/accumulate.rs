@@ -193,12 +193,13 @@ impl Accumulator {
     }
 
     /// Merges a state of [`Accumulator::least_numbers`] into each of the groups. One begins at every
-    /// `width`-th number. Returns how many numbers a state has.
+    /// `width`-th number. The first `known` groups have had a state before. Returns how many numbers a state has.
     pub(crate) fn merge_numbers(
         &mut self,
         groups: &[u32],
         numbers: &[u64],
         width: usize,
+        known: usize,
     ) -> Result<usize, DeltaError> {
         let (own, has_count) = (self.least_numbers().map_or(1, <[u64]>::len), self.sends_count());
         let state = |at: usize| {
@@ -206,7 +207,8 @@ impl Accumulator {
             (count, signed(numbers[at * width + own - 1]))
         };
         let all = groups.iter().enumerate().map(|(at, group)| (*group as usize, state(at)));
-        let counts = &mut self.counts[..];
+        // A count that is not sent only tells whether its group is empty.
+        let counts = (&mut self.counts[..], if has_count { 0 } else { known });
         match &mut self.states {
             States::Nothing => count_each(all, counts, |_, _, _| ()),
             States::Sums(sums) => {
@@ -341,17 +343,19 @@ impl Accumulator {
     }
 }
 
-/// Adds counts to groups. `add` gets each group, whether it was empty, and the number for it.
+/// Adds counts to the groups from `first` on. `add` gets each group, whether it was empty, and the number for it.
 #[inline(never)]
 fn count_each(
     all: impl Iterator<Item = (usize, (u64, i128))>,
-    counts: &mut [u64],
+    (counts, first): (&mut [u64], usize),
     mut add: impl FnMut(usize, bool, i128),
 ) -> Result<(), DeltaError> {
     for (group, (count, value)) in all {
-        let before = counts[group];
-        counts[group] = before.checked_add(count).ok_or(TOO_MANY)?;
-        add(group, before == 0, value);
+        let empty = group >= first && counts[group] == 0;
+        if group >= first {
+            counts[group] = counts[group].checked_add(count).ok_or(TOO_MANY)?;
+        }
+        add(group, empty, value);
     }
     Ok(())
 }

@@ -375,9 +375,15 @@ fn write_csv(query: &Query, rows: &Rows) -> ReportFile {
     let mut field = Vec::new();
     for row in &places {
         for (at, (_, column)) in query.select.iter().enumerate() {
-            field.clear();
-            rows.write(*column, *row, &mut field);
-            write_field(&field, alone, at, &mut out);
+            if alone || query.columns[*column].1.ty.is_text() {
+                field.clear();
+                rows.write(*column, *row, &mut field);
+                write_field(&field, alone, at, &mut out);
+            } else {
+                // Only texts have bytes that need quotes.
+                out.extend((at > 0).then_some(b','));
+                rows.write(*column, *row, &mut out);
+            }
         }
         out.push(b'\n');
     }

@@ -83,7 +83,7 @@ pub fn map_within(
     let evaluation = Evaluation::new(program, batch, (memory - needed) / 3)
         .map_err(|_| MapError::Texts { rows: rows_in })?;
     let batch = evaluation.batch();
-    let mut slices = Sections::new(slots);
+    let mut slices = Sections::new(slots, payload.len());
     let mut counts = Vec::new();
     for (number, stage) in plan.stages().iter().enumerate().filter(|(_, s)| s.table == index) {
         let selection = select(stage, &evaluation, batch.rows);
@@ -177,9 +177,6 @@ fn select(stage: &Stage, evaluation: &Evaluation<'_>, rows: usize) -> Selection 
     selection
 }
 
-/// Initial capacity of a section; most grow beyond it.
-const SECTION_BYTES: usize = 256;
-
 /// Groups whose entries are written together, column by column.
 const RUN: usize = 64;
 
@@ -194,15 +191,19 @@ struct Sections {
 }
 
 impl Sections {
-    fn new(slots: usize) -> Self {
+    /// With room for so many bytes in all, so that few sections are copied while they grow.
+    fn new(slots: usize, room: usize) -> Self {
         let slots = slots.clamp(1, cortado_protocol::limits::SLOTS);
-        let slot = |_| (Vec::new(), Vec::with_capacity(SECTION_BYTES), 0);
+        let slot = |_| (Vec::with_capacity(room / slots), Vec::with_capacity(room / slots / 2), 0);
         Self { slots: (0..slots).map(slot).collect(), bytes: 0 }
     }
 
     /// Appends an entry with its key to the open section of the key's slot.
     fn put(&mut self, key: &[u8], rest: impl FnOnce(&mut Vec<u8>)) -> Result<(), Full> {
-        self.put_in(self.slot(key), key, rest)
+        self.put_in(self.slot(key), |section| {
+            section.extend_from_slice(key);
+            rest(section);
+        })
     }
 
     #[inline]
@@ -211,17 +212,11 @@ impl Sections {
     }
 
     #[inline]
-    fn put_in(
-        &mut self,
-        slot: Slot,
-        start: &[u8],
-        rest: impl FnOnce(&mut Vec<u8>),
-    ) -> Result<(), Full> {
+    fn put_in(&mut self, slot: Slot, write: impl FnOnce(&mut Vec<u8>)) -> Result<(), Full> {
         let (_, section, entries) = &mut self.slots[usize::from(slot.0)];
         *entries += 1;
         let before = section.len();
-        section.extend_from_slice(start);
-        rest(section);
+        write(section);
         self.bytes += section.len() - before;
         if self.bytes > ENTRY_BYTES { Err(Full) } else { Ok(()) }
     }
@@ -308,8 +303,7 @@ fn put_groups(
         slots.extend(entries.iter().map(|key| sections.slot(key)));
         states.iter().for_each(|state| grouped.encode(state, run * RUN, entries));
         for (entry, slot) in entries.iter_mut().zip(slots.drain(..)) {
-            sections.put_in(slot, entry, |_| ())?;
-            entry.clear();
+            sections.put_in(slot, |section| section.append(entry))?;
         }
     }
     Ok(())

@@ -49,7 +49,7 @@ impl States {
     ) -> Result<Reader<'d>, DeltaError> {
         let width = self.least.as_ref().map_or(0, Vec::len);
         while entries > 0 {
-            let count = entries.min(RUN as u64) as usize;
+            let (count, known) = (entries.min(RUN as u64) as usize, keys.len());
             entries -= count as u64;
             run.groups.clear();
             run.numbers.resize(run.numbers.len().max(count * width), 0);
@@ -68,7 +68,8 @@ impl States {
             for state in &mut self.all {
                 state.resize(keys.len());
                 if !run.groups.is_empty() {
-                    first += state.merge_numbers(&run.groups, &run.numbers[first..], width)?;
+                    first +=
+                        state.merge_numbers(&run.groups, &run.numbers[first..], width, known)?;
                 }
             }
         }

@@ -17,6 +17,9 @@ use crate::segments::Segments;
 use crate::state::StateFiles;
 use crate::storage::Storage;
 
+/// The last part of a payload is written by itself from this length on: a copy would cost more than a call.
+const UNCOPIED_BYTES: usize = 64 << 10;
+
 /// Appended bytes after which the free space is checked again.
 pub(crate) const FREE_CHECK_BYTES: u64 = 1 << 20;
 
@@ -195,8 +198,15 @@ impl Log {
         let (encoded, crc) = header.encode(Place { log_id: self.log_id, segment, offset });
         self.scratch.clear();
         self.scratch.extend_from_slice(&encoded);
-        payload.iter().for_each(|part| self.scratch.extend_from_slice(part));
-        let written = self.storage.write_at(&self.current.name, offset.into(), &self.scratch);
+        let (copied, last) = match payload {
+            [first @ .., last] if last.len() >= UNCOPIED_BYTES => (first, Some(last)),
+            all => (all, None),
+        };
+        copied.iter().for_each(|part| self.scratch.extend_from_slice(part));
+        let write = |at, bytes| self.storage.write_at(&self.current.name, at, bytes);
+        let behind = u64::from(offset) + self.scratch.len() as u64;
+        let written = write(offset.into(), &self.scratch)
+            .and_then(|()| last.map_or(Ok(()), |last| write(behind, last)));
         // Before this line nothing counts as appended: the next record overwrites what was written.
         written.map_err(|error| self.failed(error))?;
 
