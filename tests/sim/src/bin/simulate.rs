@@ -30,7 +30,7 @@ struct Flags {
     /// With the faults of each seed, one job whose files and headers fill a frame.
     #[arg(long, conflicts_with = "one")]
     large: bool,
-    /// Only the seeds that have a stream, about a third.
+    /// Only the seeds that have a stream, about a quarter.
     #[arg(long, conflicts_with_all = ["one", "large"])]
     streams: bool,
     /// Put a fault into the program itself, to see whether it is found.
