@@ -116,20 +116,16 @@ impl Accumulator {
         }
     }
 
-    /// Adds the rows of a batch: `rows[i]` belongs to `groups[i]`. No column means `count(*)`; an
+    /// Adds the rows of a batch: `rows[i]` belongs to `groups[i]`. An
     /// `order` belongs to `first` and `last`.
     pub(crate) fn update(
         &mut self,
         rows: &[u32],
         groups: &[u32],
-        column: Option<&Column>,
+        column: &Column,
         order: Option<&Column>,
         texts: Texts<'_>,
     ) {
-        let Some(column) = column else {
-            groups.iter().for_each(|group| self.counts[*group as usize] += 1);
-            return;
-        };
         let order = order.unwrap_or(column);
         for (&row, &group) in rows.iter().zip(groups) {
             let (row, group) = (row as usize, group as usize);

@@ -296,8 +296,12 @@ mod tests {
             let columns = [
                 column(keys.iter().map(|key| key.0).collect()),
                 column(keys.iter().map(|key| second(key.1)).collect()),
+                // Three numbers do not fit two words.
+                column(keys.iter().map(|key| key.1 % 2 * i64::MAX).collect()),
             ];
-            assert_as_by_hash(&columns, keys.len(), Texts { payload: &[], side: &[] });
+            for columns in [&columns[..2], &columns[..]] {
+                assert_as_by_hash(columns, keys.len(), Texts { payload: &[], side: &[] });
+            }
         }
     }
 }

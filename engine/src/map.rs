@@ -15,7 +15,7 @@ use crate::budget::{MAP_BYTES, MapError, map_bytes};
 use crate::decode::{Decoded, Problem, decode};
 use crate::expr::{Aggregate, Evaluation};
 use crate::group::group_rows;
-use crate::partial::Grouped;
+use crate::partial::{Grouped, Partial};
 use crate::plan::{Keying, Layout, Plan, Shape, Stage, slot_of};
 use crate::summary::{BatchSummary, StageCount};
 use crate::tally::Tally;
@@ -291,22 +291,28 @@ fn put_groups(
     for (run, rows) in groups.first_row.chunks(RUN).enumerate() {
         let entries = &mut entries[..rows.len()];
         for (key, ty) in keys.iter().zip(types) {
-            let mut bytes = 0;
             for (entry, row) in entries.iter_mut().zip(rows) {
                 texts.put(entry, key, *ty, *row as usize);
-                bytes += entry.len();
             }
-            if bytes > ENTRY_BYTES {
-                return Err(Full);
-            }
+            check_size(entries)?;
         }
         slots.extend(entries.iter().map(|key| sections.slot(key)));
-        states.iter().for_each(|state| grouped.encode(state, run * RUN, entries));
+        for state in &states {
+            grouped.encode(state, run * RUN, entries);
+            if matches!(state, Partial::Any(_)) {
+                check_size(entries)?;
+            }
+        }
         for (entry, slot) in entries.iter_mut().zip(slots.drain(..)) {
             sections.put_in(slot, |section| section.append(entry))?;
         }
     }
     Ok(())
+}
+
+/// Ends a run as soon as a column of values of any length has made it too large.
+fn check_size(entries: &[Vec<u8>]) -> Result<(), Full> {
+    if entries.iter().map(Vec::len).sum::<usize>() > ENTRY_BYTES { Err(Full) } else { Ok(()) }
 }
 
 fn put_keyed(

@@ -35,7 +35,7 @@ impl<'g> Grouped<'g> {
         Self { rows, of_row, counts }
     }
 
-    /// Aggregates a column; the arguments are those of [`Accumulator::update`].
+    /// Aggregates a column; the arguments are those of [`Accumulator::update`]. No column means `count(*)`.
     pub(crate) fn aggregate(
         &self,
         aggregate: &Aggregate,
@@ -44,6 +44,9 @@ impl<'g> Grouped<'g> {
         texts: Texts<'_>,
     ) -> Partial {
         let mut any = Accumulator::new(aggregate);
+        let Some(column) = column else {
+            return Partial::Narrow { sends_count: true, numbers: Vec::new() };
+        };
         if let Some(numbers) = self.narrow(aggregate, column) {
             return Partial::Narrow { sends_count: any.sends_count(), numbers };
         }
@@ -52,11 +55,10 @@ impl<'g> Grouped<'g> {
         Partial::Any(Box::new(any))
     }
 
-    fn narrow(&self, aggregate: &Aggregate, column: Option<&Column>) -> Option<Vec<i64>> {
+    fn narrow(&self, aggregate: &Aggregate, column: &Column) -> Option<Vec<i64>> {
         let values = match column {
-            None => return Some(Vec::new()),
-            Some(Column { values: Values::Numbers(values), states }) if states.is_empty() => values,
-            Some(_) => return None,
+            Column { values: Values::Numbers(values), states } if states.is_empty() => values,
+            _ => return None,
         };
         match aggregate.kind.rule().state {
             State::Nothing => Some(Vec::new()),
@@ -130,7 +132,7 @@ mod tests {
                 let aggregate = Aggregate::new(kind, 0, None, ColumnType { ty: Type::Int, nullable });
                 let mut any = Accumulator::new(&aggregate);
                 any.resize(3);
-                any.update(&rows, &of_row, Some(&column), None, texts);
+                any.update(&rows, &of_row, &column, None, texts);
                 let found = encoded(grouped.aggregate(&aggregate, Some(&column), None, texts));
                 prop_assert_eq!(found, encoded(Partial::Any(Box::new(any))), "{:?}", kind);
             }

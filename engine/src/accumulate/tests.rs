@@ -16,7 +16,7 @@ fn of(aggregate: &Aggregate, rows: &[(i64, i64)]) -> Accumulator {
     let order = aggregate.order.map(|_| &order);
     let numbers: Vec<u32> = (0..rows.len() as u32).collect();
     let texts = Texts { payload: b"", side: b"" };
-    accumulator.update(&numbers, &vec![0; rows.len()], Some(&value), order, texts);
+    accumulator.update(&numbers, &vec![0; rows.len()], &value, order, texts);
     accumulator
 }
 
