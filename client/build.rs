@@ -4,7 +4,7 @@
 
 use std::process::Command;
 
-fn main() {
+pub(crate) fn main() {
     let git = |arguments: &[&str]| {
         let output = Command::new("git").args(arguments).output().ok()?;
         let text = String::from_utf8(output.stdout).ok()?.trim().to_owned();

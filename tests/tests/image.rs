@@ -19,6 +19,7 @@ fn the_context_of_the_image_has_all_that_the_programs_are_built_from() {
         let rule = read(program().with_file_name(name)).replace("\\ ", "\0");
         for source in rule.split_whitespace().skip(1) {
             let source = root.join(source.replace('\0', " ")).canonicalize().unwrap();
+            assert!(source.starts_with(&root), "{name}: {source:?} is of another checkout");
             needed.push(source.strip_prefix(&root).unwrap().to_owned());
         }
     }
