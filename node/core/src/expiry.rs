@@ -342,13 +342,6 @@ pub(crate) fn say_agreed(facts: &Facts, out: &mut Outbox, agreed: Agreement) {
     out.send(by, PeerMessage::Expiring { job, number, answer });
 }
 
-/// Sends the proof that a job was dropped, if there is one; returns whether there is.
-pub(crate) fn say_forgotten(facts: &Facts, out: &mut Outbox, to: NodeId, job: JobId) -> bool {
-    let Some(proof) = facts.ledger.tombstone(job).cloned() else { return false };
-    out.send(to, PeerMessage::Forgotten { job, proof });
-    true
-}
-
 /// Whether a peer's proof that a job was dropped is valid.
 pub(crate) fn is_proof(facts: &Facts, from: NodeId, job: JobId, proof: &Forgotten) -> bool {
     let holds = proof.is_in_force() || facts.config.planted == Some(PlantedBug::ExpireAlone);

@@ -32,7 +32,7 @@ mod postponed;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use done::holds;
+pub(crate) use done::on_offer_done;
 use done::{DoneJobs, Hashed};
 use incoming::{Incoming, say_have};
 

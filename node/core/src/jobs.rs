@@ -9,6 +9,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::{JobId, NodeId};
 
 use crate::job::{JobLog, Life};
+use crate::record::RecordRef;
 
 /// See the module's description.
 #[derive(Default)]
@@ -68,6 +69,13 @@ impl Jobs {
         let log = self.logs.entry(job).or_default();
         log.apply(entry, wall_ms);
         log.compile(job);
+    }
+
+    /// A record of the job has this place in the log.
+    pub(crate) fn recorded(&mut self, job: JobId, record: RecordRef) {
+        if let Some(log) = self.logs.get_mut(&job) {
+            log.newest = log.newest.max((record.segment, record.offset));
+        }
     }
 
     /// Restores a record that an earlier process wrote. `before` is the last known time without a sign

@@ -202,6 +202,15 @@ impl Ledger {
         self.jobs.get(&job).is_some_and(|held| held.is_over(edge))
     }
 
+    /// Whether an entry of a job's log is about a publisher that is over.
+    pub(crate) fn is_about_over(&self, job: JobId, says: &JobEntry) -> bool {
+        match says {
+            JobEntry::Publisher(publisher) => self.is_over(job, publisher.edge()),
+            JobEntry::Seal { edge, .. } => self.is_over(job, *edge),
+            _ => false,
+        }
+    }
+
     /// The first number of an edge that is not retired.
     pub(crate) fn floor(&self, job: JobId, edge: Edge) -> u64 {
         self.edge(job, edge).map_or(0, EdgeIndex::floor)

@@ -27,6 +27,9 @@
 //! | `saving` | which files beside the log have changed, and what waits for them |
 //! | `keeping` | when enough members have written down what a client waits for |
 //!
+//! Some decisions need no state of their own: `intake` (whether an entry may be stored), `notices` (what a peer
+//! has missed), `views` and `tokens` (answers to clients), and `undeliverable` (messages that a peer can't take).
+//!
 //! *Facts* are read by all and changed by the router alone:
 //!
 //! | fact | holds |
@@ -67,6 +70,7 @@ mod figures;
 mod forwarding;
 mod handoff;
 mod input;
+mod intake;
 mod job;
 mod jobs;
 mod keeping;
@@ -74,6 +78,7 @@ mod ledger;
 mod link;
 mod mapper;
 mod memory;
+mod notices;
 mod outbox;
 mod packed;
 mod peers;
@@ -97,7 +102,9 @@ mod streams;
 pub mod task;
 #[cfg(test)]
 mod testing;
+mod tokens;
 mod transfer;
+mod undeliverable;
 mod views;
 
 pub use config::{Config, PlantedBug};

@@ -70,6 +70,17 @@ pub(crate) enum Beyond {
     Drop,
 }
 
+impl Beyond {
+    /// The rule for a message.
+    pub(crate) fn of(message: &PeerMessage) -> Self {
+        match message {
+            PeerMessage::Store | PeerMessage::Moved => Self::Drop,
+            PeerMessage::Output { .. } => Self::Wait,
+            _ => Self::Queue,
+        }
+    }
+}
+
 /// The outcome of [`Links::push`].
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Pushed {

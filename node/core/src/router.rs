@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::peer::PeerMessage;
-use cortado_protocol::{LogId, NodeId};
+use cortado_protocol::{JobId, LogId, NodeId};
 
 use crate::admission::Queue;
 use crate::answers::Answers;
@@ -27,6 +27,7 @@ use crate::input::Input;
 use crate::keeping::Keeping;
 use crate::link::Links;
 use crate::mapper::Mapper;
+use crate::notices::Notices;
 use crate::outbox::Outbox;
 use crate::purpose::{Asked, Purpose};
 use crate::replicate::Replicator;
@@ -197,6 +198,11 @@ impl Core {
             Input::TaskDone(id, output) => self.on_task_done(id, output),
             Input::Drain => self.start_draining(),
         }
+    }
+
+    /// Notices about a job for a peer.
+    fn notices(&mut self, to: NodeId, job: JobId) -> Notices<'_> {
+        Notices { facts: &self.facts, out: &mut self.out, to, job }
     }
 
     /// A client of this node sends a request.

@@ -7,10 +7,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{Edge, JobId, META_SLOT, NodeId, SlotSet, content_hash, frame};
 
 use crate::facts::Facts;
 use crate::ledger::index::{EdgeIndex, JobIndex};
+use crate::notices::Notices;
+use crate::outbox::Outbox;
 
 /// Most jobs in one offer.
 pub(super) const JOBS_PER_OFFER: usize = 1_000;
@@ -68,8 +71,27 @@ pub(super) fn hash_of(held: &JobIndex, durable_only: bool) -> Option<u64> {
     })
 }
 
+/// Answers an offer of jobs that are done: names those of which this node holds something else.
+pub(crate) fn on_offer_done(
+    facts: &Facts,
+    out: &mut Outbox,
+    (from, round): (NodeId, u64),
+    jobs: Vec<Hashed>,
+) {
+    if !facts.members.is_reachable(from) {
+        // The peer would not receive the answer. It offers again later.
+        return;
+    }
+    let is_other = |of: &Hashed| {
+        let forgotten = Notices { facts, out, to: from, job: of.0 }.forgotten();
+        forgotten || !holds(facts, *of)
+    };
+    let others = jobs.into_iter().filter(is_other).map(|(job, _)| job).collect();
+    out.send(from, PeerMessage::HaveDone { round, log: facts.config.log, others });
+}
+
 /// Whether this node owns the job, and holds durably the entries that the hash covers.
-pub(crate) fn holds(facts: &Facts, (job, hash): Hashed) -> bool {
+pub(super) fn holds(facts: &Facts, (job, hash): Hashed) -> bool {
     let mine = facts.placement(job).slots_of(facts.config.node);
     let held = facts.ledger.job(job).and_then(|held| hash_of(held, true));
     mine.contains(META_SLOT) && held == Some(hash)

@@ -5,6 +5,7 @@ use std::time::Duration;
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::{Edge, META_SLOT, Slot};
 
+use super::done::holds;
 use super::*;
 use crate::effect::Effect;
 use crate::facts::tests::facts_of;

@@ -2,13 +2,13 @@
 
 use bytes::Bytes;
 use cortado_protocol::NodeId;
-use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::peer::PeerMessage;
 
 use super::Core;
 use crate::effect::Effect;
 use crate::link::{Beyond, Pushed};
 use crate::outbox::Out;
+use crate::undeliverable;
 
 impl Core {
     /// Empties the outbox.
@@ -37,11 +37,7 @@ impl Core {
         if !is_linked && !self.facts.members.is_reachable(to) {
             return;
         }
-        let beyond = match message {
-            PeerMessage::Store | PeerMessage::Moved => Beyond::Drop,
-            PeerMessage::Output { .. } => Beyond::Wait,
-            _ => Beyond::Queue,
-        };
+        let beyond = Beyond::of(&message);
         match self.links.push(to, message, &tail, beyond) {
             Pushed::Write(frame) => self.effects.push(Effect::Send(to, frame)),
             Pushed::Waits => {}
@@ -55,29 +51,7 @@ impl Core {
 
     /// A peer can't take a message: the sender that waits for the answer gets an error.
     pub(super) fn undeliverable(&mut self, to: NodeId, message: PeerMessage, why: &str) {
-        let failed =
-            |what: &str| ClientResponse::error(ErrorKind::BadInput, format!("{what} {why}"));
-        let in_its_place = match message {
-            PeerMessage::Ask { id, .. } => {
-                let response =
-                    Box::new(failed("the request (the plan, or the list of files and headers)"));
-                PeerMessage::Answer { id, response }
-            }
-            PeerMessage::Answer { id, .. } => {
-                let response = Box::new(failed("the answer"));
-                return self.out.send(to, PeerMessage::Answer { id, response });
-            }
-            PeerMessage::Work { job, attempt, .. } => {
-                let message = format!("the work for one node {why}");
-                PeerMessage::WorkFailed { job, attempt, message }
-            }
-            message => {
-                // Entries and outputs have limits of their own, and coverages travel in pages.
-                let kind = format!("{message:?}");
-                let kind = kind.split([' ', '{']).next().unwrap_or_default();
-                return tracing::error!(peer = %to, kind, "a message {why}; it is not sent");
-            }
-        };
-        self.local.push_back((to, in_its_place, Bytes::new()));
+        let answer = undeliverable::answer_for(&mut self.out, to, message, why);
+        self.local.extend(answer.map(|answer| (to, answer, Bytes::new())));
     }
 }

@@ -11,17 +11,15 @@ use cortado_protocol::peer::{EdgeCoverage, NotStored, PeerMessage};
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, SlotSet};
 
 use super::Core;
-use super::jobs::progress_of;
-use super::retiring::is_about_over;
 use crate::effect::{Effect, StateFile};
 use crate::facts::Facts;
-use crate::job::{JobLog, job_entry};
-use crate::ledger::{Offered, Taken};
-use crate::mapper;
+use crate::job::job_entry;
+use crate::ledger::{Durable, Taken};
 use crate::purpose::{Fetch, Mapping};
 use crate::record::{MovedRecord, RecordRef};
 use crate::replicate::{Asker, Failed};
 use crate::task::TaskOutput;
+use crate::{intake, mapper};
 
 impl Core {
     /// A batch was mapped: its entry is replicated.
@@ -45,118 +43,52 @@ impl Core {
 
     /// A peer, or this node itself, sends an entry for storage. Entries that are only `moved` were
     /// acknowledged before, or will be by others.
-    pub(super) fn on_store(&mut self, from: NodeId, bytes: &Bytes, moved: bool) {
-        let entry = match Entry::decode(bytes) {
-            Ok(entry) => entry,
-            Err(error) => {
-                tracing::warn!(%from, %error, "refused an entry that can't be read");
-                return;
-            }
-        };
-        let key = entry.head.key;
-        if self.facts.ledger.is_forgotten(key.job) {
-            self.out.send(from, PeerMessage::NotStored { key, reason: NotStored::Forgotten });
-            self.say_forgotten(from, key.job);
-            return;
-        }
-        if self.facts.ledger.is_complete(&key) {
-            self.say_ended(from, key.job);
-        }
-        // The batches of a stream are kept, so its ledger does not refuse them.
-        let done = self.facts.jobs.get(key.job).is_some_and(JobLog::is_done);
-        if done && key.edge.is_upload() && !moved {
-            return self.out.send(from, PeerMessage::NotStored { key, reason: NotStored::Ended });
-        }
-        if !moved && self.is_too_late(&entry) {
-            self.out.send(from, PeerMessage::NotStored { key, reason: NotStored::Retired });
-            if let Some(promise) = self.facts.retention.request(key.job) {
-                self.out.send(from, promise);
-            }
-            return;
-        }
-        if self.is_over(&entry) {
-            // The entry is retired, and the sender does not know that yet.
-            self.say_retired(from, key.job);
-            let (log, entries) = (self.facts.config.log, vec![(key, entry.head.slots)]);
-            return self.out.send(from, PeerMessage::Stored { log, entries });
-        }
-        if !moved && self.facts.ledger.is_over(key.job, key.edge) {
-            return self.out.send(from, PeerMessage::NotStored { key, reason: NotStored::Frozen });
-        }
-        let frozen = self.facts.is_closed(key.job, key.edge);
-        if frozen && !moved {
-            // The coordinator may not know of the promise, because another coordinator asked for
-            // it.
-            let ask = PeerMessage::Freeze { job: key.job, edge: key.edge, from: 0, round: 0 };
-            self.out.send(self.facts.coordinator(key.job), ask);
-            return self.out.send(from, PeerMessage::NotStored { key, reason: NotStored::Frozen });
-        }
-        // If the job is over, a new entry would be lost, so it is refused. A moved entry is lost with
-        // the job, or the seal of its publisher may leave it out. It is stored without an answer, because
-        // the sender might count the answer for a new batch.
-        let closed = self.facts.jobs.closed_by(key.job).is_some();
-        if closed && !moved {
-            return self
-                .out
-                .send(from, PeerMessage::NotStored { key, reason: NotStored::Expiring });
-        }
-        if moved && self.facts.ledger.job(key.job).is_none() {
+    pub(super) fn on_store(&mut self, from: NodeId, bytes: Bytes, moved: bool) {
+        let (facts, out) = (&mut self.facts, &mut self.out);
+        let Some(offered) = intake::entry(facts, out, from, bytes, moved) else { return };
+        let key = offered.entry.head.key;
+        if moved && facts.ledger.job(key.job).is_none() {
             self.completion.receives(key.job);
         }
-        let bytes = bytes.clone();
-        let offered = Offered { from, entry, bytes, moved, unanswered: closed || frozen };
-        let Facts { config, ledger, jobs, now, .. } = &mut self.facts;
-        match ledger.store(config, &mut self.out, offered) {
-            Taken::New => jobs.seen(key.job, *now, moved),
-            Taken::Refused(reason) => self.tell_lack(Some(from), key, reason),
+        match facts.ledger.store(&facts.config, out, offered) {
+            Taken::New => facts.jobs.seen(key.job, facts.now, moved),
+            Taken::Refused(reason) => intake::report_refusal(facts, out, Some(from), (key, reason)),
             Taken::Nothing => {}
         }
     }
 
-    /// Sends the job's coordinator the reason why this node refuses a batch, unless it was `told`
-    /// already: clients ask the coordinator.
-    fn tell_lack(&mut self, told: Option<NodeId>, key: EntryKey, reason: NotStored) {
-        let coordinator = self.facts.coordinator(key.job);
-        if told != Some(coordinator) && key.edge.is_upload() {
-            self.out.send(coordinator, PeerMessage::NotStored { key, reason });
+    /// Durable entries take effect in their jobs. Then what they make needless is dropped.
+    fn apply(&mut self, durable: Vec<Durable>) {
+        let Facts { ledger, jobs, now, wall_ms, .. } = &mut self.facts;
+        let (mut done, mut with_over) = (BTreeSet::new(), BTreeSet::new());
+        for Durable { key: EntryKey { job, .. }, record, moved, job_entry } in durable {
+            if !moved {
+                // The client receives its answer now, however long the disk took.
+                jobs.seen(job, *now, false);
+            }
+            if let Some(entry) = job_entry {
+                if matches!(&entry, JobEntry::Manifest(manifest) if manifest.drops_batches()) {
+                    done.insert(job);
+                }
+                // The publisher may have left while this was being written.
+                if ledger.is_about_over(job, &entry) {
+                    with_over.insert(job);
+                }
+                jobs.apply(job, *now, *wall_ms, entry);
+            }
+            jobs.recorded(job, record);
         }
+        done.into_iter().for_each(|job| self.drop_batches(job));
+        with_over.into_iter().for_each(|job| self.drop_publishers(job));
     }
 
     /// Records are durable here. A slot's task waits for a durable record, a coordinator for a durable
     /// prefix: so slot tasks come first.
     pub(super) fn on_appended(&mut self, records: &[(u64, RecordRef)]) {
-        let Facts { config, ledger, jobs, now, wall_ms, .. } = &mut self.facts;
-        let mut keys: Vec<EntryKey> = Vec::new();
-        let (mut done, mut with_over) = (BTreeSet::new(), BTreeSet::new());
-        for durable in ledger.appended(config, &mut self.out, records) {
-            let job = durable.key.job;
-            if !durable.moved {
-                // The client receives its answer now, however long the disk took.
-                jobs.seen(job, *now, false);
-            }
-            if let Some(entry) = durable.job_entry {
-                if matches!(&entry, JobEntry::Manifest(manifest) if manifest.drops_batches()) {
-                    done.insert(job);
-                }
-                // The publisher may have left while this was being written.
-                if is_about_over(ledger, job, &entry) {
-                    with_over.insert(job);
-                }
-                jobs.apply(job, *now, *wall_ms, entry);
-            }
-            if let Some(log) = jobs.get_mut(job) {
-                log.newest = log.newest.max((durable.record.segment, durable.record.offset));
-            }
-            if keys.last() != Some(&durable.key) {
-                keys.push(durable.key);
-            }
-        }
-        for job in done {
-            self.drop_batches(job);
-        }
-        for job in with_over {
-            self.drop_publishers(job);
-        }
+        let durable = self.facts.ledger.appended(&self.facts.config, &mut self.out, records);
+        let mut keys: Vec<_> = durable.iter().map(|durable| durable.key).collect();
+        keys.dedup();
+        self.apply(durable);
         for key in &keys {
             self.handoff.offer_foreign(&self.facts, *key);
         }
@@ -178,9 +110,8 @@ impl Core {
     pub(super) fn on_moved(&mut self, segment: u32, records: &[MovedRecord]) {
         let Facts { ledger, jobs, .. } = &mut self.facts;
         for moved in records {
-            let Some(key) = ledger.moved(moved) else { continue };
-            if let Some(log) = jobs.get_mut(key.job) {
-                log.newest = log.newest.max((moved.to.segment, moved.to.offset));
+            if let Some(key) = ledger.moved(moved) {
+                jobs.recorded(key.job, moved.to);
             }
         }
         self.saving.save(StateFile::Expiry, None);
@@ -193,7 +124,7 @@ impl Core {
         if !key.edge.is_upload() {
             self.answers.without_room(key.job);
         }
-        self.tell_lack(None, key, NotStored::Full);
+        intake::report_refusal(&self.facts, &mut self.out, None, (key, NotStored::Full));
         self.slot_tasks.without_room(&self.facts, &mut self.out, key.job);
         // Work that waited only for this record may be complete without it.
         self.slot_tasks.after_append(&self.facts, &mut self.out, key.job);
@@ -213,7 +144,7 @@ impl Core {
         }
         let mut committed: BTreeMap<JobId, BTreeMap<Edge, Coverage>> = BTreeMap::new();
         for (key, slots) in entries {
-            if from != self.facts.config.node && self.say_forgotten(from, key.job) {
+            if from != self.facts.config.node && self.notices(from, key.job).forgotten() {
                 continue;
             }
             let (node, of) = ((from, log), (key, slots));
@@ -223,22 +154,28 @@ impl Core {
                 let of_job = committed.entry(key.job).or_default();
                 of_job.entry(key.edge).or_default().insert(key.number);
             }
-            if let Some(says) = job_entry(&entry) {
-                let Facts { jobs, ledger, now, wall_ms, .. } = &mut self.facts;
-                let is_over = is_about_over(ledger, key.job, &says);
-                jobs.seen(key.job, *now, false);
-                jobs.apply(key.job, *now, *wall_ms, says);
-                if is_over {
-                    self.drop_publishers(key.job);
-                }
-            }
-            if own {
-                self.own_entry_durable(key);
-            }
+            self.on_acknowledged(&entry, own);
         }
         for (job, batches) in committed {
             let batches = batches.into_iter().collect();
             self.out.send(self.facts.coordinator(job), PeerMessage::Committed { job, batches });
+        }
+    }
+
+    /// An entry is on W nodes. It is this node's `own` if it wrote it as a coordinator.
+    fn on_acknowledged(&mut self, entry: &Entry, own: bool) {
+        let key = entry.head.key;
+        if let Some(says) = job_entry(entry) {
+            let Facts { jobs, ledger, now, wall_ms, .. } = &mut self.facts;
+            let is_over = ledger.is_about_over(key.job, &says);
+            jobs.seen(key.job, *now, false);
+            jobs.apply(key.job, *now, *wall_ms, says);
+            if is_over {
+                self.drop_publishers(key.job);
+            }
+        }
+        if own {
+            self.own_entry_durable(key);
         }
     }
 
@@ -256,12 +193,8 @@ impl Core {
         let next = self.coordination.entry_durable(&self.facts, key);
         self.lead_coordination(next);
         if key.edge == Edge::JOB {
-            self.answers.entry_durable(
-                &self.facts,
-                &mut self.out,
-                &progress_of(&self.facts, &self.coordination),
-                key,
-            );
+            let progress = |job| self.coordination.progress(&self.facts, job);
+            self.answers.entry_durable(&self.facts, &mut self.out, &progress, key);
             let next = self.coordination.drive(&self.facts, &mut self.out, key.job);
             self.lead_coordination(next);
         }
@@ -291,18 +224,10 @@ impl Core {
 
     /// A peer wants entries.
     pub(super) fn on_fetch(&mut self, fetch: Fetch, wanted: &[EdgeCoverage]) {
-        if self.say_forgotten(fetch.from, fetch.job) {
+        if self.notices(fetch.from, fetch.job).forgotten() {
             return fetch.end(&self.facts, &mut self.out, None);
         }
-        if wanted.iter().any(|part| part.edge.is_upload()) {
-            self.say_ended(fetch.from, fetch.job);
-        }
-        if wanted.iter().any(|part| part.edge == Edge::JOB) {
-            self.say_promises(fetch.from, fetch.job);
-        }
-        if wanted.iter().any(|part| self.reaches_below(fetch.job, part)) {
-            self.say_retired(fetch.from, fetch.job);
-        }
+        self.notices(fetch.from, fetch.job).before_fetch(wanted);
         self.transfers.fetch(fetch, wanted);
         self.serve(fetch.from);
     }

@@ -49,7 +49,7 @@ impl Core {
     /// A coordinator proposes that the job is over. A member that agrees takes nothing new of the job from
     /// now on, and answers once its agreement is on disk.
     pub(super) fn on_expire(&mut self, from: NodeId, (job, number): (JobId, u64), reason: Reason) {
-        if self.say_forgotten(from, job) {
+        if self.notices(from, job).forgotten() {
             return;
         }
         let works = self.works(job);
@@ -66,7 +66,7 @@ impl Core {
         (job, number): (JobId, u64),
         answer: ExpireAnswer,
     ) {
-        if self.say_forgotten(from, job) {
+        if self.notices(from, job).forgotten() {
             return;
         }
         match self.expiry.on_answer(&self.facts, &mut self.out, from, (job, number), answer) {
@@ -115,8 +115,13 @@ impl Core {
                 self.drop_records(job);
             }
             Then::DropRecords(job) => self.drop_records(job),
-            Then::SayRetiring { job, to } => self.say_retiring(to, job),
-            Then::SayFrozen { job, to, question } => self.say_frozen(to, job, question),
+            Then::SayRetiring { job, to } => {
+                let replicating = self.replicator.of_job(job);
+                self.notices(to, job).retiring(&replicating);
+            }
+            Then::SayFrozen { job, to, question } => {
+                self.notices(to, job).frozen(question.edge, question.from, question.round);
+            }
             Then::DropRetired(job) => self.drop_retired(job),
             Then::RosterWritten(members) => self.roster_written(members),
             Then::TellRoster => self.tell_roster(),
@@ -169,11 +174,6 @@ impl Core {
     pub(super) fn drop_records(&mut self, job: JobId) {
         let groups = self.facts.ledger.take_groups(job);
         groups.for_each(|group| self.out.effect(Effect::Forget(group)));
-    }
-
-    /// Sends the proof that a job is forgotten, if it is; returns whether it is.
-    pub(super) fn say_forgotten(&mut self, to: NodeId, job: JobId) -> bool {
-        expiry::say_forgotten(&self.facts, &mut self.out, to, job)
     }
 
     /// A job is forgotten for good, and all its state is dropped. Coordination comes before replication;

@@ -6,22 +6,13 @@ use cortado_protocol::client::ClientResponse;
 
 use super::Core;
 use crate::answers::{self, answer};
-use crate::coordination::{self, Coordination};
-use crate::facts::Facts;
+use crate::coordination;
 use crate::job::{job_log_entry, up_to};
-use crate::progress::Progress;
+use crate::notices;
 use crate::purpose::{Asked, Origin, Purpose, WorkKey};
 use crate::replicate::Asker;
 use crate::slot_tasks::{Kind, Wanted};
 use crate::task::TaskOutput;
-
-/// The progress of jobs, for the answers to clients.
-pub(super) fn progress_of(
-    facts: &Facts,
-    coordination: &Coordination,
-) -> impl Fn(JobId) -> Option<Progress> {
-    |job| coordination.progress(facts, job)
-}
 
 impl Core {
     /// The queue keeper sends the place of a job.
@@ -49,7 +40,7 @@ impl Core {
             Ended { job, mappers, freed, news } => {
                 self.tell_clients(job);
                 if news {
-                    self.say_ended_to_all(job);
+                    notices::ended_to_all(&self.facts, &mut self.out, job);
                 }
                 for mapper in mappers {
                     let next =
@@ -66,23 +57,14 @@ impl Core {
     }
 
     fn tell_clients(&mut self, job: JobId) {
-        self.answers.news(
-            &self.facts,
-            &mut self.out,
-            &progress_of(&self.facts, &self.coordination),
-            job,
-        );
+        let progress = |job| self.coordination.progress(&self.facts, job);
+        self.answers.news(&self.facts, &mut self.out, &progress, job);
     }
 
     /// A client of some node asks this coordinator.
     pub(super) fn on_ask(&mut self, origin: Origin, asked: Asked) {
-        let next = self.answers.on_ask(
-            &self.facts,
-            &mut self.out,
-            &progress_of(&self.facts, &self.coordination),
-            origin,
-            asked,
-        );
+        let progress = |job| self.coordination.progress(&self.facts, job);
+        let next = self.answers.on_ask(&self.facts, &mut self.out, &progress, origin, asked);
         self.lead_answers(next);
     }
 
@@ -110,23 +92,20 @@ impl Core {
                 self.start_draining();
                 answer(&mut self.out, origin, ClientResponse::Accepted);
             }
-            CaughtUp { job, requests } => {
-                if self.facts.knows(job) {
-                    self.coordination.open(self.facts.now, job);
-                }
-                for (origin, asked) in requests {
-                    let (facts, out, of) = (&self.facts, &mut self.out, (origin, job));
-                    let next = self.answers.on_job_request(
-                        facts,
-                        out,
-                        &progress_of(&self.facts, &self.coordination),
-                        of,
-                        asked,
-                        true,
-                    );
-                    self.lead_answers(next);
-                }
-            }
+            CaughtUp { job, requests } => self.on_caught_up(job, requests),
+        }
+    }
+
+    /// This node has what the members know of a job: the requests that waited for that are handled.
+    fn on_caught_up(&mut self, job: JobId, requests: Vec<(Origin, Asked)>) {
+        if self.facts.knows(job) {
+            self.coordination.open(self.facts.now, job);
+        }
+        for (origin, asked) in requests {
+            let (facts, out, of) = (&self.facts, &mut self.out, (origin, job));
+            let progress = |job| self.coordination.progress(facts, job);
+            let next = self.answers.on_job_request(facts, out, &progress, of, asked, true);
+            self.lead_answers(next);
         }
     }
 
@@ -139,12 +118,8 @@ impl Core {
 
     pub(super) fn tick_coordination(&mut self) {
         for job in self.coordination.jobs() {
-            self.answers.overdue(
-                &self.facts,
-                &mut self.out,
-                &progress_of(&self.facts, &self.coordination),
-                job,
-            );
+            let progress = |job| self.coordination.progress(&self.facts, job);
+            self.answers.overdue(&self.facts, &mut self.out, &progress, job);
             let next = self.coordination.drive(&self.facts, &mut self.out, job);
             self.lead_coordination(next);
         }
@@ -194,7 +169,10 @@ impl Core {
                 let of = (job, webhook);
                 self.streams.on_delivery_rows(&self.facts, &mut self.out, of, output);
             }
-            Purpose::DeliverAgain(origin, job) => self.deliver_again(origin, job, output),
+            Purpose::DeliverAgain(origin, job) => {
+                let response = self.streams.on_row_again(&self.facts, &mut self.out, job, output);
+                answer(&mut self.out, origin, response);
+            }
             Purpose::Stream(job) => {
                 let next = self.streams.on_task(&self.facts, &mut self.out, job, output);
                 self.lead_streams(next);

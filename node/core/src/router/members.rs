@@ -81,6 +81,11 @@ impl Core {
                 self.tell_standing(peer);
             }
         }
+        self.after_change();
+    }
+
+    /// Slots have other owners now.
+    fn after_change(&mut self) {
         self.replicator.after_change(&self.facts, &mut self.out);
         self.forwarding.after_change(&self.facts, &mut self.out);
         self.answers.after_change(&self.facts);

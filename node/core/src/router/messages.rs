@@ -8,7 +8,7 @@ use cortado_protocol::NodeId;
 use cortado_protocol::peer::{PeerMessage, Work};
 
 use super::Core;
-use crate::handoff::Have;
+use crate::handoff::{self, Have};
 use crate::purpose::{Asked, Fetch};
 use crate::retention::Promised;
 use crate::saving::Question;
@@ -18,8 +18,8 @@ impl Core {
     /// Handles a message of a peer, or of this node itself.
     pub(super) fn on_message(&mut self, from: NodeId, message: PeerMessage, tail: Bytes) {
         match message {
-            PeerMessage::Store => self.on_store(from, &tail, false),
-            PeerMessage::Moved => self.on_store(from, &tail, true),
+            PeerMessage::Store => self.on_store(from, tail, false),
+            PeerMessage::Moved => self.on_store(from, tail, true),
             PeerMessage::Stored { log, entries } => self.on_stored(from, log, entries),
             PeerMessage::NotStored { key, reason } => {
                 let now = self.facts.now;
@@ -28,13 +28,19 @@ impl Core {
                 let failed = self.replicator.on_not_stored(&mut self.out, from, key, reason);
                 self.entry_failed(failed);
             }
-            PeerMessage::Offer { job, round, held } => self.on_offer(from, job, round, held),
+            PeerMessage::Offer { job, round, held } => {
+                if let Some(held) = self.notices(from, job).sift_offer(held) {
+                    self.handoff.on_offer(&self.facts, &mut self.out, from, job, round, held);
+                }
+            }
             PeerMessage::Have { job, round, done, log, held } => {
                 let have = Have { job, round, done, log, held };
                 let released = self.handoff.on_have(&self.facts, from, have);
                 self.release(job, released);
             }
-            PeerMessage::OfferDone { round, jobs } => self.on_offer_done(from, round, jobs),
+            PeerMessage::OfferDone { round, jobs } => {
+                handoff::on_offer_done(&self.facts, &mut self.out, (from, round), jobs);
+            }
             PeerMessage::HaveDone { round, log, others } => {
                 let (facts, out, of) = (&self.facts, &mut self.out, (round, log));
                 for (job, slots) in self.handoff.on_have_done(facts, out, from, of, others) {
@@ -63,16 +69,16 @@ impl Core {
             PeerMessage::Kept { number } => {
                 self.keeping.on_kept(&self.facts, &mut self.out, from, number);
             }
-            PeerMessage::Ended { job } => self.on_ended(from, job, &tail),
+            PeerMessage::Ended { job } => self.on_ended(from, job, tail),
             PeerMessage::HaveForgotten { jobs } => {
                 for job in jobs {
-                    self.say_forgotten(from, job);
+                    self.notices(from, job).forgotten();
                 }
             }
             PeerMessage::HaveEnded { jobs } => {
                 for job in jobs {
-                    self.say_ended(from, job);
-                    self.say_retired(from, job);
+                    self.notices(from, job).ended();
+                    self.notices(from, job).retired();
                 }
             }
             PeerMessage::LogLost => {
@@ -103,8 +109,10 @@ impl Core {
             }
             PeerMessage::Work { job, attempt, slots, ends, work } => {
                 let over = match work {
-                    Work::Events | Work::Complete => self.say_forgotten(from, job),
-                    Work::Fold | Work::Lookup { .. } | Work::Windows => self.say_ended(from, job),
+                    Work::Events | Work::Complete => self.notices(from, job).forgotten(),
+                    Work::Fold | Work::Lookup { .. } | Work::Windows => {
+                        self.notices(from, job).ended()
+                    }
                 };
                 if over {
                     // The request names nothing to work on.

@@ -8,7 +8,7 @@ use cortado_protocol::expiry::Forgotten;
 use cortado_protocol::{Edge, JobId, frame};
 
 use super::Core;
-use super::restoring::{ExpiryFile, IdleJob, Restoring};
+use super::restoring::{ExpiryFile, Restoring};
 use crate::effect::{Effect, StateFile};
 use crate::job::{JobLog, job_entry};
 use crate::peers::Peers;
@@ -125,15 +125,7 @@ impl Core {
                 let forgotten = facts.ledger.tombstones().chain(expiry.decided());
                 frame::to_postcard(&forgotten.collect::<Vec<_>>())
             }
-            StateFile::Expiry => {
-                let agreed = facts.jobs.agreements();
-                let agreed = agreed.map(|agreed| (agreed.job, agreed.by, agreed.number)).collect();
-                let idle = facts.jobs.iter().map(|(job, log)| {
-                    let idle = facts.idle(job, works(job)).unwrap_or_default();
-                    IdleJob { job, idle_ms: idle.as_millis() as u64, newest: log.newest }
-                });
-                frame::to_postcard(&ExpiryFile { agreed, idle: idle.collect() })
-            }
+            StateFile::Expiry => frame::to_postcard(&ExpiryFile::of(facts, works)),
             StateFile::Members => frame::to_postcard(&facts.roster),
             StateFile::Peers => facts.peers.encode(),
             StateFile::Retention => facts.retention.encode(),

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cortado_protocol::{JobId, NodeId};
 use serde::{Deserialize, Serialize};
 
+use crate::facts::Facts;
 use crate::record::Group;
 
 /// The content of [`crate::StateFile::Expiry`].
@@ -12,6 +13,18 @@ use crate::record::Group;
 pub(super) struct ExpiryFile {
     pub(super) agreed: Vec<(JobId, NodeId, u64)>,
     pub(super) idle: Vec<IdleJob>,
+}
+
+impl ExpiryFile {
+    /// The content now. `works` says whether a coordinator here works on a job.
+    pub(super) fn of(facts: &Facts, works: impl Fn(JobId) -> bool) -> Self {
+        let agreed = facts.jobs.agreements().map(|agreed| (agreed.job, agreed.by, agreed.number));
+        let idle = facts.jobs.iter().map(|(job, log)| {
+            let idle = facts.idle(job, works(job)).unwrap_or_default();
+            IdleJob { job, idle_ms: idle.as_millis() as u64, newest: log.newest }
+        });
+        Self { agreed: agreed.collect(), idle: idle.collect() }
+    }
 }
 
 /// Time since the last sign of life of a job, and the place of its newest record at that moment.

@@ -4,7 +4,8 @@
 
 use std::time::Duration;
 
-use cortado_protocol::stream::{Place, Row};
+use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::stream::{Place, Row, StreamResponse};
 use cortado_protocol::{Coverage, Edge, JobId};
 use cortado_stream::{OutputBatch, failed_row};
 
@@ -135,8 +136,26 @@ impl Streams {
         stream.deliver(facts, out, job);
     }
 
-    /// A client wants a row delivered again.
-    pub(crate) fn deliver_again(
+    /// A row was read that a client wants to have delivered again. Returns the answer.
+    pub(crate) fn on_row_again(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        read: TaskOutput,
+    ) -> ClientResponse {
+        let TaskOutput::Stream(StreamOutput::Row(place, Some(row))) = read else {
+            return ClientResponse::error(ErrorKind::NotFound, "there is no such row");
+        };
+        if self.deliver_again(facts, out, job, (place, &row.output, row.json)) {
+            return ClientResponse::Stream(StreamResponse::Sending);
+        }
+        let message = format!("no webhook of the stream gets rows of '{}'", row.output);
+        ClientResponse::error(ErrorKind::NotFound, message)
+    }
+
+    /// Queues a row for its webhook; returns whether there is one.
+    pub(super) fn deliver_again(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
