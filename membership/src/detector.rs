@@ -295,6 +295,15 @@ impl Detector {
         }
     }
 
+    /// Announces that this node has read its log, and serves at these ports.
+    pub fn set_started(&mut self, now: Duration, peer_port: u16, client_port: u16) {
+        if !self.left && self.me().starting {
+            let me = Identity { starting: false, peer_port, client_port, ..self.me() };
+            self.change_identity(now, me);
+            self.settle(now);
+        }
+    }
+
     /// Announces this node's new address.
     pub fn set_address(&mut self, now: Duration, ip: IpAddr) {
         if !self.left && self.me().ip != ip {
@@ -484,11 +493,11 @@ impl Detector {
                 news |= self.announcer.forget(identity.id);
             } else {
                 news |= self.announcer.learn(&identity);
-                members.push(Member { identity, state: state(&identity, member.state()) });
+                members.push(shown(identity, member.state()));
             }
         }
         if !self.left {
-            members.push(Member { identity: me, state: state(&me, State::Alive) });
+            members.push(shown(me, State::Alive));
         }
         let heard: BTreeSet<NodeId> = members.iter().map(|m| m.identity.id).collect();
         let silent = self.announcer.known().into_iter().filter(|peer| !heard.contains(&peer.id));
@@ -507,10 +516,14 @@ impl Detector {
     }
 }
 
-fn state(identity: &Identity, state: State) -> MemberState {
-    match state {
+/// A member as views show it.
+fn shown(identity: Identity, state: State) -> Member {
+    let starting = identity.starting && state != State::Down;
+    let state = match state {
         State::Down => MemberState::Down,
+        State::Alive | State::Suspect if starting => MemberState::Down,
         State::Alive | State::Suspect if identity.draining => MemberState::Draining,
         State::Alive | State::Suspect => MemberState::Alive,
-    }
+    };
+    Member { identity: Identity { starting, ..identity }, state }
 }

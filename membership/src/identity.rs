@@ -20,6 +20,9 @@ pub struct Identity {
     pub leaving: bool,
     /// The node still serves but must not be given new work: it is about to leave.
     pub draining: bool,
+    /// The node reads its log. It answers datagrams and nothing else, so views show it as down. In a view
+    /// this is set only while it answers them.
+    pub starting: bool,
     /// The node's lasting name.
     pub id: NodeId,
     /// Address of its three ports.
@@ -59,6 +62,7 @@ impl Identity {
             generation: 0,
             leaving: false,
             draining: false,
+            starting: false,
             id,
             ip: gossip.ip(),
             gossip_port: gossip.port(),

@@ -205,6 +205,12 @@ impl Membership {
         self.settle(now);
     }
 
+    /// As [`Detector::set_started`].
+    pub fn set_started(&mut self, now: Duration, peer_port: u16, client_port: u16) {
+        self.detector.set_started(now, peer_port, client_port);
+        self.settle(now);
+    }
+
     /// As [`Detector::set_address`].
     pub fn set_address(&mut self, now: Duration, ip: IpAddr) {
         self.detector.set_address(now, ip);

@@ -17,7 +17,8 @@ pub enum MemberState {
     Alive,
     /// Serves, but hands its roles over and gets no new ones.
     Draining,
-    /// Did not answer, directly or through others. A hint, never a proof.
+    /// Did not answer, directly or through others. A hint, never a proof. Or it does not serve yet:
+    /// see [`Identity::starting`].
     Down,
     /// Serves, but reports that something is wrong with it: it gets no roles.
     Ill(Ill),

@@ -163,6 +163,21 @@ impl Disk {
         Ok(Self { storage, state })
     }
 
+    /// Restores the core from the files beside the log. Call it before [`Self::open_log`].
+    ///
+    /// # Errors
+    /// If the disk fails, or a file is of another version.
+    pub fn restore_state(&self, core: &mut Core) -> anyhow::Result<()> {
+        for file in StateFile::ALL {
+            let name = file.name();
+            if let Some(bytes) = self.state.0.read(name)? {
+                core.restore_state(file, &bytes)
+                    .with_context(|| format!("can't read the state file '{name}'"))?;
+            }
+        }
+        Ok(())
+    }
+
     /// Opens the log and restores the core from it.
     ///
     /// # Errors
@@ -173,13 +188,6 @@ impl Disk {
         new_id: u128,
         core: &mut Core,
     ) -> anyhow::Result<Log> {
-        for file in StateFile::ALL {
-            let name = file.name();
-            if let Some(bytes) = self.state.0.read(name)? {
-                core.restore_state(file, &bytes)
-                    .with_context(|| format!("can't read the state file '{name}'"))?;
-            }
-        }
         let mut unreadable = 0_u64;
         let mut deliver =
             |record: cortado_log::RecordRef, meta: &cortado_log::RecordMeta, head: &[u8]| {

@@ -15,7 +15,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-use cortado_membership::{Lead, Trouble, View};
+use cortado_membership::{Identity, Lead, Trouble, View};
 use cortado_protocol::NodeId;
 use cortado_protocol::health::Illness;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -133,6 +133,16 @@ impl Gossip {
     #[must_use]
     pub fn refused(&self) -> Refused {
         self.refused.borrow().clone()
+    }
+
+    /// Announces that this node, which joined while it was starting, serves at the ports of `me`. Returns
+    /// once its own view shows that.
+    pub async fn set_started(&self, me: Identity) {
+        let Identity { id, peer_port, client_port, .. } = me;
+        let serves = |view: &View| view.get(id).is_some_and(|me| !me.identity.starting);
+        // If the thread has ended, the closed view channel shows it.
+        let _ = self.commands.send(Command::Started { peer_port, client_port });
+        let _ = self.views().wait_for(serves).await;
     }
 
     /// Announces that this node takes no new work, or takes it again.

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::mpsc::RecvTimeoutError;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -43,6 +44,10 @@ use crate::workers::{Workers, long_tasks};
 
 /// Appends that may wait for the log's thread before more are refused.
 const LOG_QUEUE: usize = 4096;
+
+/// A node whose log takes longer than this to read joins the membership meanwhile. Most logs are read
+/// sooner, and the members are spared a second identity of the node.
+const SLOW_START: Duration = Duration::from_millis(500);
 
 /// The detector's memory is on the node's disk.
 struct OnDisk(NodeState, Keeper);
@@ -109,17 +114,44 @@ pub async fn run(
     let config = core_config(&settings, generation);
     let memory = config.memory;
     let mut core = Core::new(config);
+    disk.restore_state(&mut core)?;
+    let (departed, barred) = core.departed();
+    let register = tls.register().clone();
+    register.bar(barred);
+    register.bar(core.access().revoked());
+    let (saved, state_events) = mpsc::unbounded_channel();
+    let keeper = Keeper::start(disk.state.clone(), saved)?;
+
+    history.record(Happening::Started { generation });
+    let bind = |port| SocketAddr::new(settings.bind, port);
+    let me = starting_identity(&settings, generation, http.as_ref());
+    let config = GossipConfig {
+        bind: bind(settings.gossip_port),
+        tls: tls.clone(),
+        profile: settings.detector_profile()?,
+        me,
+        follow_own_name: settings.follow_own_name,
+        seeds: settings.join.clone(),
+        known,
+        seed: seed as u64,
+        history: history.clone(),
+        faults: faults.clone(),
+    };
+    let join = |me| {
+        let memory = OnDisk(disk.state.clone(), keeper.keeper());
+        let gossip = Gossip::start(GossipConfig { me, ..config.clone() }, memory);
+        gossip.inspect(|gossip| gossip.forget(departed.clone()))
+    };
     let log_config =
         LogConfig { reserve_bytes: settings.disk_reserve_mib << 20, ..LogConfig::default() };
-    let log = disk.open_log(log_config, seed, &mut core)?;
+    let (log, joined) = beside_slow(|| disk.open_log(log_config, seed, &mut core), || join(me))?;
+    let log = log?;
     let log_id = LogId(log.log_id());
 
     let (done, tasks) = mpsc::unbounded_channel();
     let threads = settings.threads();
     let workers = Workers::start(threads, &log.reader(), &done, &meters, &notes.at_work())?;
     let (webhooks, delivered) = Webhooks::new(post);
-    let (saved, state_events) = mpsc::unbounded_channel();
-    let keeper = Keeper::start(disk.state.clone(), saved)?;
     let (found, damaged) = mpsc::unbounded_channel();
     let scrub = Scrub::start(log.reader(), Pace::default(), move |record, head| {
         // Fails only while the process ends.
@@ -133,13 +165,8 @@ pub async fn run(
         })
     })??;
 
-    let (departed, barred) = core.departed();
-    let register = tls.register().clone();
-    register.bar(barred);
-    register.bar(core.access().revoked());
     let (access, tokens) = watch::channel(core.access().clone());
     let core = Arc::new(Mutex::new(core));
-    let bind = |port| SocketAddr::new(settings.bind, port);
     let (to_peers, peer_events) = mpsc::channel(peers::EVENTS);
     let resume = {
         let core = Arc::clone(&core);
@@ -161,33 +188,10 @@ pub async fn run(
         ((bind(settings.client_port), &tls), (history.clone(), chaos.clone()));
     let clients = Clients::start(client_port, memory.clients, events, meters, to_clients)?;
 
-    let http_addr = http.as_ref().and_then(|http| settings.http_addr(http.local_addr().port()));
-    let me = Identity {
-        generation,
-        leaving: false,
-        draining: false,
-        id: settings.node,
-        ip: settings.advertised(),
-        gossip_port: settings.gossip_port,
-        peer_port: peers.local_addr()?.port(),
-        client_port: clients.local_addr()?.port(),
-        http_addr,
-    };
-    history.record(Happening::Started { generation });
-    let config = GossipConfig {
-        bind: bind(settings.gossip_port),
-        tls,
-        profile: settings.detector_profile()?,
-        me,
-        follow_own_name: settings.follow_own_name,
-        seeds: settings.join.clone(),
-        known,
-        seed: seed as u64,
-        history: history.clone(),
-        faults,
-    };
-    let gossip = Gossip::start(config, OnDisk(disk.state.clone(), keeper.keeper()))?;
-    gossip.forget(departed);
+    let (peer_port, client_port) = (peers.local_addr()?.port(), clients.local_addr()?.port());
+    let me = Identity { starting: false, peer_port, client_port, ..me };
+    let gossip = joined.unwrap_or_else(|| join(me))?;
+    gossip.set_started(me).await;
     let stall = chaos.as_ref().map(|chaos| chaos.stall().clone());
     if let Some(chaos) = chaos {
         tracing::warn!("clients may disturb this node on purpose (--allow-chaos)");
@@ -273,6 +277,38 @@ pub async fn run(
         exporter.end().await;
     }
     done
+}
+
+/// Runs `work`. If that takes longer than [`SLOW_START`], another thread calls `beside` meanwhile.
+fn beside_slow<W, B: Send>(
+    work: impl FnOnce() -> W,
+    beside: impl FnOnce() -> B + Send,
+) -> io::Result<(W, Option<B>)> {
+    std::thread::scope(|scope| {
+        let (working, ended) = std::sync::mpsc::channel::<()>();
+        let wait =
+            move || (ended.recv_timeout(SLOW_START) == Err(RecvTimeoutError::Timeout)).then(beside);
+        let waiting = std::thread::Builder::new().spawn_scoped(scope, wait)?;
+        let done = work();
+        drop(working);
+        Ok((done, waiting.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))))
+    })
+}
+
+/// What this node announces while it reads its log.
+fn starting_identity(settings: &Settings, generation: u64, http: Option<&Http>) -> Identity {
+    Identity {
+        generation,
+        leaving: false,
+        draining: false,
+        starting: true,
+        id: settings.node,
+        ip: settings.advertised(),
+        gossip_port: settings.gossip_port,
+        peer_port: settings.peer_port,
+        client_port: settings.client_port,
+        http_addr: http.and_then(|http| settings.http_addr(http.local_addr().port())),
+    }
 }
 
 /// Finds out whether a job is likely to have ended the last process, and starts the notes for the

@@ -46,7 +46,7 @@ pub struct Member {
     pub generation: u64,
     /// Jobs whose records it holds; only known for the node that answers.
     pub jobs: Option<u32>,
-    /// Why it is ill, as a sentence.
+    /// Why it is ill or takes no roles yet, as a sentence.
     pub reason: Option<String>,
 }
 

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use tests::cluster::{Cluster, program};
+use tests::cluster::{Cluster, program, wait_for};
 
 fn ask(cluster: &Cluster, node: &str, more: &[&str]) -> (Option<i32>, String) {
     let config = cluster.dir().join(node).join("node.toml");
@@ -30,4 +30,19 @@ fn a_node_is_well_without_its_peers_and_ill_when_it_stands_still() {
     assert!(why.contains("no answer within"), "{why}");
     cluster.resume("node-1");
     assert_eq!(ask(&cluster, "node-1", &[]), well);
+}
+
+#[test]
+fn a_node_that_reads_its_log_for_long_is_a_member_without_roles() {
+    let cluster = Cluster::up(3);
+    let first = cluster.address("node-1");
+    let says = |command| cluster.cortado(&[command, "--connect", &first]).run().ok().stdout;
+    cluster.kill("node-3");
+    cluster.start_slowly("node-3", || {
+        let starts = || says("nodes").contains("node-3 is starting: it reads its log");
+        wait_for("node-3 to join", 30, || starts().then_some(()));
+        assert!(!says("ring").contains("node-3"));
+        assert_eq!(ask(&cluster, "node-3", &["--ready"]), (Some(1), "starting".to_owned()));
+    });
+    wait_for("node-3 to own slots", 30, || says("ring").contains("node-3").then_some(()));
 }

@@ -110,7 +110,11 @@ pub(super) fn members_table(view: &ClusterView) -> String {
 /// The reasons why members take no roles, one per line.
 fn reasons(view: &ClusterView) -> String {
     let reason = |member: &MemberView| {
-        let is = if member.state == MemberState::Ill { "is ill" } else { "waits" };
+        let is = match member.state {
+            MemberState::Ill => "is ill",
+            MemberState::Down => "is starting",
+            MemberState::Alive | MemberState::Draining => "waits",
+        };
         Some(format!("{} {is}: {}\n", member.id, member.reason.as_ref()?))
     };
     view.members.iter().filter_map(reason).collect()

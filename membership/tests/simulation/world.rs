@@ -109,6 +109,7 @@ impl World {
             generation,
             leaving: false,
             draining: false,
+            starting: false,
             id: node.id,
             ip: addr(n).ip(),
             gossip_port: addr(n).port(),

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cortado_membership::{MemberState, View, ring};
+use cortado_membership::{Member, MemberState, View, ring};
 use cortado_protocol::client::MemberView;
 use cortado_protocol::{JobId, META_SLOT, NodeId, Slot, SlotSet};
 
@@ -45,9 +45,9 @@ impl Members {
     /// The members of a view.
     #[must_use]
     pub fn of(view: &View) -> Self {
-        let reason = |state| match state {
+        let reason = |member: &Member| match member.state {
             MemberState::Ill(ill) => Some(ill.to_string()),
-            _ => None,
+            _ => member.identity.starting.then(|| "it reads its log".to_owned()),
         };
         let views = view.members.iter().map(|member| MemberView {
             id: member.identity.id,
@@ -56,7 +56,7 @@ impl Members {
             http_addr: member.identity.http_addr,
             generation: member.identity.generation,
             jobs: None,
-            reason: reason(member.state),
+            reason: reason(member),
         });
         let ill = view.members.iter().filter(|m| matches!(m.state, MemberState::Ill(_)));
         Self {

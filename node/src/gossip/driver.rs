@@ -130,6 +130,9 @@ impl Driver {
                     None => return Err(GossipError::Failed),
                 },
                 command = commands.recv() => match command {
+                    Some(Command::Started { peer_port, client_port }) => {
+                        self.membership.set_started(self.now(), peer_port, client_port);
+                    }
                     Some(Command::Draining(draining)) => {
                         self.membership.set_draining(self.now(), draining);
                     }

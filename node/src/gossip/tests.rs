@@ -44,6 +44,7 @@ fn configured(
             generation: 1_000 + number as u64,
             leaving: false,
             draining: false,
+            starting: false,
             id: node(number),
             ip: IpAddr::V4(Ipv4Addr::LOCALHOST),
             gossip_port: 0,
@@ -213,4 +214,32 @@ async fn a_disk_that_hangs_makes_the_detector_silent_not_deaf() {
     let _ = (0..100).try_for_each(|_| go_on.send(()));
     until(&first, drains).await;
     third.stop().unwrap();
+}
+
+#[tokio::test]
+async fn a_starting_node_knows_the_members_and_neither_serves_nor_leads() {
+    let certificates = Certificates::new();
+    let first = start(&certificates, 1, Vec::new(), &Disk::default());
+    let starting = |number| {
+        let seeds = vec![first.local_addr().to_string()];
+        let mut config = configured(&certificates, number, seeds, Vec::new());
+        config.me.starting = true;
+        (config.me, Gossip::start(config, Disk::default()).unwrap())
+    };
+    let ((me, second), (_, third)) = (starting(2), starting(3));
+    let starters = |view: &View| view.members.iter().filter(|m| m.identity.starting).count();
+    assert_eq!(until(&first, |view| starters(view) == 2).await.reachable(), [node(1)]);
+    until(&second, sees(&[node(1)])).await;
+    follows(&first, node(1)).await;
+    assert_ne!(third.leaders().borrow().leader, Some(node(3)));
+
+    second.set_started(Identity { peer_port: 7, ..me }).await;
+    assert!(second.views().borrow().live().contains(&node(2)));
+    let view = until(&first, sees(&[node(1), node(2)])).await;
+    assert_eq!(view.get(node(2)).unwrap().identity.peer_port, 7);
+    follows(&first, node(2)).await;
+
+    // A node that dies while it starts is not shown as starting for ever.
+    third.stop().unwrap();
+    assert_eq!(until(&first, |view| starters(view) == 0).await.down(), [node(3)]);
 }

@@ -74,6 +74,7 @@ pub enum GossipError {
 
 #[derive(Debug)]
 pub(super) enum Command {
+    Started { peer_port: u16, client_port: u16 },
     Draining(bool),
     Leave(oneshot::Sender<()>),
     Stop,

@@ -17,6 +17,7 @@ fn identity(node: usize) -> Identity {
         generation: WALL_MS,
         leaving: false,
         draining: false,
+        starting: false,
         id: sample::node(NAMES[node]),
         ip: [10, 0, 0, node as u8 + 1].into(),
         gossip_port: 7000,

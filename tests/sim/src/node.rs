@@ -146,6 +146,7 @@ impl SimNode {
             generation,
             leaving: false,
             draining: false,
+            starting: false,
             id: self.id,
             ip: gossip_addr(self.index).ip(),
             gossip_port: 7000,

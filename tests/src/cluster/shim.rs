@@ -1,5 +1,5 @@
 //! Faults inside processes, by libraries that are loaded before the system's: syncs that fail on
-//! demand, and a node that kills the process which started it.
+//! demand, a log that takes long to read, and a node that kills the process which started it.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -27,6 +27,25 @@ static int sync_or_fail(const char *name, int file)
 
 int fsync(int file) { return sync_or_fail("fsync", file); }
 int fdatasync(int file) { return sync_or_fail("fdatasync", file); }
+"#;
+
+/// A process can't list a folder `data`, and so can't open its log, while the file named by `HOLD_LOG` exists.
+const SLOW_LOG: &str = r#"
+#define _GNU_SOURCE
+#include <dirent.h>
+#include <dlfcn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+DIR *opendir(const char *path)
+{
+    const char *flag = getenv("HOLD_LOG");
+    DIR *(*real)(const char *) = (DIR *(*)(const char *))dlsym(RTLD_NEXT, "opendir");
+    while (flag != NULL && strcmp(basename(path), "data") == 0 && access(flag, F_OK) == 0)
+        usleep(10000);
+    return real(path);
+}
 "#;
 
 /// A starting process kills its parent (SIGKILL) if it can remove the file named by `KILL_STARTER`.
@@ -137,6 +156,17 @@ impl Cluster {
             process.file_name().to_str()?.parse().ok().filter(|_| named)
         });
         running.collect()
+    }
+
+    /// Starts a node that can't read its log until `meanwhile` has returned, and waits until it answers.
+    pub fn start_slowly(&self, name: &str, meanwhile: impl FnOnce()) {
+        let folder = tempfile::tempdir().expect("a temporary folder can be made");
+        let flag = tempfile::NamedTempFile::new().expect("a file can be made");
+        let start = self.local("start").args(&[name]).env("HOLD_LOG", flag.path());
+        let start = start.env("LD_PRELOAD", compile(folder.path(), "slow-log", SLOW_LOG)).spawn();
+        meanwhile();
+        drop(flag);
+        start.wait().ok();
     }
 
     /// Starts a node whose syncs can be made to fail, and waits until it answers.
