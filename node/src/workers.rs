@@ -77,6 +77,11 @@ impl Records for LogRecords {
         }
     }
 
+    fn read_unchecked(&self, record: RecordRef, at: usize, into: &mut [u8]) -> Option<()> {
+        let RecordRef { segment, offset, len } = record;
+        self.log.read_unchecked(cortado_log::RecordRef { segment, offset, len }, at, into).ok()
+    }
+
     fn takes(&self, bytes: usize) {
         self.at_work.takes(bytes);
     }

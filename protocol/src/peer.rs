@@ -195,6 +195,8 @@ pub enum PeerMessage {
         round: u64,
         /// The wanted entries.
         wanted: Vec<EdgeCoverage>,
+        /// Whether a job or a client waits for them. If not, the holder sends few at a time.
+        urgent: bool,
     },
     /// The sender has sent all it could for a fetch.
     Fetched {

@@ -38,8 +38,13 @@ use incoming::{Incoming, say_have};
 
 /// Pause between two rounds of offers.
 const OFFER_EVERY: Duration = Duration::from_millis(250);
+/// The pause is at least this long for each offer of the last round, so that offers of many jobs take a small
+/// part of the time. A node that drains does not wait for that.
+const PAUSE_PER_OFFER: Duration = Duration::from_millis(4);
 /// Pause between two sweeps. A sweep offers everything to everybody again.
 const SWEEP_EVERY: Duration = Duration::from_secs(30);
+/// Longest pause between two rounds of offers.
+const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 /// A job that is done is offered in one of this many sweeps.
 const SWEEPS: usize = 20;
 /// Time from a change of view to the next sweep. Nodes that have not seen the change store entries by
@@ -90,6 +95,8 @@ pub(crate) struct Have {
 pub(crate) struct Handoff {
     dirty: BTreeSet<NodeId>,
     offered_at: Duration,
+    /// Number of jobs that the last round offered one by one, summed over the peers.
+    offers: u32,
     changed_at: Duration,
     sweep_at: Duration,
     /// Since when some copy is not known to be at its owner.
@@ -204,7 +211,7 @@ impl Handoff {
         self.done = DoneJobs::default();
         self.told.clear();
         // Offers at once: a new owner should not wait for the next round.
-        self.offered_at = Duration::ZERO;
+        (self.offered_at, self.offers) = (Duration::ZERO, 0);
         self.changed_at = facts.now;
         self.sweep_at = self.sweep_at.min(facts.now + SETTLED_AFTER);
         self.unsettled_since = self.unsettled_since.or(Some(facts.now));
@@ -232,8 +239,9 @@ impl Handoff {
             let live = facts.members.live.iter().copied();
             self.dirty.extend(live.filter(|node| *node != me));
         }
-        if now >= self.offered_at + OFFER_EVERY {
-            self.offered_at = now;
+        let pause = if self.draining { Duration::ZERO } else { PAUSE_PER_OFFER * self.offers };
+        if now >= self.offered_at + pause.clamp(OFFER_EVERY, LONGEST_PAUSE) {
+            (self.offered_at, self.offers) = (now, 0);
             self.offer_unanswered_again(now);
             let ready: Vec<_> = self
                 .dirty
@@ -378,6 +386,7 @@ impl Handoff {
             return;
         }
         let (round, since) = (out.fresh_id(), facts.now);
+        self.offers += 1;
         let offered = if facts.awaits_members() { held.clone() } else { Vec::new() };
         let pages = peer::pages(held);
         let open = OpenOffer { round, pages: pages.len(), since, offered, ..OpenOffer::default() };

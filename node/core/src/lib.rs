@@ -64,6 +64,7 @@ mod config;
 mod coordination;
 mod crashes;
 mod effect;
+mod excerpt;
 mod expiry;
 mod facts;
 mod figures;

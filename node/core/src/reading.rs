@@ -11,6 +11,12 @@ pub trait Records {
     /// The payload of a record, or `None` if it can't be read or its checksum is wrong.
     fn read(&self, record: RecordRef) -> Option<Bytes>;
 
+    /// Fills `into` with the payload from byte `at` on, without a check. After `None` the caller reads the
+    /// whole record.
+    fn read_unchecked(&self, _record: RecordRef, _at: usize, _into: &mut [u8]) -> Option<()> {
+        None
+    }
+
     /// The task on this thread has counted this many bytes of memory.
     fn takes(&self, _bytes: usize) {}
 

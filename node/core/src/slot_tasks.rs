@@ -165,7 +165,7 @@ impl SlotTasks {
         let mut pages = peer::pages(gaps);
         let page = work.page.min(pages.len() - 1);
         let wanted = pages.swap_remove(page);
-        out.send(source, PeerMessage::Fetch { job, round, wanted });
+        out.send(source, PeerMessage::Fetch { job, round, wanted, urgent: true });
     }
 
     fn run(&mut self, facts: &Facts, out: &mut Outbox, key: WorkKey) {

@@ -20,6 +20,8 @@ use cortado_protocol::stream::StreamHeader;
 use cortado_protocol::{EntryKey, JobId, META_SLOT, Slot, SlotSet, content_hash, frame, limits};
 use cortado_stream::{SchemaSet, StreamPlan, map_events};
 
+use crate::excerpt;
+pub use crate::excerpt::Excerpt;
 use crate::job::BoundPlan;
 pub use crate::reading::Records;
 use crate::reading::{Stop, for_each};
@@ -130,6 +132,8 @@ pub enum Task {
     Stream(StreamTask),
     /// Read entries, restricted to some slots each.
     Read(Vec<Located>),
+    /// Read for a peer only the deltas that it wants.
+    Excerpts(Vec<Excerpt>),
     /// Read the rejected rows of a table of a job that is done: all their chunks, in order.
     KeptRejects(Vec<Located>),
     /// Collect a table's rejected rows.
@@ -167,7 +171,7 @@ impl Task {
             Self::ReadEvents { .. } => "read_events",
             Self::Stream(StreamTask::Publish(_)) => "publish",
             Self::Stream(_) => "read_stream",
-            Self::Read(_) => "read",
+            Self::Read(_) | Self::Excerpts(_) => "read",
             Self::KeptRejects(_) | Self::Rejects { .. } => "rejects",
         }
     }
@@ -187,6 +191,7 @@ impl Task {
             | Self::ReadEvents { .. }
             | Self::Stream(_)
             | Self::Read(_)
+            | Self::Excerpts(_)
             | Self::KeptRejects(_) => None,
         }
     }
@@ -196,7 +201,10 @@ impl Task {
     #[must_use]
     pub fn is_short(&self) -> bool {
         let maps = matches!(self, Self::Map { .. } | Self::MapEvents { .. });
-        maps || matches!(self, Self::Stream(_) | Self::Read(_) | Self::KeptRejects(_))
+        maps || matches!(
+            self,
+            Self::Stream(_) | Self::Read(_) | Self::Excerpts(_) | Self::KeptRejects(_)
+        )
     }
 }
 
@@ -219,7 +227,7 @@ pub enum TaskOutput {
     Results(Manifest, Vec<Bytes>),
     /// Of [`Task::Stream`].
     Stream(StreamOutput),
-    /// Of [`Task::Read`].
+    /// Of [`Task::Read`] and [`Task::Excerpts`].
     Entries(Vec<Entry>),
     /// Of [`Task::Rejects`] and [`Task::KeptRejects`].
     Rejects(Vec<Reject>),
@@ -285,6 +293,7 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
         }
         Task::Stream(task) => stream_task::execute(task, records).map(TaskOutput::Stream),
         Task::Read(wanted) => read(&wanted, records),
+        Task::Excerpts(wanted) => excerpt::read(&wanted, records).map(TaskOutput::Entries),
         Task::KeptRejects(chunks) => kept_rejects(&chunks, records),
         Task::Rejects { plan, table, summaries } => summarise(&plan, &summaries, records)
             .map(|fold| TaskOutput::Rejects(fold.rejects(table, &plan.spec))),

@@ -2,7 +2,7 @@
 //!
 //! Only as much is read as the link to the peer takes now. A link drops what does not fit, and the peer would
 //! conclude that this node has no more. The fetches of one peer take turns, so that a long one does not delay
-//! the others.
+//! the others. A fetch that is not urgent gets a small part of the link.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -10,15 +10,18 @@ use cortado_protocol::entry::Entry;
 use cortado_protocol::peer::{EdgeCoverage, PeerMessage};
 use cortado_protocol::{Coverage, EntryKey, NodeId, SlotSet};
 
+use crate::excerpt::Excerpt;
 use crate::facts::Facts;
 use crate::outbox::Outbox;
 use crate::purpose::{Fetch, Purpose};
-use crate::record::Located;
 use crate::room::Room;
 use crate::task::{Task, TaskOutput};
 
 /// Bytes sent for one fetch; the peer fetches the rest again.
 const FETCH_BYTES: usize = 24 << 20;
+/// A fetch that is not urgent gets one of this many parts of the link's window. Other messages to the peer
+/// wait behind these bytes, on the link and at its disk.
+const PARTS: usize = 32;
 /// Most bytes of a frame beside its entry.
 const FRAME_BYTES: usize = 128;
 
@@ -44,9 +47,16 @@ pub(crate) struct Transfers {
 
 impl Transfers {
     /// A peer wants entries.
-    pub(crate) fn fetch(&mut self, fetch: Fetch, wanted: &[EdgeCoverage]) {
+    pub(crate) fn fetch(
+        &mut self,
+        facts: &Facts,
+        fetch: Fetch,
+        wanted: &[EdgeCoverage],
+        urgent: bool,
+    ) {
+        let left = if urgent { FETCH_BYTES } else { facts.config.memory.link.div_ceil(PARTS) };
         let wanted = wanted.iter().cloned().collect();
-        let open = Open { fetch, wanted, left: FETCH_BYTES, reading: Vec::new(), bytes: 0 };
+        let open = Open { fetch, wanted, left, reading: Vec::new(), bytes: 0 };
         self.waiting.entry(fetch.from).or_default().push_back(open);
     }
 
@@ -69,7 +79,7 @@ impl Transfers {
         while let Some(mut open) = waiting.pop_front() {
             let entries = open.next(facts, &mut room);
             if !entries.is_empty() {
-                out.run(Task::Read(entries), Purpose::Fetch(open.fetch));
+                out.run(Task::Excerpts(entries), Purpose::Fetch(open.fetch));
                 reading.push(open);
             } else if open.wanted.is_empty() || open.left == 0 {
                 ended.push(open.fetch);
@@ -112,7 +122,7 @@ impl Transfers {
 
 impl Open {
     /// The next entries, as many as there is room for.
-    fn next(&mut self, facts: &Facts, room: &mut Room) -> Vec<Located> {
+    fn next(&mut self, facts: &Facts, room: &mut Room) -> Vec<Excerpt> {
         // One record may be wanted for several groups of slots; it is sent only once.
         let mut found: BTreeMap<_, (EntryKey, SlotSet)> = BTreeMap::new();
         while let Some(part) = self.wanted.front_mut() {
@@ -141,7 +151,12 @@ impl Open {
             break;
         }
         self.reading = found.values().copied().collect();
-        found.into_iter().map(|(record, (key, slots))| (key, record, slots)).collect()
+        let excerpt = |(record, (key, slots)): (_, (EntryKey, _))| {
+            let edge = facts.ledger.edge(key.job, key.edge);
+            let fingerprint = edge.and_then(|edge| edge.fingerprint(key.number, record));
+            Excerpt { located: (key, record, slots), fingerprint }
+        };
+        found.into_iter().map(excerpt).collect()
     }
 
     /// An entry was not sent: it is read again.
@@ -193,7 +208,7 @@ mod tests {
     }
 
     /// Node `a`, which holds ten entries of a job, and a fetch of all of them by `b`.
-    fn bench() -> (Facts, Transfers, Fetch) {
+    fn bench(urgent: bool) -> (Facts, Transfers, Fetch) {
         let mut facts = facts_of(&["a", "b", "c"]);
         for number in 0..10 {
             let record = RecordRef { segment: 1, offset: number as u32 * 2_000, len: LEN as u32 };
@@ -202,7 +217,9 @@ mod tests {
         let fetch = Fetch { from: "b".parse().unwrap(), job: JOB, round: 1 };
         let mut transfers = Transfers::default();
         let coverage = Coverage::range(0, 100);
-        transfers.fetch(fetch, &[EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage }]);
+        let wanted = EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage };
+        facts.config.memory.link = PARTS * 2 * LEN;
+        transfers.fetch(&facts, fetch, &[wanted], urgent);
         (facts, transfers, fetch)
     }
 
@@ -210,7 +227,7 @@ mod tests {
     fn read(out: &mut Outbox) -> Vec<u64> {
         match out.next() {
             Some(Out::Run(_, task, _)) => match *task {
-                Task::Read(entries) => entries.iter().map(|(key, ..)| key.number).collect(),
+                Task::Excerpts(all) => all.iter().map(|one| one.located.0.number).collect(),
                 _ => panic!("another task"),
             },
             _ => Vec::new(),
@@ -228,7 +245,7 @@ mod tests {
 
     #[test]
     fn a_fetch_ends_when_everything_was_sent_however_little_the_link_takes() {
-        let (facts, mut transfers, fetch) = bench();
+        let (facts, mut transfers, fetch) = bench(true);
         let mut out = Outbox::new(1);
         assert!(transfers.serve(&facts, &mut out, (fetch.from, room(4 * LEN))).is_empty());
         assert_eq!(read(&mut out), [0; 0], "nothing is read that can't be sent");
@@ -254,8 +271,18 @@ mod tests {
     }
 
     #[test]
+    fn a_fetch_that_is_not_urgent_leaves_most_of_the_link_to_others() {
+        let (facts, mut transfers, fetch) = bench(false);
+        let (mut out, room) = (Outbox::new(1), Room { taken: 0, window: 1 << 20 });
+        assert!(transfers.serve(&facts, &mut out, (fetch.from, room)).is_empty());
+        assert_eq!(read(&mut out), [0, 1]);
+        transfers.send(&mut out, fetch, TaskOutput::Entries(vec![entry(0), entry(1)]), room);
+        assert_eq!(transfers.serve(&facts, &mut out, (fetch.from, room)), [fetch]);
+    }
+
+    #[test]
     fn what_could_not_be_read_together_is_read_again() {
-        let (facts, mut transfers, fetch) = bench();
+        let (facts, mut transfers, fetch) = bench(true);
         let mut out = Outbox::new(1);
         assert!(
             transfers

@@ -67,6 +67,22 @@ impl LogReader {
         Footer::read(&*self.storage, of, len)
     }
 
+    /// Fills `into` with a record's payload from byte `at` on. The checksum covers only the whole payload, so
+    /// the caller has to check these bytes itself.
+    ///
+    /// # Errors
+    /// If payload or segment end before these bytes, the segment is deleted, or the disk fails.
+    pub fn read_unchecked(&self, record: RecordRef, at: usize, into: &mut [u8]) -> io::Result<()> {
+        let RecordRef { segment, offset, len } = record;
+        if at.saturating_add(into.len()) <= len as usize {
+            let from = u64::from(offset) + (RECORD_HEADER_BYTES + at) as u64;
+            if read_full(&*self.storage, &segment_name(segment), from, into)? == into.len() {
+                return Ok(());
+            }
+        }
+        Err(io::ErrorKind::UnexpectedEof.into())
+    }
+
     /// Reads a record and checks it. It can be read as soon as it was appended; whether it is
     /// durable is another question.
     ///

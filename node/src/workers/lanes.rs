@@ -141,6 +141,7 @@ fn bytes_read(task: &Task) -> u64 {
         | Task::MapEvents { .. }
         | Task::Stream(_)
         | Task::Read(_)
+        | Task::Excerpts(_)
         | Task::KeptRejects(_) => 0,
     }
 }

@@ -283,7 +283,7 @@ pub(crate) fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::Have { job, round: 5, done: true, log, held: held() }),
         empty(PeerMessage::OfferDone { round: 5, jobs: vec![(job, 7), (JobId(8), 7)] }),
         empty(PeerMessage::HaveDone { round: 5, log, others: vec![job, JobId(8)] }),
-        empty(PeerMessage::Fetch { job, round: 3, wanted: held() }),
+        empty(PeerMessage::Fetch { job, round: 3, wanted: held(), urgent: false }),
         empty(PeerMessage::Fetched { job, round: 3, idle_ms: Some(4), lost_log: false }),
         empty(PeerMessage::Expire { job, number: 4, reason: Reason::Expired }),
         empty(PeerMessage::Expiring {

@@ -70,6 +70,11 @@ impl Records for SimRecords {
         let record = cortado_log::RecordRef { segment, offset, len };
         self.0.read(record).ok().map(|(_, payload)| payload)
     }
+
+    fn read_unchecked(&self, record: RecordRef, at: usize, into: &mut [u8]) -> Option<()> {
+        let RecordRef { segment, offset, len } = record;
+        self.0.read_unchecked(cortado_log::RecordRef { segment, offset, len }, at, into).ok()
+    }
 }
 
 pub(crate) fn gossip_addr(index: usize) -> SocketAddr {

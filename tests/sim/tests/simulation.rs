@@ -111,7 +111,7 @@ fn found_at(bug: PlantedBug) -> u64 {
         PlantedBug::DropCancel => 4,
         PlantedBug::ExpireAlone => 59,
         PlantedBug::DropLate => 38,
-        PlantedBug::ReuseNumbers => 184,
+        PlantedBug::ReuseNumbers => 212,
         PlantedBug::IgnoreTouches => 48,
         PlantedBug::CountLostCopies => 346,
     }

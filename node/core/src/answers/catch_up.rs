@@ -85,7 +85,7 @@ impl Answers {
         let wanted = peer::first_page(wanted);
         for node in open {
             let wanted = wanted.clone();
-            out.send(node, PeerMessage::Fetch { job, round, wanted });
+            out.send(node, PeerMessage::Fetch { job, round, wanted, urgent: true });
         }
         self.go_on(facts, out, job)
     }

@@ -1,10 +1,14 @@
 //! What is offered to this node and fetched by it: one page of one peer at a time, for each job.
+//!
+//! Only a few jobs are fetched from one holder at a time; the others wait for whichever of their holders is
+//! free first. A job's next fetch waits for the disk. So the bytes on their way don't grow with the number of
+//! jobs, and all holders share the work.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
-use cortado_protocol::{JobId, NodeId};
+use cortado_protocol::{Edge, JobId, NodeId};
 
 use crate::facts::Facts;
 use crate::ledger::index::numbers;
@@ -12,6 +16,30 @@ use crate::outbox::Outbox;
 
 /// How long a fetch may stay unanswered.
 const FETCH_PATIENCE: Duration = Duration::from_secs(5);
+
+/// Fetches from one holder that share a limit.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Lane {
+    from: NodeId,
+    /// Whether they are of batches or of long results. The others are short, and there may be thousands.
+    bulk: bool,
+}
+
+impl Lane {
+    fn of(from: NodeId, wanted: &[EdgeCoverage]) -> Self {
+        let is_bulk = |part: &EdgeCoverage| match part.edge {
+            Edge::JOB => false,
+            Edge::RESULT => part.coverage.count() > 2,
+            _ => true,
+        };
+        Self { from, bulk: wanted.iter().any(is_bulk) }
+    }
+
+    /// Most fetches at a time.
+    const fn width(self) -> usize {
+        if self.bulk { 2 } else { 32 }
+    }
+}
 
 /// The parts of a peer's offer of one job that were not checked yet.
 #[derive(Default)]
@@ -22,7 +50,7 @@ struct Offered {
 
 /// A fetch of what is missing of one page of an offer.
 struct Fetching {
-    from: NodeId,
+    lane: Lane,
     /// `None` once everything has arrived, until it is durable: the next fetch waits for the disk.
     round: Option<u64>,
     since: Duration,
@@ -33,42 +61,23 @@ struct Fetching {
     page: Vec<EdgeCoverage>,
 }
 
-/// Offers and fetches of one job.
-#[derive(Default)]
-struct OfJob {
-    active: Option<Fetching>,
-    offers: BTreeMap<NodeId, Offered>,
-}
-
 /// Offers and fetches of all jobs.
 #[derive(Default)]
 pub(super) struct Incoming {
-    jobs: BTreeMap<JobId, OfJob>,
-}
-
-impl OfJob {
-    /// A page of an offer. A newer offer takes the place of an older one.
-    fn take(&mut self, from: NodeId, round: u64, page: Vec<EdgeCoverage>) {
-        let offered = self.offers.entry(from).or_default();
-        if offered.round != round {
-            *offered = Offered { round, ..Offered::default() };
-        }
-        offered.pages.push_back(page);
-    }
-
-    /// Drops what these nodes offer.
-    fn give_up(&mut self, gone: impl Fn(NodeId) -> bool) {
-        self.offers.retain(|node, _| !gone(*node));
-        self.active.take_if(|active| gone(active.from));
-    }
+    offers: BTreeMap<JobId, BTreeMap<NodeId, Offered>>,
+    /// One fetch for each job at most, so that several holders do not send the same.
+    active: BTreeMap<JobId, Fetching>,
+    /// Jobs that found a lane full.
+    waiting: BTreeMap<Lane, BTreeSet<JobId>>,
 }
 
 impl Incoming {
     pub(super) fn is_fetching(&self) -> bool {
-        self.jobs.values().any(|of| of.active.is_some())
+        !self.active.is_empty() || !self.waiting.is_empty()
     }
 
-    /// A page of an offer: what is missing of it is fetched in its turn.
+    /// A page of an offer: what is missing of it is fetched in its turn. A newer offer takes the place of an
+    /// older one.
     pub(super) fn offered(
         &mut self,
         facts: &Facts,
@@ -77,57 +86,81 @@ impl Incoming {
         job: JobId,
         (round, page): (u64, Vec<EdgeCoverage>),
     ) {
-        self.jobs.entry(job).or_default().take(from, round, page);
+        let offered = self.offers.entry(job).or_default().entry(from).or_default();
+        if offered.round != round {
+            *offered = Offered { round, ..Offered::default() };
+        }
+        offered.pages.push_back(page);
         self.fetch_offered(facts, out, job);
     }
 
-    /// Drops offers and fetches of these nodes.
+    /// Drops offers and fetches of these nodes. The other holders see the change, too, and offer again.
     pub(super) fn give_up(&mut self, gone: impl Fn(NodeId) -> bool) {
-        self.jobs.values_mut().for_each(|of| of.give_up(&gone));
+        self.offers.retain(|_, offers| {
+            offers.retain(|node, _| !gone(*node));
+            !offers.is_empty()
+        });
+        self.active.retain(|_, active| !gone(active.lane.from));
     }
 
     pub(super) fn forget(&mut self, job: JobId) {
-        self.jobs.remove(&job);
+        self.offers.remove(&job);
+        self.active.remove(&job);
     }
 
-    /// Gives up fetches that were not answered in time.
+    /// Gives up fetches that were not answered in time, and fills the lanes.
     pub(super) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
-        let now = facts.now;
-        let late: Vec<_> = self
-            .jobs
-            .iter()
-            .filter(|(_, i)| i.active.as_ref().is_some_and(|a| now >= a.since + FETCH_PATIENCE))
-            .map(|(job, _)| *job)
-            .collect();
-        for job in late {
-            if let Some(incoming) = self.jobs.get_mut(&job) {
-                incoming.active = None;
-            }
+        let late =
+            self.active.extract_if(.., |_, active| facts.now >= active.since + FETCH_PATIENCE);
+        let late: Vec<_> = late.map(|(job, active)| (job, active.lane.from)).collect();
+        for lane in self.waiting.keys().copied().collect::<Vec<_>>() {
+            self.fill(facts, out, lane);
+        }
+        for (job, silent) in late {
+            // Another holder is asked next. This one offers again.
+            self.offers.entry(job).or_default().remove(&silent);
             self.fetch_offered(facts, out, job);
         }
     }
 
-    /// Fetches from the next offer what is still missing; one fetch per job at a time, so that
-    /// several holders do not send the same.
+    fn has_room(&self, lane: Lane) -> bool {
+        self.active.values().filter(|active| active.lane == lane).count() < lane.width()
+    }
+
+    /// Gives the room in a lane to jobs that wait for it.
+    fn fill(&mut self, facts: &Facts, out: &mut Outbox, lane: Lane) {
+        while self.has_room(lane) {
+            let Some(job) = self.waiting.get_mut(&lane).and_then(BTreeSet::pop_first) else {
+                self.waiting.remove(&lane);
+                return;
+            };
+            self.fetch_offered(facts, out, job);
+        }
+    }
+
+    /// Fetches what is still missing of a job from the first holder whose lane has room.
     fn fetch_offered(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        loop {
-            let Some(incoming) = self.jobs.get_mut(&job) else { return };
-            if incoming.active.is_some() {
-                return;
+        let Some(mut offers) = self.offers.remove(&job) else { return };
+        for (from, offered) in &mut offers {
+            while !self.active.contains_key(&job)
+                && let Some(page) = offered.pages.pop_front()
+            {
+                let wanted = missing_of(facts, job, &page);
+                if wanted.is_empty() {
+                    continue;
+                }
+                let lane = Lane::of(*from, &wanted);
+                if !self.has_room(lane) {
+                    offered.pages.push_front(page);
+                    self.waiting.entry(lane).or_default().insert(job);
+                    break;
+                }
+                self.fetch_page(facts, out, job, lane, (offered.round, page), wanted);
             }
-            let Some(mut offered) = incoming.offers.first_entry() else {
-                self.jobs.remove(&job);
-                return;
-            };
-            let (source, offer) = (*offered.key(), offered.get().round);
-            let Some(page) = offered.get_mut().pages.pop_front() else {
-                offered.remove();
-                continue;
-            };
-            let wanted = missing_of(facts, job, &page);
-            if !wanted.is_empty() {
-                return self.fetch_page(facts, out, job, source, (offer, page), wanted);
-            }
+        }
+        offers.retain(|_, offered| !offered.pages.is_empty());
+        if !offers.is_empty() {
+            self.offers.insert(job, offers);
         }
     }
 
@@ -137,23 +170,19 @@ impl Incoming {
         facts: &Facts,
         out: &mut Outbox,
         job: JobId,
-        from: NodeId,
+        lane: Lane,
         (offer, page): (u64, Vec<EdgeCoverage>),
         wanted: Vec<EdgeCoverage>,
     ) {
         let (missing, since, round) = (numbers(&wanted), facts.now, out.fresh_id());
-        if let Some(incoming) = self.jobs.get_mut(&job) {
-            incoming.active =
-                Some(Fetching { from, round: Some(round), since, missing, offer, page });
-        }
+        self.active.insert(job, Fetching { lane, round: Some(round), since, missing, offer, page });
         let wanted = peer::first_page(wanted);
-        out.send(from, PeerMessage::Fetch { job, round, wanted });
+        out.send(lane.from, PeerMessage::Fetch { job, round, wanted, urgent: false });
     }
 
     /// The peer has sent everything for a fetch.
     pub(super) fn on_fetched(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, round: u64) {
-        let Some(incoming) = self.jobs.get_mut(&job) else { return };
-        if let Some(active) = incoming.active.as_mut().filter(|active| active.round == Some(round))
+        if let Some(active) = self.active.get_mut(&job).filter(|active| active.round == Some(round))
         {
             (active.round, active.since) = (None, facts.now);
             self.go_on(facts, out, job);
@@ -162,21 +191,22 @@ impl Incoming {
 
     /// Continues a fetch once everything that came is durable.
     pub(super) fn go_on(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        let Some(incoming) = self.jobs.get_mut(&job) else { return };
         let awaits = |part: &EdgeCoverage| {
             facts.ledger.edge(job, part.edge).is_some_and(|held| held.awaits(part))
         };
-        let ready =
-            |active: &mut Fetching| active.round.is_none() && !active.page.iter().any(awaits);
-        let Some(active) = incoming.active.take_if(ready) else { return };
-        let Fetching { from, missing, offer, page, .. } = active;
+        let ready = |_: &JobId, active: &mut Fetching| {
+            active.round.is_none() && !active.page.iter().any(awaits)
+        };
+        let Some((_, active)) = self.active.extract_if(job..=job, ready).next() else { return };
+        let Fetching { lane, missing, offer, page, .. } = active;
         let wanted = missing_of(facts, job, &page);
         if !wanted.is_empty() && numbers(&wanted) < missing {
             // While entries arrive, there may be more of them than one fetch carries.
-            return self.fetch_page(facts, out, job, from, (offer, page), wanted);
+            return self.fetch_page(facts, out, job, lane, (offer, page), wanted);
         }
         // The peer waits for the numbers that are durable now.
-        say_have(facts, out, from, job, offer, &page, false);
+        say_have(facts, out, lane.from, job, offer, &page, false);
+        self.fill(facts, out, lane);
         self.fetch_offered(facts, out, job);
     }
 }

@@ -408,3 +408,54 @@ fn owners_hear_once_which_windows_get_no_revision_any_more() {
     bench.handoff.offer_again(&bench.facts, node("b"));
     assert_eq!(told(&mut bench), 1, "it was started again, perhaps with another log");
 }
+
+impl Bench {
+    /// These nodes offer one batch of each of so many jobs, of all of which this node owns slots.
+    fn hear_offers(&mut self, holders: &[&str], jobs: usize) {
+        let owns = |job: &JobId| !self.facts.placement(*job).slots_of(node("a")).is_empty();
+        let jobs: Vec<_> = (10..).map(JobId).filter(owns).take(jobs).collect();
+        for (from, job) in holders.iter().flat_map(|from| jobs.iter().map(move |job| (from, *job)))
+        {
+            let coverage = Coverage::range(0, 1);
+            let held = vec![EdgeCoverage { edge: key().edge, slots: SlotSet::ALL, coverage }];
+            self.handoff.on_offer(&self.facts, &mut self.out, node(from), job, 1, held);
+        }
+    }
+
+    fn fetches(&mut self) -> Vec<(NodeId, JobId, u64)> {
+        let fetch = |(to, message)| match message {
+            PeerMessage::Fetch { job, round, urgent: false, .. } => Some((to, job, round)),
+            _ => None,
+        };
+        self.sent().filter_map(fetch).collect()
+    }
+}
+
+#[test]
+fn many_jobs_are_fetched_a_few_at_a_time_from_all_holders_and_each_once() {
+    let mut bench = Bench::new();
+    bench.hear_offers(&["b", "c"], 40);
+    let mut fetched = BTreeSet::new();
+    for _ in 0..10 {
+        let fetches = bench.fetches();
+        let holders: Vec<_> = fetches.iter().map(|(from, ..)| from.as_str()).collect();
+        assert_eq!(holders, ["b", "b", "c", "c"]);
+        for (_, job, round) in fetches {
+            assert!(fetched.insert(job));
+            let entry = Entry::new(EntryKey { job, ..key() }, Source::default(), SlotSet::ALL, &[]);
+            bench.facts.ledger.restore(&entry.head, RecordRef { segment: 1, offset: 0, len: 1 });
+            bench.handoff.on_fetched(&bench.facts, &mut bench.out, job, round);
+        }
+    }
+    assert_eq!(bench.fetches(), []);
+    assert!(!bench.handoff.incoming.is_fetching());
+}
+
+#[test]
+fn a_holder_that_offers_and_does_not_send_is_passed_over() {
+    let mut bench = Bench::new();
+    bench.hear_offers(&["b", "c", "b"], 1);
+    assert_eq!(bench.fetches()[0].0, node("b"));
+    bench.facts.now += Duration::from_secs(5);
+    assert_eq!(bench.fetches()[0].0, node("c"));
+}

@@ -13,6 +13,7 @@ use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::Floors;
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, META_SLOT, Slot, SlotSet};
 
+use crate::excerpt::Fingerprint;
 use crate::record::{Group, RecordRef};
 
 mod chunk;
@@ -344,6 +345,13 @@ impl EdgeIndex {
         self.records_of(wanted).filter_map(|(number, held, slots)| {
             held.durable().map(|record| (number, record, slots))
         })
+    }
+
+    /// The fingerprint of a durable record of this number.
+    pub(crate) fn fingerprint(&self, number: u64, record: RecordRef) -> Option<Fingerprint> {
+        let (held, slots) =
+            self.of_number(number).find(|(held, _)| held.durable() == Some(record))?;
+        held.fingerprint(slots)
     }
 
     /// Whether a record of these numbers and slots is on its way into the log.

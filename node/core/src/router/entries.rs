@@ -223,12 +223,12 @@ impl Core {
     }
 
     /// A peer wants entries.
-    pub(super) fn on_fetch(&mut self, fetch: Fetch, wanted: &[EdgeCoverage]) {
+    pub(super) fn on_fetch(&mut self, fetch: Fetch, wanted: &[EdgeCoverage], urgent: bool) {
         if self.notices(fetch.from, fetch.job).forgotten() {
             return fetch.end(&self.facts, &mut self.out, None);
         }
         self.notices(fetch.from, fetch.job).before_fetch(wanted);
-        self.transfers.fetch(fetch, wanted);
+        self.transfers.fetch(&self.facts, fetch, wanted, urgent);
         self.serve(fetch.from);
     }
 

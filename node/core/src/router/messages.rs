@@ -48,8 +48,8 @@ impl Core {
                 }
                 self.check_drained();
             }
-            PeerMessage::Fetch { job, round, wanted } => {
-                self.on_fetch(Fetch { from, job, round }, &wanted);
+            PeerMessage::Fetch { job, round, wanted, urgent } => {
+                self.on_fetch(Fetch { from, job, round }, &wanted, urgent);
             }
             PeerMessage::Fetched { job, round, idle_ms, lost_log } => {
                 if lost_log {

@@ -5,6 +5,7 @@ use std::ops::Range;
 use cortado_protocol::SlotSet;
 use cortado_protocol::entry::{EntryHead, Source};
 
+use crate::excerpt::{Fingerprint, check_of};
 use crate::record::{Group, RecordRef};
 
 /// Numbers of a chunk.
@@ -38,19 +39,6 @@ pub(super) struct Held {
     set: u16,
 }
 
-/// A sum over the slots and hashes of an entry's deltas. Slots with empty deltas add nothing. Two
-/// sums over the same slots are equal if the deltas are, and otherwise only by chance.
-fn check_of(head: &EntryHead, slots: SlotSet) -> u64 {
-    let parts = head.parts.iter().filter(|part| slots.contains(part.slot));
-    parts.fold(0, |sum, part| {
-        // The finaliser of SplitMix64 (Steele, Lea and Flood, OOPSLA 2014).
-        let mut mixed = part.hash.wrapping_add(u64::from(part.slot.0) << 56 | 1);
-        mixed = (mixed ^ mixed >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
-        sum.wrapping_add(mixed ^ mixed >> 31)
-    })
-}
-
 fn pack(place: Place) -> [u32; 3] {
     match place {
         Place::Durable(RecordRef { segment, offset, len }) => [segment, offset, len],
@@ -67,6 +55,11 @@ impl Held {
 
     pub(super) fn is_durable(&self) -> bool {
         self.place[0] != PENDING
+    }
+
+    /// The fingerprint of its head, unless slots were dropped. `slots` are those that the record speaks for.
+    pub(super) fn fingerprint(&self, slots: SlotSet) -> Option<Fingerprint> {
+        (!self.reduced).then_some(Fingerprint { source: self.source, slots, check: self.check })
     }
 
     /// Whether an entry has the same deltas as this record, as far as that can be compared. `slots`

@@ -70,7 +70,7 @@ fn who_still_speaks_of_batches_of_a_job_that_is_done_is_told_so() {
     let wanted = held.clone();
     bench.hear("b", 2, PeerMessage::HaveEnded { jobs: vec![job, JobId(5)] });
     bench.hear("b", 3, PeerMessage::Offer { job, round: 1, held });
-    bench.hear("b", 4, PeerMessage::Fetch { job, round: 2, wanted });
+    bench.hear("b", 4, PeerMessage::Fetch { job, round: 2, wanted, urgent: true });
     let work = cortado_protocol::peer::Work::Fold;
     bench.hear("b", 5, PeerMessage::Work { job, attempt: 3, slots, ends: vec![9], work });
     bench.hear_with("b", 6, PeerMessage::Store, batch(job, 1));

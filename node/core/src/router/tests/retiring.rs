@@ -119,7 +119,8 @@ fn who_wants_the_job_log_hears_first_what_was_promised() {
     save(&mut bench);
     said(&mut bench);
     let all = |edge| EdgeCoverage { edge, slots: SlotSet::ALL, coverage: Coverage::range(0, 9) };
-    let fetch = |edge| PeerMessage::Fetch { job: JOB, round: 5, wanted: vec![all(edge)] };
+    let fetch =
+        |edge| PeerMessage::Fetch { job: JOB, round: 5, wanted: vec![all(edge)], urgent: true };
     bench.hear("b", 3, fetch(Edge::JOB));
     let told = said(&mut bench);
     assert_eq!(told[..2], [retire, freeze]);
