@@ -5,6 +5,9 @@ use std::time::{Duration, Instant};
 /// Pause between two looks.
 const LOOK_EVERY: Duration = Duration::from_millis(15);
 
+/// Longest further pause after a look that took long.
+const LONGEST_REST: Duration = Duration::from_millis(100);
+
 /// A moment at which a wait ends.
 #[derive(Clone, Copy, Debug)]
 pub struct Deadline(Instant);
@@ -40,9 +43,12 @@ impl Deadline {
 pub fn wait_for<T>(what: &str, seconds: u64, mut look: impl FnMut() -> Option<T>) -> T {
     let deadline = Deadline::after(seconds);
     loop {
+        let began = Instant::now();
         if let Some(found) = look() {
             return found;
         }
+        // Many looks start a process. They must leave the processor to the nodes.
+        std::thread::sleep((2 * began.elapsed()).min(LONGEST_REST));
         assert!(deadline.next_look(), "waited {seconds} s in vain for {what}");
     }
 }
