@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import threading
 import time
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -104,7 +105,8 @@ class Cluster:
         """Bytes written to a node's log; space that is only set aside is a hole."""
         total = 0
         for file in (self.folder / node).rglob("segment-*"):
-            with file.open("rb") as segment:
+            # A node that runs renames and deletes segments.
+            with suppress(FileNotFoundError), file.open("rb") as segment:
                 at, end = 0, os.fstat(segment.fileno()).st_size
                 while at < end:
                     try:

@@ -1,9 +1,11 @@
 """What storage costs: disk, memory and time of what was written once. See scripts/bench.sh."""
 
 import os
+import re
 import statistics
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from cluster import Cluster, Watched
@@ -15,6 +17,11 @@ def resident(pid: int) -> int:
     """Bytes of memory of a process."""
     pages = int(Path(f"/proc/{pid}/statm").read_text().split()[1])
     return pages * os.sysconf("SC_PAGE_SIZE")
+
+
+def counter(pid: int, file: str, name: str) -> int:
+    """A number in a file of /proc."""
+    return int(re.search(rf"^{name}:\s*(\d+)", Path(f"/proc/{pid}/{file}").read_text(), re.MULTILINE)[1])
 
 
 def names(cluster: Cluster) -> list[str]:
@@ -44,12 +51,13 @@ class Storage:
     def __init__(self, bench, fill_log: Path):
         self.bench, self.fill_log = bench, fill_log
         self.out = bench.work / "out-storage"
+        self.small = bench.dataset("1").folder
 
     def run(self):
         print("| what | measured |")
         print("|---|---|")
-        for measure in [self.finished, self.trickle, self.jobs, self.index, self.start]:
-            for what, value in measure():
+        for measure in os.environ.get("BENCH_MEASURES", "finished trickle jobs empty_disk index start").split():
+            for what, value in getattr(self, measure)():
                 print(f"| {what} | {value} |", flush=True)
 
     def finished(self):
@@ -69,30 +77,79 @@ class Storage:
 
     def trickle(self):
         """Short jobs beside an upload that takes long."""
-        large, small = self.bench.dataset("300"), self.bench.dataset("1")
+        large = self.bench.dataset("300")
         with self.bench.cluster() as cluster:
             arguments = ["run", "coffee", "--data", str(large.folder), "--upload-rate", "500000",
                          "--out", str(self.out)]
             trickle = Watched(cluster.command(*arguments), cluster.log)
             before = held(cluster)
-            for _ in range(1000):
-                cluster.job(small.folder, self.bench.work / "out-small")
+            self.small_jobs(cluster, 1000)
             yield ("1,000 jobs of 1 MiB while an upload trickles: segments of the fullest node",
                    f"{settled(lambda: segments(cluster))}")
             yield ("the same: disk of all nodes", f"{(held(cluster) - before) / MIB:.1f} MiB")
             trickle.process.kill()
             trickle.process.wait()
 
-    def jobs(self, count: int = 2000):
+    def small_job(self, cluster: Cluster, out: int = 0) -> float:
+        """Seconds of a job of 1 MiB."""
+        command = cluster.command("run", "coffee", "--data", str(self.small), "--out", f"{self.out}-{out}")
+        return Watched(command, cluster.log).wait()[0].seconds
+
+    def small_jobs(self, cluster: Cluster, count: int, clients: int = 2):
+        def client(out):
+            for _ in range(count // clients):
+                self.small_job(cluster, out)
+
+        with ThreadPoolExecutor(clients) as pool:
+            list(pool.map(client, range(clients)))
+
+    def empty_disk(self, jobs: int = 1000):
+        """A node with an empty disk among unfinished jobs with 10 MB of deltas each. Takes 30 GB of disk."""
+        with self.bench.cluster(5, "--reviver", "none") as cluster:
+            cluster.local("down")
+            for name in names(cluster):
+                subprocess.run([self.fill_log, cluster.folder / name / "data", "--jobs", str(jobs), "--batches", "10",
+                                "--bytes", "1000000", "--slots", "64", "--node", name,
+                                "--members", ",".join(names(cluster))], check=True)
+            cluster.local("up")
+            time.sleep(10)  # the first offers
+            wanted = cluster.held("node-3")
+            usual = statistics.median(self.small_job(cluster) for _ in range(31))
+            cluster.local("kill", "node-3")
+            cluster.local("wipe-disk", "node-3")
+            yield from self.refill(cluster, wanted, usual)
+
+    def refill(self, cluster: Cluster, wanted: int, usual: float):
+        """Starts node-3, and runs a small job every half second until it holds the wanted bytes."""
+        sources = [int(re.search(r"pid = (\d+)", (cluster.folder / name / "pid").read_text())[1])
+                   for name in names(cluster) if name != "node-3"]
+
+        def read():
+            return [sum(counter(pid, "io", name) for pid in sources) for name in ["rchar", "read_bytes"]]
+
+        before, began, beside = read(), time.perf_counter(), []
+        cluster.local("start", "node-3")
+        while (got := cluster.held("node-3")) < wanted and time.perf_counter() < began + 120:
+            beside.append(self.small_job(cluster))
+            time.sleep(max(0.0, 0.5 - beside[-1]))
+        seconds = time.perf_counter() - began
+        asked, of_device = ((now - old) / got for now, old in zip(read(), before))
+        yield (f"a node with an empty disk gets {got / 1e9:.1f} of {wanted / 1e9:.1f} GB",
+               f"{seconds:.1f} s, {got / seconds / 1e6:.0f} MB/s")
+        yield ("the same: bytes that the others read, for each byte that it gets",
+               f"{asked:.2f} ({of_device:.2f} from the device)")
+        yield (f"the same: a small job, which took {1000 * usual:.0f} ms before (median, most)",
+               f"{1000 * statistics.median(beside):.0f} ms, {1000 * max(beside):.0f} ms")
+        yield ("the same: most memory of a node",
+               f"{max(counter(pid, 'status', 'VmHWM') for pid in cluster.pids()) / 1024:.0f} MiB")
+
+    def jobs(self, count: int = 10_000):
         """Jobs that are done and kept."""
-        small = self.bench.dataset("1")
         with self.bench.cluster() as cluster:
-            for _ in range(100):
-                cluster.job(small.folder, self.bench.work / "out-small")
+            self.small_jobs(cluster, 100)
             pids = cluster.pids()
             before = [resident(pid) for pid in pids]
-            for _ in range(count):
-                cluster.job(small.folder, self.bench.work / "out-small")
+            self.small_jobs(cluster, count)
             time.sleep(35)  # a sweep of the handoff
             each = [(resident(pid) - old) / count for pid, old in zip(pids, before)]
             yield (f"memory of a node for each of {count} jobs that are done (median, most)",

@@ -8,6 +8,7 @@
 #   scripts/bench.sh --curve | --small | --two-clients | --start | --catch-up | --storage | --formats | --h2o |
 #                    --events | --http | --profile
 #   BENCH_DIR=/elsewhere scripts/bench.sh          BENCH_BIN=DIR: programs built before
+#   BENCH_MEASURES='jobs start' scripts/bench.sh --storage    only these methods of bench/storage.py
 #
 # Datasets, clusters and results are kept in target/bench. Needs Python 3 with venv; installs DuckDB
 # and Polars from PyPI into a virtual environment there. --profile needs perf, and installs inferno
