@@ -8,7 +8,7 @@ use bytes::Bytes;
 use cortado_protocol::entry::{Entry, EntryHead, Part, Source};
 use cortado_protocol::{SlotSet, content_hash};
 
-use crate::reading::{Records, Stop, for_each};
+use crate::reading::{Records, Stop, read_whole};
 use crate::record::{Located, RecordRef};
 
 /// What the index knows of a record's head.
@@ -50,10 +50,7 @@ pub(crate) fn read(excerpts: &[Excerpt], records: &dyn Records) -> Result<Vec<En
             None => whole.push(excerpt.located),
         }
     }
-    for_each(&whole, records, |entry, slots| {
-        entries.push(entry.restrict(slots));
-        Ok(())
-    })?;
+    entries.extend(read_whole(&whole, records)?);
     Ok(entries)
 }
 

@@ -23,6 +23,7 @@ use cortado_protocol::{Coverage, EntryKey, JobId, LogId, NodeId, SlotSet};
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::ledger::index::JobIndex;
+use crate::notices::Notices;
 use crate::outbox::Outbox;
 
 mod done;
@@ -392,9 +393,7 @@ impl Handoff {
         let open = OpenOffer { round, pages: pages.len(), since, offered, ..OpenOffer::default() };
         self.open.insert((job, peer), open);
         // Otherwise the peer would ask for retired batches.
-        if let Some(floors) = facts.retention.floors(job).cloned() {
-            out.send(peer, PeerMessage::Retired { job, floors });
-        }
+        Notices { facts, out, to: peer, job }.retired();
         for held in pages {
             out.send(peer, PeerMessage::Offer { job, round, held });
         }

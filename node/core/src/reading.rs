@@ -60,3 +60,13 @@ pub(crate) fn for_each<'e>(
     }
     if unreadable.is_empty() { Ok(()) } else { Err(Stop::Unreadable(unreadable)) }
 }
+
+/// Reads whole records, and keeps of each the slots that it is read for.
+pub(crate) fn read_whole(wanted: &[Located], records: &dyn Records) -> Result<Vec<Entry>, Stop> {
+    let mut entries = Vec::with_capacity(wanted.len());
+    for_each(wanted, records, |entry, slots| {
+        entries.push(entry.restrict(slots));
+        Ok(())
+    })?;
+    Ok(entries)
+}

@@ -24,7 +24,7 @@ use crate::excerpt;
 pub use crate::excerpt::Excerpt;
 use crate::job::BoundPlan;
 pub use crate::reading::Records;
-use crate::reading::{Stop, for_each};
+use crate::reading::{Stop, for_each, read_whole};
 use crate::record::Located;
 use crate::stream_task::{self, SlotIds, StreamOutput, StreamTask};
 
@@ -292,7 +292,7 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
             Ok(TaskOutput::Mapped(map_events(&plan, &schemas, slots, &header, &payload)))
         }
         Task::Stream(task) => stream_task::execute(task, records).map(TaskOutput::Stream),
-        Task::Read(wanted) => read(&wanted, records),
+        Task::Read(wanted) => read_whole(&wanted, records).map(TaskOutput::Entries),
         Task::Excerpts(wanted) => excerpt::read(&wanted, records).map(TaskOutput::Entries),
         Task::KeptRejects(chunks) => kept_rejects(&chunks, records),
         Task::Rejects { plan, table, summaries } => summarise(&plan, &summaries, records)
@@ -543,13 +543,4 @@ fn kept_rejects(chunks: &[Located], records: &dyn Records) -> Result<TaskOutput,
     let rejects = frame::from_postcard(&bytes);
     let rejects = rejects.map_err(|_| Stop::Failed("the rejected rows can't be read".to_owned()));
     rejects.map(TaskOutput::Rejects)
-}
-
-fn read(wanted: &[Located], records: &dyn Records) -> Result<TaskOutput, Stop> {
-    let mut entries = Vec::with_capacity(wanted.len());
-    for_each(wanted, records, |entry, slots| {
-        entries.push(entry.restrict(slots));
-        Ok(())
-    })?;
-    Ok(TaskOutput::Entries(entries))
 }

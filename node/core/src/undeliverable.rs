@@ -1,5 +1,5 @@
-//! Messages that a peer can't take, because they are too large or it has refused them twice. Whoever waits
-//! for the answer gets an error instead.
+//! Messages that a peer can't take, because they are too large or it has refused them twice. The node that
+//! waits for the answer gets an error instead.
 
 use cortado_protocol::NodeId;
 use cortado_protocol::client::{ClientResponse, ErrorKind};
