@@ -253,7 +253,7 @@ impl Detector {
             let grace = lag.min(self.config.profile.suspicion());
             self.timers.put_off_condemnations(now, now + grace);
         }
-        while let Some(timer) = self.timers.pop_due(now) {
+        while let Some(timer) = self.timers.pop_due(now, self.swim.updates_backlog() > 0) {
             if self.is_refuted(&timer) {
                 continue;
             }
@@ -381,6 +381,9 @@ impl Detector {
         while let Some((after, timer)) = self.runtime.to_schedule() {
             let after = timers::jittered(&timer, after, &mut self.rng);
             self.timers.submit(now + after, timer);
+        }
+        if self.swim.updates_backlog() > 0 {
+            self.timers.unpark(now);
         }
         let me = self.me().id;
         while let Some((to, data)) = self.runtime.to_send() {

@@ -277,6 +277,33 @@ fn a_stall_of_our_own_gives_the_suspects_more_time() {
 }
 
 #[test]
+fn a_node_without_news_wakes_seldom_and_spreads_the_next_news_at_once() {
+    let mut detector = detector(1);
+    let (me, other) = (detector.me(), identity(2, WALL_MS));
+    let mut ticks = 0;
+    while let Some(now) = detector.next_deadline().filter(|next| *next < at(10_000)) {
+        ticks += 1;
+        detector.tick(now, WALL_MS);
+        for (_, sent) in sends(&outputs(&mut detector)) {
+            if let Message::Ping(number) = sent.header.message {
+                let ack = packet(other, me, Message::Ack(number), Vec::new());
+                detector.handle_packet(now, WALL_MS, id(2), &ack);
+            }
+        }
+    }
+    // Fifty probes have two timers each. Gossip would add 200.
+    assert!(ticks < 160, "{ticks} ticks");
+
+    let hello = packet(identity(3, WALL_MS), me, Message::Gossip, Vec::new());
+    detector.handle_packet(at(10_000), WALL_MS, id(3), &hello);
+    outputs(&mut detector);
+    detector.tick(at(10_000), WALL_MS);
+    let sent = sends(&outputs(&mut detector));
+    let mut to_other = sent.iter().filter(|(to, _)| *to == Some(id(2)));
+    assert!(to_other.any(|(_, sent)| sent.updates.iter().any(|news| news.id().id == id(3))));
+}
+
+#[test]
 fn a_failure_of_the_protocol_is_survived() {
     let mut detector = detector(2);
     let before = detector.me();

@@ -2,6 +2,9 @@
 //!
 //! foca needs every timer back, in order; one lost timer stops its probing for good. So the heap
 //! has no limit and drops nothing.
+//!
+//! The timer for gossip fires twenty times a second, and does nothing while there is no news. It is parked
+//! then, so that it does not wake an idle process.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -17,6 +20,7 @@ use crate::Identity;
 pub(super) struct Timers {
     heap: BinaryHeap<Reverse<Entry>>,
     submitted: u64,
+    parked: Vec<Timer<Identity>>,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -26,6 +30,12 @@ struct Entry {
     due: Duration,
     timer: Timer<Identity>,
     number: u64,
+}
+
+impl Entry {
+    fn condemns(&self) -> bool {
+        matches!(self.timer, Timer::ChangeSuspectToDown { .. })
+    }
 }
 
 impl Timers {
@@ -38,16 +48,35 @@ impl Timers {
         self.heap.peek().map(|Reverse(entry)| entry.due)
     }
 
-    pub(super) fn pop_due(&mut self, now: Duration) -> Option<Timer<Identity>> {
-        self.next().filter(|due| *due <= now)?;
-        self.heap.pop().map(|Reverse(entry)| entry.timer)
+    /// The next timer that is due. Without `news`, the timer for gossip is parked instead, unless a node is
+    /// suspected: then its delay shows whether this node has stalled.
+    pub(super) fn pop_due(&mut self, now: Duration, news: bool) -> Option<Timer<Identity>> {
+        loop {
+            self.next().filter(|due| *due <= now)?;
+            let Reverse(Entry { timer, .. }) = self.heap.pop()?;
+            if news || !matches!(timer, Timer::PeriodicGossip(_)) || self.suspects() {
+                return Some(timer);
+            }
+            self.parked.push(timer);
+        }
+    }
+
+    fn suspects(&self) -> bool {
+        self.heap.iter().any(|Reverse(entry)| entry.condemns())
+    }
+
+    /// There is news: parked timers are due now.
+    pub(super) fn unpark(&mut self, now: Duration) {
+        while let Some(timer) = self.parked.pop() {
+            self.submit(now, timer);
+        }
     }
 
     /// Moves the declarations of down nodes that are due by `now` to `until`: a node that was
     /// suspected while this node did not run had no chance to refute.
     pub(super) fn put_off_condemnations(&mut self, now: Duration, until: Duration) {
         let put_off = |Reverse(mut entry): Reverse<Entry>| {
-            if entry.due <= now && matches!(entry.timer, Timer::ChangeSuspectToDown { .. }) {
+            if entry.due <= now && entry.condemns() {
                 entry.due = until;
             }
             Reverse(entry)
@@ -57,6 +86,7 @@ impl Timers {
 
     pub(super) fn clear(&mut self) {
         self.heap.clear();
+        self.parked.clear();
     }
 }
 
