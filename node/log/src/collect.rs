@@ -13,6 +13,7 @@ use crate::error::{AppendError, SyncError};
 use crate::format::{RecordRef, segment_name};
 use crate::log::Log;
 use crate::scan::Scanner;
+use crate::segments::Effort;
 use crate::storage::len_of;
 
 /// A record that was copied to the end of the log.
@@ -50,23 +51,47 @@ impl Log {
         if !std::mem::take(&mut self.garbage) {
             return Ok(None);
         }
-        let collected = self.collect_one().map_err(|error| self.poison(error))?;
+        let collected = self.collect_with(Effort::Busy)?;
         // Another segment may be sparse.
         self.garbage = collected.is_some();
+        Ok(collected)
+    }
+
+    /// [`Log::collect`] for a log that is idle. It also copies segments that are mostly live, and sets little
+    /// space aside for the next segment.
+    ///
+    /// # Errors
+    /// If the disk fails; the log is poisoned.
+    pub fn collect_idle(&mut self) -> Result<Option<Collected>, SyncError> {
+        if self.poisoned {
+            return Err(SyncError::Poisoned);
+        }
+        // Copies may use the reserve. For so little gain they must not.
+        let needed = self.config.reserve_bytes + u64::from(self.config.segment_bytes);
+        if !self.storage.free_bytes().is_ok_and(|free| free >= needed) {
+            return Ok(None);
+        }
+        self.next_segment_bytes = self.config.first_segment_bytes.min(self.config.segment_bytes);
+        self.collect_with(Effort::Idle { segment_bytes: self.config.segment_bytes.into() })
+    }
+
+    fn collect_with(&mut self, effort: Effort) -> Result<Option<Collected>, SyncError> {
+        let collected = self.collect_one(effort).map_err(|error| self.poison(error))?;
         if collected.is_some() {
             self.sync()?;
         }
         Ok(collected)
     }
 
-    fn collect_one(&mut self) -> io::Result<Option<Collected>> {
-        let current = self.current.segment;
-        if self.segments.is_sparse(current) && self.current.is_worth_rotating() {
+    fn collect_one(&mut self, effort: Effort) -> io::Result<Option<Collected>> {
+        let may_rotate = effort != Effort::Busy || self.current.is_worth_rotating();
+        if may_rotate && self.segments.is_sparse(self.current.segment, effort) {
             // On a full disk it goes with a later rotation.
             unless_full(self.rotate(0, 0, 0))?;
         }
-        self.delete(self.segments.deletable(self.current.segment))?;
-        let Some(segment) = self.segments.sparse(self.current.segment) else { return Ok(None) };
+        let current = self.current.segment;
+        self.delete(self.segments.deletable(current))?;
+        let Some(segment) = self.segments.sparse(current, effort) else { return Ok(None) };
         let mut moved = Vec::new();
         for (record, head) in self.live_records(segment)? {
             // On a full disk the records copied so far are there twice until space returns.
@@ -108,10 +133,10 @@ impl Log {
                 return Ok(None);
             }
         };
-        let head = payload.slice(..(head as usize).min(payload.len()));
-        let rest = payload.slice(head.len()..);
-        let to = self.append_reserved(meta.kind, meta.group, meta.wall_ms, &[&head, &rest])?;
-        Ok(Some(Moved { from, to, kind: meta.kind, head }))
+        let (head, rest) = payload.split_at((head as usize).min(payload.len()));
+        let to = self.append_reserved(meta.kind, meta.group, meta.wall_ms, &[head, rest])?;
+        // A slice would keep the whole payload in memory.
+        Ok(Some(Moved { from, to, kind: meta.kind, head: Bytes::copy_from_slice(head) }))
     }
 
     /// Deletes a segment whose records were copied. The caller does not read it any more.

@@ -17,13 +17,11 @@ use crate::error::{AppendError, SyncError};
 use crate::format::RecordRef;
 use crate::log::Log;
 use crate::queue::{Append, CommitQueue, Queued, Request, queue};
+use crate::schedule::Schedule;
 
 /// Appended bytes after which a group is synced although more is waiting: bounds the delay of the
 /// first one in it.
 const GROUP_BYTES: usize = 16 << 20;
-/// Time from a forget until space is reclaimed. Several forgets often follow each other, above all after a
-/// start, and records that are about to be forgotten should not be copied first.
-const COLLECT_AFTER: Duration = Duration::from_millis(200);
 
 /// The outcome of a request.
 #[derive(Debug)]
@@ -173,8 +171,9 @@ fn run<T>(
     mut on_done: impl FnMut(Committed<T>),
 ) -> Log {
     let mut group = Vec::new();
-    let mut collect_at = log.has_garbage().then(|| Instant::now() + COLLECT_AFTER);
-    while let Some(first) = next_request(&queued, collect_at) {
+    let mut schedule = Schedule::default();
+    schedule.note(&log, Instant::now(), false);
+    while let Some(first) = next_request(&queued, schedule.next()) {
         busy.set(Some(Instant::now()));
         let mut next = first;
         let mut bytes = 0;
@@ -200,15 +199,9 @@ fn run<T>(
             group.drain(..).for_each(&mut on_done);
             forgotten.drain(..).try_for_each(|group| log.forget(group))?;
             released.drain(..).try_for_each(|segment| log.release(segment))?;
-            if collect_at.take_if(|at| Instant::now() >= *at).is_some()
-                && let Some(collected) = log.collect()?
-            {
+            schedule.note(&log, Instant::now(), bytes > 0);
+            if let Some(collected) = schedule.step(&mut log, Instant::now())? {
                 on_done(Committed::Collected(collected));
-                // Another segment may have as little that lives.
-                collect_at = Some(Instant::now());
-            }
-            if log.has_garbage() {
-                collect_at.get_or_insert_with(|| Instant::now() + COLLECT_AFTER);
             }
             Ok(())
         });

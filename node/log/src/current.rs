@@ -75,8 +75,7 @@ impl Current {
         storage.sync(&self.name)
     }
 
-    /// Whether reclaiming its space is worth a new file. For every small job of an idle node it is
-    /// not.
+    /// Whether reclaiming its space is worth a new file while the log is busy.
     pub(crate) fn is_worth_rotating(&self) -> bool {
         self.end - DATA_START >= (self.capacity - DATA_START) / 4
     }

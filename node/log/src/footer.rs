@@ -28,8 +28,8 @@ use crate::storage::{Storage, read_full};
 const MAGIC: [u8; 8] = *b"CRTDFOOT";
 const ENTRY_BYTES: usize = 40;
 const TRAILER_BYTES: usize = 32;
-/// A segment ends when its footer would be larger than this, and at a start no larger one counts.
-const FOOTER_BYTES: usize = 8 << 20;
+/// A segment ends when its footer would be larger than this. Until then the footer is in memory.
+const FOOTER_BYTES: usize = 1 << 20;
 
 /// The footer of a segment that is being written.
 #[derive(Debug, Default)]

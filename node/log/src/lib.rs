@@ -50,6 +50,7 @@ mod recovery;
 mod report;
 mod rotation;
 mod scan;
+mod schedule;
 mod segments;
 mod state;
 mod storage;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 /// The bytes of every group in every segment, and the forgotten groups among them.
 ///
 /// A segment's bytes are *live* if they belong to a group that is not forgotten. A segment without
-/// live bytes can be deleted. A segment is *sparse* if less than a quarter of it is live; its live
-/// records are copied to the end of the log before it is deleted.
+/// live bytes can be deleted. The live records of a *sparse* segment are copied to the end of the log
+/// before it is deleted; see [`Effort`].
 #[derive(Debug, Default)]
 pub(crate) struct Segments {
     all: BTreeMap<u32, Held>,
@@ -24,10 +24,25 @@ struct Held {
     copied: bool,
 }
 
+/// How much the log copies to reclaim space.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Effort {
+    /// A segment is sparse if less than a quarter of it lives.
+    Busy,
+    /// Nobody waits for the log, so it copies up to eight bytes to reclaim one. It still copies no more than a
+    /// quarter of the largest segment at a time, and leaves less than a 512th of that size alone.
+    Idle { segment_bytes: u64 },
+}
+
 impl Held {
-    /// Whether less than a quarter of it lives.
-    fn is_sparse(&self) -> bool {
-        self.live < self.bytes.div_ceil(4)
+    fn is_sparse(&self, effort: Effort) -> bool {
+        let dead = self.bytes - self.live;
+        match effort {
+            Effort::Busy => self.live < self.bytes.div_ceil(4),
+            Effort::Idle { segment_bytes } => {
+                self.live <= (8 * dead).min(segment_bytes / 4) && dead > segment_bytes / 512
+            }
+        }
     }
 }
 
@@ -83,9 +98,9 @@ impl Segments {
     }
 
     /// The oldest sparse segment that was not copied yet.
-    pub(crate) fn sparse(&self, current: u32) -> Option<u32> {
+    pub(crate) fn sparse(&self, current: u32, effort: Effort) -> Option<u32> {
         let sparse = |(segment, held): (&u32, &Held)| {
-            let sparse = held.live > 0 && held.is_sparse() && !held.copied;
+            let sparse = held.live > 0 && held.is_sparse(effort) && !held.copied;
             (*segment != current && sparse).then_some(*segment)
         };
         self.all.iter().find_map(sparse)
@@ -104,8 +119,8 @@ impl Segments {
     }
 
     /// Whether the segment is sparse.
-    pub(crate) fn is_sparse(&self, segment: u32) -> bool {
-        self.all.get(&segment).is_some_and(|held| !held.groups.is_empty() && held.is_sparse())
+    pub(crate) fn is_sparse(&self, segment: u32, effort: Effort) -> bool {
+        self.all.get(&segment).is_some_and(|held| !held.groups.is_empty() && held.is_sparse(effort))
     }
 
     /// The segment is deleted.

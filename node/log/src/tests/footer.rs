@@ -123,7 +123,7 @@ fn heads_without_end_do_not_make_a_footer_without_end() {
         LogConfig { first_segment_bytes: 64 << 20, segment_bytes: 64 << 20, reserve_bytes: 0 };
     let shared: Arc<dyn Storage> = storage.clone();
     let (mut log, _) = Log::open(shared, config, ID, &mut |_, _, _| ()).unwrap();
-    let head = vec![1; 1 << 20];
+    let head = vec![1; 1 << 17];
     for _ in 0..10 {
         log.append(1, 1, 0, &[&head]).unwrap();
     }
@@ -136,6 +136,6 @@ fn heads_without_end_do_not_make_a_footer_without_end() {
     let mut heads = Vec::new();
     let shared: Arc<dyn Storage> = storage.clone();
     Log::open(shared, config, ID, &mut |_, _, head| heads.push(head.len())).unwrap();
-    assert_eq!(heads, [vec![1 << 20; 10], vec![crate::PAYLOAD_BYTES]].concat());
+    assert_eq!(heads, [vec![1 << 17; 10], vec![crate::PAYLOAD_BYTES]].concat());
     assert_eq!(prefix(0), Vec::new());
 }

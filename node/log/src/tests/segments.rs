@@ -1,8 +1,10 @@
 //! Rotation and deletion.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use super::{append, forget, open};
+use crate::schedule::Schedule;
 use crate::{Fate, Log, MemStorage, ReadError, Storage};
 
 /// Appends a record of this group that fills most of a segment.
@@ -70,6 +72,37 @@ fn what_little_lives_of_a_segment_is_copied_and_readable_until_it_is_released() 
     drop(log);
     let (_, _, delivered) = open(&storage);
     assert_eq!(delivered.iter().filter(|(_, head)| head == b"head").count(), 1);
+}
+
+#[test]
+fn a_segment_that_is_mostly_live_is_copied_only_when_the_log_is_idle() {
+    let storage = Arc::new(MemStorage::new());
+    let (mut log, ..) = open(&storage);
+    let kept = log.append(1, 1, 0, &[b"kept", &[1; 500]]).unwrap();
+    log.append(1, 2, 0, &[b"dead", &[2; 100]]).unwrap();
+    log.forget(2).unwrap();
+    let (mut schedule, began) = (Schedule::default(), Instant::now());
+    for now in (0..20).map(|second| began + Duration::from_secs(second)) {
+        schedule.note(&log, now, true);
+        assert_eq!(schedule.step(&mut log, now).unwrap(), None, "others append");
+    }
+    let idle = schedule.next().unwrap();
+    let collected = schedule.step(&mut log, idle).unwrap().expect("the log is idle");
+    assert_eq!(collected.moved.iter().map(|moved| moved.from).collect::<Vec<_>>(), [kept]);
+    log.release(collected.segment).unwrap();
+    assert_eq!(schedule.step(&mut log, idle).unwrap(), None);
+    assert_eq!(schedule.next(), None, "nothing wakes the committer any more");
+    let (_, _, delivered) = open(&copy_without_unsynced(&storage));
+    assert_eq!(delivered, [(3, b"kept".to_vec())]);
+}
+
+#[test]
+fn an_idle_log_does_not_copy_much_to_reclaim_little() {
+    let (mut log, ..) = open(&Arc::new(MemStorage::new()));
+    log.append(1, 1, 0, &[&[], &[1; 900]]).unwrap();
+    log.append(1, 2, 0, &[b"dead"]).unwrap();
+    forget(&mut log, 2);
+    assert_eq!((log.collect_idle().unwrap(), segments(&log)), (None, vec![1]));
 }
 
 #[test]
