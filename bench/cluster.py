@@ -89,7 +89,8 @@ class Cluster:
         found = []
         for file in sorted(self.folder.glob("node-*/pid")):
             pid = int(re.search(r"pid = (\d+)", file.read_text())[1])
-            if Path(f"/proc/{pid}").exists():
+            # A process that has ended has no program, even before its parent has waited for it.
+            if Path(f"/proc/{pid}/exe").exists():
                 found.append(pid)
         return found
 

@@ -86,6 +86,8 @@ class Storage:
             self.small_jobs(cluster, 1000)
             yield ("1,000 jobs of 1 MiB while an upload trickles: segments of the fullest node",
                    f"{settled(lambda: segments(cluster))}")
+            yield ("the same: disk of the fullest node, with the results of these jobs",
+                   f"{max(map(cluster.held, names(cluster))) / MIB:.1f} MiB")
             yield ("the same: disk of all nodes", f"{(held(cluster) - before) / MIB:.1f} MiB")
             trickle.process.kill()
             trickle.process.wait()
@@ -121,8 +123,7 @@ class Storage:
 
     def refill(self, cluster: Cluster, wanted: int, usual: float):
         """Starts node-3, and runs a small job every half second until it holds the wanted bytes."""
-        sources = [int(re.search(r"pid = (\d+)", (cluster.folder / name / "pid").read_text())[1])
-                   for name in names(cluster) if name != "node-3"]
+        sources = cluster.pids()
 
         def read():
             return [sum(counter(pid, "io", name) for pid in sources) for name in ["rchar", "read_bytes"]]

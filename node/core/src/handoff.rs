@@ -426,6 +426,11 @@ impl Handoff {
         self.incoming.offered(facts, out, from, job, (round, held));
     }
 
+    /// An entry arrives for which a client waits.
+    pub(crate) fn give_way(&mut self, facts: &Facts) {
+        self.incoming.give_way(facts.now);
+    }
+
     /// The peer has sent everything for a fetch.
     pub(crate) fn on_fetched(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, round: u64) {
         self.incoming.on_fetched(facts, out, job, round);

@@ -2,7 +2,8 @@
 //!
 //! Only a few jobs are fetched from one holder at a time; the others wait for whichever of their holders is
 //! free first. A job's next fetch waits for the disk. So the bytes on their way don't grow with the number of
-//! jobs, and all holders share the work.
+//! jobs, and all holders share the work. While clients' new entries arrive, batches are fetched for one job at a
+//! time only: clients wait behind these bytes, on the links and at the disk.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -16,6 +17,10 @@ use crate::outbox::Outbox;
 
 /// How long a fetch may stay unanswered.
 const FETCH_PATIENCE: Duration = Duration::from_secs(5);
+/// How long after a new entry fetches give way to clients.
+const GIVE_WAY_FOR: Duration = Duration::from_millis(50);
+/// A fetch that takes longer than this does not keep those from other holders waiting.
+const SLOW_FETCH: Duration = Duration::from_millis(250);
 
 /// Fetches from one holder that share a limit.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,11 +74,17 @@ pub(super) struct Incoming {
     active: BTreeMap<JobId, Fetching>,
     /// Jobs that found a lane full.
     waiting: BTreeMap<Lane, BTreeSet<JobId>>,
+    give_way_until: Duration,
 }
 
 impl Incoming {
     pub(super) fn is_fetching(&self) -> bool {
         !self.active.is_empty() || !self.waiting.is_empty()
+    }
+
+    /// An entry arrives for which a client waits.
+    pub(super) fn give_way(&mut self, now: Duration) {
+        self.give_way_until = now + GIVE_WAY_FOR;
     }
 
     /// A page of an offer: what is missing of it is fetched in its turn. A newer offer takes the place of an
@@ -113,9 +124,7 @@ impl Incoming {
         let late =
             self.active.extract_if(.., |_, active| facts.now >= active.since + FETCH_PATIENCE);
         let late: Vec<_> = late.map(|(job, active)| (job, active.lane.from)).collect();
-        for lane in self.waiting.keys().copied().collect::<Vec<_>>() {
-            self.fill(facts, out, lane);
-        }
+        self.fill(facts, out);
         for (job, silent) in late {
             // Another holder is asked next. This one offers again.
             self.offers.entry(job).or_default().remove(&silent);
@@ -123,19 +132,26 @@ impl Incoming {
         }
     }
 
-    fn has_room(&self, lane: Lane) -> bool {
+    fn has_room(&self, now: Duration, lane: Lane) -> bool {
+        let flows = |active: &Fetching| active.lane.bulk && now < active.since + SLOW_FETCH;
+        if lane.bulk && now < self.give_way_until && self.active.values().any(flows) {
+            return false;
+        }
         self.active.values().filter(|active| active.lane == lane).count() < lane.width()
     }
 
-    /// Gives the room in a lane to jobs that wait for it.
-    fn fill(&mut self, facts: &Facts, out: &mut Outbox, lane: Lane) {
-        while self.has_room(lane) {
-            let Some(job) = self.waiting.get_mut(&lane).and_then(BTreeSet::pop_first) else {
-                self.waiting.remove(&lane);
-                return;
-            };
+    /// Gives the room in the lanes to jobs that wait for it, the oldest job first.
+    fn fill(&mut self, facts: &Facts, out: &mut Outbox) {
+        while let Some(job) = self.next_waiting(facts.now) {
             self.fetch_offered(facts, out, job);
         }
+    }
+
+    fn next_waiting(&mut self, now: Duration) -> Option<JobId> {
+        self.waiting.retain(|_, jobs| !jobs.is_empty());
+        let free = self.waiting.iter().filter(|(lane, _)| self.has_room(now, **lane));
+        let (&lane, _) = free.min_by_key(|(_, jobs)| jobs.first())?;
+        self.waiting.get_mut(&lane)?.pop_first()
     }
 
     /// Fetches what is still missing of a job from the first holder whose lane has room.
@@ -150,7 +166,7 @@ impl Incoming {
                     continue;
                 }
                 let lane = Lane::of(*from, &wanted);
-                if !self.has_room(lane) {
+                if !self.has_room(facts.now, lane) {
                     offered.pages.push_front(page);
                     self.waiting.entry(lane).or_default().insert(job);
                     break;
@@ -180,6 +196,27 @@ impl Incoming {
         out.send(lane.from, PeerMessage::Fetch { job, round, wanted, urgent: false });
     }
 
+    /// Fetches more of a page if there is room. Otherwise the page waits like a new one, unless a newer offer has
+    /// taken its place.
+    fn again(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        lane: Lane,
+        (round, page): (u64, Vec<EdgeCoverage>),
+        wanted: Vec<EdgeCoverage>,
+    ) {
+        if self.has_room(facts.now, lane) {
+            return self.fetch_page(facts, out, job, lane, (round, page), wanted);
+        }
+        let offers = self.offers.entry(job).or_default();
+        let offered = offers.entry(lane.from).or_insert(Offered { round, ..Offered::default() });
+        if offered.round == round {
+            offered.pages.push_front(page);
+        }
+    }
+
     /// The peer has sent everything for a fetch.
     pub(super) fn on_fetched(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, round: u64) {
         if let Some(active) = self.active.get_mut(&job).filter(|active| active.round == Some(round))
@@ -202,11 +239,12 @@ impl Incoming {
         let wanted = missing_of(facts, job, &page);
         if !wanted.is_empty() && numbers(&wanted) < missing {
             // While entries arrive, there may be more of them than one fetch carries.
-            return self.fetch_page(facts, out, job, lane, (offer, page), wanted);
+            self.again(facts, out, job, lane, (offer, page), wanted);
+        } else {
+            // The peer waits for the numbers that are durable now.
+            say_have(facts, out, lane.from, job, offer, &page, false);
         }
-        // The peer waits for the numbers that are durable now.
-        say_have(facts, out, lane.from, job, offer, &page, false);
-        self.fill(facts, out, lane);
+        self.fill(facts, out);
         self.fetch_offered(facts, out, job);
     }
 }

@@ -452,6 +452,47 @@ fn many_jobs_are_fetched_a_few_at_a_time_from_all_holders_and_each_once() {
 }
 
 #[test]
+fn fetches_give_way_to_clients_but_do_not_wait_for_a_slow_holder() {
+    let mut bench = Bench::new();
+    let fetches = |out: &mut Outbox| {
+        sent(out).iter().filter(|(_, sent)| matches!(sent, PeerMessage::Fetch { .. })).count()
+    };
+    bench.handoff.give_way(&bench.facts);
+    bench.hear_offers(&["b", "c"], 40);
+    assert_eq!(fetches(&mut bench.out), 1);
+    bench.facts.now += Duration::from_secs(1);
+    bench.handoff.give_way(&bench.facts);
+    bench.handoff.tick(&bench.facts, &mut bench.out);
+    assert_eq!(fetches(&mut bench.out), 1, "the first one is slow");
+    assert_eq!(bench.fetches().len(), 2, "no client waits any more");
+}
+
+#[test]
+fn a_fetch_that_gives_way_goes_on_later_without_another_offer() {
+    let mut bench = Bench::new();
+    bench.hear_offers(&["b"], 2);
+    let mut asked = Vec::new();
+    // Each fetch brings one slot.
+    while let fetches @ [_, ..] = &sent(&mut bench.out)[..] {
+        bench.handoff.give_way(&bench.facts);
+        for (_, message) in fetches {
+            let PeerMessage::Fetch { job, round, wanted, .. } = message else { continue };
+            let (key, slot) = (EntryKey { job: *job, ..key() }, wanted[0].slots.iter().take(1));
+            let entry = Entry::new(key, Source::default(), slot.collect(), &[]);
+            bench.facts.ledger.restore(&entry.head, RecordRef { segment: 1, offset: 0, len: 1 });
+            bench.handoff.on_fetched(&bench.facts, &mut bench.out, *job, *round);
+            asked.push(*job);
+        }
+    }
+    for job in &asked[..2] {
+        let held = bench.facts.ledger.job(*job).unwrap().all_slots();
+        assert_eq!(held, bench.facts.placement(*job).slots_of(node("a")));
+    }
+    asked.dedup();
+    assert_eq!(asked.len(), 3, "the first job waited until the second one was whole");
+}
+
+#[test]
 fn a_holder_that_offers_and_does_not_send_is_passed_over() {
     let mut bench = Bench::new();
     bench.hear_offers(&["b", "c", "b"], 1);

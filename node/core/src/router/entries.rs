@@ -47,7 +47,9 @@ impl Core {
         let (facts, out) = (&mut self.facts, &mut self.out);
         let Some(offered) = intake::entry(facts, out, from, bytes, moved) else { return };
         let key = offered.entry.head.key;
-        if moved && facts.ledger.job(key.job).is_none() {
+        if !moved {
+            self.handoff.give_way(facts);
+        } else if facts.ledger.job(key.job).is_none() {
             self.completion.receives(key.job);
         }
         match facts.ledger.store(&facts.config, out, offered) {
