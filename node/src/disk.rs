@@ -91,7 +91,7 @@ impl NodeState {
         if crashes.is_empty() {
             return Ok(());
         }
-        let name = StateFile::Crashes.name();
+        let name = &StateFile::Crashes.name();
         let mut all: Vec<(JobId, Crash)> = self.read(name)?.unwrap_or_default();
         all.extend(crashes);
         self.write(name, &all)
@@ -168,8 +168,8 @@ impl Disk {
     /// # Errors
     /// If the disk fails, or a file is of another version.
     pub fn restore_state(&self, core: &mut Core) -> anyhow::Result<()> {
-        for file in StateFile::ALL {
-            let name = file.name();
+        for file in StateFile::all() {
+            let name = &file.name();
             if let Some(bytes) = self.state.0.read(name)? {
                 core.restore_state(file, &bytes)
                     .with_context(|| format!("can't read the state file '{name}'"))?;
@@ -226,8 +226,8 @@ mod tests {
 
     #[test]
     fn no_two_state_files_have_one_name() {
-        let own = [GENERATION, PEERS, PROBE, OWNER, "log-id"];
-        let all: Vec<_> = StateFile::ALL.map(StateFile::name).into_iter().chain(own).collect();
+        let own = [GENERATION, PEERS, PROBE, OWNER, "log-id"].map(String::from);
+        let all: Vec<_> = StateFile::all().map(StateFile::name).chain(own).collect();
         assert_eq!(all.iter().collect::<BTreeSet<_>>().len(), all.len(), "{all:?}");
     }
 }

@@ -290,7 +290,7 @@ impl Driver {
             Effect::Forget(group) => self.forgotten.push_back(group),
             Effect::Release(segment) => self.released.push_back(segment),
             Effect::Save { ticket, file, bytes } => {
-                self.keeper.write(file.name(), Some(ticket), bytes);
+                self.keeper.write(&file.name(), Some(ticket), bytes);
             }
             Effect::Run(id, task) => self.workers.run(id, *task),
             Effect::Deliver { ticket, job, url, key, body } => {

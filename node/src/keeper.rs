@@ -28,7 +28,7 @@ pub trait Files: Send + 'static {
 #[derive(Default)]
 struct Slots {
     /// By name: the newest content, and its ticket.
-    files: BTreeMap<&'static str, (Option<u64>, Bytes)>,
+    files: BTreeMap<String, (Option<u64>, Bytes)>,
     closed: bool,
 }
 
@@ -69,8 +69,8 @@ impl Keeper {
 
     /// Queues a file. It replaces a waiting file of the same name; then the newer ticket stands for
     /// both.
-    pub fn write(&self, name: &'static str, ticket: Option<u64>, bytes: Bytes) {
-        self.0.slots().files.insert(name, (ticket, bytes));
+    pub fn write(&self, name: &str, ticket: Option<u64>, bytes: Bytes) {
+        self.0.slots().files.insert(name.to_owned(), (ticket, bytes));
         self.0.news.notify_one();
     }
 }
@@ -107,7 +107,7 @@ fn run(shared: &Shared, files: &impl Files, saved: &UnboundedSender<u64>) {
             slots = shared.news.wait(slots).unwrap_or_else(PoisonError::into_inner);
         };
         drop(slots);
-        match files.write(name, &bytes) {
+        match files.write(&name, &bytes) {
             Ok(()) => {
                 pause = FIRST_PAUSE;
                 if let Some(ticket) = ticket {

@@ -91,8 +91,10 @@ pub enum Effect {
 /// A file beside the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum StateFile {
-    /// Jobs that are forgotten for good, with the proofs.
-    Tombstones,
+    /// One part of the jobs that are forgotten for good, with the proofs.
+    Tombstones(u8),
+    /// All tombstones that an earlier version wrote. It is only read.
+    EarlierTombstones,
     /// What this node agreed to, and for how long jobs have shown no sign of life.
     Expiry,
     /// The roster.
@@ -109,28 +111,49 @@ pub enum StateFile {
 }
 
 impl StateFile {
+    /// Number of files with tombstones.
+    const PARTS: u8 = 64;
+
     /// All of them.
-    pub const ALL: [Self; 7] = [
-        Self::Tombstones,
-        Self::Expiry,
-        Self::Members,
-        Self::Peers,
-        Self::Retention,
-        Self::Access,
-        Self::Crashes,
-    ];
+    pub fn all() -> impl Iterator<Item = Self> {
+        let single = [
+            Self::EarlierTombstones,
+            Self::Expiry,
+            Self::Members,
+            Self::Peers,
+            Self::Retention,
+            Self::Access,
+            Self::Crashes,
+        ];
+        (0..Self::PARTS).map(Self::Tombstones).chain(single)
+    }
+
+    /// The file with a job's tombstone. Jobs of the same four seconds share one, since they often expire
+    /// together.
+    pub(crate) fn of_tombstone(job: JobId) -> Self {
+        // A UUIDv7 begins with 48 bits of milliseconds.
+        let created_ms = job.0 >> 80;
+        Self::Tombstones((created_ms / 4_096 % u128::from(Self::PARTS)) as u8)
+    }
+
+    /// Whether it grows with the number of jobs.
+    pub(crate) fn is_large(self) -> bool {
+        matches!(self, Self::Tombstones(_) | Self::Expiry)
+    }
 
     /// Its name in the data folder.
     #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Tombstones => "tombstones",
+    pub fn name(self) -> String {
+        let name = match self {
+            Self::Tombstones(part) => return format!("tombstones-{part}"),
+            Self::EarlierTombstones => "tombstones",
             Self::Expiry => "expiry",
             Self::Members => "members",
             Self::Peers => "logs-of-peers",
             Self::Retention => "retention",
             Self::Access => "access",
             Self::Crashes => "crashes",
-        }
+        };
+        name.to_owned()
     }
 }

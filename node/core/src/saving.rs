@@ -2,7 +2,8 @@
 //! replaces an older one. The router calls it.
 //!
 //! The consequences of a change wait until the file is on disk. The shell gets a file once for all
-//! changes of one input, so a burst of changes costs one write.
+//! changes of one input, so a burst of changes costs one write. A large file is not even encoded while its
+//! last version is being written.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -77,6 +78,10 @@ impl Saving {
     /// Passes the changed files to the shell.
     pub(crate) fn flush(&mut self, out: &mut Outbox, bytes: impl Fn(StateFile) -> Bytes) {
         for file in std::mem::take(&mut self.dirty) {
+            if file.is_large() && self.under_way.values().any(|(of, _)| *of == file) {
+                self.dirty.insert(file);
+                continue;
+            }
             let bytes = bytes(file);
             let ticket = out.fresh_id();
             let thens = self.next.remove(&file).unwrap_or_default();
@@ -121,20 +126,35 @@ mod tests {
         let (mut saving, mut out) = (Saving::default(), Outbox::new(1));
         let tell_roster = || Then::TellRoster;
         let drop_records = |job| Some(Then::DropRecords(JobId(job)));
-        saving.save(StateFile::Tombstones, drop_records(1));
-        saving.save(StateFile::Tombstones, drop_records(2));
+        saving.save(StateFile::Retention, drop_records(1));
+        saving.save(StateFile::Retention, drop_records(2));
         let first = flush(&mut saving, &mut out);
         assert_eq!(first.len(), 1, "one write for a burst");
-        saving.save(StateFile::Tombstones, drop_records(3));
+        saving.save(StateFile::Retention, drop_records(3));
         saving.save(StateFile::Members, Some(tell_roster()));
         let second = flush(&mut saving, &mut out);
-        let (gone, members) = (second[0], second[1]);
-        assert_eq!((gone.1, members.1), (StateFile::Tombstones, StateFile::Members));
+        let (gone, members) = (second[1], second[0]);
+        assert_eq!((gone.1, members.1), (StateFile::Retention, StateFile::Members));
         assert_eq!(saving.saved(members.0), [tell_roster()]);
         let all: Vec<_> = (1..4).filter_map(drop_records).collect();
         assert_eq!(saving.saved(gone.0), all, "the first write is worth nothing by itself");
         assert_eq!(saving.saved(first[0].0), []);
         assert_eq!(flush(&mut saving, &mut out), []);
+    }
+
+    #[test]
+    fn changes_of_a_large_file_gather_while_it_is_written() {
+        let (mut saving, mut out) = (Saving::default(), Outbox::new(1));
+        let then = |job| Then::DropRecords(JobId(job));
+        let mut writes = Vec::new();
+        for job in 0..100 {
+            saving.save(StateFile::Tombstones(0), Some(then(job)));
+            writes.extend(flush(&mut saving, &mut out));
+        }
+        let [(first, _)] = writes[..] else { panic!("{writes:?}") };
+        assert_eq!(saving.saved(first), [then(0)]);
+        let [(second, _)] = flush(&mut saving, &mut out)[..] else { panic!("one file") };
+        assert_eq!(saving.saved(second), (1..100).map(then).collect::<Vec<_>>());
     }
 
     #[test]

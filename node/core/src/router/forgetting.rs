@@ -71,7 +71,9 @@ impl Core {
         }
         match self.expiry.on_answer(&self.facts, &mut self.out, from, (job, number), answer) {
             Some(Heard::Idle(idle)) => self.job_was_idle(job, idle),
-            Some(Heard::Over) => self.saving.save(StateFile::Tombstones, Some(Then::Forget(job))),
+            Some(Heard::Over) => {
+                self.saving.save(StateFile::of_tombstone(job), Some(Then::Forget(job)))
+            }
             None => {}
         }
     }
@@ -87,7 +89,7 @@ impl Core {
     pub(super) fn on_forgotten(&mut self, from: NodeId, job: JobId, proof: Forgotten) {
         if expiry::is_proof(&self.facts, from, job, &proof) && !self.is_forgotten(job) {
             self.forget(job, proof);
-            self.saving.save(StateFile::Tombstones, Some(Then::DropRecords(job)));
+            self.saving.save(StateFile::of_tombstone(job), Some(Then::DropRecords(job)));
         }
     }
 
@@ -151,7 +153,7 @@ impl Core {
                 if !self.is_forgotten(job) {
                     return;
                 }
-                StateFile::Tombstones
+                StateFile::of_tombstone(job)
             }
             Fact::Access(list) => {
                 self.on_access(&list);

@@ -27,7 +27,7 @@ impl Core {
         bytes: &[u8],
     ) -> Result<(), frame::FrameError> {
         match file {
-            StateFile::Tombstones => {
+            StateFile::Tombstones(_) | StateFile::EarlierTombstones => {
                 let forgotten: Vec<(JobId, Forgotten)> = frame::from_postcard(bytes)?;
                 for (job, proof) in forgotten {
                     self.facts.ledger.forget(job, proof);
@@ -121,9 +121,10 @@ impl Core {
         let crashes = &self.crashes;
         let works = |job| coordination.works(job) || streams.works(job);
         let bytes = |file| match file {
-            StateFile::Tombstones => {
+            StateFile::Tombstones(_) | StateFile::EarlierTombstones => {
                 let forgotten = facts.ledger.tombstones().chain(expiry.decided());
-                frame::to_postcard(&forgotten.collect::<Vec<_>>())
+                let part = forgotten.filter(|(job, _)| StateFile::of_tombstone(*job) == file);
+                frame::to_postcard(&part.collect::<Vec<_>>())
             }
             StateFile::Expiry => frame::to_postcard(&ExpiryFile::of(facts, works)),
             StateFile::Members => frame::to_postcard(&facts.roster),

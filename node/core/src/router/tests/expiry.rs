@@ -95,9 +95,9 @@ fn a_job_is_dropped_when_a_majority_has_written_down_that_it_is_over() {
     bench.hear("b", 2, PeerMessage::Expiring { job, number, answer: accepted(&["a", "b", "c"]) });
     assert!(!bench.core.is_forgotten(job) && bench.gone("c").is_none());
     let (_, _, gone) =
-        bench.saves.iter().rfind(|(_, file, _)| *file == StateFile::Tombstones).unwrap();
+        bench.saves.iter().rfind(|(_, file, _)| *file == StateFile::of_tombstone(job)).unwrap();
     let mut next = Bench::alone(2);
-    next.core.restore_state(StateFile::Tombstones, gone).unwrap();
+    next.core.restore_state(StateFile::of_tombstone(job), gone).unwrap();
     assert!(next.core.is_forgotten(job), "the next process knows");
     bench.saved();
     assert!(bench.core.is_forgotten(job) && bench.forgotten == crate::Group::all(job));
@@ -108,6 +108,23 @@ fn a_job_is_dropped_when_a_majority_has_written_down_that_it_is_over() {
     bench.hear("c", 0, PeerMessage::Expiring { job, number, answer: accepted(&[]) });
     bench.hear("b", 3, PeerMessage::Offer { job, round: 1, held: Vec::new() });
     assert!(bench.gone("b").is_some() && bench.gone("c").is_some());
+}
+
+#[test]
+fn tombstones_of_an_earlier_version_count_and_a_new_one_rewrites_few_of_them() {
+    let (mut bench, job) = cancelled_job();
+    let (by, reason) = (node("b"), Reason::Deleted);
+    let accepted = vec![by, node("c")];
+    let proof = Forgotten { by, number: 1, accepted, known: 3, min_copies: 2, reason };
+    let old: Vec<_> = (1..5_000).map(|second| (JobId::v7(second * 1_000, 0), &proof)).collect();
+    let all = frame::to_postcard(&old);
+    bench.core.restore_state(StateFile::EarlierTombstones, &all).unwrap();
+    assert!(old.iter().all(|(job, _)| bench.core.is_forgotten(*job)));
+    bench.saved();
+    bench.hear("b", 2, PeerMessage::Forgotten { job, proof });
+    let [(_, file, bytes)] = &bench.saves[..] else { panic!("one file") };
+    assert!(bytes.len() < all.len() / 32, "{} of {} bytes", bytes.len(), all.len());
+    assert!(StateFile::all().any(|read| read == *file), "a start reads it");
 }
 
 #[test]
