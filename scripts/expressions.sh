@@ -11,11 +11,9 @@ fi
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 version=2.0.1
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-if ! python3 -m venv "$folder/venv" || ! "$folder/venv/bin/pip" install -q "duckdb==$version"; then
+if ! venv=$(scripts/python.sh "duckdb==$version"); then
     echo "skipped: DuckDB can't be had here (Python with venv, and PyPI)"
     exit 0
 fi
 # With the whole workspace, whose tests are built: alone the crate would have other features.
-DUCKDB_PYTHON=$folder/venv/bin/python cargo test -q --workspace --test engine duckdb:: -- --nocapture
+DUCKDB_PYTHON=$venv/bin/python cargo test -q --workspace --test engine duckdb:: -- --nocapture

@@ -28,7 +28,7 @@ trap finish EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-if ! python3 -m venv "$folder/venv" || ! "$folder/venv/bin/pip" install -q --no-compile "schemathesis==$version"; then
+if ! venv=$(scripts/python.sh "schemathesis==$version"); then
     echo "schemathesis can't be had here (Python with venv, and PyPI): the description was not checked with it"
     exit 0
 fi
@@ -103,5 +103,5 @@ def plain(_, value):
 PYTHON
 export SCHEMATHESIS_HOOKS=$folder/hooks.py
 cd "$folder"
-"$folder/venv/bin/schemathesis" --config-file "$folder/schemathesis.toml" run "http://$node/api/v1/openapi.json" \
+"$venv/bin/schemathesis" --config-file "$folder/schemathesis.toml" run "http://$node/api/v1/openapi.json" \
     --max-time "${SECONDS_LONG:-20}" --warnings off --no-color

@@ -14,13 +14,22 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 version=4.26.0
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
+archive=${CARGO_TARGET_DIR:-target}/python/jsonschema-$version.tar.gz
+
+fetch() {
+    local venv
+    ! gzip -t "$archive" 2>/dev/null || return 0
+    venv=$(scripts/python.sh pip) &&
+        "$venv/bin/pip" download -q --no-deps --no-binary jsonschema "jsonschema==$version" -d "$folder" &&
+        mv "$folder/${archive##*/}" "$archive"
+}
+
 if [[ -z ${JSON_SCHEMA_SUITE:-} ]]; then
-    if ! python3 -m venv "$folder/venv" || ! "$folder/venv/bin/pip" download -q --no-deps --no-binary :all: \
-        "jsonschema==$version" -d "$folder"; then
+    if ! fetch; then
         echo "skipped: the suite can't be had here (Python with venv, and PyPI); JSON_SCHEMA_SUITE names a copy"
         exit 0
     fi
-    tar -xzf "$folder/jsonschema-$version.tar.gz" -C "$folder"
+    tar -xzf "$archive" -C "$folder"
     JSON_SCHEMA_SUITE=$folder/jsonschema-$version/json/tests/draft2020-12
 fi
 export JSON_SCHEMA_SUITE

@@ -65,14 +65,13 @@ trap 'exit 143' TERM
 # step NAME COMMAND...: runs the command, prints its name and duration, and keeps its output for the
 # summary. After a failure the next steps still run.
 step() {
-    local name=$1 began=$SECONDS result=''
+    local name=$1 TIMEFORMAT="-- $1: %0R s, %P %% of a core"
     shift
     printf '\n== %s\n' "$name"
-    if ! "$@" 2>&1 | tee -a "$log"; then
+    { time "$@" 2>&1 | tee -a "$log"; } 2>&1 || {
         failed+=("$name")
-        result=', FAILED'
-    fi
-    printf -- '-- %s: %d s%s\n' "$name" $((SECONDS - began)) "$result"
+        echo "-- $name FAILED"
+    }
 }
 
 # extra NAME COMMAND...: a step that looks for more of what tests look for. It is left out on a machine that has

@@ -7,26 +7,19 @@ use std::process::Command;
 pub struct Python(PathBuf);
 
 impl Python {
-    /// Installs packages, named with their versions, into a new folder, without what they need themselves
-    /// if they are wanted `alone`. `None`, and a line that says so, if they can't be had: Python, its `venv`
-    /// or the package index may be missing, and a package index that hangs is no reason to fail.
+    /// Installs packages once (`scripts/python.sh`); the arguments are those of `pip install`. `None`, and a
+    /// line that says so, if they can't be had: Python, its `venv` or the package index may be missing, and a
+    /// package index that hangs is no reason to fail.
     #[must_use]
-    pub fn with(folder: &Path, packages: &[&str], alone: bool) -> Option<Self> {
-        let run = |seconds: &str, program: &Path, arguments: &[&str]| {
-            let mut command = Command::new("timeout");
-            command.arg(seconds).arg(program).args(arguments);
-            command.output().is_ok_and(|output| output.status.success())
+    pub fn with(arguments: &[&str]) -> Option<Self> {
+        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/python.sh");
+        let output = Command::new("timeout").arg("100").arg(script).args(arguments).output();
+        let Some(output) = output.ok().filter(|output| output.status.success()) else {
+            eprintln!("skipped: {arguments:?} can't be had here (Python with venv, and PyPI)");
+            return None;
         };
-        let text = folder.to_str().expect("a folder of tests is named in UTF-8");
-        let mut install = vec!["install", "-q"];
-        install.extend(alone.then_some("--no-deps"));
-        install.extend(packages);
-        let there = run("45", "python3".as_ref(), &["-m", "venv", text])
-            && run("60", &folder.join("bin/pip"), &install);
-        if !there {
-            eprintln!("skipped: {packages:?} can't be had here (Python with venv, and PyPI)");
-        }
-        there.then(|| Self(folder.join("bin/python")))
+        let folder = String::from_utf8_lossy(&output.stdout);
+        Some(Self(Path::new(folder.trim_end()).join("bin/python")))
     }
 
     /// Runs a script; returns what it prints.

@@ -231,7 +231,7 @@ fn clients_that_others_have_written_upload_files() {
         path_text(&file)
     );
     let mut expected = 0;
-    if let Some(python) = Python::with(&cluster.path("venv"), &["tuspy==1.1.0"], false) {
+    if let Some(python) = Python::with(&["tuspy==1.1.0"]) {
         assert_eq!(python.run(&script), "");
         expected += 500_000;
     }

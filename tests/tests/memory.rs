@@ -6,7 +6,7 @@
 use std::fmt::Write;
 use std::time::Instant;
 
-use tests::cluster::{Cluster, Coffee, Limit, Shape, job_id, path_text};
+use tests::cluster::{Cluster, Coffee, Limit, Running, Shape, job_id, path_text, wait_for};
 
 /// A table of keys and numbers.
 const TABLE: &str = "name = \"big\"\n[tables.x]\nfiles = \"x.csv\"\n[tables.x.columns]\n\
@@ -110,24 +110,23 @@ fn a_job_that_ends_two_nodes_for_want_of_memory_is_not_tried_a_third_time() {
         cluster.cortado(&["run", &plan, "--data", &data, "--job", &job]).within(150).spawn();
     // What a supervisor does.
     let mut died = 0;
-    let mut revive = || {
-        for node in ["node-1", "node-2", "node-3"] {
-            if !cluster.is_running(node) {
-                died += 1;
-                cluster.start(node);
+    let mut revive_during = |client: &mut Running| {
+        wait_for("the client to end", 150, || {
+            for node in ["node-1", "node-2", "node-3"] {
+                if !cluster.is_running(node) {
+                    died += 1;
+                    cluster.start(node);
+                }
             }
-        }
+            (!client.is_running()).then_some(())
+        });
     };
-    while big.is_running() {
-        revive();
-    }
+    revive_during(&mut big);
     big.wait().exits(1, &["ran out of memory in 'fold'", "It is not tried again"]);
     // Nodes that were in the middle of it may still die of it; others have their results all the same.
     let small = Coffee::new(Shape::TINY);
     let mut other = cluster.run_coffee(small.dir(), &job_id(2), "small").spawn();
-    while other.is_running() {
-        revive();
-    }
+    revive_during(&mut other);
     other.wait().ok();
     small.check_reports(&cluster.path("small"));
     assert!(died >= 2, "{died}");

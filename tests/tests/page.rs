@@ -32,9 +32,9 @@ fn check_console(browser: &Browser) {
 
 /// The named views are accessible to people who use a keyboard, a screen reader or a screen with little
 /// contrast: axe-core (Deque Systems) finds nothing, in both colour schemes.
-fn check_access(cluster: &Cluster, browser: &Browser, views: &[&str]) {
-    let packages = ["axe-playwright-python==0.1.8"];
-    let Some(python) = Python::with(&cluster.path("venv"), &packages, true) else { return };
+fn check_access(browser: &Browser, views: &[&str]) {
+    let packages = ["--no-deps", "axe-playwright-python==0.1.8"];
+    let Some(python) = Python::with(&packages) else { return };
     let axe = python.run(
         "from importlib.resources import files\n\
          print(files('axe_playwright_python').joinpath('axe.min.js').read_text('utf-8'))",
@@ -88,7 +88,7 @@ fn a_node_is_seen_down_and_revived_and_a_job_done() {
         20,
         &format!("document.querySelector('[data-job=\"{job}\"][data-state=done]')"),
     );
-    check_access(&cluster, &browser, &["cluster", "jobs"]);
+    check_access(&browser, &["cluster", "jobs"]);
     check_console(&browser);
 }
 
@@ -117,7 +117,7 @@ fn windows_are_what_was_published_and_the_page_outlives_its_node() {
     }
     browser.wait_until("an alert", 20, "document.querySelector('[data-alert]')");
     browser.wait_until("a dead letter", 20, "document.querySelector('[data-reason]')");
-    check_access(&cluster, &browser, &["events"]);
+    check_access(&browser, &["events"]);
     check_console(&browser);
 
     cluster.kill(&home);

@@ -13,10 +13,10 @@ const PATIENCE: u64 = 3_600;
 
 impl Turn {
     /// Waits until this cluster may run. nextest knows which tests must be alone
-    /// (.config/nextest.toml), and two of the others run at a time; otherwise all run one by one. The
+    /// (.config/nextest.toml), and four of the others run at a time; otherwise all run one by one. The
     /// lock ends with the process.
     pub(crate) fn take() -> Self {
-        let places = if std::env::var_os("NEXTEST").is_some() { 2 } else { 1 };
+        let places = if std::env::var_os("NEXTEST").is_some() { 4 } else { 1 };
         let place = |number| {
             let path = programs().join(format!("cluster-tests-{number}.lock"));
             let file = File::create(path).expect("the folder of the programs can be written to");
