@@ -119,6 +119,17 @@ async fn run_online(
         patience: Some(Duration::from_secs(global.timeout)),
         upload_rate: global.upload_rate,
     })?);
+    let result = run_with(Arc::clone(&cluster), command, global, output).await;
+    cluster.close().await;
+    result
+}
+
+async fn run_with(
+    cluster: Arc<Cluster>,
+    command: Command,
+    global: &GlobalArguments,
+    output: Output,
+) -> Result<(), Error> {
     match command {
         Command::Run(arguments) => run_commands::run(cluster, arguments, output).await,
         Command::Resume(arguments) => run_commands::resume(cluster, arguments, output).await,

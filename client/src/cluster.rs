@@ -411,6 +411,12 @@ impl Cluster {
         candidates
     }
 
+    /// Tells the nodes that this client is done. Call it before the process ends: otherwise they keep its
+    /// connections for ten seconds, and count them against its limit. A later request connects again.
+    pub async fn close(&self) {
+        self.connections.close().await;
+    }
+
     fn known(&self) -> MutexGuard<'_, Known> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }

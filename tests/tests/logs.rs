@@ -66,6 +66,17 @@ fn lines_are_json_and_have_the_ids_of_the_request_that_they_belong_to() {
 }
 
 #[test]
+fn a_command_ends_its_connections_so_that_they_need_not_time_out() {
+    let cluster = Cluster::up_with(2, "log = \"info,cortado_node::clients=debug\"");
+    let at = cluster.address("node-1");
+    // One datagram may be lost.
+    wait_for("a client to say that it is done", 20, || {
+        cluster.cortado(&["ring", "--connect", &at]).run().ok();
+        cluster.log("node-1").contains("closed by peer: done").then_some(())
+    });
+}
+
+#[test]
 fn the_format_can_be_chosen_and_also_the_last_words_are_json() {
     let cluster = Cluster::up(3);
     let before = cluster.log("node-1").len();

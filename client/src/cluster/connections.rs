@@ -4,9 +4,13 @@ use std::collections::HashMap;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use cortado_transport::{ClientTls, ConnectError, Endpoint};
 use quinn::Connection;
+
+/// Longest wait until the ends of connections are sent.
+const GOODBYE: Duration = Duration::from_millis(20);
 
 /// Why a node did not answer. The node may have carried out the request or not.
 #[derive(Clone, Debug)]
@@ -114,6 +118,27 @@ impl Connections {
         if let Some(connection) = self.open().connections.remove(&addr) {
             connection.close(0u32.into(), b"given up");
         }
+    }
+
+    /// Closes all connections, and waits until a datagram was sent on each. quinn has no signal for that;
+    /// its `wait_idle` takes three probe timeouts, longer than most commands.
+    pub(super) async fn close(&self) {
+        let sent = |connection: &Connection| connection.stats().udp_tx.datagrams;
+        let all = std::mem::take(&mut self.open().connections).into_values();
+        let alive = all.filter(|connection| connection.close_reason().is_none());
+        let closing: Vec<_> = alive.map(|connection| (sent(&connection), connection)).collect();
+        for (_, connection) in &closing {
+            connection.close(0u32.into(), b"done");
+        }
+        let until = Instant::now() + GOODBYE;
+        // As a task it takes turns with those that send.
+        let waiting = tokio::spawn(async move {
+            while Instant::now() < until && closing.iter().any(|(was, of)| sent(of) == *was) {
+                tokio::task::yield_now().await;
+            }
+        });
+        // It fails only while the runtime ends.
+        let _ = waiting.await;
     }
 
     fn open(&self) -> MutexGuard<'_, Open> {
