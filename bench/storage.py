@@ -83,7 +83,7 @@ class Storage:
                          "--out", str(self.out)]
             trickle = Watched(cluster.command(*arguments), cluster.log)
             before = held(cluster)
-            self.small_jobs(cluster, 1000)
+            self.small_jobs(cluster, self.small, 1000)
             yield ("1,000 jobs of 1 MiB while an upload trickles: segments of the fullest node",
                    f"{settled(lambda: segments(cluster))}")
             yield ("the same: disk of the fullest node, with the results of these jobs",
@@ -92,15 +92,15 @@ class Storage:
             trickle.process.kill()
             trickle.process.wait()
 
-    def small_job(self, cluster: Cluster, out: int = 0) -> float:
-        """Seconds of a job of 1 MiB."""
-        command = cluster.command("run", "coffee", "--data", str(self.small), "--out", f"{self.out}-{out}")
+    def small_job(self, cluster: Cluster, data: Path | None = None, out: int = 0) -> float:
+        """Seconds of a job, by default of 1 MiB."""
+        command = cluster.command("run", "coffee", "--data", str(data or self.small), "--out", f"{self.out}-{out}")
         return Watched(command, cluster.log).wait()[0].seconds
 
-    def small_jobs(self, cluster: Cluster, count: int, clients: int = 2):
+    def small_jobs(self, cluster: Cluster, data: Path, count: int, clients: int = 2):
         def client(out):
             for _ in range(count // clients):
-                self.small_job(cluster, out)
+                self.small_job(cluster, data, out)
 
         with ThreadPoolExecutor(clients) as pool:
             list(pool.map(client, range(clients)))
@@ -145,12 +145,13 @@ class Storage:
                f"{max(counter(pid, 'status', 'VmHWM') for pid in cluster.pids()) / 1024:.0f} MiB")
 
     def jobs(self, count: int = 10_000):
-        """Jobs that are done and kept."""
+        """Jobs of 7 KiB that are done and kept."""
+        tiny = self.bench.dataset("tiny").folder
         with self.bench.cluster() as cluster:
-            self.small_jobs(cluster, 100)
+            self.small_jobs(cluster, tiny, 100)
             pids = cluster.pids()
             before = [resident(pid) for pid in pids]
-            self.small_jobs(cluster, count)
+            self.small_jobs(cluster, tiny, count)
             time.sleep(35)  # a sweep of the handoff
             each = [(resident(pid) - old) / count for pid, old in zip(pids, before)]
             yield (f"memory of a node for each of {count} jobs that are done (median, most)",
@@ -165,7 +166,7 @@ class Storage:
                    f"{time.perf_counter() - began:.2f} s")
             began = time.perf_counter()
             subprocess.run(cluster.command("drain", "node-5"), check=True, capture_output=True)
-            while Path(f"/proc/{pids[-1]}").exists():
+            while Path(f"/proc/{pids[-1]}/exe").exists():
                 time.sleep(0.02)
             yield ("the same: a drain of one node", f"{time.perf_counter() - began:.2f} s")
 

@@ -82,6 +82,7 @@ const IDS_FOR: Duration = Duration::from_secs(600);
 
 /// Outputs that were queued for a coordinator.
 struct Sent {
+    job: JobId,
     at: Duration,
     /// How often the queue to the coordinator had been dropped at that moment.
     losses: u64,
@@ -222,7 +223,7 @@ impl SlotTasks {
             TaskOutput::Outputs(outputs) => {
                 self.all.remove(&key);
                 if key.0 == facts.config.node || facts.members.is_reachable(key.0) {
-                    self.sent.insert(key, Sent { at: facts.now, losses });
+                    self.sent.insert(key, Sent { job, at: facts.now, losses });
                 }
                 for (slot, bytes) in outputs {
                     send_output(out, key, job, slot, &bytes);
@@ -326,6 +327,7 @@ impl SlotTasks {
 
     /// The job was dropped.
     pub(crate) fn forget(&mut self, job: JobId) {
+        self.sent.retain(|_, sent| sent.job != job);
         self.all.retain(|_, work| work.job != job);
         self.ids.remove(&job);
     }
@@ -420,3 +422,6 @@ fn send_output(out: &mut Outbox, key: WorkKey, job: JobId, slot: Slot, bytes: &B
         out.send_with(key.0, message, bytes.slice(start..end));
     }
 }
+
+#[cfg(test)]
+mod tests;
