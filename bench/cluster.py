@@ -81,6 +81,12 @@ class Cluster:
     def command(self, *arguments: str) -> list[str]:
         return [str(self.cortado), *arguments, "--cluster", str(self.folder)]
 
+    def as_client(self, name: str) -> "Cluster":
+        """The cluster for the commands of a new client."""
+        profile = self.folder / name
+        measured(self.command("init", "client", name, "--role", "client", "--out", str(profile)), self.log)
+        return Cluster(self.cortado, profile, self.nodes)
+
     def json(self, *arguments: str):
         done = subprocess.run(self.command(*arguments, "--json"), check=True, capture_output=True)
         return json.loads(done.stdout)

@@ -144,14 +144,18 @@ class Storage:
         yield ("the same: most memory of a node",
                f"{max(counter(pid, 'status', 'VmHWM') for pid in cluster.pids()) / 1024:.0f} MiB")
 
-    def jobs(self, count: int = 10_000):
-        """Jobs of 7 KiB that are done and kept."""
+    def jobs(self):
+        """10,000 jobs of 7 KiB that are done and kept. Memory is counted from the hundredth on."""
         tiny = self.bench.dataset("tiny").folder
         with self.bench.cluster() as cluster:
             self.small_jobs(cluster, tiny, 100)
             pids = cluster.pids()
             before = [resident(pid) for pid in pids]
-            self.small_jobs(cluster, tiny, count)
+            # An owner may take four fifths of the places that the others leave.
+            shares = [7900, 1600, 320, 64, 12, 4]
+            for owner, share in enumerate(shares):
+                self.small_jobs(cluster.as_client(f"owner-{owner}"), tiny, share)
+            count = sum(shares)
             time.sleep(35)  # a sweep of the handoff
             each = [(resident(pid) - old) / count for pid, old in zip(pids, before)]
             yield (f"memory of a node for each of {count} jobs that are done (median, most)",
