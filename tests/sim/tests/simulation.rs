@@ -111,9 +111,9 @@ fn found_at(bug: PlantedBug) -> u64 {
         PlantedBug::DropCancel => 4,
         PlantedBug::ExpireAlone => 59,
         PlantedBug::DropLate => 38,
-        PlantedBug::ReuseNumbers => 212,
+        PlantedBug::ReuseNumbers => 286,
         PlantedBug::IgnoreTouches => 48,
-        PlantedBug::CountLostCopies => 346,
+        PlantedBug::CountLostCopies => 454,
     }
 }
 
