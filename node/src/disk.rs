@@ -25,12 +25,6 @@ const OWNER: &str = "owner";
 /// Kind of the log's records that hold entries.
 pub const ENTRY_RECORD: u8 = 1;
 
-/// The core's form of a place in the log.
-pub(crate) fn record_ref(record: cortado_log::RecordRef) -> RecordRef {
-    let cortado_log::RecordRef { segment, offset, len } = record;
-    RecordRef { segment, offset, len }
-}
-
 /// State files of a node.
 #[derive(Clone)]
 pub struct NodeState(StateFiles);
@@ -189,14 +183,12 @@ impl Disk {
         core: &mut Core,
     ) -> anyhow::Result<Log> {
         let mut unreadable = 0_u64;
-        let mut deliver =
-            |record: cortado_log::RecordRef, meta: &cortado_log::RecordMeta, head: &[u8]| {
-                let head = Bytes::copy_from_slice(head);
-                let record = record_ref(record);
-                if meta.kind != ENTRY_RECORD || core.restore(record, meta.wall_ms, &head).is_err() {
-                    unreadable += 1;
-                }
-            };
+        let mut deliver = |record: RecordRef, meta: &cortado_log::RecordMeta, head: &[u8]| {
+            let head = Bytes::copy_from_slice(head);
+            if meta.kind != ENTRY_RECORD || core.restore(record, meta.wall_ms, &head).is_err() {
+                unreadable += 1;
+            }
+        };
         let (log, recovery) = Log::open(Arc::clone(&self.storage), config, new_id, &mut deliver)
             .context("can't open the log")?;
         core.set_log(LogId(recovery.log_id));

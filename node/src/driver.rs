@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use bytes::Bytes;
-use cortado_core::{Core, Effect, Figures, Group, Input, Members, MovedRecord};
+use cortado_core::{Core, Effect, Figures, Group, Input, Members, MovedRecord, RecordRef};
 use cortado_log::{Append, AppendError, Collected, CommitQueue, Committed, Moved};
 use cortado_membership::{Lead, MemberState, View};
 use cortado_protocol::NodeId;
@@ -20,7 +20,7 @@ use tracing::Span;
 use crate::chaos::Switch;
 use crate::clients::{ClientEvent, Clients};
 use crate::clock::unix_ms;
-use crate::disk::{ENTRY_RECORD, record_ref};
+use crate::disk::ENTRY_RECORD;
 use crate::gossip::Gossip;
 use crate::health::Ping;
 use crate::keeper::Keeper;
@@ -47,7 +47,7 @@ pub struct Inputs {
     /// Tickets of written state files.
     pub saved: UnboundedReceiver<u64>,
     /// Damaged records.
-    pub damaged: UnboundedReceiver<(cortado_log::RecordRef, Bytes)>,
+    pub damaged: UnboundedReceiver<(RecordRef, Bytes)>,
     /// Outputs of the workers' tasks.
     pub tasks: UnboundedReceiver<Done>,
     /// Outcomes of deliveries to webhooks.
@@ -183,7 +183,7 @@ impl Driver {
                     Stop::No => {}
                 },
                 Some((record, head)) = inputs.damaged.recv() => {
-                    next.push(Input::Damaged(record_ref(record), head));
+                    next.push(Input::Damaged(record, head));
                 }
                 Some(ping) = inputs.pings.recv() => {
                     // The requester may have given up.
@@ -368,7 +368,7 @@ fn from_log(committed: &mut Vec<Committed<u64>>, full: &mut Seldom) -> Vec<Input
     for done in committed.drain(..) {
         match done {
             Committed::Stored { tag, record } => {
-                appended.push((tag, record_ref(record)));
+                appended.push((tag, record));
             }
             Committed::Refused { tag, error } => match error {
                 AppendError::Full | AppendError::TooLarge { .. } => {
@@ -398,7 +398,7 @@ fn from_log(committed: &mut Vec<Committed<u64>>, full: &mut Seldom) -> Vec<Input
 
 fn moved_record(moved: Moved) -> MovedRecord {
     let Moved { from, to, head, .. } = moved;
-    MovedRecord { from: record_ref(from), to: record_ref(to), head }
+    MovedRecord { from, to, head }
 }
 
 /// After a failed fsync the page cache can't be trusted: stop at once, restart from what is on disk.

@@ -125,7 +125,7 @@ mod tests {
         let records: Vec<_> =
             (0..20u8).map(|n| log.append(1, 1, 0, &[&[n; 9], &[n; 900]]).unwrap()).collect();
         log.sync().unwrap();
-        let (name, range) = records[3].file_range();
+        let (name, range) = cortado_log::file_range(records[3]);
         assert!(storage.flip_bit(&name, range.end as usize - 1, 3));
         let (told, heard) = channel();
         let pace = Pace { first: Duration::ZERO, between: Duration::ZERO, bytes: 1 << 30 };

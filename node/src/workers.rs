@@ -67,8 +67,7 @@ impl Slice {
 
 impl Records for LogRecords {
     fn read(&self, record: RecordRef) -> Option<Bytes> {
-        let RecordRef { segment, offset, len } = record;
-        match self.log.read(cortado_log::RecordRef { segment, offset, len }) {
+        match self.log.read(record) {
             Ok((_, payload)) => Some(payload),
             Err(error) => {
                 tracing::error!(%error, ?record, "can't read a record");
@@ -78,8 +77,7 @@ impl Records for LogRecords {
     }
 
     fn read_unchecked(&self, record: RecordRef, at: usize, into: &mut [u8]) -> Option<()> {
-        let RecordRef { segment, offset, len } = record;
-        self.log.read_unchecked(cortado_log::RecordRef { segment, offset, len }, at, into).ok()
+        self.log.read_unchecked(record, at, into).ok()
     }
 
     fn takes(&self, bytes: usize) {

@@ -35,6 +35,7 @@ mod id;
 pub mod job;
 pub mod limits;
 pub mod peer;
+mod record;
 pub mod rights;
 mod role;
 mod slot;
@@ -44,6 +45,7 @@ pub use coverage::Coverage;
 pub use entry::{Edge, EntryKey};
 pub use hash::{client_key, content_hash, wide_hash};
 pub use id::{IdError, JobId, LogId, NodeId};
+pub use record::RecordRef;
 pub use slot::{META_SLOT, Slot, SlotSet};
 
 /// Version of both protocols and of the log's record payloads. Nodes with different versions refuse

@@ -1,19 +1,9 @@
 //! Places of records in the log, and the groups in which records are dropped.
 
 use bytes::Bytes;
+pub use cortado_protocol::RecordRef;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::{Edge, EntryKey, JobId, SlotSet, wide_hash};
-
-/// Where a record is in this node's log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct RecordRef {
-    /// The segment's number.
-    pub segment: u32,
-    /// Where the record starts in it, in bytes.
-    pub offset: u32,
-    /// Its length, in bytes.
-    pub len: u32,
-}
 
 /// An entry, its place in this node's log, and the slots for which it is read. The record may
 /// contain other slots; another record is used for those.

@@ -21,6 +21,7 @@
 
 use std::ops::Range;
 
+pub use cortado_protocol::RecordRef;
 use crc32fast::Hasher;
 
 /// Version of this format and of the records' content; every segment contains it. 2: a specification writes
@@ -46,25 +47,12 @@ pub(crate) const HIGHEST_SEQUENCE: u64 = u64::MAX / 2;
 pub(crate) const RECORD_MAGIC: [u8; 4] = [0xC0, 0x27, 0xAD, 0x0E];
 const SEGMENT_MAGIC: [u8; 8] = *b"CRTDLOG\0";
 
-/// The place of a record. Small and cheap to keep; valid until its segment is deleted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct RecordRef {
-    /// Number of the segment.
-    pub segment: u32,
-    /// Offset of the record's header in the segment, in bytes.
-    pub offset: u32,
-    /// Length of the payload in bytes.
-    pub len: u32,
-}
-
-impl RecordRef {
-    /// Where the record's bytes are, header included: the file's name and the range in it. For
-    /// tests that damage them.
-    #[must_use]
-    pub fn file_range(self) -> (String, Range<u64>) {
-        let (start, header) = (u64::from(self.offset), RECORD_HEADER_BYTES as u64);
-        (segment_name(self.segment), start..start + header + u64::from(self.len))
-    }
+/// Where a record's bytes are, header included: the file's name and the range in it. For tests that
+/// damage them.
+#[must_use]
+pub fn file_range(record: RecordRef) -> (String, Range<u64>) {
+    let (start, header) = (u64::from(record.offset), RECORD_HEADER_BYTES as u64);
+    (segment_name(record.segment), start..start + header + u64::from(record.len))
 }
 
 /// What is recorded with a payload.

@@ -61,7 +61,7 @@ pub use collect::{Collected, Moved};
 pub use commit::{Busy, Committed, Committer, Meter, SYNC_CLASSES};
 pub use error::{AppendError, OpenError, ReadError, StateError, SyncError};
 pub use file::{FileStorage, LockError};
-pub use format::{PAYLOAD_BYTES, RecordMeta, RecordRef};
+pub use format::{PAYLOAD_BYTES, RecordMeta, RecordRef, file_range};
 pub use log::{Log, LogConfig};
 pub use mem::{Fate, MemStorage, Pending};
 pub use queue::{Append, CommitQueue, QueueClosed};

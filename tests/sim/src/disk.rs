@@ -12,7 +12,6 @@ use crate::actor::Actor;
 use crate::copies::{Lost, SLACK, copy_of};
 use crate::event::Event;
 use crate::faults::ILL_AFTER;
-use crate::node::record_ref;
 use crate::world::World;
 
 impl World {
@@ -36,7 +35,6 @@ impl World {
         };
         match appended {
             Ok(record) => {
-                let record = record_ref(record);
                 process.unsynced.push((ticket, copy_of(record, bytes).expect("nodes log entries")));
                 if !process.sync_planned {
                     process.sync_planned = true;
@@ -90,8 +88,8 @@ impl World {
                 }
             };
             let moved = collected.moved.into_iter().map(|moved| MovedRecord {
-                from: record_ref(moved.from),
-                to: record_ref(moved.to),
+                from: moved.from,
+                to: moved.to,
                 head: moved.head,
             });
             let records: Vec<_> = moved.collect();
@@ -252,8 +250,7 @@ impl World {
         if self.is_damaged_elsewhere(node, record) {
             return false;
         }
-        let RecordRef { segment, offset, len } = record;
-        let (name, bytes) = cortado_log::RecordRef { segment, offset, len }.file_range();
+        let (name, bytes) = cortado_log::file_range(record);
         let offset = bytes.start + (pick >> 8) % (bytes.end - bytes.start);
         let flipped = self.nodes[node].storage.flip_bit(&name, offset as usize, (pick % 8) as u8);
         if flipped {

@@ -55,25 +55,16 @@ pub(crate) struct SimNode {
     pub(crate) workers: [Duration; 2],
 }
 
-/// A place in the log, as the core has it.
-pub(crate) fn record_ref(record: cortado_log::RecordRef) -> RecordRef {
-    let cortado_log::RecordRef { segment, offset, len } = record;
-    RecordRef { segment, offset, len }
-}
-
 /// Reads a simulated log for tasks.
 pub(crate) struct SimRecords(pub(crate) LogReader);
 
 impl Records for SimRecords {
     fn read(&self, record: RecordRef) -> Option<Bytes> {
-        let RecordRef { segment, offset, len } = record;
-        let record = cortado_log::RecordRef { segment, offset, len };
         self.0.read(record).ok().map(|(_, payload)| payload)
     }
 
     fn read_unchecked(&self, record: RecordRef, at: usize, into: &mut [u8]) -> Option<()> {
-        let RecordRef { segment, offset, len } = record;
-        self.0.read_unchecked(cortado_log::RecordRef { segment, offset, len }, at, into).ok()
+        self.0.read_unchecked(record, at, into).ok()
     }
 }
 
@@ -136,13 +127,11 @@ impl SimNode {
         let log_config =
             LogConfig { first_segment_bytes: 16 << 10, segment_bytes: 64 << 10, reserve_bytes };
         let mut copies = Vec::new();
-        let mut deliver =
-            |record: cortado_log::RecordRef, meta: &cortado_log::RecordMeta, head: &[u8]| {
-                let record = record_ref(record);
-                let head = Bytes::copy_from_slice(head);
-                core.restore(record, meta.wall_ms, &head).expect("the log delivers whole heads");
-                copies.extend(copy_of(record, &head));
-            };
+        let mut deliver = |record: RecordRef, meta: &cortado_log::RecordMeta, head: &[u8]| {
+            let head = Bytes::copy_from_slice(head);
+            core.restore(record, meta.wall_ms, &head).expect("the log delivers whole heads");
+            copies.extend(copy_of(record, &head));
+        };
         let opened = Log::open(self.storage.clone(), log_config, rng.random(), &mut deliver);
         let (log, recovery) = opened.ok()?;
         self.log_id = Some(LogId(recovery.log_id));
