@@ -1,7 +1,7 @@
 //! Processes that another command may have started. A recycled process id is never signalled: a
 //! process is identified by its id *and* start time (field 22 of `/proc/PID/stat`, see proc(5)),
 //! and signalled through a pidfd that was opened before the start time was compared.
-//! [`Place`](crate::Place), the command line and the process reviver use it.
+//! [`NodeDir`](crate::NodeDir), the command line and the process reviver use it.
 
 use std::fs;
 use std::os::fd::OwnedFd;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use cortado_core::{Budget, Config, Core};
-use cortado_local::Place;
+use cortado_local::NodeDir;
 use cortado_log::{Committer, LogConfig};
 use cortado_membership::{Identity, KnownPeer};
 use cortado_protocol::event::Happening;
@@ -79,7 +79,7 @@ pub async fn run(
         settings.allow_chaos.then(|| Chaos::new(seed as u64, settings.disk_reserve_mib << 20));
     let faults = chaos.as_ref().map(|chaos| chaos.network().clone());
     let disk = Disk::open(&settings.data, &settings.cluster, settings.node, chaos.as_ref())?;
-    Place::new(&settings.folder).claim().context("can't write down this node's process")?;
+    NodeDir::new(&settings.folder).claim().context("can't write down this node's process")?;
     let health = HealthPort::open(&settings.data, disk.state.clone())
         .context("can't answer for this node's health")?;
     let reviver = settings.reviver()?;

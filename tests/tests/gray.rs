@@ -130,12 +130,13 @@ impl Ward {
     fn run_job(&self, coordinator: &str) -> f32 {
         let nodes = self.cluster.nodes().into_iter().map(|node| node.name());
         let nodes: Vec<NodeId> = nodes.collect();
-        let is_home = |job: &u64| {
+        let is_coordinator = |job: &u64| {
             let job: JobId = job_id(*job).parse().expect("it is an id");
             let owners = ring::owners(ring::slot_key(job, META_SLOT), &nodes);
             owners[0].to_string() == coordinator
         };
-        let job = (self.last_job.get() + 1..).find(is_home).expect("there is no end of jobs");
+        let job =
+            (self.last_job.get() + 1..).find(is_coordinator).expect("there is no end of jobs");
         self.last_job.set(job);
         let (id, out) = (job_id(job), format!("job-{job}"));
         let began = Instant::now();

@@ -100,8 +100,8 @@ fn windows_are_what_was_published_and_the_page_outlives_its_node() {
     let Some(browser) = Browser::start(&cluster) else { return };
     let job = cluster.start_stream(&short_windows());
     let coordinator = cluster.coordinator(&job);
-    let home = cluster.others(&coordinator)[0].clone();
-    browser.open(&format!("http://{}/#events", cluster.http(&home).addr()));
+    let entry_node = cluster.others(&coordinator)[0].clone();
+    browser.open(&format!("http://{}/#events", cluster.http(&entry_node).addr()));
     // Two events in each window of half a second, then forty in one, and one that is not valid.
     let calm = (0..60).map(|n| case_line(n, n * 250, "norte"));
     let burst = (0..40).map(|n| case_line(1_000 + n, 15_000 + n, "norte"));
@@ -120,17 +120,17 @@ fn windows_are_what_was_published_and_the_page_outlives_its_node() {
     check_access(&browser, &["events"]);
     check_console(&browser);
 
-    cluster.kill(&home);
+    cluster.kill(&entry_node);
     browser.wait_until(
         "the page to say so",
         30,
         "document.getElementById('banner').textContent.trim()",
     );
-    let moved = format!("!['{home}', ''].includes(document.body.dataset.answeredBy)");
+    let moved = format!("!['{entry_node}', ''].includes(document.body.dataset.answeredBy)");
     browser.wait_until("another node's answers", 30, &moved);
     let second: Vec<_> = (0..20).map(|n| case_line(7_000 + n, 30_000 + n, "sur")).collect();
     cluster.publish_lines("second", &second);
-    let down = format!("document.querySelector('[data-node={home}][data-state=down]')");
+    let down = format!("document.querySelector('[data-node={entry_node}][data-state=down]')");
     let _ = browser.run("document.getElementById('tab-cluster').click()");
     browser.wait_until("the node that was killed to be down", 30, &down);
     let _ = browser.run("document.getElementById('tab-events').click()");

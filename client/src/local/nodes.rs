@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cortado_local::{By, Place, Start};
+use cortado_local::{By, NodeDir, Start};
 use cortado_protocol::NodeId;
 use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
@@ -59,36 +59,36 @@ fn nobody() -> String {
 
 /// A node of a local cluster.
 pub struct NodeFolder {
-    place: Place,
+    node_dir: NodeDir,
     pub(super) config: NodeConfig,
 }
 
 impl NodeFolder {
     /// Whether `path` is the folder of a node.
     pub(super) fn is_at(path: &Path) -> bool {
-        Place::new(path).is_node()
+        NodeDir::new(path).is_node()
     }
 
     /// Opens `node-{number}` below a cluster's folder.
     pub(super) fn open(cluster: &Path, number: u16) -> Result<Self, Error> {
-        let place = Place::new(cluster.join(format!("node-{number}")));
-        let file = place.config();
+        let node_dir = NodeDir::new(cluster.join(format!("node-{number}")));
+        let file = node_dir.config();
         let text = fs::read_to_string(&file).map_err(|source| Error::io("read", &file, source))?;
         let config = toml::from_str(&text)
             .map_err(|error| Error::BadInput(format!("{}: {error}", file.display())))?;
-        Ok(Self { place, config })
+        Ok(Self { node_dir, config })
     }
 
     /// A new node; only its folder is made.
     pub(super) fn create(cluster: &Path, config: NodeConfig) -> Result<Self, Error> {
         let path = cluster.join(config.node.as_str());
         fs::create_dir_all(&path).map_err(|source| Error::io("create", &path, source))?;
-        Ok(Self { place: Place::new(path), config })
+        Ok(Self { node_dir: NodeDir::new(path), config })
     }
 
     /// Writes the configuration.
     pub(super) fn save(&self) -> Result<(), Error> {
-        let path = self.place.config();
+        let path = self.node_dir.config();
         let text = toml::to_string(&self.config).expect("plain values serialize to TOML");
         crate::files::write(&path, text.as_bytes(), false)
             .map_err(|source| Error::io("write", &path, source))
@@ -97,7 +97,7 @@ impl NodeFolder {
     /// The path of its folder.
     #[must_use]
     pub fn path(&self) -> &Path {
-        self.place.path()
+        self.node_dir.path()
     }
 
     /// Its name.
@@ -138,19 +138,19 @@ impl NodeFolder {
     /// Its process, if it runs or is paused.
     #[must_use]
     pub fn process(&self) -> Option<ProcessId> {
-        self.place.process()
+        self.node_dir.process()
     }
 
     /// The last lines of its log.
     #[must_use]
     pub fn log_tail(&self, lines: usize) -> String {
-        logs::tail(&self.place.log(), lines)
+        logs::tail(&self.node_dir.log(), lines)
     }
 
     /// Whether the operator stopped it, so that its peers do not start it.
     #[must_use]
     pub fn is_retired(&self) -> bool {
-        self.place.is_retired()
+        self.node_dir.is_retired()
     }
 
     /// Marks the node to stay down: from now on no peer starts it. A running process continues.
@@ -158,7 +158,7 @@ impl NodeFolder {
     /// # Errors
     /// If its folder can't be written to.
     pub fn retire(&self) -> Result<(), Error> {
-        self.place.retire().map_err(|source| Error::io("write to", self.path(), source))
+        self.node_dir.retire().map_err(|source| Error::io("write to", self.path(), source))
     }
 
     /// Starts its process unless it runs already; returns whether it was started. The process gets
@@ -170,7 +170,7 @@ impl NodeFolder {
     pub fn start(&self) -> Result<bool, Error> {
         let daemon = daemon()?;
         self.check_ports()?;
-        let started = self.place.start(&daemon, By::Operator);
+        let started = self.node_dir.start(&daemon, By::Operator);
         let started = started.map_err(|source| Error::io("start", self.path(), source))?;
         Ok(started == Start::Started)
     }
@@ -187,7 +187,7 @@ impl NodeFolder {
                 "port {port} of {} is in use, perhaps by the node of a folder that this one was copied \
                  from: end that one, or give this one other ports in {}",
                 self.name(),
-                self.place.config().display()
+                self.node_dir.config().display()
             ))),
             _ => Ok(()),
         }

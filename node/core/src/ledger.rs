@@ -20,7 +20,7 @@ use crate::record::{Group, Located, MovedRecord, RecordRef};
 
 pub(crate) mod index;
 
-use index::{Comparison, EdgeIndex, JobIndex, Place};
+use index::{Comparison, EdgeIndex, JobIndex, Location};
 
 /// Most tombstones kept. Beyond that the lowest job ids are dropped. Ids are UUIDv7, so these jobs
 /// are the oldest, and no node can still have their records.
@@ -38,7 +38,7 @@ pub(crate) struct Ledger {
     /// Jobs that are forgotten for good, and why.
     tombstones: BTreeMap<JobId, Forgotten>,
     /// Appends under way.
-    pending: BTreeMap<u64, Pending>,
+    pending: BTreeMap<u64, Appending>,
     /// Number of appends under way of entries that are new in the cluster, by job.
     fresh: BTreeMap<JobId, usize>,
     /// Bytes of batches among them.
@@ -57,7 +57,7 @@ pub(crate) struct Ledger {
     waiting: BTreeMap<EntryKey, Vec<(NodeId, SlotSet)>>,
 }
 
-struct Pending {
+struct Appending {
     key: EntryKey,
     /// Whether it was acknowledged before, or by other nodes: then it is no sign of life.
     moved: bool,
@@ -241,7 +241,7 @@ impl Ledger {
             return whole.then(|| Group::of(&head.key));
         }
         if let Comparison::New(fresh) = edge.compare(head) {
-            edge.insert(&head.restrict(fresh), Place::Durable(record));
+            edge.insert(&head.restrict(fresh), Location::Durable(record));
         }
         edge.log(number);
         None
@@ -376,13 +376,13 @@ impl Ledger {
         let reserved = !key.edge.is_upload() || head.slots == SlotSet::META;
         let fresh = if moved || !key.edge.is_upload() { 0 } else { bytes.len() };
         let ticket = log(out, &key, reserved, bytes);
-        self.edge_of(key).insert(head, Place::Pending(ticket));
+        self.edge_of(key).insert(head, Location::Pending(ticket));
         if !moved {
             *self.fresh.entry(key.job).or_default() += 1;
             self.fresh_bytes += fresh;
         }
         let job_entry = job_entry(entry);
-        self.pending.insert(ticket, Pending { key, moved, bytes: fresh, job_entry });
+        self.pending.insert(ticket, Appending { key, moved, bytes: fresh, job_entry });
     }
 
     fn answer_when_durable(
@@ -406,7 +406,7 @@ impl Ledger {
         }
     }
 
-    fn ended(&mut self, ticket: u64) -> Option<Pending> {
+    fn ended(&mut self, ticket: u64) -> Option<Appending> {
         let pending = self.pending.remove(&ticket)?;
         self.fresh_bytes -= pending.bytes;
         if !pending.moved
@@ -431,7 +431,9 @@ impl Ledger {
         let mut answers: BTreeMap<NodeId, Vec<(EntryKey, SlotSet)>> = BTreeMap::new();
         let mut all = Vec::with_capacity(records.len());
         for (ticket, record) in records {
-            let Some(Pending { key, moved, job_entry, .. }) = self.ended(*ticket) else { continue };
+            let Some(Appending { key, moved, job_entry, .. }) = self.ended(*ticket) else {
+                continue;
+            };
             if self.is_forgotten(key.job) || self.is_complete(&key) {
                 continue;
             }
@@ -440,7 +442,7 @@ impl Ledger {
             let mut durable = edge.slots(key.number, true);
             if key.number < edge.floor() {
                 // It was retired while it was written: it counts as held, but is dropped.
-                edge.remove(key.number, Place::Durable(*record));
+                edge.remove(key.number, Location::Durable(*record));
                 durable = SlotSet::ALL;
             }
             let waiting = self.waiting.remove(&key).unwrap_or_default().into_iter();
@@ -467,7 +469,7 @@ impl Ledger {
         if self.is_forgotten(key.job) || self.is_complete(&key) {
             return None;
         }
-        self.edge_of(key).remove(key.number, Place::Pending(ticket));
+        self.edge_of(key).remove(key.number, Location::Pending(ticket));
         for (to, _) in self.waiting.remove(&key).unwrap_or_default() {
             out.send(to, PeerMessage::NotStored { key, reason: NotStored::Full });
         }
@@ -486,7 +488,7 @@ impl Ledger {
         for (key, record, _) in entries {
             let edge = self.known_mut(key.job).and_then(|held| held.edge_of(key.edge));
             // The record may have been dropped or moved meanwhile.
-            if edge.is_some_and(|edge| edge.remove(key.number, Place::Durable(*record))) {
+            if edge.is_some_and(|edge| edge.remove(key.number, Location::Durable(*record))) {
                 tracing::error!(?key, ?record, "a record can't be read; peers will refill it");
             }
         }

@@ -69,7 +69,7 @@ pub enum SyncError {
 pub enum ReadError {
     /// Its segment was deleted.
     #[error("segment {0} is gone")]
-    Gone(u32),
+    Deleted(u32),
     /// The bytes there are not this record: damaged on disk, or no reference of this log.
     #[error("no valid record at offset {offset} of segment {segment}")]
     Damaged {

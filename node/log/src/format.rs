@@ -82,13 +82,13 @@ pub(crate) struct RecordHeader {
 
 /// Which bytes these are: what a record's header checksum starts with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct Address {
     pub(crate) log_id: u128,
     pub(crate) segment: u32,
     pub(crate) offset: u32,
 }
 
-impl Place {
+impl Address {
     fn hasher(self) -> Hasher {
         let mut hasher = Hasher::new();
         hasher.update(&self.log_id.to_le_bytes());
@@ -100,7 +100,7 @@ impl Place {
 
 impl RecordHeader {
     /// The header's bytes and its checksum, to which the next record is chained.
-    pub(crate) fn encode(&self, place: Place) -> ([u8; RECORD_HEADER_BYTES], u32) {
+    pub(crate) fn encode(&self, place: Address) -> ([u8; RECORD_HEADER_BYTES], u32) {
         let mut bytes = [0; RECORD_HEADER_BYTES];
         bytes[..4].copy_from_slice(&RECORD_MAGIC);
         bytes[8..12].copy_from_slice(&self.payload_crc.to_le_bytes());
@@ -118,7 +118,7 @@ impl RecordHeader {
     }
 
     /// The header and its checksum, if the bytes are a record's header at this very place.
-    pub(crate) fn decode(bytes: &[u8], place: Place) -> Option<(Self, u32)> {
+    pub(crate) fn decode(bytes: &[u8], place: Address) -> Option<(Self, u32)> {
         let bytes = bytes.get(..RECORD_HEADER_BYTES)?;
         let crc = u32_at(bytes, 4);
         if bytes[..4] != RECORD_MAGIC || crc != header_crc(place, bytes) {
@@ -146,7 +146,7 @@ impl RecordHeader {
     }
 }
 
-fn header_crc(place: Place, bytes: &[u8]) -> u32 {
+fn header_crc(place: Address, bytes: &[u8]) -> u32 {
     let mut hasher = place.hasher();
     hasher.update(&bytes[8..RECORD_HEADER_BYTES]);
     hasher.finalize()

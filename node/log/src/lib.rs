@@ -63,7 +63,7 @@ pub use error::{AppendError, OpenError, ReadError, StateError, SyncError};
 pub use file::{FileStorage, LockError};
 pub use format::{PAYLOAD_BYTES, RecordMeta, RecordRef, file_range};
 pub use log::{Log, LogConfig};
-pub use mem::{Fate, MemStorage, Pending};
+pub use mem::{Fate, MemStorage, Unsynced};
 pub use queue::{Append, CommitQueue, QueueClosed};
 pub use reader::LogReader;
 pub use report::{Damage, Recovery, Report};

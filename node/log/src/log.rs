@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::current::{Current, is_full};
 use crate::error::{AppendError, OpenError, SyncError};
 use crate::format::{
-    HEAD_BYTES, PAYLOAD_BYTES, Place, RECORD_HEADER_BYTES, RecordHeader, RecordMeta, RecordRef,
+    Address, HEAD_BYTES, PAYLOAD_BYTES, RECORD_HEADER_BYTES, RecordHeader, RecordMeta, RecordRef,
     payload_crc, segment_name,
 };
 use crate::mark;
@@ -195,7 +195,7 @@ impl Log {
             synced: self.synced_sequence,
         };
         let (segment, offset) = (self.current.segment, self.current.end);
-        let (encoded, crc) = header.encode(Place { log_id: self.log_id, segment, offset });
+        let (encoded, crc) = header.encode(Address { log_id: self.log_id, segment, offset });
         self.scratch.clear();
         self.scratch.extend_from_slice(&encoded);
         let (copied, last) = match payload {

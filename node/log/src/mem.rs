@@ -23,7 +23,7 @@ pub enum Fate {
 
 /// A change that a crash may lose.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Pending {
+pub struct Unsynced {
     /// Name of the file when it was changed.
     pub name: String,
     /// Bytes of a write; 0 for other changes.
@@ -127,7 +127,7 @@ impl MemStorage {
     /// The changes a crash may lose, in the order in which [`MemStorage::crash`] asks for their
     /// fates.
     #[must_use]
-    pub fn pending(&self) -> Vec<Pending> {
+    pub fn pending(&self) -> Vec<Unsynced> {
         let mut pending = Vec::new();
         let _image = self.crash(|change| {
             pending.push(change.clone());
@@ -138,13 +138,13 @@ impl MemStorage {
 
     /// What the disk holds after a power cut now. This storage does not change.
     #[must_use]
-    pub fn crash(&self, mut fate: impl FnMut(&Pending) -> Fate) -> Self {
+    pub fn crash(&self, mut fate: impl FnMut(&Unsynced) -> Fate) -> Self {
         let mut state = self.state().clone();
         for file in &mut state.files {
             let mut bytes = std::mem::take(&mut file.durable);
             for (name, change) in file.pending.drain(..) {
                 let len = if let Change::Write { bytes, .. } = &change { bytes.len() } else { 0 };
-                match (fate(&Pending { name, len }), change) {
+                match (fate(&Unsynced { name, len }), change) {
                     (Fate::Lost, _) => {}
                     (Fate::Torn(kept), Change::Write { offset, bytes: written }) => {
                         write(&mut bytes, offset, &written[..kept.min(len)]);
@@ -160,7 +160,7 @@ impl MemStorage {
                 NameChange::Link { name, .. } | NameChange::Unlink(name) => name,
                 NameChange::Rename { from, .. } => from,
             };
-            if fate(&Pending { name: name.clone(), len: 0 }) != Fate::Lost {
+            if fate(&Unsynced { name: name.clone(), len: 0 }) != Fate::Lost {
                 match change {
                     NameChange::Link { name, file } => drop(state.durable.insert(name, file)),
                     NameChange::Unlink(name) => drop(state.durable.remove(&name)),

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::error::ReadError;
 use crate::footer::{Footer, Of};
 use crate::format::{
-    PAYLOAD_BYTES, Place, RECORD_HEADER_BYTES, RecordHeader, RecordMeta, RecordRef,
+    Address, PAYLOAD_BYTES, RECORD_HEADER_BYTES, RecordHeader, RecordMeta, RecordRef,
     SEGMENT_HEADER_BYTES, SegmentHeader, payload_crc, segment_name, segment_number,
 };
 use crate::storage::{Storage, len_of, read_full};
@@ -97,10 +97,10 @@ impl LogReader {
         let mut bytes = vec![0; RECORD_HEADER_BYTES + len as usize];
         let read = read_full(&*self.storage, &segment_name(segment), offset.into(), &mut bytes)
             .map_err(|error| match error.kind() {
-                io::ErrorKind::NotFound => ReadError::Gone(segment),
+                io::ErrorKind::NotFound => ReadError::Deleted(segment),
                 _ => ReadError::Io(error),
             })?;
-        let place = Place { log_id: self.log_id, segment, offset };
+        let place = Address { log_id: self.log_id, segment, offset };
         let (header, _) = RecordHeader::decode(&bytes, place).ok_or_else(damaged)?;
         let payload = Bytes::from(bytes).slice(RECORD_HEADER_BYTES..);
         if read < RECORD_HEADER_BYTES + len as usize

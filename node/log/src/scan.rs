@@ -3,7 +3,7 @@
 use std::io;
 
 use crate::format::{
-    Place, RECORD_HEADER_BYTES, RECORD_MAGIC, RecordHeader, RecordRef, payload_crc, segment_name,
+    Address, RECORD_HEADER_BYTES, RECORD_MAGIC, RecordHeader, RecordRef, payload_crc, segment_name,
 };
 use crate::storage::{Storage, read_full};
 
@@ -54,7 +54,7 @@ impl<'a> Scanner<'a> {
         if read_full(self.storage, &self.name, offset.into(), &mut bytes)? < bytes.len() {
             return Ok(None);
         }
-        let place = Place { log_id: self.log_id, segment: self.segment, offset };
+        let place = Address { log_id: self.log_id, segment: self.segment, offset };
         let Some((header, crc)) = RecordHeader::decode(&bytes, place) else { return Ok(None) };
         let start = u64::from(offset) + RECORD_HEADER_BYTES as u64;
         if start + u64::from(header.len) > self.len.into() {

@@ -129,7 +129,7 @@ pub(super) enum Next {
     /// The row has not arrived yet.
     Later,
     /// The row is not kept any more.
-    Gone,
+    Dropped,
     /// No more rows will come.
     Ended,
 }
@@ -174,7 +174,7 @@ impl Feed {
 
     pub(super) fn next(&self, number: u64) -> Next {
         let kept = lock(&self.kept);
-        let Some(at) = number.checked_sub(kept.first) else { return Next::Gone };
+        let Some(at) = number.checked_sub(kept.first) else { return Next::Dropped };
         match usize::try_from(at).ok().and_then(|at| kept.rows.get(at)) {
             Some(row) => Next::Row(Arc::clone(row)),
             None if kept.ended => Next::Ended,

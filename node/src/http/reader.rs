@@ -78,7 +78,7 @@ impl Reader {
                     // This reader owns the feed, which owns the sender.
                     let _ = self.news.changed().await;
                 }
-                Next::Gone => {
+                Next::Dropped => {
                     self.at = None;
                     self.own = News::after(self.cursor.clone());
                 }

@@ -36,7 +36,7 @@ async fn a_feed_keeps_the_newest_rows_and_the_last_revision_of_windows() {
     feed.take((3..20).map(|batch| line(batch, "t2", batch, 5_000)).collect(), true);
     let (first, end) = feed.range();
     assert!(first > 3 && end == 20, "{first}..{end}");
-    assert!(matches!(feed.next(0), Next::Gone));
+    assert!(matches!(feed.next(0), Next::Dropped));
     assert!(matches!(feed.next(20), Next::Ended));
 }
 

@@ -24,7 +24,7 @@ use futures_util::StreamExt;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
-use super::reviver::{ENDS, Pending, Reviver};
+use super::reviver::{Action, ENDS, Reviver};
 use crate::clock::unix_ms;
 
 /// The label with the name of a container's cluster.
@@ -212,7 +212,7 @@ impl Reviver for DockerReviver {
         "docker"
     }
 
-    fn inspect(&self, node: NodeId) -> Pending<'_, Evidence> {
+    fn inspect(&self, node: NodeId) -> Action<'_, Evidence> {
         Box::pin(async move {
             let looked = timeout(self.look_limit, self.look(node)).await;
             let looked = looked.unwrap_or_else(|_| Err(hangs(self.look_limit)));
@@ -223,11 +223,11 @@ impl Reviver for DockerReviver {
         })
     }
 
-    fn start(&self, node: NodeId) -> Pending<'_, Result<(), String>> {
+    fn start(&self, node: NodeId) -> Action<'_, Result<(), String>> {
         Box::pin(self.act(node, false))
     }
 
-    fn restart(&self, node: NodeId) -> Pending<'_, Result<(), String>> {
+    fn restart(&self, node: NodeId) -> Action<'_, Result<(), String>> {
         Box::pin(self.act(node, true))
     }
 

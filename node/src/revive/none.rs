@@ -6,7 +6,7 @@ use cortado_membership::Evidence;
 use cortado_protocol::NodeId;
 use tokio::sync::mpsc;
 
-use super::reviver::{Pending, Reviver};
+use super::reviver::{Action, Reviver};
 
 /// Does nothing.
 #[derive(Clone, Copy, Debug)]
@@ -21,15 +21,15 @@ impl Reviver for NoReviver {
         false
     }
 
-    fn inspect(&self, _: NodeId) -> Pending<'_, Evidence> {
+    fn inspect(&self, _: NodeId) -> Action<'_, Evidence> {
         Box::pin(async { Evidence::Unknown })
     }
 
-    fn start(&self, _: NodeId) -> Pending<'_, Result<(), String>> {
+    fn start(&self, _: NodeId) -> Action<'_, Result<(), String>> {
         Box::pin(async { Err("this node revives nobody: reviver = \"none\"".into()) })
     }
 
-    fn restart(&self, node: NodeId) -> Pending<'_, Result<(), String>> {
+    fn restart(&self, node: NodeId) -> Action<'_, Result<(), String>> {
         self.start(node)
     }
 

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use cortado_local::{By, Place, ProcessId, Start};
+use cortado_local::{By, NodeDir, ProcessId, Start};
 use cortado_membership::Evidence;
 use cortado_protocol::NodeId;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use tokio::sync::mpsc;
 
-use super::reviver::{ENDS, Pending, Reviver};
+use super::reviver::{Action, ENDS, Reviver};
 use crate::health::{self, Health};
 
 /// Pause between two looks for processes that were started.
@@ -46,32 +46,32 @@ impl ProcessReviver {
     }
 
     /// The folder of a node. A name of dots only is no node's folder.
-    fn place(&self, node: NodeId) -> Option<Place> {
+    fn node_dir(&self, node: NodeId) -> Option<NodeDir> {
         let name = node.as_str();
         let named = name.bytes().any(|byte| byte != b'.');
-        named.then(|| Place::new(self.folder.join(name))).filter(Place::is_node)
+        named.then(|| NodeDir::new(self.folder.join(name))).filter(NodeDir::is_node)
     }
 
     /// Runs a blocking action on the node's folder in another thread.
     fn with<T: Send + 'static>(
         &self,
         node: NodeId,
-        act: impl FnOnce(Option<Place>, PathBuf) -> T + Send + 'static,
+        act: impl FnOnce(Option<NodeDir>, PathBuf) -> T + Send + 'static,
         failed: impl FnOnce() -> T + Send + 'static,
-    ) -> Pending<'static, T> {
-        let (place, daemon) = (self.place(node), self.daemon.clone());
-        let acting = tokio::task::spawn_blocking(move || act(place, daemon));
+    ) -> Action<'static, T> {
+        let (node_dir, daemon) = (self.node_dir(node), self.daemon.clone());
+        let acting = tokio::task::spawn_blocking(move || act(node_dir, daemon));
         Box::pin(async move { acting.await.unwrap_or_else(|_| failed()) })
     }
 
     fn act(
         &self,
         node: NodeId,
-        act: impl FnOnce(&Place, &Path) -> std::io::Result<Start> + Send + 'static,
-    ) -> Pending<'static, Result<(), String>> {
-        let acted = move |place: Option<Place>, daemon: PathBuf| {
-            let place = place.ok_or_else(|| format!("{node} has no folder here"))?;
-            match act(&place, &daemon) {
+        act: impl FnOnce(&NodeDir, &Path) -> std::io::Result<Start> + Send + 'static,
+    ) -> Action<'static, Result<(), String>> {
+        let acted = move |node_dir: Option<NodeDir>, daemon: PathBuf| {
+            let node_dir = node_dir.ok_or_else(|| format!("{node} has no folder here"))?;
+            match act(&node_dir, &daemon) {
                 Ok(Start::Started | Start::Running) => Ok(()),
                 Ok(Start::Retired) => Err("it was stopped on purpose".to_owned()),
                 Err(error) => Err(error.to_string()),
@@ -84,7 +84,7 @@ impl ProcessReviver {
     fn running(&self) -> BTreeMap<NodeId, ProcessId> {
         let entries = std::fs::read_dir(&self.folder).into_iter().flatten().flatten();
         let names = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-        names.filter_map(|node| Some((node, self.place(node)?.process()?))).collect()
+        names.filter_map(|node| Some((node, self.node_dir(node)?.process()?))).collect()
     }
 }
 
@@ -93,13 +93,13 @@ impl Reviver for ProcessReviver {
         "process"
     }
 
-    fn inspect(&self, node: NodeId) -> Pending<'_, Evidence> {
-        let inspect = |place: Option<Place>, _| {
-            let Some(place) = place else { return Evidence::Unknown };
-            if place.process().is_none() {
-                return if place.is_retired() { Evidence::Retired } else { Evidence::Exited };
+    fn inspect(&self, node: NodeId) -> Action<'_, Evidence> {
+        let inspect = |node_dir: Option<NodeDir>, _| {
+            let Some(node_dir) = node_dir else { return Evidence::Unknown };
+            if node_dir.process().is_none() {
+                return if node_dir.is_retired() { Evidence::Retired } else { Evidence::Exited };
             }
-            let Some(data) = data_folder(&place) else { return Evidence::Unknown };
+            let Some(data) = data_folder(&node_dir) else { return Evidence::Unknown };
             match health::check(&data) {
                 Health::Ok => Evidence::Healthy,
                 Health::Starting => Evidence::Starting,
@@ -109,17 +109,17 @@ impl Reviver for ProcessReviver {
         self.with(node, inspect, || Evidence::Unknown)
     }
 
-    fn start(&self, node: NodeId) -> Pending<'_, Result<(), String>> {
-        self.act(node, |place, daemon| place.start(daemon, By::Peer))
+    fn start(&self, node: NodeId) -> Action<'_, Result<(), String>> {
+        self.act(node, |node_dir, daemon| node_dir.start(daemon, By::Peer))
     }
 
-    fn restart(&self, node: NodeId) -> Pending<'_, Result<(), String>> {
-        self.act(node, |place, daemon| place.restart(daemon, By::Peer))
+    fn restart(&self, node: NodeId) -> Action<'_, Result<(), String>> {
+        self.act(node, |node_dir, daemon| node_dir.restart(daemon, By::Peer))
     }
 
     fn retire(&self, me: NodeId) {
-        if let Some(place) = self.place(me)
-            && let Err(error) = place.retire()
+        if let Some(node_dir) = self.node_dir(me)
+            && let Err(error) = node_dir.retire()
         {
             tracing::warn!(%error, "peers may start this node again: can't note that it ends");
         }
@@ -181,8 +181,8 @@ impl Watched {
 }
 
 /// A node's data folder, as its configuration names it.
-fn data_folder(place: &Place) -> Option<PathBuf> {
-    let text = std::fs::read_to_string(place.config()).ok()?;
+fn data_folder(node_dir: &NodeDir) -> Option<PathBuf> {
+    let text = std::fs::read_to_string(node_dir.config()).ok()?;
     let config: toml::Table = text.parse().ok()?;
-    Some(place.path().join(config.get("data")?.as_str()?))
+    Some(node_dir.path().join(config.get("data")?.as_str()?))
 }

@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 pub(super) const ENDS: usize = 64;
 
 /// An action of a reviver in progress.
-pub type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub type Action<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The means to inspect and start nodes.
 ///
@@ -28,19 +28,19 @@ pub trait Reviver: Send + Sync + 'static {
     }
 
     /// Finds out a node's health on its machine, without the cluster's network.
-    fn inspect(&self, node: NodeId) -> Pending<'_, Evidence>;
+    fn inspect(&self, node: NodeId) -> Action<'_, Evidence>;
 
     /// Starts a node that has ended.
     ///
     /// # Errors
     /// A sentence that says why it was not started.
-    fn start(&self, node: NodeId) -> Pending<'_, Result<(), String>>;
+    fn start(&self, node: NodeId) -> Action<'_, Result<(), String>>;
 
     /// Kills a node and starts it again.
     ///
     /// # Errors
     /// A sentence that says why it was not restarted.
-    fn restart(&self, node: NodeId) -> Pending<'_, Result<(), String>>;
+    fn restart(&self, node: NodeId) -> Action<'_, Result<(), String>>;
 
     /// Notes that this node ends on purpose and must not be started.
     fn retire(&self, me: NodeId);

@@ -5,7 +5,7 @@ mod docker;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use cortado_local::{By, Place};
+use cortado_local::{By, NodeDir};
 use cortado_membership::Evidence;
 use cortado_protocol::NodeId;
 use rustix::process::Signal;
@@ -97,8 +97,8 @@ impl Processes {
         use std::os::unix::fs::PermissionsExt;
         let root = tempfile::tempdir().unwrap();
         let bench = Self { root };
-        std::fs::create_dir(bench.place().path()).unwrap();
-        std::fs::write(bench.place().config(), "data = 'data'\n").unwrap();
+        std::fs::create_dir(bench.node_dir().path()).unwrap();
+        std::fs::write(bench.node_dir().config(), "data = 'data'\n").unwrap();
         std::fs::write(bench.daemon(), "#!/bin/sh\nexec sleep 60\n").unwrap();
         let executable = std::fs::Permissions::from_mode(0o755);
         std::fs::set_permissions(bench.daemon(), executable).unwrap();
@@ -109,12 +109,12 @@ impl Processes {
         self.root.path().join("daemon")
     }
 
-    fn place(&self) -> Place {
-        Place::new(self.root.path().join("node-1"))
+    fn node_dir(&self) -> NodeDir {
+        NodeDir::new(self.root.path().join("node-1"))
     }
 
     fn signal(&self, signal: Signal) {
-        assert!(self.place().process().expect("it runs").signal(signal));
+        assert!(self.node_dir().process().expect("it runs").signal(signal));
     }
 }
 
@@ -128,11 +128,11 @@ impl Bench for Processes {
     }
 
     fn run(&self, _: NodeId) -> Option<String> {
-        self.place().process().map(|process| format!("{process:?}"))
+        self.node_dir().process().map(|process| format!("{process:?}"))
     }
 
     fn kill(&self, _: NodeId) {
-        let process = self.place().process().expect("it runs");
+        let process = self.node_dir().process().expect("it runs");
         assert!(process.signal(Signal::KILL) && process.wait_end(LIMIT));
     }
 
@@ -141,15 +141,15 @@ impl Bench for Processes {
     }
 
     fn stop(&self, _: NodeId) {
-        self.place().retire().unwrap();
-        let process = self.place().process().expect("it runs");
+        self.node_dir().retire().unwrap();
+        let process = self.node_dir().process().expect("it runs");
         assert!(process.signal(Signal::TERM) && process.wait_end(LIMIT));
     }
 }
 
 impl Drop for Processes {
     fn drop(&mut self) {
-        if let Some(process) = self.place().process() {
+        if let Some(process) = self.node_dir().process() {
             let _ = process.signal(Signal::KILL);
         }
     }
@@ -164,10 +164,10 @@ async fn processes_keep_the_contract() {
 async fn a_process_is_judged_by_its_own_health() {
     let bench = Processes::new();
     let (reviver, node) = (bench.reviver(), bench.node());
-    bench.place().start(&bench.daemon(), By::Operator).unwrap();
+    bench.node_dir().start(&bench.daemon(), By::Operator).unwrap();
     // The process runs, but does not answer health checks.
     assert_eq!(reviver.inspect(node).await, Evidence::Ill);
-    let data = bench.place().path().join("data");
+    let data = bench.node_dir().path().join("data");
     std::fs::create_dir(&data).unwrap();
     let state = crate::disk::NodeState::new(cortado_log::StateFiles::new(Arc::new(
         cortado_log::MemStorage::new(),

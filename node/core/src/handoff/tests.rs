@@ -9,7 +9,7 @@ use super::done::holds;
 use super::*;
 use crate::effect::Effect;
 use crate::facts::tests::facts_of;
-use crate::ledger::index::Place;
+use crate::ledger::index::Location;
 use crate::outbox::Out;
 use crate::record::RecordRef;
 use crate::testing::{hello, node, sent};
@@ -30,7 +30,11 @@ impl Bench {
         let all = placement.by_owner.iter().fold(SlotSet::EMPTY, |all, (_, slots)| all.or(*slots));
         let entry = Entry::new(key(), Source::default(), all, &[]);
         let record = RecordRef { segment: 1, offset: 0, len: 1 };
-        facts.ledger.job_mut(JOB).edge_mut(key().edge).insert(&entry.head, Place::Durable(record));
+        facts
+            .ledger
+            .job_mut(JOB)
+            .edge_mut(key().edge)
+            .insert(&entry.head, Location::Durable(record));
         for peer in ["b", "c", "d", "e"] {
             facts.peers.identify(&hello(peer, 1), facts.now);
             facts.peers.set_linked(node(peer), true);
@@ -82,7 +86,7 @@ impl Bench {
             let head = Entry::new(key, Source::default(), SlotSet::META, &[]).head;
             let record = RecordRef { segment: 1, offset: 9, len: 1 };
             let held = self.facts.ledger.job_mut(JOB);
-            held.edge_mut(key.edge).insert(&head, Place::Durable(record));
+            held.edge_mut(key.edge).insert(&head, Location::Durable(record));
         }
         self.facts.ledger.complete(&mut self.out, JOB);
         end
@@ -258,7 +262,7 @@ fn what_changed_since_it_was_offered_is_compared_again() {
     let late = EntryKey { number: 9, ..end };
     let head = Entry::new(late, Source::default(), SlotSet::META, &[]).head;
     let record = RecordRef { segment: 1, offset: 20, len: 1 };
-    bench.facts.ledger.job_mut(JOB).edge_mut(late.edge).insert(&head, Place::Durable(record));
+    bench.facts.ledger.job_mut(JOB).edge_mut(late.edge).insert(&head, Location::Durable(record));
     bench.compare(&offers, &[]);
     assert!(!bench.handoff.settled.contains(&JOB), "the answers are about less than it holds");
     let again = bench.offers_of_done();
@@ -278,7 +282,7 @@ fn an_owner_that_held_the_same_has_not_confirmed_what_came_since() {
     assert_eq!(confirmed(&bench), SlotSet::META);
     let late = EntryKey { number: 9, ..end };
     let head = Entry::new(late, Source::default(), SlotSet::META, &[]).head;
-    bench.facts.ledger.job_mut(JOB).edge_mut(late.edge).insert(&head, Place::Pending(7));
+    bench.facts.ledger.job_mut(JOB).edge_mut(late.edge).insert(&head, Location::Pending(7));
     assert_eq!(confirmed(&bench), SlotSet::EMPTY);
 }
 

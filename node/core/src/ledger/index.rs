@@ -18,7 +18,7 @@ use crate::record::{Group, RecordRef};
 
 mod chunk;
 
-pub(crate) use chunk::Place;
+pub(crate) use chunk::Location;
 use chunk::{Chunk, Held};
 
 /// How an entry relates to what is held.
@@ -119,7 +119,7 @@ impl EdgeIndex {
     fn drop_number(&mut self, number: u64) {
         let held = self.of_number(number).filter_map(|(held, _)| held.durable());
         for record in held.collect::<Vec<_>>() {
-            self.remove(number, Place::Durable(record));
+            self.remove(number, Location::Durable(record));
         }
     }
 
@@ -150,7 +150,7 @@ impl EdgeIndex {
     }
 
     /// Takes an entry into the index. It must speak for no slot that is held already.
-    pub(crate) fn insert(&mut self, head: &EntryHead, place: Place) {
+    pub(crate) fn insert(&mut self, head: &EntryHead, place: Location) {
         debug_assert!(self.slots(head.key.number, false).and(head.slots).is_empty());
         let number = head.key.number;
         self.log(number);
@@ -160,8 +160,8 @@ impl EdgeIndex {
         });
         self.chunks[at].1.insert(head, place);
         match place {
-            Place::Pending(_) => self.pending += 1,
-            Place::Durable(_) => self.note_meta(head.key.number),
+            Location::Pending(_) => self.pending += 1,
+            Location::Durable(_) => self.note_meta(head.key.number),
         }
     }
 
@@ -176,16 +176,16 @@ impl EdgeIndex {
 
     /// The record of a ticket is in the log now.
     pub(crate) fn durable(&mut self, number: u64, ticket: u64, record: RecordRef) {
-        if self.replace(number, Place::Pending(ticket), Some(Place::Durable(record))) {
+        if self.replace(number, Location::Pending(ticket), Some(Location::Durable(record))) {
             self.pending -= 1;
             self.note_meta(number);
         }
     }
 
     /// The record never reached the log, or can't be read any more. Returns whether it was here.
-    pub(crate) fn remove(&mut self, number: u64, place: Place) -> bool {
+    pub(crate) fn remove(&mut self, number: u64, place: Location) -> bool {
         let removed = self.replace(number, place, None);
-        if removed && matches!(place, Place::Pending(_)) {
+        if removed && matches!(place, Location::Pending(_)) {
             self.pending -= 1;
         }
         self.note_meta(number);
@@ -194,10 +194,10 @@ impl EdgeIndex {
 
     /// A record has another place now. Returns whether it was here.
     pub(crate) fn moved(&mut self, number: u64, from: RecordRef, to: RecordRef) -> bool {
-        self.replace(number, Place::Durable(from), Some(Place::Durable(to)))
+        self.replace(number, Location::Durable(from), Some(Location::Durable(to)))
     }
 
-    fn replace(&mut self, number: u64, from: Place, to: Option<Place>) -> bool {
+    fn replace(&mut self, number: u64, from: Location, to: Option<Location>) -> bool {
         let Ok(at) = self.place(number) else { return false };
         let chunk = &mut self.chunks[at].1;
         let replaced = chunk.replace(number, from, to);

@@ -140,7 +140,7 @@ fn a_wrong_reference_is_refused() {
             assert!(matches!(reader.read(wrong), Err(ReadError::Damaged { .. })), "{wrong:?}");
         }
         let gone = crate::RecordRef { segment: 99, ..record };
-        assert!(matches!(reader.read(gone), Err(ReadError::Gone(99))));
+        assert!(matches!(reader.read(gone), Err(ReadError::Deleted(99))));
     });
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use proptest::prelude::*;
 
 use super::{append, copy, open, prefix};
-use crate::{Fate, MemStorage, Pending, SyncError};
+use crate::{Fate, MemStorage, SyncError, Unsynced};
 
 /// Opens the crashed storage and checks that it is a prefix, at least as long as what was synced,
 /// that what was delivered survives another crash, and that the log goes on.
@@ -37,7 +37,7 @@ fn any_subset_and_any_tear_of_the_last_writes_leaves_a_prefix() {
     let writes = pending.iter().filter(|change| change.len > 0).count();
     assert_eq!(writes, 4, "three records and the mark: {pending:?}");
     for subset in 0..1u32 << pending.len() {
-        for (torn, Pending { len, .. }) in pending.iter().enumerate() {
+        for (torn, Unsynced { len, .. }) in pending.iter().enumerate() {
             for kept in [0, 1, 63, 64, 65, len.saturating_sub(1)] {
                 let mut index = 0;
                 let image = storage.crash(|_| {

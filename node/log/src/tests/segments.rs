@@ -36,7 +36,7 @@ fn a_segment_goes_when_all_its_groups_are_forgotten() {
     assert_eq!(segments(&log), before);
     forget(&mut log, 2);
     assert_eq!(segments(&log), before[1..]);
-    assert!(matches!(log.reader().read(first), Err(ReadError::Gone(_))));
+    assert!(matches!(log.reader().read(first), Err(ReadError::Deleted(_))));
     forget(&mut log, 9);
     forget(&mut log, 3);
     assert_eq!(segments(&log), before[2..]);
@@ -67,7 +67,7 @@ fn what_little_lives_of_a_segment_is_copied_and_readable_until_it_is_released() 
     assert_eq!(delivered.iter().filter(|(_, head)| head == b"head").count(), 2);
     assert!(recovery.report.damage.is_empty());
     log.release(collected.segment).unwrap();
-    assert!(matches!(log.reader().read(kept), Err(ReadError::Gone(_))));
+    assert!(matches!(log.reader().read(kept), Err(ReadError::Deleted(_))));
     assert_eq!(read(&log, moved.to).unwrap().1, &b"headand tail"[..]);
     drop(log);
     let (_, _, delivered) = open(&storage);

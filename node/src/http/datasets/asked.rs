@@ -9,7 +9,7 @@ use serde::Deserialize;
 use utoipa::{IntoParams, IntoResponses};
 
 use super::disk::on_disk;
-use super::folder::{Dataset, Place};
+use super::folder::{Dataset, DatasetFile};
 use super::store::Datasets;
 use super::turns::Turn;
 use crate::http::answer::{Problem, Refused};
@@ -36,7 +36,7 @@ impl Asked {
     }
 
     /// Waits for the turn to change a file of the dataset. Fails if a job reads the dataset.
-    pub(super) async fn change(&self, path: &str) -> Result<(Place, Turn), Refused> {
+    pub(super) async fn change(&self, path: &str) -> Result<(DatasetFile, Turn), Refused> {
         let place = self.dataset.place(path)?;
         let turn = self.datasets.turns.take(&place.path()).await;
         self.is_free().await?;

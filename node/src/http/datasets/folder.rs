@@ -37,7 +37,7 @@ pub(super) struct Dataset {
 
 /// A file of a dataset, which may not exist.
 #[derive(Clone, Debug)]
-pub(super) struct Place {
+pub(super) struct DatasetFile {
     folder: PathBuf,
     name: String,
 }
@@ -170,7 +170,7 @@ impl Dataset {
     }
 
     /// The place of a file in it.
-    pub(super) fn place(&self, path: &str) -> Result<Place, Refused> {
+    pub(super) fn place(&self, path: &str) -> Result<DatasetFile, Refused> {
         let parts: Vec<_> = path.split('/').collect();
         let Some((name, folders)) = parts.split_last().filter(|_| parts.len() <= LEVELS) else {
             return Err(Refused::bad(format!("a path has at most {LEVELS} parts")));
@@ -183,7 +183,7 @@ impl Dataset {
             return Err(Refused::bad(message));
         }
         let folder = folders.iter().fold(self.path.clone(), |path, part| path.join(part));
-        Ok(Place { folder, name: (*name).to_owned() })
+        Ok(DatasetFile { folder, name: (*name).to_owned() })
     }
 
     /// Notes that a job reads the dataset. Returns whether that was not noted before.
@@ -266,7 +266,7 @@ fn part_of(name: &str) -> Option<(&str, u64)> {
     Some((name, length.parse().ok()?))
 }
 
-impl Place {
+impl DatasetFile {
     /// The path of the complete file.
     pub(super) fn path(&self) -> PathBuf {
         self.folder.join(&self.name)

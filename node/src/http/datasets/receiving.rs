@@ -11,7 +11,7 @@ use http_body_util::BodyExt;
 use tokio::time::timeout;
 
 use super::disk::on_disk;
-use super::folder::{Place, Stored};
+use super::folder::{DatasetFile, Stored};
 use super::store::Datasets;
 use super::turns::Turn;
 use crate::http::answer::Refused;
@@ -25,7 +25,7 @@ const IDLE: Duration = Duration::from_secs(30);
 /// ends.
 pub(super) async fn receive(
     datasets: &Datasets,
-    (place, mut stored): (&Place, Stored),
+    (place, mut stored): (&DatasetFile, Stored),
     turn: &Turn,
     body: &mut Body,
 ) -> Result<Stored, Refused> {

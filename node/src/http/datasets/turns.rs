@@ -11,10 +11,10 @@ use crate::lock::lock;
 
 /// See the module's description.
 #[derive(Default)]
-pub(super) struct Turns(Mutex<HashMap<PathBuf, Weak<Place>>>);
+pub(super) struct Turns(Mutex<HashMap<PathBuf, Weak<FileQueue>>>);
 
 #[derive(Default)]
-struct Place {
+struct FileQueue {
     busy: Arc<tokio::sync::Mutex<()>>,
     /// Number of requests that have arrived.
     came: watch::Sender<u64>,
@@ -22,7 +22,7 @@ struct Place {
 
 /// The turn of one request, until it is dropped.
 pub(super) struct Turn {
-    place: Arc<Place>,
+    place: Arc<FileQueue>,
     number: u64,
     _busy: OwnedMutexGuard<()>,
 }

@@ -15,7 +15,7 @@ const PENDING: u32 = u32::MAX;
 
 /// Where a record is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum Location {
     /// On its way into the log, under this ticket.
     Pending(u64),
     /// In the log, fsynced.
@@ -39,10 +39,10 @@ pub(super) struct Held {
     set: u16,
 }
 
-fn pack(place: Place) -> [u32; 3] {
+fn pack(place: Location) -> [u32; 3] {
     match place {
-        Place::Durable(RecordRef { segment, offset, len }) => [segment, offset, len],
-        Place::Pending(ticket) => [PENDING, (ticket >> 32) as u32, ticket as u32],
+        Location::Durable(RecordRef { segment, offset, len }) => [segment, offset, len],
+        Location::Pending(ticket) => [PENDING, (ticket >> 32) as u32, ticket as u32],
     }
 }
 
@@ -151,7 +151,7 @@ impl Chunk {
         visit(run.0, run.1);
     }
 
-    pub(super) fn insert(&mut self, head: &EntryHead, place: Place) {
+    pub(super) fn insert(&mut self, head: &EntryHead, place: Location) {
         let held = Held {
             source: head.source,
             check: check_of(head, head.slots),
@@ -165,7 +165,7 @@ impl Chunk {
     }
 
     /// Changes a record's place, or removes the record. Returns whether it was here.
-    pub(super) fn replace(&mut self, number: u64, from: Place, to: Option<Place>) -> bool {
+    pub(super) fn replace(&mut self, number: u64, from: Location, to: Option<Location>) -> bool {
         let (range, from) = (self.range(number), pack(from));
         let Some(at) = self.held[range.clone()].iter().position(|held| held.place == from) else {
             return false;
@@ -222,7 +222,7 @@ mod tests {
             let key = EntryKey { job: JobId(1), edge: Edge::table(0), number };
             let (slots, parts) = (SlotSet::ALL, Vec::new());
             let head = EntryHead { key, source: Source::default(), slots, parts };
-            chunk.insert(&head, Place::Pending(number));
+            chunk.insert(&head, Location::Pending(number));
         }
         let bytes = chunk.bytes();
         assert!(bytes <= 46 * NUMBERS as usize, "{bytes}");

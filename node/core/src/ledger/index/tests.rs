@@ -31,7 +31,7 @@ fn all_of(slots: SlotSet) -> EdgeCoverage {
 }
 
 /// Inserts what is new of an entry, as the store does.
-fn take(edge: &mut EdgeIndex, entry: &Entry, place: Place) {
+fn take(edge: &mut EdgeIndex, entry: &Entry, place: Location) {
     match edge.compare(&entry.head) {
         Comparison::New(fresh) => edge.insert(&entry.restrict(fresh).head, place),
         Comparison::Known => {}
@@ -65,7 +65,7 @@ proptest! {
         let mut durable = BTreeSet::new();
         for (at, (number, slots, synced)) in entries.iter().enumerate() {
             let entry = entry(*number, *slots);
-            let place = if *synced { Place::Durable(record(at as u32)) } else { Place::Pending(at as u64) };
+            let place = if *synced { Location::Durable(record(at as u32)) } else { Location::Pending(at as u64) };
             for slot in entry.head.slots.iter() {
                 if all.insert((*number, slot)) && *synced {
                     durable.insert((*number, slot));
@@ -95,7 +95,7 @@ proptest! {
         // What is dropped and fetched again is still counted once.
         held.drop_slots(SlotSet(u128::from(dropped)));
         for (at, (number, slots, _)) in entries.iter().enumerate() {
-            take(held.edge_mut(EDGE), &entry(*number, *slots), Place::Durable(record(100 + at as u32)));
+            take(held.edge_mut(EDGE), &entry(*number, *slots), Location::Durable(record(100 + at as u32)));
         }
         let mut seen = BTreeSet::new();
         for (number, _, slots) in held.edge_mut(EDGE).wanted(&all_of(SlotSet::ALL)) {
@@ -112,7 +112,7 @@ proptest! {
 #[test]
 fn another_content_is_a_conflict_even_for_one_slot() {
     let mut edge = EdgeIndex::default();
-    take(&mut edge, &entry(1, 0b11), Place::Pending(1));
+    take(&mut edge, &entry(1, 0b11), Location::Pending(1));
     let key = entry(1, 0).head.key;
     let other = Entry::new(
         key,
@@ -126,24 +126,24 @@ fn another_content_is_a_conflict_even_for_one_slot() {
 #[test]
 fn an_append_becomes_durable_or_is_gone() {
     let mut edge = EdgeIndex::default();
-    take(&mut edge, &entry(1, 0b1), Place::Pending(7));
+    take(&mut edge, &entry(1, 0b1), Location::Pending(7));
     assert!(edge.has_pending(SlotSet::ALL));
     assert!(edge.wanted(&all_of(SlotSet::ALL)).next().is_none());
     edge.durable(1, 7, record(0));
     assert!(!edge.has_pending(SlotSet::ALL));
     assert_eq!(edge.wanted(&all_of(SlotSet::ALL)).count(), 1);
-    edge.remove(1, Place::Durable(record(0)));
+    edge.remove(1, Location::Durable(record(0)));
     assert!(edge.all_slots().is_empty());
 }
 
 #[test]
 fn sources_are_told_of_the_meta_slot_only() {
     let mut edge = EdgeIndex::default();
-    take(&mut edge, &entry(1, 0b1), Place::Durable(record(0)));
+    take(&mut edge, &entry(1, 0b1), Location::Durable(record(0)));
     assert_eq!(edge.sources(0).count(), 0);
     let key = EntryKey { job: JobId(1), edge: EDGE, number: 2 };
     let source = Source { content: 5, bytes: 6, rows: 7 };
     let meta = Entry::new(key, source, SlotSet::META, &[(META_SLOT, Bytes::from_static(b"m"))]);
-    take(&mut edge, &meta, Place::Durable(record(1)));
+    take(&mut edge, &meta, Location::Durable(record(1)));
     assert_eq!(edge.sources(0).collect::<Vec<_>>(), vec![(2, source)]);
 }

@@ -6,7 +6,7 @@ use cortado_protocol::{Coverage, Edge, EntryKey};
 
 use super::*;
 use crate::answers::coverage;
-use crate::ledger::index::Place;
+use crate::ledger::index::Location;
 
 /// Every second number, so many that two pages are needed.
 const NUMBERS: u64 = PAGE_INTERVALS as u64 + 1000;
@@ -27,7 +27,7 @@ fn hold(core: &mut Core, numbers: impl Iterator<Item = u64>) {
         let key = EntryKey { job: JOB, edge: edge(), number };
         let entry = Entry::new(key, Source::default(), SlotSet::ALL, &[]);
         let record = RecordRef { segment: 1, offset: number as u32, len: 1 };
-        edge_held.insert(&entry.head, Place::Durable(record));
+        edge_held.insert(&entry.head, Location::Durable(record));
     }
 }
 
@@ -178,7 +178,7 @@ fn a_client_that_resumes_is_told_of_many_batches_in_several_answers() {
         let source = Source { content: u64::MAX - number, ..Source::default() };
         let entry = Entry::new(key, source, SlotSet::ALL, &[]);
         let record = RecordRef { segment: 1, offset: number as u32, len: 1 };
-        held.insert(&entry.head, Place::Durable(record));
+        held.insert(&entry.head, Location::Durable(record));
     }
     let first = coverage(&bench.core.facts, job, 0, 0);
     let next = first.next.unwrap();

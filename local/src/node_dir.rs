@@ -49,11 +49,11 @@ pub enum Start {
 
 /// A node's folder.
 #[derive(Clone, Debug)]
-pub struct Place {
+pub struct NodeDir {
     path: PathBuf,
 }
 
-impl Place {
+impl NodeDir {
     /// The folder at `path`.
     #[must_use]
     pub fn new(path: impl Into<PathBuf>) -> Self {
@@ -214,16 +214,16 @@ mod tests {
     /// A node whose daemon sleeps, and writes a line at each start.
     struct Sleeper {
         root: tempfile::TempDir,
-        place: Place,
+        node_dir: NodeDir,
     }
 
     impl Sleeper {
         fn new() -> Self {
             let root = tempfile::tempdir().unwrap();
-            let place = Place::new(root.path().join("node-1"));
-            fs::create_dir(place.path()).unwrap();
-            fs::write(place.config(), "").unwrap();
-            let sleeper = Self { root, place };
+            let node_dir = NodeDir::new(root.path().join("node-1"));
+            fs::create_dir(node_dir.path()).unwrap();
+            fs::write(node_dir.config(), "").unwrap();
+            let sleeper = Self { root, node_dir };
             // Another process writes it: while a thread of this one has it open, a second thread may start a
             // process that inherits that, and then the system refuses to run it.
             let script = r##"printf '#!/bin/sh\necho started >&2\nexec sleep 60\n' >"$0" && chmod 755 "$0""##;
@@ -237,11 +237,11 @@ mod tests {
         }
 
         fn start(&self, by: By) -> Start {
-            self.place.start(&self.daemon(), by).unwrap()
+            self.node_dir.start(&self.daemon(), by).unwrap()
         }
 
         fn kill(&self) {
-            let process = self.place.process().expect("it runs");
+            let process = self.node_dir.process().expect("it runs");
             assert!(process.signal(Signal::KILL));
             assert!(process.wait_end(Duration::from_secs(10)));
         }
@@ -249,7 +249,7 @@ mod tests {
 
     impl Drop for Sleeper {
         fn drop(&mut self) {
-            if let Some(process) = self.place.process() {
+            if let Some(process) = self.node_dir.process() {
                 let _ = process.signal(Signal::KILL);
             }
         }
@@ -258,12 +258,12 @@ mod tests {
     #[test]
     fn a_process_claims_its_place_where_nodes_are_started() {
         let root = tempfile::tempdir().unwrap();
-        let place = Place::new(root.path());
-        place.claim().unwrap();
-        assert_eq!(place.process(), None, "as under systemd");
-        drop(place.lock().unwrap());
-        place.claim().unwrap();
-        assert_eq!(place.process(), ProcessId::of(std::process::id()));
+        let node_dir = NodeDir::new(root.path());
+        node_dir.claim().unwrap();
+        assert_eq!(node_dir.process(), None, "as under systemd");
+        drop(node_dir.lock().unwrap());
+        node_dir.claim().unwrap();
+        assert_eq!(node_dir.process(), ProcessId::of(std::process::id()));
     }
 
     #[test]
@@ -271,24 +271,24 @@ mod tests {
         let sleeper = Sleeper::new();
         sleeper.start(By::Operator);
         let copy = sleeper.root.path().join("copy");
-        let copied = Command::new("cp").arg("-a").args([sleeper.place.path(), &copy]).status();
+        let copied = Command::new("cp").arg("-a").args([sleeper.node_dir.path(), &copy]).status();
         assert!(copied.unwrap().success());
-        assert_eq!(Place::new(&copy).process(), None);
+        assert_eq!(NodeDir::new(&copy).process(), None);
         let renamed = sleeper.root.path().join("renamed");
-        fs::rename(sleeper.place.path(), &renamed).unwrap();
-        assert!(Place::new(&renamed).process().is_some());
-        fs::rename(renamed, sleeper.place.path()).unwrap();
+        fs::rename(sleeper.node_dir.path(), &renamed).unwrap();
+        assert!(NodeDir::new(&renamed).process().is_some());
+        fs::rename(renamed, sleeper.node_dir.path()).unwrap();
         sleeper.kill();
     }
 
     #[test]
     fn a_start_that_fails_names_the_file_and_leaves_no_process() {
         let sleeper = Sleeper::new();
-        fs::create_dir_all(sleeper.place.path().join(PID).join("in the way")).unwrap();
-        let error = sleeper.place.start(&sleeper.daemon(), By::Peer).unwrap_err();
+        fs::create_dir_all(sleeper.node_dir.path().join(PID).join("in the way")).unwrap();
+        let error = sleeper.node_dir.start(&sleeper.daemon(), By::Peer).unwrap_err();
         assert!(error.to_string().contains("node-1/pid: "), "{error}");
         let missing = sleeper.root.path().join("no such daemon");
-        let error = sleeper.place.start(&missing, By::Peer).unwrap_err();
+        let error = sleeper.node_dir.start(&missing, By::Peer).unwrap_err();
         assert!(error.to_string().contains("no such daemon: "), "{error}");
     }
 
@@ -307,11 +307,11 @@ mod tests {
     fn who_was_stopped_on_purpose_is_started_by_the_operator_alone() {
         let sleeper = Sleeper::new();
         assert_eq!(sleeper.start(By::Operator), Start::Started);
-        sleeper.place.retire().unwrap();
+        sleeper.node_dir.retire().unwrap();
         assert_eq!(sleeper.start(By::Peer), Start::Retired);
         sleeper.kill();
         assert_eq!(sleeper.start(By::Peer), Start::Retired);
-        assert!(sleeper.place.process().is_none());
+        assert!(sleeper.node_dir.process().is_none());
         assert_eq!(sleeper.start(By::Operator), Start::Started);
         sleeper.kill();
         assert_eq!(sleeper.start(By::Peer), Start::Started, "the operator's word is over");
@@ -321,11 +321,11 @@ mod tests {
     fn a_paused_process_is_replaced() {
         let sleeper = Sleeper::new();
         sleeper.start(By::Operator);
-        let paused = sleeper.place.process().unwrap();
+        let paused = sleeper.node_dir.process().unwrap();
         assert!(paused.signal(Signal::STOP));
         assert_eq!(sleeper.start(By::Peer), Start::Running, "it runs, as far as anyone can tell");
-        assert_eq!(sleeper.place.restart(&sleeper.daemon(), By::Peer).unwrap(), Start::Started);
+        assert_eq!(sleeper.node_dir.restart(&sleeper.daemon(), By::Peer).unwrap(), Start::Started);
         assert!(!paused.is_running());
-        assert_ne!(sleeper.place.process().unwrap(), paused);
+        assert_ne!(sleeper.node_dir.process().unwrap(), paused);
     }
 }
