@@ -86,7 +86,7 @@ impl Setting {
 }
 
 #[test]
-fn usage_errors_are_2() {
+fn usage_errors_give_exit_code_2() {
     expect(&["brew"], 2, &["brew"]);
     expect(&["run", "coffee"], 2, &["--data"]);
     expect(&["status", "not-an-id"], 2, &["expected a UUID"]);
@@ -96,7 +96,7 @@ fn usage_errors_are_2() {
 }
 
 #[test]
-fn help_and_version_are_0_and_go_to_standard_output() {
+fn help_and_version_give_exit_code_0_and_go_to_standard_output() {
     for arguments in [["--help"], ["--version"]] {
         let output = cortado(&arguments);
         assert_eq!(output.status.code(), Some(0));
@@ -129,7 +129,7 @@ fn a_bad_plan_is_named_with_its_line() {
 }
 
 #[test]
-fn a_cluster_that_does_not_answer_is_5_and_the_way_on_is_told() {
+fn a_cluster_that_does_not_answer_gives_exit_code_5_and_a_hint() {
     let setting = Setting::new();
     let output =
         setting.run("coffee", 5, &["can't be reached", "go on with: cortado run coffee --job"]);

@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn many_who_start_it_at_once_start_it_once() {
+    fn concurrent_starts_of_a_node_start_one_process() {
         let sleeper = Sleeper::new();
         let started = std::thread::scope(|scope| {
             let starts: Vec<_> = (0..8).map(|_| scope.spawn(|| sleeper.start(By::Peer))).collect();
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn who_was_stopped_on_purpose_is_started_by_the_operator_alone() {
+    fn only_the_operator_starts_a_node_that_was_stopped_on_purpose() {
         let sleeper = Sleeper::new();
         assert_eq!(sleeper.start(By::Operator), Start::Started);
         sleeper.node_dir.retire().unwrap();

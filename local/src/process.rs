@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pid_file_round_trips_and_a_broken_one_names_nobody() {
+    fn a_pid_file_round_trips_and_a_broken_one_names_no_process() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("pid");
         let record = Record::new(ProcessId { pid: 7, start: 99 }, Some((1, 2)));

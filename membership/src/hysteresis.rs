@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn good_for_a_moment_is_not_good() {
+    fn an_ill_node_that_works_for_a_moment_stays_ill() {
         let mut judged = Hysteresis::default();
         assert!(!judged.update(s(0), false));
         assert!(judged.update(s(1), true));

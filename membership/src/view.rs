@@ -140,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changes_are_told_once() {
+    fn each_change_is_reported_once() {
         let view = |states: &[MemberState]| {
             let member = |(n, state): (usize, &MemberState)| Member {
                 identity: Identity::addressee(

@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_was_not_started_for_it_is_not_disturbed() {
+    fn a_node_that_does_not_allow_chaos_refuses_it() {
         let history = History::new(1);
         let order = Order::Begin { what: Disturbance::DiskFull, for_ms: 1_000 };
         match obey(None, order.clone(), &history) {

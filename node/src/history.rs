@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_oldest_events_are_forgotten_and_none_is_told_twice() {
+    async fn the_oldest_events_are_dropped_and_none_is_returned_twice() {
         let history = History::new(7);
         assert!(numbers(&history, 0, 0, Duration::ZERO).await.is_empty());
         (1..=EVENTS_KEPT + 10).for_each(|number| history.record(down(number)));
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_waits_is_told_at_once() {
+    async fn a_waiting_reader_gets_a_new_event_at_once() {
         let history = History::new(7);
         let waiting = {
             let history = history.clone();

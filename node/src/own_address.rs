@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_an_address_of_this_host_is_told_to_others() {
+    fn only_an_address_of_this_host_is_advertised() {
         let ips =
             |list: &[&str]| list.iter().map(|ip| ip.parse().unwrap()).collect::<Vec<IpAddr>>();
         // Addresses for documentation (RFC 5737), which no host has.

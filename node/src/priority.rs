@@ -49,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_started_behind_the_others_stays_there() {
+    fn a_thread_started_at_low_priority_keeps_it() {
         let before = niceness();
         let again = || {
             step_back();

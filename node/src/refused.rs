@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counts_are_told_by_port_and_kind() {
+    fn refusals_are_logged_by_port_and_kind() {
         let datagrams = Counters { forged: 4, stalls: 9, ..Counters::default() };
         let peer = vec![(Refusal::WrongRole, 2), (Refusal::Busy, 1)];
         let totals = totals(peer, vec![(Refusal::Misbehaved, 3)], Vec::new(), datagrams);

@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_is_told_at_once_and_the_others_are_counted() {
+    fn the_first_occurrence_is_reported_at_once_and_the_others_are_counted() {
         let (mut seldom, start) = (Seldom::default(), Instant::now());
         assert_eq!(seldom.one_more(start), Some(1));
         assert_eq!(seldom.one_more(start + EVERY / 2), None);

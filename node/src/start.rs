@@ -457,7 +457,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_certificate_is_talked_about_in_its_last_month() {
+    fn a_certificate_causes_warnings_in_its_last_month() {
         let day = 86_400;
         assert_eq!(days_left(100 * day, 70 * day), None);
         assert_eq!(days_left(100 * day, 70 * day + 1), Some(29));

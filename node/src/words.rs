@@ -31,7 +31,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_said_is_not_said_again() {
+    fn a_cause_that_the_message_contains_is_not_repeated() {
         let error = anyhow::Error::from(Wordy { source: io::Error::other("no space") });
         assert_eq!(sentence(&error), "can't read the key: no space");
         let failed: Result<(), _> = Err(io::Error::other("no space"));

@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_that_were_apart_become_one_whoever_hears_first() {
+    fn two_lists_merge_to_the_same_list_in_either_order() {
         let (mut a, mut b) = (Access::default(), Access::default());
         assert_eq!(a.add(token(1)), Ok(true));
         assert_eq!(a.add(token(1)), Ok(false));
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn there_is_an_end_to_both() {
+    fn tokens_and_revocations_have_limits() {
         let mut access = Access::default();
         for id in 0..Access::TOKENS as u64 {
             access.add(token(id)).unwrap();

@@ -583,7 +583,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_is_told_with_its_line() {
+    fn a_mistake_is_reported_with_its_line() {
         assert!(StreamPlan::parse(&plan("", WINDOW)).is_ok());
         for (text, line, part) in [
             (plan("lateness = '5 parsecs'", WINDOW), 2, "is not a span"),

@@ -52,7 +52,7 @@ fn two_that_start_a_new_cluster_at_once_start_one() {
 }
 
 #[test]
-fn everything_is_told_to_people_and_to_programs() {
+fn commands_print_text_and_json() {
     let cluster = Cluster::up(3);
     let data = Coffee::new(Shape::TINY);
     let job = job_id(1);

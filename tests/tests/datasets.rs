@@ -145,7 +145,7 @@ const PLAN: &str = "name = 'sums'\n[tables.t]\nfiles = '*'\ncolumns = { k = 'tex
     order_by = ['k']\n";
 
 #[test]
-fn what_can_not_be_read_is_told_and_harms_nobody() {
+fn unreadable_files_are_reported_and_harm_no_node() {
     let cluster = Cluster::up(1);
     let [alice, eve, rita] = [("alice", "client"), ("eve", "client"), ("rita", "reader")]
         .map(|(name, role)| token(&cluster, name, role));

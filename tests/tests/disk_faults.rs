@@ -10,7 +10,7 @@ use std::path::Path;
 use tests::cluster::{Cluster, Coffee, FailingSync, Shape, job_id, path_text};
 
 #[test]
-fn a_node_whose_disk_fails_to_sync_stops_at_once_and_is_not_missed() {
+fn a_node_whose_disk_fails_to_sync_stops_at_once_and_the_job_goes_on() {
     let cluster = Cluster::up(3);
     let data = Coffee::new(Shape::MIDDLE);
     let disk = FailingSync::compile(&cluster.path(""));

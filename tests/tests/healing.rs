@@ -56,7 +56,7 @@ fn one_survivor_of_five_rebuilds_the_cluster() {
 /// The started process kills its supervisor at once, before the supervisor has noted which process
 /// it started.
 #[test]
-fn a_supervisor_that_dies_of_starting_a_node_is_replaced_and_nobody_runs_twice() {
+fn a_supervisor_that_dies_after_starting_a_node_is_replaced_and_no_node_runs_twice() {
     let folder = tempfile::tempdir().unwrap();
     let killer = StarterKiller::compile(folder.path());
     let cluster = Cluster::up_dangerous(5, &killer);
@@ -83,7 +83,7 @@ fn a_supervisor_that_dies_of_starting_a_node_is_replaced_and_nobody_runs_twice()
 }
 
 #[test]
-fn who_was_stopped_stays_down_and_a_killed_one_comes_back() {
+fn a_stopped_node_stays_down_and_a_killed_one_comes_back() {
     let cluster = Cluster::up_reviving(4);
     cluster.local("stop").args(&["node-2"]).run().ok();
     let before = cluster.process("node-3");

@@ -132,7 +132,7 @@ fn status_of(http: &Http, bytes: &[u8]) -> u16 {
 /// Heads that never end take places for connections only for a while, and nothing else: another node's
 /// clients and the membership notice nothing.
 #[test]
-fn heads_that_never_end_disturb_nobody() {
+fn request_heads_that_never_end_disturb_no_other_client() {
     let (cluster, coffee) = (Cluster::up(3), small());
     let http = cluster.http("node-1");
     let slow: Vec<_> = (0..1_500)

@@ -77,7 +77,7 @@ fn a_command_ends_its_connections_so_that_they_need_not_time_out() {
 }
 
 #[test]
-fn the_format_can_be_chosen_and_also_the_last_words_are_json() {
+fn the_format_can_be_chosen_and_fatal_errors_are_json_too() {
     let cluster = Cluster::up(3);
     let before = cluster.log("node-1").len();
     cluster.restart_with("node-1", "log_format = \"text\"");

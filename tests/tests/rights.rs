@@ -242,7 +242,7 @@ fn what_is_revoked_opens_nothing() {
 
 /// A client that means harm changes nothing of others, and hardly slows them.
 #[test]
-fn a_client_that_means_harm_changes_nothing_of_others() {
+fn a_hostile_client_changes_no_job_of_other_clients() {
     let (cluster, coffee) = (Cluster::up(3), small());
     let eve = profile(&cluster, "eve", "client");
     let stream = cluster.start_stream(&short_windows());

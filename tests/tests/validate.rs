@@ -137,7 +137,7 @@ fn many_differences_are_not_all_shown() {
 }
 
 #[test]
-fn only_who_is_level_with_the_third_may_be_left_out() {
+fn only_rows_that_tie_with_the_third_may_be_left_out() {
     let cases = [
         // Another customer with as many purchases as the third: the reference allows it.
         ("results/q4.csv", "1992-03-03,4", "2001-11-11,4", 0, "2 more"),

@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_buffer_is_used_again_when_nobody_reads_it_any_more() {
+    fn a_buffer_is_used_again_after_its_last_reader() {
         let pool = BufferPool::new(1);
         let mut buffer = pool.take(1 << 20);
         buffer.extend_from_slice(b"some batch");
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_is_kept_than_was_said() {
+    fn the_pool_keeps_no_more_buffers_than_its_limit() {
         let pool = BufferPool::new(2);
         let sizes = [1, SMALLEST_KEPT, SMALLEST_KEPT, SMALLEST_KEPT, LARGEST_KEPT + 1];
         let taken: Vec<_> = sizes.iter().map(|size| pool.take(*size)).collect();

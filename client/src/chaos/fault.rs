@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn one_way_is_one_way() {
+    fn a_one_way_cut_drops_only_one_direction() {
         let fault = Fault::Oneway { from: node(1), to: node(2) };
         assert_eq!(
             fault.orders(),

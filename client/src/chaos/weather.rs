@@ -229,14 +229,14 @@ mod tests {
     }
 
     #[test]
-    fn a_seed_is_a_plan() {
+    fn the_seed_determines_the_plan() {
         let text = |seed| format!("{:?}", acts(seed, Duration::from_secs(60)));
         assert_eq!(text(1), text(1));
         assert_ne!(text(1), text(2));
     }
 
     #[test]
-    fn every_kind_happens_and_nobody_is_hit_too_often() {
+    fn every_kind_of_fault_happens_and_no_node_is_hit_too_often() {
         let acts = acts(3, Duration::from_secs(3_600));
         for kind in Kind::ALL {
             assert!(acts.iter().any(|act| act.fault.kind() == kind), "{kind:?}");

@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn arguments_are_told_as_they_are_typed() {
+    fn arguments_are_printed_as_they_are_typed() {
         let all = to(Some(Path::new("my out")), Some(ReportFormat::Table), Some(3));
         assert_eq!(all.to_string(), " --out 'my out' --format table --show 3");
         assert_eq!((all.shown(), all.format()), (Some(3), ResultFormat::Csv));

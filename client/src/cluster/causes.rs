@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_tells_more_than_a_node_that_is_down() {
+    fn a_refusal_is_reported_rather_than_a_node_that_is_down() {
         let mut causes = Causes::default();
         assert_eq!(causes.to_string(), "no address to try");
         causes.add("a:1", &NoAnswer::silence("no answer within 1.0 s"));

@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_taken_port_is_passed_over_though_nobody_listens() {
+    fn a_claimed_port_is_skipped_although_no_process_listens() {
         let free = pick(&BTreeSet::new(), ascending()).unwrap().ports();
         let other = pick(&BTreeSet::from([free.end - 1]), ascending()).unwrap().ports();
         assert!(!other.contains(&(free.end - 1)));

@@ -170,7 +170,7 @@ fn a_large_cluster_forms_without_a_storm() {
 }
 
 #[test]
-fn two_that_both_think_the_lead_theirs_do_not_outshout_each_other() {
+fn two_nodes_that_both_claim_the_lead_cause_no_storm() {
     const NODES: usize = 8;
     let mut net = Net::new(5, NODES, 0.0, 0.0);
     net.everyone_sees_everyone();

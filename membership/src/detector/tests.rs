@@ -65,7 +65,7 @@ fn detector(others: u8) -> Detector {
 }
 
 #[test]
-fn an_announcement_to_a_seed_finds_whoever_lives_there() {
+fn an_announcement_to_a_seed_finds_any_node_at_that_address() {
     let seeds = vec![identity(1, 0).gossip_addr(), identity(2, 0).gossip_addr()];
     let config = DetectorConfig { seeds, ..DetectorConfig::default() };
     let mut first = Detector::new(config, identity(1, WALL_MS), Vec::new(), at(0), WALL_MS);
@@ -118,7 +118,7 @@ fn forged_future_and_broken_datagrams_change_nothing() {
 }
 
 #[test]
-fn a_node_whose_clock_is_ahead_is_believed_about_itself_and_may_be_repeated() {
+fn a_future_generation_is_accepted_from_its_own_node_and_then_from_others() {
     let mut detector = detector(1);
     let me = detector.me();
     let ahead = identity(2, WALL_MS + 3 * GENERATION_AHEAD);
@@ -133,7 +133,7 @@ fn a_node_whose_clock_is_ahead_is_believed_about_itself_and_may_be_repeated() {
 }
 
 #[test]
-fn a_clock_set_back_does_not_make_the_others_futuristic() {
+fn a_node_whose_clock_is_set_back_still_accepts_the_others() {
     let mut detector = detector(1);
     let me = detector.me();
     let earlier = WALL_MS - 3 * GENERATION_AHEAD;
@@ -143,7 +143,7 @@ fn a_clock_set_back_does_not_make_the_others_futuristic() {
 }
 
 #[test]
-fn declared_down_it_renews_and_persists_before_it_speaks() {
+fn a_node_declared_down_persists_a_new_generation_before_it_sends() {
     let mut detector = detector(2);
     let dead = packet(identity(2, WALL_MS), detector.me(), Message::TurnUndead, Vec::new());
     // The clock was set back: the generation grows all the same.
@@ -163,7 +163,7 @@ fn declared_down_it_renews_and_persists_before_it_speaks() {
 }
 
 #[test]
-fn who_moves_tells_the_others_under_a_new_generation() {
+fn a_node_announces_a_new_address_under_a_new_generation() {
     let mut detector = detector(2);
     let [old, new] = [detector.me().ip, "10.0.0.99".parse().unwrap()];
     detector.set_address(at(1), old);
@@ -231,7 +231,7 @@ fn a_node_that_left_and_lost_its_generation_returns() {
 }
 
 #[test]
-fn one_peer_alone_cannot_condemn_most_of_the_cluster() {
+fn one_peer_alone_cannot_mark_most_of_the_cluster_down() {
     let mut detector = detector(5);
     let me = detector.me();
     let down = (3..=6).map(|n| foca::Member::down(identity(n, WALL_MS))).collect();
@@ -246,7 +246,7 @@ fn one_peer_alone_cannot_condemn_most_of_the_cluster() {
 }
 
 #[test]
-fn a_stall_of_our_own_gives_the_suspects_more_time() {
+fn a_local_stall_gives_the_suspects_more_time() {
     // Node 2 never answers. One detector runs on time, the other one stalls before it declares node
     // 2 down.
     let run_until_suspected = |detector: &mut Detector| {

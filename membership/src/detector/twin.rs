@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn a_twin_is_who_outbids_us_again_and_again_from_elsewhere() {
+    fn repeated_higher_generations_from_another_address_reveal_a_twin() {
         let mut twins = Twins::default();
         let mut look = |second, other: Identity| {
             twins.look(at(second), &me(5, "10.0.0.1"), [&other].into_iter())

@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn what_others_have_counted_counts() {
+    fn restarts_that_other_supervisors_counted_are_included() {
         let at = Duration::from_secs;
         let mut budget = Budget::default();
         budget.adopt(at(1), 2, at(299));

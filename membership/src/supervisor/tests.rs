@@ -65,7 +65,7 @@ fn a_dead_node_is_inspected_then_started() {
 }
 
 #[test]
-fn who_does_not_lead_does_nothing_until_it_does() {
+fn a_node_revives_no_other_until_it_leads() {
     let mut supervisor = Supervisor::new(id(4), "process");
     supervisor.set_view(s(1), &view(5, &[2, 5]));
     supervisor.tick(s(9));
@@ -102,7 +102,7 @@ fn the_next_leader_finishes_what_a_dead_one_had_begun_and_starts_nothing_twice()
 }
 
 #[test]
-fn a_node_that_was_not_heard_of_since_the_start_is_given_time() {
+fn a_node_that_was_not_seen_since_the_start_is_given_time() {
     let mut supervisor = Supervisor::new(id(2), "process");
     supervisor.set_leading(s(0), true, &[]);
     let mut known = view(2, &[1]);
@@ -201,7 +201,7 @@ fn a_node_that_dies_again_and_again_is_given_up_and_the_next_supervisor_knows() 
 }
 
 #[test]
-fn the_limit_is_the_nodes_not_the_supervisors() {
+fn the_restart_limit_applies_to_a_node_across_supervisors() {
     let mut supervisor = leading();
     supervisor.set_leading(s(100), true, &[trouble(2, 2, 290, false)]);
     supervisor.set_view(s(100), &view(5, &[2]));
@@ -231,7 +231,7 @@ fn a_seen_end_is_acted_on_before_the_detector_knows() {
 }
 
 #[test]
-fn who_leaves_while_it_is_looked_at_is_forgotten() {
+fn a_node_that_leaves_during_its_inspection_is_forgotten() {
     let mut supervisor = leading();
     supervisor.set_view(s(1), &view(5, &[4]));
     assert_eq!(deeds(&mut supervisor), [Step::Inspect(id(4))]);

@@ -257,9 +257,9 @@ fn a_long_pause_ends_with_everyone_back() {
 }
 
 #[test]
-fn a_short_stall_condemns_nobody() {
+fn a_short_stall_marks_no_member_down() {
     for seed in 0..100 {
-        let _run = Run(seed, "a_short_stall_condemns_nobody");
+        let _run = Run(seed, "a_short_stall_marks_no_member_down");
         let mut world = joined(seed, 5, Profile::Lan, ms(300));
         world.loss = 0.0;
         world.nodes[0].paused = true;
@@ -290,9 +290,9 @@ fn a_cluster_that_was_off_finds_itself_without_seeds() {
 }
 
 #[test]
-fn who_leaves_is_forgotten_and_who_drains_is_not() {
+fn a_member_that_leaves_is_forgotten_and_one_that_drains_is_not() {
     for seed in 0..60 {
-        let _run = Run(seed, "who_leaves_is_forgotten_and_who_drains_is_not");
+        let _run = Run(seed, "a_member_that_leaves_is_forgotten_and_one_that_drains_is_not");
         let count = 3 + seed as usize % 6;
         let mut world = joined(seed, count, Profile::Lan, ms(300));
         let id = world.nodes[1].id;

@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn two_ends_fail_a_job_and_one_told_twice_does_not() {
+    fn two_crashes_fail_a_job_and_one_reported_twice_does_not() {
         let mut blame = Blame::default();
         blame.add(crash(1, 1, Cause::Memory { taken: 0 }));
         blame.add(crash(1, 1, Cause::Memory { taken: 0 }));

@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn who_was_not_there_before_is_asked_which_jobs_were_dropped() {
+    fn a_new_member_is_asked_which_jobs_were_dropped() {
         let mut facts = facts_of(&["a", "b", "c"]);
         let record = RecordRef { segment: 1, offset: 0, len: 1 };
         let key = EntryKey { job: JobId(7), edge: Edge::JOB, number: 0 };

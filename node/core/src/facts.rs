@@ -376,7 +376,7 @@ pub(crate) mod tests {
 
     /// W is 2 here.
     #[test]
-    fn with_one_member_away_nobody_may_have_an_entry_any_more_if_another_one_lost_its_log() {
+    fn an_entry_may_be_unreachable_if_one_member_is_away_and_another_lost_its_log() {
         let mut facts = facts_of(&["a", "b", "c"]);
         let all = facts.members.clone();
         facts.roster.see(Duration::ZERO, &all, 0);

@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn the_home_is_asked_again_while_it_says_not_now_and_its_answer_is_the_clients() {
+    fn an_unavailable_coordinator_is_asked_again_and_its_answer_is_forwarded() {
         let mut bench = Bench::new();
         let asked = bench.asked().unwrap();
         assert_eq!(asked.0, bench.facts.coordinator(JOB));
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn when_the_home_moves_the_new_one_is_asked_and_the_old_one_is_not_heard_any_more() {
+    fn a_new_coordinator_is_asked_and_answers_of_the_old_one_are_ignored() {
         let mut bench = Bench::new();
         let old = bench.asked().unwrap();
         let left = |nodes: &[NodeId]| nodes.iter().copied().filter(|node| *node != old.0).collect();
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_is_told_in_time_why_there_is_no_answer() {
+    fn a_client_gets_the_last_error_before_its_time_limit() {
         let mut bench = Bench::new();
         let asked = bench.asked().unwrap();
         bench.answer(

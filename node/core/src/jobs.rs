@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_moved_here_is_no_sign_of_life_and_who_had_it_knows_better() {
+    fn a_moved_job_takes_the_idle_time_of_its_earlier_holder() {
         let mut jobs = Jobs::default();
         jobs.seen(JOB, seconds(5), true);
         assert!(jobs[JOB].life.guessed);

@@ -431,7 +431,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_is_early_is_kept_until_it_is_a_member_or_gone() {
+    fn an_early_connection_waits_until_its_node_is_a_member_or_it_closes() {
         let mut links = links();
         links.keep_early(1, hello(1, 1, 0));
         assert_eq!(links.take_early(&[node("a")]), []);

@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_disk_is_told_from_a_restart() {
+    fn a_lost_disk_is_distinguished_from_a_restart() {
         let mut peers = Peers::default();
         let mut identify = |hello: &Hello| peers.identify(hello, Duration::ZERO);
         assert_eq!(identify(&hello(1, 1)), IdentityChange::New);

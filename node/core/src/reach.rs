@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn who_reaches_nobody_is_cut_off_and_passes_nobody_over() {
+    fn a_node_without_working_links_is_cut_off_and_passes_no_member_over() {
         let (mut reach, mut wires) = (Reach::default(), linked(&ALL[1..]));
         pass(&mut reach, &mut wires, 0, 4_000, &["b", "c", "d"]);
         assert!(reach.is_cut_off());
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn own_stalls_condemn_nobody() {
+    fn a_local_stall_marks_no_link_as_failed() {
         let (mut reach, mut wires) = (Reach::default(), linked(&ALL[1..]));
         pass(&mut reach, &mut wires, 0, 1_000, &["c"]);
         reach.forgive(ms(60_000));

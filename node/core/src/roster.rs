@@ -286,7 +286,7 @@ mod tests {
     const LATER: Duration = Duration::from_secs(60);
 
     #[test]
-    fn who_was_seen_counts_until_it_has_left_and_again_when_it_is_back() {
+    fn a_member_counts_until_it_leaves_and_again_when_it_returns() {
         let mut roster = Roster::default();
         assert!(roster.see(EARLY, &view(&[("a", 1), ("b", 5), ("c", 7)]), 5));
         assert!(!roster.see(EARLY, &view(&[("a", 1)]), 5), "away is not gone");
@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn who_joins_late_is_settled_once_enough_settled_members_have_it_on_disk() {
+    fn a_late_member_is_settled_once_enough_settled_members_have_it_on_disk() {
         let mut roster = of_three();
         assert!(["a", "b", "c"].iter().all(|name| !roster.is_new(node(name))), "the first ones");
         roster.see(LATER, &view(&[("d", 3), ("e", 4)]), 3);
@@ -379,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn who_left_and_returns_is_new_also_to_those_who_did_not_hear_that_it_left() {
+    fn a_returning_member_is_new_also_to_nodes_that_missed_its_departure() {
         let (mut roster, mut away) = (of_three(), of_three());
         assert!(roster.depart(node("c"), 1));
         assert!(roster.see(LATER, &view(&[("c", 2)]), 3) && roster.is_new(node("c")));

@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_slow_worker_has_is_asked_of_others_once_and_the_first_answer_counts() {
+    fn slots_of_a_slow_worker_are_asked_of_others_once_and_the_first_output_is_used() {
         let mut round = SlotRound::fold(slots(&[0, 1, 2, 3]));
         ask(&mut round, 1, "a", &[0, 1], false);
         ask(&mut round, 2, "b", &[2, 3], false);
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backup_that_can_not_leaves_the_slow_worker_at_it() {
+    fn a_slow_worker_keeps_its_slots_if_its_backup_fails() {
         let mut round = SlotRound::fold(slots(&[0, 1]));
         ask(&mut round, 1, "a", &[0, 1], true);
         ask(&mut round, 2, "b", &[0, 1], true);

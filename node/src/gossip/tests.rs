@@ -85,7 +85,7 @@ fn sees(alive: &[NodeId]) -> impl FnMut(&View) -> bool {
 }
 
 #[tokio::test]
-async fn nodes_find_each_other_and_notice_who_dies_drains_and_leaves() {
+async fn nodes_find_each_other_and_notice_crashes_drains_and_departures() {
     let certificates = Certificates::new();
     let disks: Vec<Disk> = (0..3).map(|_| Disk::default()).collect();
     let first = start(&certificates, 1, Vec::new(), &disks[0]);

@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn who_asks_at_the_same_time_costs_nothing_more() {
+    async fn concurrent_requests_share_one_computation() {
         let kept: Kept<u64> = Kept::default();
         let asked = Arc::new(AtomicU64::new(0));
         let ask = || {

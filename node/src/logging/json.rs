@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn last_words_are_a_line_like_others() {
+    fn the_fatal_error_is_a_line_like_others() {
         let line: Value = serde_json::from_str(&JsonLines::of("n").last_words("a\nb")).unwrap();
         let said = [&line["level"], &line["node"], &line["message"]];
         assert_eq!(said.map(|value| value.as_str().unwrap()), ["ERROR", "n", "a\nb"]);

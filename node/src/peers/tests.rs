@@ -218,7 +218,7 @@ async fn a_second_link_of_the_same_node_replaces_the_first() {
 }
 
 #[tokio::test]
-async fn a_peer_that_calls_something_misbehaviour_is_told_from_a_broken_link() {
+async fn a_close_for_misbehaviour_is_distinguished_from_a_broken_link() {
     let certificates = Certificates::new();
     let mut a = Node::start(&certificates, 1, 1);
     let mut b = Node::start(&certificates, 2, 1);
@@ -257,7 +257,7 @@ async fn a_gap_is_not_sent() {
 }
 
 #[tokio::test]
-async fn whoever_breaks_the_protocol_is_closed_and_counted() {
+async fn a_connection_that_breaks_the_protocol_is_closed_and_counted() {
     let certificates = Certificates::new();
     let mut b = Node::start(&certificates, 2, 1);
     let tls = certificates.node(node(3));

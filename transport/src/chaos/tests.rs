@@ -79,7 +79,7 @@ fn node(number: u32) -> NodeId {
 }
 
 #[tokio::test]
-async fn a_cut_holds_both_ways_until_it_is_healed_and_concerns_nobody_else() {
+async fn a_cut_holds_both_ways_until_it_is_healed_and_spares_other_nodes() {
     let pair = Pair::with(node(2));
     let back = pair.disturbed.local_addr().unwrap();
     pair.begin(Disturbance::Cut(vec![node(3)]));
@@ -98,7 +98,7 @@ async fn a_cut_holds_both_ways_until_it_is_healed_and_concerns_nobody_else() {
 }
 
 #[tokio::test]
-async fn one_way_is_the_other_way_open() {
+async fn a_one_way_cut_leaves_the_other_direction_open() {
     let pair = Pair::with(node(2));
     let back = pair.disturbed.local_addr().unwrap();
     for (what, sent, heard) in [

@@ -230,7 +230,7 @@ async fn attack(
 }
 
 #[tokio::test]
-async fn a_port_for_nodes_refuses_clients_and_nobodies() {
+async fn a_port_for_nodes_refuses_clients_and_callers_without_a_certificate() {
     let cluster = Cluster::new("dev");
     let (node, address) = listen(Kind::Peer, &cluster.node("node-1"));
     let alice = cluster.clients.issue_client("alice", Role::Admin).unwrap();

@@ -130,7 +130,7 @@ fn owners_are_offered_what_they_own_and_copies_of_others_go_when_all_have_theirs
 }
 
 #[test]
-fn the_word_about_another_log_counts_for_nothing() {
+fn a_confirmation_for_another_log_is_ignored() {
     let mut bench = Bench::new();
     let offers = bench.offers();
     assert_eq!(bench.confirm(&offers, 2), SlotSet::EMPTY);
@@ -138,7 +138,7 @@ fn the_word_about_another_log_counts_for_nothing() {
 }
 
 #[test]
-fn what_a_peer_confirmed_before_it_lost_its_log_is_void() {
+fn confirmations_of_a_peer_are_dropped_when_it_loses_its_log() {
     let mut bench = Bench::new();
     let offers = bench.offers();
     let (lost, others) = offers.split_first().unwrap();
@@ -389,7 +389,7 @@ fn copies_are_replaced_at_once_where_too_few_are_left() {
 }
 
 #[test]
-fn a_node_that_drains_awaits_nobody() {
+fn a_draining_node_does_not_wait_for_absent_members() {
     let mut bench = Bench::new();
     bench.lose(&["e"]);
     bench.handoff.drain(&mut bench.out);
@@ -397,7 +397,7 @@ fn a_node_that_drains_awaits_nobody() {
 }
 
 #[test]
-fn owners_hear_once_which_windows_get_no_revision_any_more() {
+fn owners_receive_the_promise_about_old_windows_once() {
     let mut bench = Bench::new();
     bench.facts.retention.promise(JOB, 7, 1);
     let told = |bench: &mut Bench| {

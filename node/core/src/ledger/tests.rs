@@ -115,7 +115,7 @@ fn another_content_under_the_same_number_is_kept_for_inspection_and_never_counte
 }
 
 #[test]
-fn what_the_disk_refused_is_not_held_and_everyone_who_waits_is_told() {
+fn an_entry_that_the_disk_refused_is_not_held_and_all_senders_get_a_refusal() {
     let mut bench = Bench::new();
     bench.store(&[0], b"x", false);
     bench.store(&[0], b"x", false);
@@ -128,7 +128,7 @@ fn what_the_disk_refused_is_not_held_and_everyone_who_waits_is_told() {
 }
 
 #[test]
-fn a_record_of_a_job_that_was_forgotten_meanwhile_is_nobodys() {
+fn a_record_of_a_job_that_was_forgotten_meanwhile_is_not_indexed() {
     let mut bench = Bench::new();
     bench.store(&[0], b"x", false);
     let ticket = bench.said().0[0];
@@ -139,7 +139,7 @@ fn a_record_of_a_job_that_was_forgotten_meanwhile_is_nobodys() {
 }
 
 #[test]
-fn the_oldest_tombstones_are_let_go() {
+fn the_oldest_tombstones_are_dropped() {
     let mut ledger = Ledger::default();
     for job in 0..TOMBSTONES as u128 + 10 {
         assert!(ledger.forget(JobId(job), proof()));
@@ -196,7 +196,7 @@ fn while_bytes_wait_for_the_disk_only_what_is_new_in_the_cluster_is_refused() {
 }
 
 #[test]
-fn a_full_index_takes_the_batches_of_the_first_job_alone_until_that_is_done() {
+fn a_full_index_takes_only_the_batches_of_the_first_job_until_that_is_done() {
     let mut bench = Bench::new();
     let [first, second, third] = [1, 2, 3].map(JobId);
     bench.config.memory.index = 0;

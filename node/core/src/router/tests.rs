@@ -339,7 +339,7 @@ fn an_offer_is_made_again_until_it_is_answered() {
 }
 
 #[test]
-fn a_new_admission_node_lets_jobs_in_once_everybody_has_reported() {
+fn a_new_queue_keeper_admits_jobs_once_all_members_have_reported() {
     let keeper = |live: &[NodeId]| ring::first_owner(ring::ADMISSION_KEY, live);
     let names: Vec<_> = (0..100).map(|number| node(&format!("n{number}"))).collect();
     let outranks = |other: &&NodeId| keeper(&[node("a"), **other]) == Some(**other);
@@ -385,7 +385,7 @@ fn a_new_admission_node_lets_jobs_in_once_everybody_has_reported() {
 }
 
 #[test]
-fn a_peer_is_heard_once_it_is_a_member_and_not_before() {
+fn messages_of_a_peer_are_accepted_only_once_it_is_a_member() {
     let mut bench = Bench::alone(1);
     bench.meets("b");
     assert!(bench.welcomes.is_empty());

@@ -83,7 +83,7 @@ fn a_source_is_asked_while_it_has_more_and_work_waits_for_the_last_gap() {
 }
 
 #[test]
-fn the_coordinator_is_told_what_no_source_sends() {
+fn batches_that_no_source_sends_are_reported_to_the_coordinator() {
     let mut bench = Bench::asked_with(&[0]);
     bench.fetch_from("b");
     bench.facts.now += SOURCE_PATIENCE;

@@ -375,7 +375,7 @@ fn a_stream_ends_only_after_all_members_were_asked_for_other_publishers() {
 }
 
 #[test]
-fn a_stream_does_not_end_while_all_who_hold_a_batch_may_be_away() {
+fn a_stream_does_not_end_while_all_holders_of_a_batch_may_be_away() {
     let mut bench = Bench::new();
     bench.facts.roster.see(Duration::ZERO, &bench.facts.members, 0);
     reach(&mut bench.facts, &["a"]);
@@ -554,7 +554,7 @@ fn events_that_do_not_fit_an_answer_are_asked_for_in_smaller_parts() {
 /// A slot of a batch that no owner has is left out; its summary says whether events are missing. While a
 /// member is away, that member may have them. Without the summary, the number of events is unknown.
 #[test]
-fn what_no_owner_has_is_left_out_and_its_events_are_lost_only_if_nobody_is_away() {
+fn events_that_no_owner_has_are_left_out_and_count_as_lost_only_if_no_member_is_away() {
     let of_events = Slot(0);
     for (lacked, valid, away, expected) in [
         (of_events, 1_u32, true, Some(0)),
@@ -625,7 +625,7 @@ fn what_no_owner_has_is_left_out_and_its_events_are_lost_only_if_nobody_is_away(
 }
 
 #[test]
-fn a_client_that_waits_for_events_is_told_when_they_do_not_come() {
+fn a_client_that_waits_for_events_gets_an_error_when_they_do_not_come() {
     let mut bench = Bench::new();
     let refused = |out: &mut Outbox| {
         let error = std::iter::from_fn(|| out.next()).find_map(|out| match out {

@@ -237,7 +237,7 @@ fn later_records_prove_what_was_synced_when_the_mark_is_old() {
 }
 
 #[test]
-fn numbers_near_overflow_are_not_believed() {
+fn sequence_numbers_near_overflow_are_refused() {
     let (storage, _) = storage();
     crate::mark::write(&*storage, ID, u64::MAX).unwrap();
     let (mut log, recovery, delivered) = open(&storage);

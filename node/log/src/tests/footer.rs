@@ -117,7 +117,7 @@ fn a_segment_whose_header_begins_with_another_number_gets_no_footer() {
 }
 
 #[test]
-fn heads_without_end_do_not_make_a_footer_without_end() {
+fn a_footer_stays_within_its_limit_however_many_heads_are_written() {
     let storage = Arc::new(MemStorage::new());
     let config =
         LogConfig { first_segment_bytes: 64 << 20, segment_bytes: 64 << 20, reserve_bytes: 0 };

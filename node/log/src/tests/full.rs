@@ -36,7 +36,7 @@ fn a_full_disk_refuses_and_takes_again_when_space_returns() {
 }
 
 #[test]
-fn the_reserve_is_for_those_who_may() {
+fn only_reserved_records_use_the_reserve() {
     let storage = Arc::new(MemStorage::new());
     let shared: Arc<dyn Storage> = storage.clone();
     let config = LogConfig { reserve_bytes: 50_000, ..SMALL };

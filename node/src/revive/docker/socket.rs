@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_is_wrong_is_told_with_what_helps() {
+    async fn errors_say_what_to_do() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("engine.sock");
         assert!(obstacle(&path).await.unwrap().contains("mount the engine's socket"));

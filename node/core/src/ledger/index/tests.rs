@@ -137,7 +137,7 @@ fn an_append_becomes_durable_or_is_gone() {
 }
 
 #[test]
-fn sources_are_told_of_the_meta_slot_only() {
+fn sources_are_listed_only_for_the_meta_slot() {
     let mut edge = EdgeIndex::default();
     take(&mut edge, &entry(1, 0b1), Location::Durable(record(0)));
     assert_eq!(edge.sources(0).count(), 0);

@@ -26,7 +26,7 @@ fn is_forbidden(
 }
 
 #[test]
-fn a_job_is_its_owners_and_admins_and_readers_look_at_it() {
+fn owners_and_admins_change_a_job_and_readers_only_look_at_it() {
     let (mut bench, job) = coordinator_of_a_job();
     let again = bench.core.facts.plan_of(job).unwrap().spec.clone();
     let stream = |request| ClientRequest::Stream(job, request);
@@ -77,7 +77,7 @@ fn a_job_is_its_owners_and_admins_and_readers_look_at_it() {
 }
 
 #[test]
-fn whoever_submits_a_job_owns_it_whatever_the_specification_says() {
+fn the_submitting_client_owns_a_job_whatever_the_specification_says() {
     let mut bench = Bench::new(1);
     let spec = JobSpec { owner: "root".into(), ..spec(&mut bench.core) };
     let job = spec.job;
@@ -89,7 +89,7 @@ fn whoever_submits_a_job_owns_it_whatever_the_specification_says() {
 }
 
 #[test]
-fn a_list_shows_clients_what_is_their_own() {
+fn a_listing_shows_a_client_only_its_own_jobs() {
     let (mut bench, _) = coordinator_of_a_job();
     for (ticket, name, role, jobs) in
         [(5, ME, Role::Client, 1), (6, "eve", Role::Client, 0), (7, "eve", Role::Reader, 1)]
@@ -175,7 +175,7 @@ fn batches_are_taken_from_the_owner_of_a_job_and_from_admins() {
 }
 
 #[test]
-fn a_revocation_is_on_two_disks_before_it_is_answered_and_all_hear_of_it() {
+fn a_revocation_is_sent_to_all_and_answered_once_it_is_on_two_disks() {
     let mut bench = Bench::new(1);
     let token = Token { id: 9, hash: [3; 32], name: "ci".into(), role: Role::Client, made_ms: 1 };
     bench.input(request_of(1, ClientRequest::Access(AccessRequest::Add(token.clone()))));
@@ -219,7 +219,7 @@ fn a_revocation_is_on_two_disks_before_it_is_answered_and_all_hear_of_it() {
 }
 
 #[test]
-fn a_token_that_there_never_was_is_not_revoked_and_one_that_is_may_be_again() {
+fn an_unknown_token_is_not_revoked_and_a_revoked_one_may_be_revoked_again() {
     let mut bench = Bench::alone(1);
     let mut answer = |request| {
         bench.replies.clear();
@@ -241,7 +241,7 @@ fn a_token_that_there_never_was_is_not_revoked_and_one_that_is_may_be_again() {
 
 /// Its queue is dropped while it is away, although its link may stay.
 #[test]
-fn who_was_away_hears_of_revocations_and_members_when_it_is_back() {
+fn a_returning_member_receives_revocations_and_the_roster() {
     let mut bench = Bench::new(1);
     bench.sees(&["a", "b"]);
     bench.input(request_of(1, ClientRequest::Access(AccessRequest::Revoke(44))));

@@ -60,7 +60,7 @@ fn the_end_of_a_job_of_which_nothing_is_held_is_not_kept() {
 }
 
 #[test]
-fn who_still_speaks_of_batches_of_a_job_that_is_done_is_told_so() {
+fn a_peer_that_names_batches_of_a_job_that_is_done_receives_the_manifest() {
     let (mut bench, job) = holder();
     bench.hear_with("b", 1, PeerMessage::Ended { job }, end(job));
     bench.sync();

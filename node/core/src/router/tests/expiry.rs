@@ -236,7 +236,7 @@ fn a_member_agrees_once_it_is_written_down_and_takes_nothing_new_until_it_knows_
 }
 
 #[test]
-fn too_few_prove_nothing() {
+fn a_proof_with_too_few_members_is_refused() {
     let (mut bench, job) = old_job();
     let proof = |accepted: &[&str]| Forgotten {
         by: node("b"),
@@ -285,7 +285,7 @@ fn a_restart_puts_nothing_off_and_forgets_nothing_that_came_after() {
 }
 
 #[test]
-fn a_job_that_its_home_works_on_is_alive_however_long_that_takes() {
+fn a_job_does_not_expire_while_its_coordinator_works_on_it() {
     let (mut bench, job) = old_job();
     bench.core.facts.jobs.get_mut(job).unwrap().ends = vec![Some(0); 5];
     bench.core.on_admitted(job, 0);
@@ -380,7 +380,7 @@ fn a_deletion_that_too_few_have_on_disk_is_not_said_to_hold() {
 }
 
 #[test]
-fn who_is_to_keep_a_proof_says_so_once_it_is_on_disk() {
+fn a_member_confirms_a_tombstone_once_it_is_on_disk() {
     let (mut bench, job) = cancelled_job();
     let by = node("b");
     let accepted = vec![by, node("c")];
@@ -510,7 +510,7 @@ fn of_a_job_that_is_being_dropped_no_coordinator_says_that_it_has_not_ended() {
 }
 
 #[test]
-fn who_has_lost_its_log_does_not_say_that_a_job_is_over() {
+fn a_member_that_lost_its_log_does_not_agree_that_a_job_is_over() {
     let (mut bench, job) = old_job();
     bench.tick();
     let [number] = bench.proposals("b")[..] else { panic!("{:?}", bench.sent) };
@@ -539,7 +539,7 @@ fn who_has_lost_its_log_does_not_say_that_a_job_is_over() {
 
 /// `b` has the same log since `a` started. But it says that it began with an empty one.
 #[test]
-fn who_may_have_lost_its_log_says_so_and_its_silence_proves_nothing() {
+fn a_member_reports_a_lost_log_and_its_empty_answer_proves_nothing() {
     let mut bench = Bench::new(1);
     let ids = (1..).map(|last| JobId::v7(1_700_000_000_000, last));
     let is_mine = |job: &JobId| bench.core.facts.coordinator(*job) == node("a");

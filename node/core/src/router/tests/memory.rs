@@ -109,7 +109,7 @@ fn a_job_that_does_not_fit_beside_the_others_is_refused_with_the_numbers() {
 }
 
 #[test]
-fn clients_are_told_which_node_takes_no_batches_and_what_it_lacks() {
+fn the_status_names_the_node_that_takes_no_batches_and_what_it_lacks() {
     let (mut bench, job) = coordinator_of_a_job();
     bench.core.on_admitted(job, 0);
     let key = EntryKey { job, edge: Edge::table(0), number: 0 };

@@ -165,7 +165,7 @@ fn what_is_missing_is_asked_for_page_by_page_before_another_source_is() {
 }
 
 #[test]
-fn a_client_that_resumes_is_told_of_many_batches_in_several_answers() {
+fn a_resuming_client_receives_many_batches_in_several_answers() {
     let mut bench = Bench::new(1);
     let spec = spec(&mut bench.core);
     let job = spec.job;

@@ -142,7 +142,7 @@ fn a_draining_node_leaves_after_every_owner_confirmed() {
 }
 
 #[test]
-fn a_home_that_stood_still_asks_the_others_before_it_answers() {
+fn a_coordinator_that_stood_still_asks_the_others_before_it_answers() {
     let (mut bench, job) = coordinator_of_a_job();
     bench.now += Duration::from_millis(400);
     bench.input(Input::Tick);

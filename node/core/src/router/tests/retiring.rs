@@ -72,7 +72,7 @@ fn refusals(bench: &mut Bench) -> Vec<NotStored> {
 }
 
 #[test]
-fn who_has_promised_takes_no_revision_of_old_windows_and_says_what_it_has() {
+fn after_a_promise_a_member_refuses_revisions_of_old_windows_and_reports_its_batches() {
     let mut bench = Bench::new(1);
     bench.hear_with("b", 0, PeerMessage::Store, published(0, 10_000));
     bench.sent.clear();
@@ -108,7 +108,7 @@ fn who_has_promised_takes_no_revision_of_old_windows_and_says_what_it_has() {
 /// Seed 100212981: a node that had just joined coordinated the stream, and accepted a publisher with
 /// a generation whose publishers had all left. Its batches were refused, and no node noticed it.
 #[test]
-fn who_wants_the_job_log_hears_first_what_was_promised() {
+fn a_peer_that_fetches_the_job_log_receives_the_promises_first() {
     let mut bench = Bench::new(1);
     bench.hear_with("b", 0, PeerMessage::Store, opening(2));
     bench.sync();
@@ -268,7 +268,7 @@ fn retired_batches_go_once_that_is_on_disk_and_count_as_held() {
 }
 
 #[test]
-fn who_has_promised_takes_no_new_batch_of_a_publisher_that_is_to_be_sealed() {
+fn after_a_promise_a_member_refuses_new_batches_of_a_publisher_that_is_to_be_sealed() {
     let mut bench = Bench::new(1);
     bench.hear_with("b", 0, PeerMessage::Store, batch(4));
     bench.sent.clear();

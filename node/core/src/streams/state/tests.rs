@@ -74,7 +74,7 @@ fn a_window_waits_for_the_slowest_publisher_that_is_not_silent() {
 }
 
 #[test]
-fn who_imports_old_data_or_has_ended_holds_nobody_back() {
+fn backfills_and_ended_publishers_hold_no_window_back() {
     let (a, b) = (publisher("a", false), publisher("b", true));
     let (log, plan) = (log(&[a.clone(), b.clone()]), plan());
     let mut state = State::default();
@@ -199,7 +199,7 @@ fn the_oldest_windows_go_when_events_have_more_bytes_than_are_kept() {
 }
 
 #[test]
-fn who_begins_with_a_checkpoint_knows_what_others_know_who_read_everything() {
+fn the_state_from_a_checkpoint_equals_the_state_from_all_entries() {
     let (a, plan) = (publisher("a", false), short_plan());
     let log = log(std::slice::from_ref(&a));
     let edge = Edge::output("n".parse().unwrap(), 1);
