@@ -1,5 +1,5 @@
 //! The outbox: the messages, tasks and effects that components request, and the source of fresh
-//! numbers. The router carries the requests out in order, after each call of a component.
+//! numbers. The router carries the requests out in order, at the latest when an input or a message is handled.
 
 use std::collections::VecDeque;
 

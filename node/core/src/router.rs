@@ -3,6 +3,9 @@
 //! [`Core`] owns the facts, the components and the outbox. A component gets one event with `&Facts` and
 //! `&mut Outbox`, and returns what concerns other components. So every flow stands in one function,
 //! from top to bottom, and only the router changes the facts.
+//!
+//! A function here has at most 25 lines. Only tables are longer: one `match` with a short arm for each input.
+//! This file has the table of inputs, `messages` that of messages, and the other files have the flows by topic.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -39,6 +42,7 @@ use crate::transfer::Transfers;
 mod access;
 mod carry_out;
 mod completing;
+mod copies;
 mod entries;
 mod forgetting;
 mod inspect;
@@ -51,6 +55,7 @@ mod retiring;
 mod streams;
 #[cfg(test)]
 mod tests;
+mod work;
 
 use restoring::Restoring;
 

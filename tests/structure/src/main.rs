@@ -4,6 +4,7 @@
 //!   folder's file re-exports counts as an import of the file that defines it;
 //! - in the core: a component that names another component or the router, and `&mut Facts` outside
 //!   the router;
+//! - in the router: a function of more than 25 lines, or a long arm in one of its tables;
 //! - a message that docs/protocol.md does not describe, or that has no sample;
 //! - a file of tests that is part of no test program.
 //!
@@ -16,6 +17,7 @@ use anyhow::{Context, Result};
 
 mod circles;
 mod core;
+mod flows;
 mod messages;
 mod modules;
 mod paths;
@@ -36,6 +38,7 @@ fn main() -> Result<ExitCode> {
         }
         if name == "cortado-core" {
             wrong.extend(core::wrong(&tree, &imports));
+            wrong.extend(flows::wrong(&tree));
         }
     }
     for line in &wrong {

@@ -27,4 +27,12 @@ impl Core {
             self.facts.ledger.store(&self.facts.config, &mut self.out, offered);
         }
     }
+
+    /// A holder asks whether jobs are done, and which windows of streams are retired.
+    pub(super) fn on_have_ended(&mut self, from: NodeId, jobs: Vec<JobId>) {
+        for job in jobs {
+            self.notices(from, job).ended();
+            self.notices(from, job).retired();
+        }
+    }
 }

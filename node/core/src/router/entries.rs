@@ -1,13 +1,12 @@
-//! Entries: from a batch to W logs, into this node's log, and between nodes.
+//! Entries: from a batch to W logs, and into this node's log.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::{MapError, Mapped};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::peer::{EdgeCoverage, NotStored, PeerMessage};
+use cortado_protocol::peer::{NotStored, PeerMessage};
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, SlotSet};
 
 use super::Core;
@@ -15,10 +14,9 @@ use crate::effect::{Effect, StateFile};
 use crate::facts::Facts;
 use crate::job::job_entry;
 use crate::ledger::{Durable, Taken};
-use crate::purpose::{Fetch, Mapping};
+use crate::purpose::Mapping;
 use crate::record::{MovedRecord, RecordRef};
 use crate::replicate::{Asker, Failed};
-use crate::task::TaskOutput;
 use crate::{intake, mapper};
 
 impl Core {
@@ -164,6 +162,14 @@ impl Core {
         }
     }
 
+    /// A node refuses an entry. Coordinators note the reason first: the failure makes them answer clients.
+    pub(super) fn on_not_stored(&mut self, from: NodeId, key: EntryKey, reason: NotStored) {
+        self.coordination.lacks_room(self.facts.now, key.job, (from, reason));
+        self.streams.lacks_room(self.facts.now, key, (from, reason));
+        let failed = self.replicator.on_not_stored(&mut self.out, from, key, reason);
+        self.entry_failed(failed);
+    }
+
     /// An entry is on W nodes. It is this node's `own` if it wrote it as a coordinator.
     fn on_acknowledged(&mut self, entry: &Entry, own: bool) {
         let key = entry.head.key;
@@ -222,80 +228,5 @@ impl Core {
         self.streams.entry_failed(&self.facts, key, &error);
         let next = self.coordination.entry_failed(&self.facts, key, &error);
         self.lead_coordination(next);
-    }
-
-    /// A peer wants entries.
-    pub(super) fn on_fetch(&mut self, fetch: Fetch, wanted: &[EdgeCoverage], urgent: bool) {
-        if self.notices(fetch.from, fetch.job).forgotten() {
-            return fetch.end(&self.facts, &mut self.out, None);
-        }
-        self.notices(fetch.from, fetch.job).before_fetch(wanted);
-        self.transfers.fetch(&self.facts, fetch, wanted, urgent);
-        self.serve(fetch.from);
-    }
-
-    /// Continues a peer's fetches, as far as its link has room.
-    pub(super) fn serve(&mut self, peer: NodeId) {
-        let room = self.links.room(peer);
-        for fetch in self.transfers.serve(&self.facts, &mut self.out, (peer, room)) {
-            let idle_ms = self.idle_ms(fetch.job);
-            fetch.end(&self.facts, &mut self.out, idle_ms);
-        }
-    }
-
-    /// Entries for a peer's fetch were read. The bytes that are sent take their room before more is
-    /// read.
-    pub(super) fn on_read(&mut self, fetch: Fetch, output: TaskOutput) {
-        let room = self.links.room(fetch.from);
-        self.transfers.send(&mut self.out, fetch, output, room);
-        self.carry_out();
-        self.serve(fetch.from);
-    }
-
-    /// A peer has sent what it had. One of three components had asked for it.
-    pub(super) fn on_fetched(
-        &mut self,
-        from: NodeId,
-        job: JobId,
-        round: u64,
-        idle: Option<Duration>,
-    ) {
-        if let Some(idle) = idle {
-            self.job_was_idle(job, idle);
-        }
-        if self.slot_tasks.fetched(&self.facts, &mut self.out, from, round) {
-            return;
-        }
-        match self.answers.fetched(&self.facts, &mut self.out, (from, idle.is_some()), job, round) {
-            Some(next) => self.lead_answers(next),
-            None => self.handoff.on_fetched(&self.facts, &mut self.out, job, round),
-        }
-    }
-
-    /// Owners have confirmed what they hold: this node drops copies that it does not own, or
-    /// leaves.
-    pub(super) fn release(&mut self, job: JobId, released: Option<SlotSet>) {
-        let Some(slots) = released else { return };
-        if !slots.is_empty() {
-            self.facts.ledger.job_mut(job).drop_slots(slots);
-        }
-        self.check_drained();
-    }
-
-    pub(super) fn start_draining(&mut self) {
-        self.handoff.drain(&mut self.out);
-        self.check_drained();
-    }
-
-    /// This node leaves once the others have everything and have acknowledged its last messages. So
-    /// the outbox is carried out first.
-    pub(super) fn check_drained(&mut self) {
-        let replicating = self.replicator.is_busy();
-        if self.handoff.is_drained(&self.facts, replicating, &mut self.out) {
-            self.carry_out();
-            let mut peers = self.facts.members.reachable.iter();
-            let heard = peers.all(|peer| self.links.oldest_unacknowledged(*peer).is_none());
-            self.handoff.leave(&self.facts, heard, &mut self.out);
-        }
     }
 }

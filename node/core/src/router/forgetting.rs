@@ -93,6 +93,13 @@ impl Core {
         }
     }
 
+    /// A holder asks which of its jobs are forgotten.
+    pub(super) fn on_have_forgotten(&mut self, from: NodeId, jobs: Vec<JobId>) {
+        for job in jobs {
+            self.notices(from, job).forgotten();
+        }
+    }
+
     /// The version of a file with this ticket, or a newer one, is on disk: carries out the actions
     /// that waited for it.
     pub(super) fn on_saved(&mut self, ticket: u64) {
@@ -101,21 +108,8 @@ impl Core {
 
     fn follow(&mut self, then: Then) {
         match then {
-            Then::Agree { job, by, number } => {
-                if self.facts.jobs.agreed_durably(job, by, number) {
-                    let agreed = Agreement { job, by, number, durable: true };
-                    expiry::say_agreed(&self.facts, &mut self.out, agreed);
-                }
-            }
-            Then::Forget(job) => {
-                let proof = self.expiry.take_decided(job);
-                if let Some(proof) = proof.filter(|_| !self.is_forgotten(job)) {
-                    self.forget(job, proof.clone());
-                    let told = PeerMessage::Forgotten { job, proof };
-                    self.out.send_to_all(self.facts.others(), &told);
-                }
-                self.drop_records(job);
-            }
+            Then::Agree { job, by, number } => self.agreement_saved(job, by, number),
+            Then::Forget(job) => self.tombstone_saved(job),
             Then::DropRecords(job) => self.drop_records(job),
             Then::SayRetiring { job, to } => {
                 let replicating = self.replicator.of_job(job);
@@ -129,6 +123,25 @@ impl Core {
             Then::TellRoster => self.tell_roster(),
             Then::SayKept { to, number } => self.out.send(to, PeerMessage::Kept { number }),
         }
+    }
+
+    /// An agreement is on disk. The proposer receives it, unless the proposal was withdrawn meanwhile.
+    fn agreement_saved(&mut self, job: JobId, by: NodeId, number: u64) {
+        if self.facts.jobs.agreed_durably(job, by, number) {
+            let agreed = Agreement { job, by, number, durable: true };
+            expiry::say_agreed(&self.facts, &mut self.out, agreed);
+        }
+    }
+
+    /// The proof for a proposal of this node is on disk. Only now do the others receive it, so that a crash can't
+    /// take it back.
+    fn tombstone_saved(&mut self, job: JobId) {
+        let proof = self.expiry.take_decided(job);
+        if let Some(proof) = proof.filter(|_| !self.is_forgotten(job)) {
+            self.forget(job, proof.clone());
+            self.out.send_to_all(self.facts.others(), &PeerMessage::Forgotten { job, proof });
+        }
+        self.drop_records(job);
     }
 
     /// Sends a fact to all members. These clients are answered once enough members have it on disk.

@@ -33,13 +33,7 @@ impl Core {
                     self.facts.ledger.forget(job, proof);
                 }
             }
-            StateFile::Expiry => {
-                let ExpiryFile { agreed, idle } = frame::from_postcard(bytes)?;
-                for (job, by, number) in agreed {
-                    self.facts.jobs.agree(job, by, number, true);
-                }
-                self.restoring.idle = idle.into_iter().map(|idle| (idle.job, idle)).collect();
-            }
+            StateFile::Expiry => self.restore_expiry(frame::from_postcard(bytes)?),
             StateFile::Members => self.facts.roster = Roster::decode(bytes)?,
             StateFile::Peers => self.facts.peers = Peers::decode(bytes)?,
             StateFile::Access => self.facts.access = frame::from_postcard(bytes)?,
@@ -52,6 +46,13 @@ impl Core {
             }
         }
         Ok(())
+    }
+
+    fn restore_expiry(&mut self, ExpiryFile { agreed, idle }: ExpiryFile) {
+        for (job, by, number) in agreed {
+            self.facts.jobs.agree(job, by, number, true);
+        }
+        self.restoring.idle = idle.into_iter().map(|idle| (idle.job, idle)).collect();
     }
 
     /// Restores a record of this node's own log. Call this in log order, before the first input,

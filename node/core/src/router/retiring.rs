@@ -49,15 +49,13 @@ impl Core {
         (round, held): (u64, Vec<EdgeCoverage>),
     ) {
         self.streams.on_frozen(from, job, (round, held));
-        let next = self.streams.drive(&self.facts, &mut self.out, job);
-        self.lead_streams(next);
+        self.drive_stream(job);
     }
 
     /// A member has promised what this node asked for.
     pub(super) fn on_retiring(&mut self, from: NodeId, job: JobId, promised: &Promised) {
         self.streams.on_retiring(from, job, promised);
-        let next = self.streams.drive(&self.facts, &mut self.out, job);
-        self.lead_streams(next);
+        self.drive_stream(job);
     }
 
     /// Windows are retired. Their batches are dropped once that is on disk.
@@ -78,8 +76,7 @@ impl Core {
         // Work that waited for retired batches does not need them any more.
         self.slot_tasks.after_append(&self.facts, &mut self.out, job);
         self.handoff.go_on_fetching(&self.facts, &mut self.out, job);
-        let next = self.streams.drive(&self.facts, &mut self.out, job);
-        self.lead_streams(next);
+        self.drive_stream(job);
     }
 
     /// Drops the entries of the job log about publishers that are over.

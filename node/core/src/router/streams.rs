@@ -1,7 +1,7 @@
 //! Streams: their coordinator, and the clients that ask about them.
 
 use cortado_protocol::stream::StreamRequest;
-use cortado_protocol::{JobId, SlotSet};
+use cortado_protocol::{Coverage, Edge, JobId, SlotSet};
 
 use super::Core;
 use crate::answers::answer;
@@ -41,11 +41,22 @@ impl Core {
         }
     }
 
+    /// A mapper reports batches of a stream that are on W nodes.
+    pub(super) fn on_committed(&mut self, job: JobId, batches: Vec<(Edge, Coverage)>) {
+        let next = self.streams.on_committed(&self.facts, &mut self.out, job, batches);
+        self.lead_streams(next);
+    }
+
+    /// Performs the steps of a stream that are possible now.
+    pub(super) fn drive_stream(&mut self, job: JobId) {
+        let next = self.streams.drive(&self.facts, &mut self.out, job);
+        self.lead_streams(next);
+    }
+
     /// An attempt to deliver a row to a webhook has ended.
     pub(super) fn on_delivered(&mut self, of: (JobId, u64), result: Result<(), String>) {
         self.streams.on_delivered(&self.facts, &mut self.out, of, result);
-        let next = self.streams.drive(&self.facts, &mut self.out, of.0);
-        self.lead_streams(next);
+        self.drive_stream(of.0);
     }
 
     /// Whether a coordinator here works on a job: then the job is alive, however long the work

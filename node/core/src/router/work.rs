@@ -1,0 +1,108 @@
+//! Work: requests to the owners of slots, their answers, and the outputs of tasks.
+//!
+//! An answer goes to the coordination of jobs and to that of streams. Each ignores attempts that it did not start.
+
+use bytes::Bytes;
+use cortado_protocol::peer::{EdgeCoverage, Work};
+use cortado_protocol::{JobId, Slot, SlotSet};
+
+use super::Core;
+use crate::answers::{self, answer};
+use crate::purpose::{Purpose, WorkKey};
+use crate::slot_tasks::{self, Wanted};
+use crate::task::TaskOutput;
+
+impl Core {
+    /// A coordinator requests work on slots. If the batches are dropped, it receives the reason instead.
+    pub(super) fn on_work(
+        &mut self,
+        key: WorkKey,
+        (job, slots): (JobId, SlotSet),
+        work: Work,
+        input: (&[u64], &Bytes),
+    ) {
+        let mut notices = self.notices(key.0, job);
+        let is_over = match work {
+            Work::Events | Work::Complete => notices.forgotten(),
+            Work::Fold | Work::Lookup { .. } | Work::Windows => notices.ended(),
+        };
+        if !is_over && let Some((kind, needs)) = slot_tasks::wanted_of(key.0, work, input) {
+            self.start_work(key, Wanted { job, slots, needs, kind });
+        }
+    }
+
+    /// An owner sends a part of a slot's output.
+    pub(super) fn on_output(&mut self, of: (JobId, u64, Slot), part: (u32, u32), bytes: &Bytes) {
+        let next = self.coordination.on_output(&self.facts, &mut self.out, of, part, bytes);
+        self.lead_coordination(next);
+        let next = self.streams.on_output(&self.facts, &mut self.out, of, part, bytes);
+        self.lead_streams(next);
+    }
+
+    /// An owner lacks batches that no other node has sent it.
+    pub(super) fn on_incomplete(&mut self, job: JobId, attempt: u64, missing: &[EdgeCoverage]) {
+        let next =
+            self.coordination.on_incomplete(&self.facts, &mut self.out, job, attempt, missing);
+        self.lead_coordination(next);
+        self.streams.on_incomplete(&self.facts, &mut self.out, (job, attempt), missing);
+    }
+
+    /// An owner could not do its work.
+    pub(super) fn on_work_failed(&mut self, job: JobId, attempt: u64, message: String) {
+        self.streams.on_work_failed(&self.facts, &mut self.out, (job, attempt), &message);
+        let next = self.coordination.on_work_failed(&self.facts, job, attempt, message);
+        self.lead_coordination(next);
+    }
+
+    pub(crate) fn start_work(&mut self, key: WorkKey, wanted: Wanted) {
+        let losses = self.links.losses(key.0);
+        self.slot_tasks.start(&self.facts, &mut self.out, key, wanted, losses);
+    }
+
+    /// Passes a task's output to the component that requested it. Records that the task could not read
+    /// count as missing from now on.
+    pub(super) fn on_task_done(&mut self, id: u64, output: TaskOutput) {
+        let Some(purpose) = self.tasks.remove(&id) else { return };
+        if let TaskOutput::Unreadable(entries) = &output {
+            self.facts.ledger.unreadable(entries);
+        }
+        self.lead_output(purpose, output);
+    }
+
+    fn lead_output(&mut self, purpose: Purpose, output: TaskOutput) {
+        match purpose {
+            Purpose::Map(mapping) => match output {
+                TaskOutput::Mapped(mapped) => self.on_mapped(mapping, mapped),
+                other => tracing::error!(?other, "mapping gave something else"),
+            },
+            Purpose::Work(key) => {
+                let losses = self.links.losses(key.0);
+                self.slot_tasks.on_task(&self.facts, &mut self.out, key, losses, output);
+            }
+            Purpose::Coordinate(job) => {
+                let next = self.coordination.on_task(&self.facts, &mut self.out, job, output);
+                self.lead_coordination(next);
+            }
+            Purpose::Fetch(fetch) => self.on_read(fetch, output),
+            Purpose::Chunk(origin) => answers::on_chunk(&mut self.out, origin, output),
+            Purpose::Spec(origin) => answers::on_spec(&mut self.out, origin, output),
+            Purpose::Rejects(origin) => answers::on_rejects(&mut self.out, origin, output),
+            Purpose::StreamSummary(origin) => {
+                answers::on_stream_summary(&mut self.out, origin, output);
+            }
+            Purpose::Rows(origin) => answers::on_rows(&mut self.out, origin, output),
+            Purpose::Deliver(job, webhook) => {
+                let of = (job, webhook);
+                self.streams.on_delivery_rows(&self.facts, &mut self.out, of, output);
+            }
+            Purpose::DeliverAgain(origin, job) => {
+                let response = self.streams.on_row_again(&self.facts, &mut self.out, job, output);
+                answer(&mut self.out, origin, response);
+            }
+            Purpose::Stream(job) => {
+                let next = self.streams.on_task(&self.facts, &mut self.out, job, output);
+                self.lead_streams(next);
+            }
+        }
+    }
+}
