@@ -103,13 +103,13 @@ impl Log {
         Ok(Some(Collected { segment, moved }))
     }
 
-    /// The live records of a sealed segment, and how long their heads are.
-    fn live_records(&self, segment: u32) -> io::Result<Vec<(RecordRef, u32)>> {
+    /// The live records of a sealed segment, with their heads.
+    fn live_records(&self, segment: u32) -> io::Result<Vec<(RecordRef, Bytes)>> {
         let mut live = Vec::new();
         if let Some(footer) = self.reader().footer(segment)? {
             let records =
                 footer.records().filter(|listed| self.segments.is_live(listed.meta.group));
-            live.extend(records.map(|listed| (listed.record, listed.head.len() as u32)));
+            live.extend(records.map(|listed| (listed.record, footer.share(&listed))));
             return Ok(live);
         }
         let len = len_of(&*self.storage, &segment_name(segment))?.ok_or(io::ErrorKind::NotFound)?;
@@ -118,14 +118,14 @@ impl Log {
         while let Some(found) = scanner.search(from, |_| true)? {
             from = found.end();
             if self.segments.is_live(found.header.meta.group) {
-                live.push((found.record(segment), found.header.head));
+                live.push((found.record(segment), Bytes::copy_from_slice(scanner.head(&found))));
             }
         }
         Ok(live)
     }
 
     /// Copies a record to the end of the log, unless the record can't be read.
-    fn copy(&mut self, from: RecordRef, head: u32) -> Result<Option<Moved>, AppendError> {
+    fn copy(&mut self, from: RecordRef, head: Bytes) -> Result<Option<Moved>, AppendError> {
         let (meta, payload) = match self.reader().read(from) {
             Ok(read) => read,
             Err(error) => {
@@ -133,10 +133,9 @@ impl Log {
                 return Ok(None);
             }
         };
-        let (head, rest) = payload.split_at((head as usize).min(payload.len()));
-        let to = self.append_reserved(meta.kind, meta.group, meta.wall_ms, &[head, rest])?;
-        // A slice would keep the whole payload in memory.
-        Ok(Some(Moved { from, to, kind: meta.kind, head: Bytes::copy_from_slice(head) }))
+        let (first, rest) = payload.split_at(head.len().min(payload.len()));
+        let to = self.append_reserved(meta.kind, meta.group, meta.wall_ms, &[first, rest])?;
+        Ok(Some(Moved { from, to, kind: meta.kind, head }))
     }
 
     /// Deletes a segment whose records were copied. The caller does not read it any more.

@@ -42,7 +42,8 @@ pub enum Committed<T> {
         error: AppendError,
     },
     /// Records of a segment were copied to the end of the log. The caller answers with
-    /// [`CommitQueue::try_release`] when it does not read the segment any more.
+    /// [`CommitQueue::try_release`] when it does not read the segment any more. No space is
+    /// reclaimed until then.
     Collected(Collected),
     /// The log failed: the last report of this committer. Nothing that is unreported is durable;
     /// the process has to end.
@@ -198,7 +199,10 @@ fn run<T>(
             meter.note(began.elapsed(), group.len(), bytes);
             group.drain(..).for_each(&mut on_done);
             forgotten.drain(..).try_for_each(|group| log.forget(group))?;
-            released.drain(..).try_for_each(|segment| log.release(segment))?;
+            for segment in released.drain(..) {
+                log.release(segment)?;
+                schedule.released(segment);
+            }
             schedule.note(&log, Instant::now(), bytes > 0);
             if let Some(collected) = schedule.step(&mut log, Instant::now())? {
                 on_done(Committed::Collected(collected));

@@ -104,7 +104,7 @@ impl Current {
             return Err(error);
         }
         let name = segment_name(segment);
-        let (end, footer) = (DATA_START, Builder::default());
+        let (end, footer) = (DATA_START, Builder::of_segment(capacity));
         Ok(Prepared(Self { segment, name, end, capacity, first_sequence, footer, exists: true }))
     }
 }

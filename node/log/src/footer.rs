@@ -17,6 +17,7 @@
 use std::io;
 use std::ops::Range;
 
+use bytes::Bytes;
 use crc32fast::Hasher;
 
 use crate::format::{
@@ -39,6 +40,12 @@ pub(crate) struct Builder {
 }
 
 impl Builder {
+    /// The footer of a segment of this size. Its memory is taken at once: a buffer that doubles leaves as much
+    /// again with the allocator.
+    pub(crate) fn of_segment(bytes: u32) -> Self {
+        Self { bytes: Vec::with_capacity(FOOTER_BYTES.min(bytes as usize)), entries: 0 }
+    }
+
     /// Adds a record. `head` is the part of its payload that a start delivers.
     pub(crate) fn add(&mut self, record: RecordRef, meta: &RecordMeta, head: &[u8]) {
         self.bytes.extend_from_slice(&record.offset.to_le_bytes());
@@ -99,7 +106,7 @@ impl Of {
 #[derive(Debug)]
 pub(crate) struct Footer {
     of: Of,
-    bytes: Vec<u8>,
+    bytes: Bytes,
     entries: u32,
     /// Where it begins, and the segment's records end.
     pub(crate) start: u32,
@@ -132,7 +139,7 @@ impl Footer {
         if read < all.len() || u32_at(&trailer, 28) != of.crc(&all, &trailer) {
             return Ok(None);
         }
-        let footer = Self { of, bytes: all, entries, start };
+        let footer = Self { of, bytes: all.into(), entries, start };
         Ok(footer.is_sound().then_some(footer))
     }
 
@@ -174,6 +181,11 @@ impl Footer {
             (at, sequence) = (next, sequence + 1);
             Some(Listed { record, meta, head: &self.bytes[head] })
         })
+    }
+
+    /// The head of one of its records, without a copy. It keeps the footer in memory.
+    pub(crate) fn share(&self, listed: &Listed<'_>) -> Bytes {
+        self.bytes.slice_ref(listed.head)
     }
 
     /// The segment it is of.

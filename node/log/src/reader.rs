@@ -45,7 +45,7 @@ impl LogReader {
     pub fn listed(&self, segment: u32) -> io::Result<Vec<(RecordRef, Bytes)>> {
         let listed = self.footer(segment)?.map(|footer| {
             let records = footer.records();
-            records.map(|one| (one.record, Bytes::copy_from_slice(one.head))).collect()
+            records.map(|one| (one.record, footer.share(&one))).collect()
         });
         Ok(listed.unwrap_or_default())
     }

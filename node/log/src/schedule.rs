@@ -1,4 +1,7 @@
 //! When the committer reclaims space: soon after a forget, and more thoroughly once the log is idle.
+//!
+//! The next segment is copied only when the caller has released the last one. Otherwise reports would pile up
+//! in memory, and copies on the disk, while the caller is busy.
 
 use std::time::{Duration, Instant};
 
@@ -17,12 +20,19 @@ const IDLE_AFTER: Duration = Duration::from_secs(5);
 pub(crate) struct Schedule {
     collect_at: Option<Instant>,
     idle_at: Option<Instant>,
+    /// The segment that was copied last, until it is released.
+    copied: Option<u32>,
 }
 
 impl Schedule {
     /// When [`Self::step`] is due.
     pub(crate) fn next(&self) -> Option<Instant> {
-        self.collect_at.or(self.idle_at)
+        self.collect_at.or(self.idle_at).filter(|_| self.copied.is_none())
+    }
+
+    /// The caller does not read this segment any more.
+    pub(crate) fn released(&mut self, segment: u32) {
+        self.copied.take_if(|copied| *copied == segment);
     }
 
     /// Call it at the start and after each group of requests.
@@ -35,7 +45,7 @@ impl Schedule {
         }
     }
 
-    /// Copies one segment, if that is due. Then the next step is due at once.
+    /// Copies one segment, if that is due. The next step is due as soon as that segment is released.
     pub(crate) fn step(
         &mut self,
         log: &mut Log,
@@ -49,6 +59,37 @@ impl Schedule {
             None => (&mut self.idle_at, log.collect_idle()?),
         };
         *due = collected.is_some().then_some(now);
+        self.copied = collected.as_ref().map(|collected| collected.segment);
         Ok(collected)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::log::LogConfig;
+    use crate::mem::MemStorage;
+
+    #[test]
+    fn the_next_segment_is_copied_only_after_the_release_of_the_last_one() {
+        let config = LogConfig { first_segment_bytes: 8192, segment_bytes: 8192, reserve_bytes: 0 };
+        let storage = Arc::new(MemStorage::new());
+        let (mut log, _) = Log::open(storage, config, 1, &mut |_, _, _| ()).unwrap();
+        for _ in 0..20 {
+            log.append(1, 1, 0, &[b"kept"]).unwrap();
+            log.append(1, 2, 0, &[&[], &[7; 900]]).unwrap();
+        }
+        log.sync().unwrap();
+        log.forget(2).unwrap();
+        let (mut schedule, start) = (Schedule::default(), Instant::now());
+        schedule.note(&log, start, false);
+        let now = start + IDLE_AFTER;
+        let first = schedule.step(&mut log, now).unwrap().unwrap().segment;
+        schedule.released(first + 1);
+        assert_eq!((schedule.next(), schedule.step(&mut log, now).unwrap()), (None, None));
+        schedule.released(first);
+        assert_eq!(schedule.step(&mut log, now).unwrap().unwrap().segment, first + 1);
     }
 }
