@@ -332,7 +332,7 @@ impl Facts {
 
     /// Which batches of a publisher count, if it was sealed.
     pub(crate) fn seal(&self, job: JobId, edge: Edge) -> Option<&Seal> {
-        self.jobs.get(job)?.stream.seals.get(&edge)
+        self.jobs.get(job)?.stream().seals.get(&edge)
     }
 
     /// Removes the batches of an edge that a seal has declared void.

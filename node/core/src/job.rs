@@ -2,7 +2,7 @@
 //! time of the last sign of life.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use cortado_engine::{Layout, Plan};
@@ -222,8 +222,8 @@ pub(crate) struct JobLog {
     is_done: bool,
     /// The ends of nodes' processes that it is likely to have caused.
     pub(crate) blame: Blame,
-    /// What a stream's own entries say.
-    pub(crate) stream: StreamLog,
+    /// What a stream's own entries say. Other jobs spend no memory on it.
+    stream: Option<Box<StreamLog>>,
     /// The last sign of life.
     pub(crate) life: Life,
     /// Segment and offset of its newest record here.
@@ -236,6 +236,17 @@ impl JobLog {
     /// A job of which only a sign of life is known.
     pub(crate) fn seen(life: Life) -> Self {
         Self { life, ..Self::default() }
+    }
+
+    /// What a stream's own entries say; nothing for other jobs.
+    pub(crate) fn stream(&self) -> &StreamLog {
+        static EMPTY: LazyLock<StreamLog> = LazyLock::new(StreamLog::default);
+        self.stream.as_deref().unwrap_or(&EMPTY)
+    }
+
+    /// The same, to be changed.
+    pub(crate) fn stream_mut(&mut self) -> &mut StreamLog {
+        self.stream.get_or_insert_default()
     }
 
     /// Estimated memory of its specification, in bytes.
@@ -267,15 +278,15 @@ impl JobLog {
             }
             JobEntry::Cancel => self.cancelled = true,
             JobEntry::Crash(crash) => self.blame.add(crash),
-            JobEntry::Stop => self.stream.stopping = true,
+            JobEntry::Stop => self.stream_mut().stopping = true,
             JobEntry::Schemas { set, files } => {
-                self.stream.schemas.entry(set).or_insert(files);
+                self.stream_mut().schemas.entry(set).or_insert(files);
             }
             JobEntry::Publisher(publisher) => {
-                self.stream.publishers.entry(publisher.edge()).or_insert(publisher);
+                self.stream_mut().publishers.entry(publisher.edge()).or_insert(publisher);
             }
             JobEntry::Seal { edge, seal } => {
-                self.stream.seals.entry(edge).or_insert(seal);
+                self.stream_mut().seals.entry(edge).or_insert(seal);
             }
             JobEntry::Manifest(manifest) => {
                 self.manifest = Some(Packed::new(&manifest));

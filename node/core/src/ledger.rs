@@ -243,7 +243,7 @@ impl Ledger {
         if let Comparison::New(fresh) = edge.compare(head) {
             edge.insert(&head.restrict(fresh), Location::Durable(record));
         }
-        edge.log(number);
+        edge.log(&head.key);
         None
     }
 
@@ -351,7 +351,7 @@ impl Ledger {
             Comparison::Conflict(slot) => {
                 tracing::error!(?key, ?slot, %from, "two different entries under one number; both kept");
                 // Logged but not indexed: kept for inspection, and never counted.
-                self.edge_of(key).log(key.number);
+                self.edge_of(key).log(&key);
                 log(out, &key, false, bytes);
                 out.send(from, PeerMessage::NotStored { key, reason: NotStored::Conflict });
                 return Taken::Nothing;

@@ -68,7 +68,7 @@ impl Notices<'_> {
         }
         // The log says which publishers are sealed.
         let log = facts.jobs.get(job);
-        let is_sealed = |edge: &Edge| log.is_some_and(|log| log.stream.seals.contains_key(edge));
+        let is_sealed = |edge: &Edge| log.is_some_and(|log| log.stream().seals.contains_key(edge));
         for edge in facts.retention.frozen(job).filter(|edge| !is_sealed(edge)) {
             self.send(PeerMessage::Freeze { job, edge, from: 0, round: 0 });
         }

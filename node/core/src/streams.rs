@@ -134,7 +134,7 @@ impl Streams {
             Stream::new(now, edge, (Arc::clone(plan), slots), span)
         });
         let _within = stream.span.clone().entered();
-        stream.state.expect(now, &log.stream);
+        stream.state.expect(now, log.stream());
         if now < stream.resume_at {
             return Next::Nothing;
         }
@@ -346,7 +346,7 @@ impl Streams {
         match output {
             TaskOutput::Stream(StreamOutput::Summaries(briefs)) => {
                 let drop_late = facts.config.planted == Some(PlantedBug::DropLate);
-                let log = facts.jobs.get(job).map(|log| &log.stream);
+                let log = facts.jobs.get(job).map(|log| log.stream());
                 let seals = log.map(|log| &log.seals);
                 stream.state.read((facts.now, drop_late), &stream.plan, briefs, seals);
                 if let Some(log) = log {
@@ -487,7 +487,7 @@ impl Stream {
         if let Some(next) = self.seal(facts, out, (job, log), reads) {
             return next;
         }
-        let (watermark, frozen) = self.note_closable(facts, job, &log.stream);
+        let (watermark, frozen) = self.note_closable(facts, job, log.stream());
         if let Some(round) = self.state.next_round(&self.plan, watermark, frozen) {
             if round.wanted.windows.is_empty() {
                 return self.publish(facts, out, job, round, Vec::new());
@@ -498,11 +498,11 @@ impl Stream {
             self.step = Step::Fold { slots, then: Folded::Round(round) };
             return Next::Nothing;
         }
-        if let Some(late) = self.state.next_late(&log.stream) {
+        if let Some(late) = self.state.next_late(log.stream()) {
             self.read_late(facts, out, job, late);
             return Next::Nothing;
         }
-        let is_end = self.may_close(&log.stream);
+        let is_end = self.may_close(log.stream());
         if self.save_deliveries(facts, job, is_end) || self.retire(facts, out, (job, log)) {
             return Next::Nothing;
         }

@@ -90,7 +90,7 @@ impl Coordination {
             let place = if plan.stream.is_some() { Some(0) } else { round.place };
             match place {
                 Some(0) => {
-                    let schemas = facts.jobs.get(job).map(|log| &log.stream.schemas);
+                    let schemas = facts.jobs.get(job).map(|log| &log.stream().schemas);
                     let schemas: Vec<_> = schemas.into_iter().flatten().collect();
                     (Admission::Running, frame::to_postcard(&(&plan.spec, schemas)))
                 }

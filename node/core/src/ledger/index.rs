@@ -43,7 +43,7 @@ pub(crate) struct EdgeIndex {
     meta: Coverage,
     /// Batches below this number are retired: they count as held, but are dropped.
     floor: u64,
-    /// Groups of which the log has records, by number / 64.
+    /// Groups of which the log has records, by number / 64. Only edges of streams have such groups.
     logged: Coverage,
 }
 
@@ -58,7 +58,7 @@ impl EdgeIndex {
         self.chunks.shrink_to_fit();
         self.chunks.iter_mut().for_each(|(_, chunk)| chunk.shrink());
         // A clone has no spare capacity.
-        (self.meta, self.logged) = (self.meta.clone(), self.logged.clone());
+        self.meta = self.meta.clone();
     }
 
     /// The place of a number's chunk, or where it would be.
@@ -123,9 +123,11 @@ impl EdgeIndex {
         }
     }
 
-    /// A record of this number is in the log, or on its way there.
-    pub(crate) fn log(&mut self, number: u64) {
-        self.logged.insert(number / chunk::NUMBERS);
+    /// A record with this key is in the log, or on its way there.
+    pub(crate) fn log(&mut self, key: &EntryKey) {
+        if key.edge.is_of_stream() {
+            self.logged.insert(key.number / chunk::NUMBERS);
+        }
     }
 
     /// The first number of each group of which the log has records.
@@ -153,7 +155,7 @@ impl EdgeIndex {
     pub(crate) fn insert(&mut self, head: &EntryHead, place: Location) {
         debug_assert!(self.slots(head.key.number, false).and(head.slots).is_empty());
         let number = head.key.number;
-        self.log(number);
+        self.log(&head.key);
         let at = self.place(number).unwrap_or_else(|at| {
             self.chunks.insert(at, (number / chunk::NUMBERS, Chunk::default()));
             at

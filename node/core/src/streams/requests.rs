@@ -62,7 +62,7 @@ impl Streams {
                 return now(self.status(facts, job));
             }
             StreamRequest::Schemas => {
-                let newest = log.stream.schemas.last_key_value();
+                let newest = log.stream().schemas.last_key_value();
                 let none =
                     "the stream has no schema set yet: `cortado events reload` puts one in force";
                 return now(newest.map_or_else(
@@ -253,17 +253,17 @@ fn may_open(
         );
         return refuse(ErrorKind::BadInput, message);
     }
-    if let Some(known) = log.stream.publishers.get(&publisher.edge()) {
+    if let Some(known) = log.stream().publishers.get(&publisher.edge()) {
         if known == publisher {
             return Ok(());
         }
         let message = format!("publisher '{name}' was opened before, with other options");
         return refuse(ErrorKind::Conflict, message);
     }
-    if log.stream.stopping {
+    if log.stream().stopping {
         return refuse(ErrorKind::Ended, "the stream is to end".to_owned());
     }
-    let newest = log.stream.newest_of(name);
+    let newest = log.stream().newest_of(name);
     // A publisher that goes on under newer schemas opens the next generation first, so that no window is closed
     // in between.
     let follows = |before: &Publisher| {
@@ -282,7 +282,7 @@ fn may_open(
         let message = format!("the next generation of publisher '{name}' is {next}");
         return refuse(ErrorKind::Conflict, message);
     }
-    if log.stream.publishers.len() >= PUBLISHERS {
+    if log.stream().publishers.len() >= PUBLISHERS {
         let message = format!("a stream has at most {PUBLISHERS} publishers");
         return refuse(ErrorKind::BadInput, message);
     }
@@ -297,14 +297,14 @@ fn may_put(log: &JobLog, set: u32, files: &[SchemaFile]) -> Result<(), ClientErr
     let Some(stream) = plan else {
         return refuse(ErrorKind::Unavailable, "this node can't read the plan".to_owned());
     };
-    if let Some(known) = log.stream.schemas.get(&set) {
+    if let Some(known) = log.stream().schemas.get(&set) {
         if known == files {
             return Ok(());
         }
         let message = format!("schema set {set} is there already, with other content");
         return refuse(ErrorKind::Conflict, message);
     }
-    let next = log.stream.newest_set().map_or(0, |newest| newest + 1);
+    let next = log.stream().newest_set().map_or(0, |newest| newest + 1);
     if set != next {
         return refuse(ErrorKind::Conflict, format!("the next schema set is {next}"));
     }

@@ -54,7 +54,7 @@ impl Stream {
                 return false;
             }
             self.note_deliveries();
-            let left = self.state.checkpoint((&log.stream, &self.plan), before_ms, generation);
+            let left = self.state.checkpoint((log.stream(), &self.plan), before_ms, generation);
             let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
             batch.retired = Some(Box::new(left));
             self.step = self.write(job, batch);
@@ -75,10 +75,10 @@ impl Stream {
         if promised.is_some() {
             return promised;
         }
-        if log.stream.stopping {
+        if log.stream().stopping {
             return None;
         }
-        let due = self.state.retires_before(&log.stream, &self.plan, facts.now)?;
+        let due = self.state.retires_before(log.stream(), &self.plan, facts.now)?;
         (self.state.has_older(&self.plan, due) && gone.is_none_or(|gone| due > gone)).then_some(due)
     }
 

@@ -57,7 +57,7 @@ impl Stream {
     ) -> Option<Next> {
         let known = self.sealing.as_ref().map(|sealing| sealing.edge);
         let due = |edge: &Edge| self.is_to_be_sealed(facts, (job, log), *edge);
-        let edge = known.filter(due).or_else(|| log.stream.publishers.keys().copied().find(due));
+        let edge = known.filter(due).or_else(|| log.stream().publishers.keys().copied().find(due));
         let Some(edge) = edge else {
             self.sealing = None;
             return None;
@@ -135,7 +135,7 @@ impl Stream {
     /// completed.
     fn is_to_be_sealed(&self, facts: &Facts, (job, log): (JobId, &JobLog), edge: Edge) -> bool {
         let Some(source) = self.state.sources.get(&edge) else { return false };
-        if log.stream.seals.contains_key(&edge) || !log.stream.publishers.contains_key(&edge) {
+        if log.stream().seals.contains_key(&edge) || !log.stream().publishers.contains_key(&edge) {
             return false;
         }
         if facts.retention.is_frozen(job, edge) {
@@ -155,7 +155,7 @@ impl Stream {
             let kept_ms = self.plan.retention_ms().map_or(u64::MAX, i64::unsigned_abs);
             silent_ms >= kept_ms && self.state.has_nothing_of(edge)
         };
-        match (source.ended, log.stream.stopping) {
+        match (source.ended, log.stream().stopping) {
             (false, stopping) => stopping || for_long && (has_gap() || is_stuck() || is_gone()),
             (true, stopping) => (stopping || for_long) && is_stuck(),
         }

@@ -16,21 +16,21 @@ pub(super) fn status_of(
     job: JobId,
     (log, stream): (&JobLog, &Stream),
 ) -> StreamStatus {
-    let mut publishers: Vec<_> = stream.state.publishers(&log.stream).collect();
+    let mut publishers: Vec<_> = stream.state.publishers(log.stream()).collect();
     publishers.sort_by_key(|publisher| (&publisher.name, publisher.generation));
     let waiting = stream.state.waiting();
     let of = |publisher: &&Publisher| {
         let read = waiting.get(&publisher.edge()).map_or(0, Coverage::count);
-        publisher_status(facts, job, (&log.stream, stream), (*publisher, read))
+        publisher_status(facts, job, (log.stream(), stream), (*publisher, read))
     };
     let (open_windows, closed_windows) = stream.state.window_counts();
     StreamStatus {
         coordinator: None,
-        schema_set: log.stream.newest_set(),
-        stopping: log.stream.stopping,
+        schema_set: log.stream().newest_set(),
+        stopping: log.stream().stopping,
         ended: false,
         publishers: publishers.iter().map(of).collect(),
-        watermark_ms: stream.state.watermark(&log.stream, &stream.plan, facts.now),
+        watermark_ms: stream.state.watermark(log.stream(), &stream.plan, facts.now),
         events: stream.state.counts(),
         open_windows,
         closed_windows,
@@ -97,7 +97,7 @@ pub(super) fn waits_for(
     if let Err(reason) = facts.replicas_suffice() {
         return Some(reason);
     }
-    if log.stream.schemas.is_empty() {
+    if log.stream().schemas.is_empty() {
         return Some("waits for a schema set: cortado events reload".to_owned());
     }
     if let Some(trouble) = &stream.trouble {
@@ -124,19 +124,19 @@ pub(super) fn waits_for(
     if let Some(few) = names(status.publishers.iter().filter(few).map(named)) {
         return Some(format!("waits for batches of {few} to be on enough disks"));
     }
-    if log.stream.stopping {
+    if log.stream().stopping {
         let open = status.publishers.iter().filter(|publisher| !publisher.ended);
         if let Some(open) = names(open.map(named)) {
             return Some(format!("is to end, and waits for the publishers {open}"));
         }
     }
     let waiting = status.webhooks.iter().find(|of| of.waiting > 0);
-    if let Some(of) = waiting.filter(|_| log.stream.stopping) {
+    if let Some(of) = waiting.filter(|_| log.stream().stopping) {
         let (rows, webhook) = (of.waiting, &of.webhook);
         let why = of.error.as_ref().map_or_else(String::new, |error| format!(" ({error})"));
         return Some(format!("is to end, and delivers {rows} rows to {webhook}{why}"));
     }
-    if log.stream.stopping && facts.misses_too_many() {
+    if log.stream().stopping && facts.misses_too_many() {
         return Some("is to end, and waits: too many members are away".to_owned());
     }
     let missed = stream.retiring.as_ref().and_then(|retiring| {

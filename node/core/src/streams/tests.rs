@@ -229,7 +229,7 @@ fn seal_while_a_window_is_retired(step: usize) -> Option<JobEntry> {
         }
         if at == step {
             let stream = &bench.streams.all[&job];
-            let log = &bench.facts.jobs.get(job).unwrap().stream;
+            let log = bench.facts.jobs.get(job).unwrap().stream();
             let left = stream.state.checkpoint((log, &stream.plan), 1_000, 0);
             publish(&mut bench, 1, OutputBatch { retired: Some(Box::new(left)), ..batch() });
         }
