@@ -8,15 +8,15 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from cluster import Cluster, Watched
+from cluster import Cluster, Watched, measured
 
 MIB = 1 << 20
+MEASURES = "finished trickle jobs empty_disk index start many_batches"
 
 
 def resident(pid: int) -> int:
-    """Bytes of memory of a process."""
-    pages = int(Path(f"/proc/{pid}/statm").read_text().split()[1])
-    return pages * os.sysconf("SC_PAGE_SIZE")
+    """Bytes of memory of a process, without the pages of its program: the kernel drops those at any time."""
+    return 1024 * counter(pid, "status", "RssAnon")
 
 
 def counter(pid: int, file: str, name: str) -> int:
@@ -47,6 +47,16 @@ def settled(look, seconds: float = 10.0):
     return least
 
 
+def seconds_of(command: list[str]) -> float:
+    began = time.perf_counter()
+    subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+    return time.perf_counter() - began
+
+
+def kib_each(sizes: list[float]) -> str:
+    return f"{statistics.median(sizes) / 1024:.1f} KiB, {max(sizes) / 1024:.1f} KiB"
+
+
 class Storage:
     def __init__(self, bench, fill_log: Path):
         self.bench, self.fill_log = bench, fill_log
@@ -56,7 +66,7 @@ class Storage:
     def run(self):
         print("| what | measured |")
         print("|---|---|")
-        for measure in os.environ.get("BENCH_MEASURES", "finished trickle jobs empty_disk index start").split():
+        for measure in os.environ.get("BENCH_MEASURES", MEASURES).split():
             for what, value in getattr(self, measure)():
                 print(f"| {what} | {value} |", flush=True)
 
@@ -159,20 +169,25 @@ class Storage:
             time.sleep(35)  # a sweep of the handoff
             each = [(resident(pid) - old) / count for pid, old in zip(pids, before)]
             yield (f"memory of a node for each of {count} jobs that are done (median, most)",
-                   f"{statistics.median(each) / 1024:.1f} KiB, {max(each) / 1024:.1f} KiB")
+                   kib_each(each))
             cpu, began = cluster.cpu(), time.perf_counter()
             time.sleep(60)
             share = (cluster.cpu() - cpu) / (time.perf_counter() - began) / len(pids)
             yield ("the same: processor of an idle node", f"{100 * share:.2f} % of a core")
-            began = time.perf_counter()
-            listed = cluster.json("jobs")
-            yield (f"the same: `cortado jobs` of {len(listed)}",
-                   f"{time.perf_counter() - began:.2f} s")
+            listed = len(cluster.json("jobs"))
+            text, as_json = (statistics.median(seconds_of(cluster.command("jobs", *options)) for _ in range(5))
+                             for options in [[], ["--json"]])
+            yield (f"the same: `cortado jobs` of {listed} (with `--json`)", f"{text:.2f} s ({as_json:.2f} s)")
             began = time.perf_counter()
             subprocess.run(cluster.command("drain", "node-5"), check=True, capture_output=True)
             while Path(f"/proc/{pids[-1]}/exe").exists():
                 time.sleep(0.02)
             yield ("the same: a drain of one node", f"{time.perf_counter() - began:.2f} s")
+            cluster.local("down")
+            cluster.local("up")
+            time.sleep(10)  # the first offers
+            yield ("the same: all memory of a node after a new start, divided by the jobs (median, most)",
+                   kib_each([resident(pid) / listed for pid in cluster.pids()]))
 
     def filled(self, batches: int, size: int):
         """Starts one node whose log was filled; returns seconds until it answers, and its memory."""
@@ -184,12 +199,14 @@ class Storage:
             bytes_ = cluster.held("node-1")
             # The first start reads the segment that was written last and ends it.
             times = []
-            for _ in range(3):
+            for _ in range(5):
                 began = time.perf_counter()
                 starting = Watched(cluster.local_command("up"), cluster.log)
-                ask = cluster.command("nodes", "--timeout", "1")
-                while subprocess.run(ask, capture_output=True).returncode != 0:
-                    time.sleep(0.005)
+                # A client that finds no node pauses for 0.3 s, which would hide the time of the start.
+                ready = [cluster.cortado.with_name("cortado-node"), "health", "--ready", "--data", data]
+                while subprocess.run(ready, capture_output=True).returncode != 0:
+                    time.sleep(0.002)
+                cluster.json("nodes")
                 times.append(time.perf_counter() - began)
                 starting.wait()
                 memory = resident(cluster.pids()[0])
@@ -209,3 +226,15 @@ class Storage:
             bytes_, seconds, _ = self.filled(count, 64 << 10)
             yield (f"start with {bytes_ / 1e9:.1f} GB of log; without any: {none:.2f} s",
                    f"{seconds:.2f} s")
+
+    def many_batches(self):
+        """Jobs of about 2,000 and 200,000 batches of one row each, on three nodes."""
+        with self.bench.cluster(3) as cluster:
+            for name, runs in [("2k", 5), ("200k", 1)]:
+                data = self.bench.dataset(name)
+                command = cluster.command("run", "coffee", "--data", str(data.folder), "--out", str(self.out),
+                                          "--batch-bytes", "1")
+                seconds = statistics.median(measured(command, cluster.log)[0].seconds for _ in range(runs))
+                batches = sum(table["batches"] for table in cluster.json("jobs")[-1]["tables"])
+                yield (f"a job of {batches:,} batches, from the client's start to the result",
+                       f"{seconds:.2f} s, {1e6 * seconds / data.rows:.0f} µs a row")

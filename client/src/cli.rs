@@ -118,6 +118,7 @@ async fn run_online(
         own_addresses: global.own_addresses,
         patience: Some(Duration::from_secs(global.timeout)),
         upload_rate: global.upload_rate,
+        batch_bytes: global.batch_bytes,
     })?);
     let result = run_with(Arc::clone(&cluster), command, global, output).await;
     cluster.close().await;

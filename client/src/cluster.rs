@@ -18,6 +18,7 @@ use cortado_protocol::client::{
     ANSWER_TIMEOUT, ClientError, ClientRequest, ClientResponse, ClusterView, ErrorKind,
     MemberState, MemberView,
 };
+use cortado_protocol::limits::BATCH_TARGET_BYTES;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::{NodeId, frame, limits};
 use cortado_transport::{FrameReader, FrameWriter, Profile};
@@ -54,6 +55,9 @@ pub struct Target {
     pub patience: Option<Duration>,
     /// Most bytes per second of an upload; `None` means no limit.
     pub upload_rate: Option<NonZeroU64>,
+    /// Size of batches, for measurements; `None` means [`BATCH_TARGET_BYTES`]. A job can be resumed only with
+    /// the size with which it began.
+    pub batch_bytes: Option<usize>,
 }
 
 /// The nodes of a cluster, reached over QUIC with the profile's certificate. It opens connections
@@ -68,6 +72,7 @@ pub struct Cluster {
     any_node: bool,
     patience: Duration,
     upload_rate: Option<NonZeroU64>,
+    batch_bytes: usize,
     connections: Connections,
     known: Mutex<Known>,
 }
@@ -115,6 +120,7 @@ impl Cluster {
             any_node: target.addresses.is_empty(),
             patience: target.patience.unwrap_or(DEFAULT_PATIENCE),
             upload_rate: target.upload_rate,
+            batch_bytes: target.batch_bytes.unwrap_or(BATCH_TARGET_BYTES),
             connections: Connections::new(tls),
             known: Mutex::default(),
         })
@@ -143,6 +149,11 @@ impl Cluster {
     /// Most bytes per second of an upload.
     pub(crate) fn upload_rate(&self) -> Option<NonZeroU64> {
         self.upload_rate
+    }
+
+    /// The size that batches of an upload aim for.
+    pub(crate) fn batch_bytes(&self) -> usize {
+        self.batch_bytes
     }
 
     /// The members in the view of any node, remembered for later requests. If that node does not

@@ -57,7 +57,7 @@ pub async fn upload(
         return Ok(());
     }
     let partial = work.iter().filter(|work| work.only.is_some()).map(|work| work.table).collect();
-    let mut reads = readers::start(root, spec, work);
+    let mut reads = readers::start(root, spec, work, cluster.batch_bytes());
     let batches = Batches::of(&mut reads, InFlight::Many);
     // A job that takes no more has all batches.
     send(cluster, spec.job, batches, partial, observer).await.map(drop)

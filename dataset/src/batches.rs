@@ -88,6 +88,12 @@ impl TableReader {
         }
     }
 
+    /// Aims for batches of so many bytes, at most [`limits::BATCH_TARGET_BYTES`].
+    #[must_use]
+    pub fn with_target(self, target: usize) -> Self {
+        Self { target: target.clamp(1, limits::BATCH_TARGET_BYTES), ..self }
+    }
+
     /// Batches returned so far; the table's number of batches once there are no more.
     #[must_use]
     pub fn count(&self) -> u64 {
@@ -284,7 +290,7 @@ mod tests {
         }
         let table = TableFiles { name: "t".into(), files: specs };
         let schema = schema("");
-        TableReader { target, ..TableReader::new(root, JobId(1), 3, &schema, &table) }
+        TableReader::new(root, JobId(1), 3, &schema, &table).with_target(target)
     }
 
     #[test]

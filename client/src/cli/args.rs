@@ -97,6 +97,9 @@ pub(super) struct GlobalArguments {
         env = "CORTADO_UPLOAD_RATE"
     )]
     pub(super) upload_rate: Option<NonZeroU64>,
+    /// Size of batches, for measurements. `resume` needs the same size, and `verify --recompute` the default
+    #[arg(long, global = true, value_name = "BYTES", hide = true)]
+    pub(super) batch_bytes: Option<usize>,
     /// Print JSON (see docs/cli-json.md)
     #[arg(long, global = true)]
     pub(super) json: bool,

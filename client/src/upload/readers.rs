@@ -37,6 +37,7 @@ pub(super) fn start(
     root: &Path,
     spec: &Arc<JobSpec>,
     work: Vec<TableWork>,
+    batch_bytes: usize,
 ) -> mpsc::Receiver<Read> {
     let (sender, receiver) = mpsc::channel(AHEAD);
     let threads = READERS.min(work.len());
@@ -44,8 +45,8 @@ pub(super) fn start(
     for number in 0..threads {
         let (root, spec) = (root.to_owned(), Arc::clone(spec));
         let (queue, to) = (Arc::clone(&queue), sender.clone());
-        let started =
-            std::thread::Builder::new().spawn(move || read_tables(&root, &spec, &queue, &to));
+        let read = move || read_tables(&root, &spec, &queue, batch_bytes, &to);
+        let started = std::thread::Builder::new().spawn(read);
         if let (0, Err(source)) = (number, started) {
             // One reader is enough. The queue is empty, so there is room.
             let _ = sender.try_send(Read::Failed(Error::io("start", "a reader".as_ref(), source)));
@@ -57,11 +58,17 @@ pub(super) fn start(
 
 type Queue = Mutex<std::vec::IntoIter<TableWork>>;
 
-fn read_tables(root: &Path, spec: &JobSpec, queue: &Queue, sender: &mpsc::Sender<Read>) {
+fn read_tables(
+    root: &Path,
+    spec: &JobSpec,
+    queue: &Queue,
+    batch_bytes: usize,
+    sender: &mpsc::Sender<Read>,
+) {
     loop {
         let next = queue.lock().unwrap_or_else(PoisonError::into_inner).next();
         let Some(work) = next else { return };
-        let end = match read_table(root, spec, &work, sender) {
+        let end = match read_table(root, spec, &work, batch_bytes, sender) {
             Ok(Some(batches)) => Read::End { table: work.table, batches },
             Ok(None) => return,
             Err(error) => Read::Failed(error),
@@ -77,13 +84,15 @@ fn read_table(
     root: &Path,
     spec: &JobSpec,
     work: &TableWork,
+    batch_bytes: usize,
     sender: &mpsc::Sender<Read>,
 ) -> Result<Option<u64>, Error> {
     let table = &spec.tables[usize::from(work.table)];
     let plan = Plan::parse(&spec.plan_toml)
         .map_err(|error| Error::BadInput(format!("plan {}: {error}", spec.plan_name)))?;
     let schema = &plan.tables()[usize::from(work.table)];
-    let mut reader = TableReader::new(root, spec.job, work.table, schema, table);
+    let mut reader =
+        TableReader::new(root, spec.job, work.table, schema, table).with_target(batch_bytes);
     while let Some(batch) = reader.next_batch()? {
         let read = match work.need(&batch.header, table)? {
             Need::Send => Read::Batch(batch),
