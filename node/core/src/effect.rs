@@ -131,9 +131,7 @@ impl StateFile {
     /// The file with a job's tombstone. Jobs of the same four seconds share one, since they often expire
     /// together.
     pub(crate) fn of_tombstone(job: JobId) -> Self {
-        // A UUIDv7 begins with 48 bits of milliseconds.
-        let created_ms = job.0 >> 80;
-        Self::Tombstones((created_ms / 4_096 % u128::from(Self::PARTS)) as u8)
+        Self::Tombstones((job.unix_ms() / 4_096 % u64::from(Self::PARTS)) as u8)
     }
 
     /// Whether it grows with the number of jobs.
