@@ -159,6 +159,8 @@ pub struct Dials {
     pub queues: Option<usize>,
     /// Bytes of memory for the index of each log. Beyond it, a node takes the batches of one job at a time.
     pub index: usize,
+    /// Share of syncs after which a log reclaims as much space as an idle one.
+    pub idle_logs: f64,
     /// A fault of the program itself, to see whether it is found.
     pub planted: Option<PlantedBug>,
 }
@@ -198,6 +200,7 @@ impl Dials {
             outputs: 1 << 26,
             queues: None,
             index: 1 << 26,
+            idle_logs: 0.0,
             planted: None,
         }
     }
@@ -279,6 +282,7 @@ impl Dials {
             // A few entries of the simulated datasets.
             queues: (seed % 8 == 3).then_some(16 << 10),
             index: index(seed),
+            idle_logs: if seed % 7 == 0 { 0.1 } else { 0.0 },
             rows,
             publishers,
             short: short.is_some(),

@@ -7,6 +7,7 @@ use cortado_core::{Group, Input, MovedRecord, RecordRef, StateFile};
 use cortado_log::AppendError;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::{Edge, EntryKey, JobId, Slot, SlotSet};
+use rand::RngExt;
 
 use crate::actor::Actor;
 use crate::copies::{Lost, SLACK, copy_of};
@@ -77,9 +78,14 @@ impl World {
     /// Reclaims space of the node's log, and reports the moved records.
     fn collect(&mut self, node: usize) -> Vec<Input> {
         let mut inputs = Vec::new();
+        let is_idle = self.dials.idle_logs > 0.0 && self.rng.random_bool(self.dials.idle_logs);
         loop {
             let Some(process) = &mut self.nodes[node].process else { return Vec::new() };
             let collected = match process.log.collect() {
+                Ok(None) if is_idle => process.log.collect_idle(),
+                collected => collected,
+            };
+            let collected = match collected {
                 Ok(Some(collected)) => collected,
                 Ok(None) => return inputs,
                 Err(_) => {
