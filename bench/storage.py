@@ -155,21 +155,26 @@ class Storage:
                f"{max(counter(pid, 'status', 'VmHWM') for pid in cluster.pids()) / 1024:.0f} MiB")
 
     def jobs(self):
-        """10,000 jobs of 7 KiB that are done and kept. Memory is counted from the hundredth on."""
+        """10,000 jobs of 7 KiB that are done and kept.
+
+        A node's memory grows with its jobs, and with buffers that it fills once. So the growth is measured twice:
+        from the hundredth job on, and for the second half of the jobs.
+        """
         tiny = self.bench.dataset("tiny").folder
         with self.bench.cluster() as cluster:
-            self.small_jobs(cluster, tiny, 100)
-            pids = cluster.pids()
-            before = [resident(pid) for pid in pids]
+            pids, count, sizes = cluster.pids(), 0, {}
             # An owner may take four fifths of the places that the others leave.
-            shares = [7900, 1600, 320, 64, 12, 4]
-            for owner, share in enumerate(shares):
-                self.small_jobs(cluster.as_client(f"owner-{owner}"), tiny, share)
-            count = sum(shares)
-            time.sleep(35)  # a sweep of the handoff
-            each = [(resident(pid) - old) / count for pid, old in zip(pids, before)]
-            yield (f"memory of a node for each of {count} jobs that are done (median, most)",
-                   kib_each(each))
+            for shares in [[100], [4900], [3000, 1600, 320, 64, 12, 4]]:
+                for share in shares:
+                    self.small_jobs(cluster.as_client(f"owner-{count}"), tiny, share)
+                    count += share
+                if count > 100:
+                    time.sleep(35)  # a sweep of the handoff, and the reclamation of an idle log
+                sizes[count] = [resident(pid) for pid in pids]
+            for first in [100, 5000]:
+                each = [(now - old) / (count - first) for now, old in zip(sizes[count], sizes[first])]
+                yield (f"growth of a node's memory for each job, from {first:,} to {count:,} jobs that are done "
+                       "(median, most)", kib_each(each))
             cpu, began = cluster.cpu(), time.perf_counter()
             time.sleep(60)
             share = (cluster.cpu() - cpu) / (time.perf_counter() - began) / len(pids)
