@@ -258,7 +258,7 @@ fn is_stream(status: &JobStatus) -> bool {
 }
 
 /// The stream of a name: the one that runs, otherwise the newest. Of several that run under one name,
-/// which two clients can have started at once, everybody uses the oldest. A client finds its own streams
+/// which two clients can have started at once, all clients use the oldest. A client finds its own streams
 /// without its name before theirs ([`cortado_protocol::rights::Caller::stream_name`]); `me` is that name.
 #[must_use]
 pub fn newest<'s>(jobs: &'s [JobStatus], name: &str, me: &str) -> Option<&'s JobStatus> {

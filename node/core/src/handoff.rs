@@ -42,7 +42,7 @@ const OFFER_EVERY: Duration = Duration::from_millis(250);
 /// The pause is at least this long for each offer of the last round, so that offers of many jobs take a small
 /// part of the time. A node that drains does not wait for that.
 const PAUSE_PER_OFFER: Duration = Duration::from_millis(4);
-/// Pause between two sweeps. A sweep offers everything to everybody again.
+/// Pause between two sweeps. A sweep offers all entries to their owners again.
 const SWEEP_EVERY: Duration = Duration::from_secs(30);
 /// Longest pause between two rounds of offers.
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);

@@ -133,7 +133,7 @@ mod tests {
         });
     }
 
-    /// `b` has a fact on disk, and this happens to it: then the client is told that only one has it.
+    /// `b` has a fact on disk, and this happens to it: then the answer is that only one has it.
     fn counts_not(happens: impl FnOnce(&mut Facts)) {
         let (mut facts, mut out) = (facts_of(&["a", "b", "c"]), Outbox::new(1));
         facts.roster.see(Duration::ZERO, &facts.members.clone(), 0);

@@ -50,7 +50,7 @@
 //! | event | order | because |
 //! |---|---|---|
 //! | records are durable here | `ledger`, `jobs`, `handoff`, then for each entry `slot_tasks`, `coordination`, `streams` | slots may fold once the last record is there; a job goes on once the slots do |
-//! | an entry is on W nodes | `replicate`, `jobs`, `streams`, `coordination`, `answers`, `coordination` again | what is acknowledged takes effect before a client hears of it, and a client hears of it before the job goes on |
+//! | an entry is on W nodes | `replicate`, `jobs`, `streams`, `coordination`, `answers`, `coordination` again | what is acknowledged takes effect before a client is answered, and clients are answered before the job goes on |
 //! | an entry can't be stored | `replicate`, `crashes`, `answers`, `streams`, `coordination` | clients get the reason before the job starts over |
 //! | the members change | facts, `link`, `transfer`, then `replicate`, `forwarding`, `answers`, `coordination`, `streams`, `slot_tasks`, `handoff`, `completion`, `admission` | all see the same owners, and queues to lost peers are dropped before anything is sent |
 //! | a job is forgotten | `ledger`, `jobs`, `coordination`, `streams`, `answers`, `slot_tasks`, `mapper`, `handoff`, `replicate`, `expiry` | entries that fail in `replicate` would start the job over |

@@ -29,7 +29,7 @@ struct Held {
 pub(crate) enum Effort {
     /// A segment is sparse if less than a quarter of it lives.
     Busy,
-    /// Nobody waits for the log, so it copies up to eight bytes to reclaim one. It still copies no more than a
+    /// No append waits for the log, so it copies up to eight bytes to reclaim one. It still copies no more than a
     /// quarter of the largest segment at a time, and leaves less than a 512th of that size alone.
     Idle { segment_bytes: u64 },
 }

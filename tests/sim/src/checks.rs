@@ -43,7 +43,7 @@ impl World {
         self.expire()
     }
 
-    /// When everybody is there and nothing is asked any more, every job goes, everywhere.
+    /// When all nodes run and clients ask nothing any more, all nodes drop every job.
     fn expire(&mut self) -> Result<(), String> {
         let Some(ttl) = self.dials.job_ttl else { return Ok(()) };
         self.wait_until_none(ttl + EXPIRE, |world| world.job_left(|_| true))

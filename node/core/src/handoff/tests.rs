@@ -92,7 +92,7 @@ impl Bench {
         end
     }
 
-    /// Everybody says that it has what it was offered, in this log.
+    /// Each peer confirms what it was offered, in this log.
     fn confirm(&mut self, offers: &[(NodeId, u64, Vec<EdgeCoverage>)], log: u128) -> SlotSet {
         let mut released = SlotSet::EMPTY;
         for (from, round, held) in offers.iter().cloned() {

@@ -64,7 +64,7 @@ impl Bench {
         assert!(matches!(sent(&mut self.out)[..], [(_, PeerMessage::Output { attempt: 7, .. })]));
     }
 
-    /// What the coordinator is told to be missing.
+    /// The batches that were reported to the coordinator as missing.
     fn missing(&mut self) -> Coverage {
         match &sent(&mut self.out)[..] {
             [(_, PeerMessage::Incomplete { missing, .. })] => missing[0].coverage.clone(),
