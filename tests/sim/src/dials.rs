@@ -282,7 +282,7 @@ impl Dials {
             // A few entries of the simulated datasets.
             queues: (seed % 8 == 3).then_some(16 << 10),
             index: index(seed),
-            idle_logs: if seed % 7 == 0 { 0.1 } else { 0.0 },
+            idle_logs: if seed.is_multiple_of(7) { 0.1 } else { 0.0 },
             rows,
             publishers,
             short: short.is_some(),
