@@ -71,8 +71,14 @@ impl Current {
             Err(error) if is_full(&error) => self.end.into(),
             written => written.map(|()| u64::from(self.end) + footer.len() as u64)?,
         };
+        self.footer = Builder::reusing(footer);
         storage.resize(&self.name, end)?;
         storage.sync(&self.name)
+    }
+
+    /// Continues in the next segment, after this one was sealed.
+    pub(crate) fn continue_in(&mut self, next: Self) {
+        *self = Self { footer: std::mem::take(&mut self.footer), ..next };
     }
 
     /// Whether reclaiming its space is worth a new file while the log is busy.
@@ -104,7 +110,7 @@ impl Current {
             return Err(error);
         }
         let name = segment_name(segment);
-        let (end, footer) = (DATA_START, Builder::of_segment(capacity));
+        let (end, footer) = (DATA_START, Builder::default());
         Ok(Prepared(Self { segment, name, end, capacity, first_sequence, footer, exists: true }))
     }
 }

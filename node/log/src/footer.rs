@@ -40,10 +40,12 @@ pub(crate) struct Builder {
 }
 
 impl Builder {
-    /// The footer of a segment of this size. Its memory is taken at once: a buffer that doubles leaves as much
-    /// again with the allocator.
-    pub(crate) fn of_segment(bytes: u32) -> Self {
-        Self { bytes: Vec::with_capacity(FOOTER_BYTES.min(bytes as usize)), entries: 0 }
+    /// An empty footer in the memory of a finished one. A new buffer for each segment would leave the allocator
+    /// with several of them.
+    pub(crate) fn reusing(mut bytes: Vec<u8>) -> Self {
+        bytes.clear();
+        bytes.shrink_to(FOOTER_BYTES);
+        Self { bytes, entries: 0 }
     }
 
     /// Adds a record. `head` is the part of its payload that a start delivers.

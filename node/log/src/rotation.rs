@@ -34,7 +34,7 @@ impl Log {
         // From here on an error leaves the old segment cut, and ends the log.
         let sealed = self.current.seal(&*self.storage, log_id);
         match sealed.and_then(|()| prepared.publish(&*self.storage)) {
-            Ok(current) => self.current = current,
+            Ok(next) => self.current.continue_in(next),
             Err(error) => {
                 self.poisoned = true;
                 return Err(AppendError::Io(error));
