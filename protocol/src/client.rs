@@ -57,8 +57,8 @@ pub enum ClientRequest {
         /// Longest wait in milliseconds; nodes cap it at 5,000.
         wait_ms: u32,
     },
-    /// Asks for the jobs that the live members know, in the order of their ids, at most
-    /// [`crate::limits::JOBS_PER_ANSWER`]. Answered by [`ClientResponse::Jobs`].
+    /// Asks for the jobs that the live members know, in the order of their ids: fewer than
+    /// [`crate::limits::JOBS_PER_ANSWER`] only if there are no more. Answered by [`ClientResponse::Jobs`].
     Jobs {
         /// Only jobs with a larger id.
         after: Option<JobId>,

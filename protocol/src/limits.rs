@@ -17,7 +17,8 @@ pub const GOSSIP_BYTES: usize = 1150;
 pub const HEAD_BYTES: usize = 2 << 20;
 /// Largest encoded entry. With the numbers around it, it fits a frame between nodes and a record.
 pub const ENTRY_BYTES: usize = PEER_FRAME_BYTES - (4 << 10);
-/// Most jobs in one answer to a listing; the client asks for the next ones by the last id.
+/// Most jobs that a member sends for one page of a listing. A client may get more. It asks for the next
+/// ones by the last id, until it gets fewer.
 pub const JOBS_PER_ANSWER: usize = 200;
 /// Most batches in one answer to [`crate::client::ClientRequest::Coverage`].
 pub const BATCHES_PER_ANSWER: usize = 50_000;

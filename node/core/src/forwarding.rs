@@ -11,8 +11,6 @@ use bytes::Bytes;
 use cortado_protocol::client::{
     ANSWER_TIMEOUT, ClientError, ClientRequest, ClientResponse, ErrorKind,
 };
-use cortado_protocol::job::JobStatus;
-use cortado_protocol::limits::JOBS_PER_ANSWER;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::{JobId, NodeId};
@@ -20,6 +18,10 @@ use cortado_protocol::{JobId, NodeId};
 use crate::facts::Facts;
 use crate::outbox::Outbox;
 use crate::purpose::Asked;
+
+mod page;
+
+use page::Page;
 
 /// Time after which the client gets the last error.
 const PATIENCE: Duration = Duration::from_secs(ANSWER_TIMEOUT.as_secs() - 1);
@@ -60,7 +62,7 @@ impl Question {
 struct Listing {
     ticket: u64,
     open: BTreeSet<NodeId>,
-    jobs: BTreeMap<JobId, JobStatus>,
+    page: Page,
     until: Duration,
 }
 
@@ -139,16 +141,7 @@ impl Forwarding {
         if let Some(listing) = self.listings.get_mut(&id) {
             listing.open.remove(&from);
             if let ClientResponse::Jobs(jobs) = response {
-                for status in jobs {
-                    // A final state stays. Otherwise the coordinator's answer replaces that of a
-                    // node that only has copies.
-                    let listed = listing.jobs.get(&status.job);
-                    let ended = listed.is_some_and(|listed| listed.state.is_final());
-                    let counts = status.state.is_final() || status.coordinator == from;
-                    if listed.is_none() || (counts && !ended) {
-                        listing.jobs.insert(status.job, status);
-                    }
-                }
+                listing.page.add(from, jobs);
             }
             return self.finish_listing(facts, out, id, false);
         }
@@ -245,7 +238,7 @@ impl Forwarding {
         let well = |node: &NodeId| *node == me || facts.members.ill.binary_search(node).is_err();
         let open: BTreeSet<_> = facts.members.reachable.iter().copied().filter(well).collect();
         let until = facts.now + ANSWER_WITHIN;
-        let listing = Listing { ticket, open: open.clone(), jobs: BTreeMap::new(), until };
+        let listing = Listing { ticket, open: open.clone(), page: Page::default(), until };
         self.listings.insert(id, listing);
         for node in open {
             let (caller, request) = (caller.clone(), Box::new(ClientRequest::Jobs { after }));
@@ -257,9 +250,7 @@ impl Forwarding {
         let Some(listing) = self.listings.get(&id) else { return };
         let over = listing.open.is_empty() || (tick && facts.now >= listing.until);
         if over && let Some(listing) = self.listings.remove(&id) {
-            // Each member sends its first jobs in id order, so these are the first of all.
-            let jobs = listing.jobs.into_values().take(JOBS_PER_ANSWER).collect();
-            out.reply(listing.ticket, ClientResponse::Jobs(jobs), Bytes::new());
+            out.reply(listing.ticket, ClientResponse::Jobs(listing.page.finish()), Bytes::new());
         }
     }
 }
