@@ -5,7 +5,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
-use bytes::Bytes;
 use cortado_core::{Core, RecordRef, StateFile};
 use cortado_log::{FileStorage, Log, LogConfig, StateError, StateFiles, Storage};
 use cortado_membership::{KnownPeer, next_generation};
@@ -184,8 +183,7 @@ impl Disk {
     ) -> anyhow::Result<Log> {
         let mut unreadable = 0_u64;
         let mut deliver = |record: RecordRef, meta: &cortado_log::RecordMeta, head: &[u8]| {
-            let head = Bytes::copy_from_slice(head);
-            if meta.kind != ENTRY_RECORD || core.restore(record, meta.wall_ms, &head).is_err() {
+            if meta.kind != ENTRY_RECORD || core.restore(record, meta.wall_ms, head).is_err() {
                 unreadable += 1;
             }
         };

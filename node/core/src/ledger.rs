@@ -240,10 +240,12 @@ impl Ledger {
             let whole = number / Group::BATCHES < floor / Group::BATCHES;
             return whole.then(|| Group::of(&head.key));
         }
-        if let Comparison::New(fresh) = edge.compare(head) {
-            edge.insert(&head.restrict(fresh), Location::Durable(record));
+        let location = Location::Durable(record);
+        match edge.compare(head) {
+            Comparison::New(fresh) if fresh == head.slots => edge.insert(head, location),
+            Comparison::New(fresh) => edge.insert(&head.restrict(fresh), location),
+            Comparison::Known | Comparison::Conflict(_) => edge.log(&head.key),
         }
-        edge.log(&head.key);
         None
     }
 

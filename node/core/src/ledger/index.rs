@@ -63,7 +63,12 @@ impl EdgeIndex {
 
     /// The place of a number's chunk, or where it would be.
     fn place(&self, number: u64) -> Result<usize, usize> {
-        self.chunks.binary_search_by_key(&(number / chunk::NUMBERS), |(at, _)| *at)
+        let wanted = number / chunk::NUMBERS;
+        match self.chunks.last() {
+            // Records mostly arrive in order.
+            Some((at, _)) if *at == wanted => Ok(self.chunks.len() - 1),
+            _ => self.chunks.binary_search_by_key(&wanted, |(at, _)| *at),
+        }
     }
 
     /// Compares an entry with what is held.

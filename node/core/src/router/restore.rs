@@ -65,12 +65,12 @@ impl Core {
         &mut self,
         record: RecordRef,
         wall_ms: u64,
-        bytes: &Bytes,
+        bytes: &[u8],
     ) -> Result<(), frame::FrameError> {
         let head = EntryHead::decode(bytes)?;
         let job = head.key.job;
         let says = match head.key.edge {
-            Edge::JOB => job_entry(&Entry::decode(bytes)?),
+            Edge::JOB => job_entry(&Entry::decode(&Bytes::copy_from_slice(bytes))?),
             _ => None,
         };
         if self.facts.ledger.is_forgotten(job) {

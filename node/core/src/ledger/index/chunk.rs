@@ -113,7 +113,12 @@ impl Chunk {
 
     fn range(&self, number: u64) -> Range<usize> {
         let low = (number % NUMBERS) as u8;
-        let start = self.held.partition_point(|held| held.low < low);
+        let start = match &self.held[..] {
+            // Records mostly arrive in order, so the number is the next one or the last one.
+            [.., last] if last.low < low => self.held.len(),
+            [.., before, _] if before.low < low => self.held.len() - 1,
+            all => all.partition_point(|held| held.low < low),
+        };
         let len = self.held[start..].iter().take_while(|held| held.low == low).count();
         start..start + len
     }
