@@ -203,13 +203,14 @@ class Storage:
                            check=True)
             bytes_ = cluster.held("node-1")
             # The first start reads the segment that was written last and ends it.
-            times = []
-            for _ in range(5):
+            times, log = [], cluster.folder / "node-1" / "node.log"
+            for starts in range(1, 10):
                 began = time.perf_counter()
                 starting = Watched(cluster.local_command("up"), cluster.log)
-                # A client that finds no node pauses for 0.3 s, which would hide the time of the start.
-                ready = [cluster.cortado.with_name("cortado-node"), "health", "--ready", "--data", data]
-                while subprocess.run(ready, capture_output=True).returncode != 0:
+                # A client that finds no node pauses for 0.3 s, and commands in a loop would slow the start down.
+                while log.read_bytes().count(b'"message":"started"') == starts:
+                    if time.perf_counter() > began + 60:
+                        raise SystemExit(f"the node did not start; see {log}")
                     time.sleep(0.002)
                 cluster.json("nodes")
                 times.append(time.perf_counter() - began)
