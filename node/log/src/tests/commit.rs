@@ -1,6 +1,7 @@
 //! The committing thread.
 
 use std::sync::{Arc, mpsc};
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -104,4 +105,31 @@ fn what_is_forgotten_next_is_not_copied_first() {
     let copied = reports.iter().find(|report| matches!(report, Committed::Collected(_)));
     assert!(copied.is_none(), "{copied:?}");
     assert!(log.segments().count() > 1, "there was something to copy");
+}
+
+#[test]
+fn a_release_makes_the_committer_copy_the_next_segment() {
+    let (log, ..) = open(&Arc::new(MemStorage::new()));
+    let (done, reports) = mpsc::channel();
+    let committer = Committer::spawn(log, 256, move |report| done.send(report).unwrap()).unwrap();
+    let queue = committer.queue();
+    for number in 1..=100 {
+        queue.append(request(number)).unwrap();
+        if number % 20 == 0 {
+            let payload = vec![Bytes::from_static(b"kept")];
+            queue.append(Append { group: 2, payload, ..request(0) }).unwrap();
+        }
+    }
+    queue.forget(1).unwrap();
+    let next_copied = || loop {
+        match reports.recv_timeout(Duration::from_secs(30)).expect("a segment is copied") {
+            Committed::Collected(collected) => return collected.segment,
+            other => assert!(matches!(other, Committed::Stored { .. }), "{other:?}"),
+        }
+    };
+    let first = next_copied();
+    queue.try_release(first).unwrap();
+    assert!(next_copied() > first);
+    drop(queue);
+    committer.close().unwrap();
 }
