@@ -162,7 +162,7 @@ impl Core {
         }
     }
 
-    /// A node refuses an entry. Coordinators note the reason first: the failure makes them answer clients.
+    /// A node refuses an entry. Coordinators note a lack of room, which the job's status then names.
     pub(super) fn on_not_stored(&mut self, from: NodeId, key: EntryKey, reason: NotStored) {
         self.coordination.lacks_room(self.facts.now, key.job, (from, reason));
         self.streams.lacks_room(self.facts.now, key, (from, reason));
