@@ -240,12 +240,7 @@ impl Ledger {
             let whole = number / Group::BATCHES < floor / Group::BATCHES;
             return whole.then(|| Group::of(&head.key));
         }
-        let location = Location::Durable(record);
-        match edge.compare(head) {
-            Comparison::New(fresh) if fresh == head.slots => edge.insert(head, location),
-            Comparison::New(fresh) => edge.insert(&head.restrict(fresh), location),
-            Comparison::Known | Comparison::Conflict(_) => edge.log(&head.key),
-        }
+        edge.restore(head, record);
         None
     }
 
@@ -274,7 +269,7 @@ impl Ledger {
     }
 
     /// Changes the place of a record that was copied. If a start read both copies of a record, the
-    /// index has the first one.
+    /// index has the later one.
     pub(crate) fn moved(&mut self, moved: &MovedRecord) -> Option<EntryKey> {
         let key = EntryHead::decode(&moved.head).ok()?.key;
         let edge = self.known_mut(key.job)?.edge_of(key.edge)?;

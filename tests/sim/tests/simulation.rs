@@ -135,3 +135,8 @@ fn planted_bugs_are_found() {
     let missed: Vec<_> = finds.iter().filter(|(_, seed)| seed.is_none()).collect();
     assert!(missed.is_empty(), "not found, look further with simulate --plant: {missed:?}");
 }
+
+#[test]
+fn a_refilled_record_survives_a_restart_and_the_loss_of_the_other_copy() {
+    run(128_099_767, Dials::drawn(128_099_767));
+}

@@ -172,6 +172,21 @@ impl EdgeIndex {
         }
     }
 
+    /// Takes in a record at a start, in log order. Of two copies of a delta the later one is used, as before the
+    /// start: it may have been fetched because the earlier one is damaged, which a footer does not show.
+    pub(crate) fn restore(&mut self, head: &EntryHead, record: RecordRef) {
+        let (number, compared) = (head.key.number, self.compare(head));
+        if head.slots.is_empty() || matches!(compared, Comparison::Conflict(_)) {
+            return self.log(&head.key);
+        }
+        if compared != Comparison::New(head.slots)
+            && let Ok(at) = self.place(number)
+        {
+            self.chunks[at].1.drop_slots(head.slots, Some(number));
+        }
+        self.insert(head, Location::Durable(record));
+    }
+
     /// Updates whether the meta slot of a number is durable here.
     fn note_meta(&mut self, number: u64) {
         if number < self.floor || self.slots(number, true).contains(META_SLOT) {
@@ -397,7 +412,7 @@ impl EdgeIndex {
 
     /// Drops these slots from the index. Records stay in the log until their group is forgotten.
     fn drop_slots(&mut self, slots: SlotSet) {
-        self.chunks.iter_mut().for_each(|(_, chunk)| chunk.drop_slots(slots));
+        self.chunks.iter_mut().for_each(|(_, chunk)| chunk.drop_slots(slots, None));
         self.chunks.retain(|(_, chunk)| !chunk.is_empty());
         if slots.contains(META_SLOT) {
             self.meta = Coverage::range(0, self.floor);

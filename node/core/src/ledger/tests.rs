@@ -2,7 +2,8 @@
 
 use cortado_protocol::entry::Source;
 use cortado_protocol::expiry::Reason;
-use cortado_protocol::{LogId, Slot};
+use cortado_protocol::peer::EdgeCoverage;
+use cortado_protocol::{Coverage, LogId, Slot};
 
 use super::*;
 use crate::config::tests::config;
@@ -229,4 +230,26 @@ fn a_full_index_takes_only_the_batches_of_the_first_job_until_that_is_done() {
         bench.ledger.forget(job, proof());
     }
     assert_eq!(bench.ledger.bytes().0, 0);
+}
+
+/// Seed 128099767: the damaged record hid its replacement, and the only other copy was lost.
+#[test]
+fn after_a_start_a_refilled_copy_is_used_instead_of_the_damaged_record() {
+    let key = |number| EntryKey { job: JOB, edge: Edge::table(0), number };
+    let head = |number, slots, content| {
+        let deltas = [(Slot(0), Bytes::from_static(b"delta"))];
+        Entry::new(key(number), Source { content, ..Source::default() }, slots, &deltas).head
+    };
+    let record = |offset| RecordRef { segment: 1, offset, len: 9 };
+    let (all, refilled) = (SlotSet::first(3), SlotSet::first(2));
+    let mut ledger = Ledger::default();
+    ledger.restore(&head(0, all, 7), record(10));
+    ledger.restore(&head(1, all, 8), record(20));
+    ledger.restore(&head(1, refilled, 8), record(30));
+    // A record that contradicts the others is never used.
+    ledger.restore(&head(1, refilled, 9), record(40));
+    ledger.unreadable(&[(key(1), record(20), all)]);
+    let wanted = EdgeCoverage { edge: Edge::table(0), slots: all, coverage: Coverage::range(0, 2) };
+    let held: Vec<_> = ledger.edge(JOB, wanted.edge).unwrap().wanted(&wanted).collect();
+    assert_eq!(held, [(0, record(10), all), (1, record(30), refilled)]);
 }

@@ -196,13 +196,14 @@ impl Chunk {
         self.held.retain(|held| u64::from(held.low) >= number || !held.is_durable());
     }
 
-    /// Drops these slots from the durable records.
-    pub(super) fn drop_slots(&mut self, slots: SlotSet) {
+    /// Drops these slots from the durable records of one number, or of all.
+    pub(super) fn drop_slots(&mut self, slots: SlotSet, number: Option<u64>) {
         let all = std::mem::take(&mut self.held);
         let sets = std::mem::take(&mut self.sets);
         for mut held in all {
             let mut of = sets[usize::from(held.set)];
-            if held.is_durable() && !of.and(slots).is_empty() {
+            let is_meant = number.is_none_or(|number| number % NUMBERS == u64::from(held.low));
+            if is_meant && held.is_durable() && !of.and(slots).is_empty() {
                 of = of.minus(slots);
                 held.reduced = true;
             }
