@@ -134,15 +134,9 @@ pub enum Ended {
 
 impl Driver {
     /// Runs until the operator stops the node or everything is handed over.
-    pub async fn run(&mut self, inputs: Inputs) -> Ended {
-        let mut refused = Refused::new(Instant::now());
-        let ended = self.drive(inputs, &mut refused).await;
-        refused.tell(Instant::now(), self.refused());
-        ended
-    }
-
-    async fn drive(&mut self, mut inputs: Inputs, refused: &mut Refused) -> Ended {
+    pub async fn run(&mut self, mut inputs: Inputs) -> Ended {
         let start = Instant::now();
+        let mut refused = Refused::new(start);
         let mut effects = Vec::new();
         let mut committed = Vec::new();
         let mut tick_at = tokio::time::Instant::now();
@@ -264,7 +258,8 @@ impl Driver {
         Snapshot { figures, refused: self.refused(), load }
     }
 
-    fn refused(&self) -> refused::Totals {
+    /// What all ports have refused since the start.
+    pub(crate) fn refused(&self) -> refused::Totals {
         let (gossip, datagrams) = self.gossip.refused();
         refused::totals(self.peers.refusals(), self.clients.refusals(), gossip, datagrams)
     }

@@ -129,7 +129,8 @@ impl Gossip {
         HealthReporter(self.commands.clone())
     }
 
-    /// Numbers of refused connections by kind, and of faulty datagrams.
+    /// Numbers of refused connections by kind, and of faulty datagrams, as of the detector's last timer or of
+    /// [`Gossip::leave`].
     #[must_use]
     pub fn refused(&self) -> Refused {
         self.refused.borrow().clone()

@@ -37,9 +37,16 @@ impl Refused {
     pub(crate) fn tell(&mut self, now: Instant, totals: Totals) {
         self.next = now + EVERY;
         if totals != self.told {
-            tracing::info!(since_start = %sentence(&totals), "refused");
+            log(&totals);
             self.told = totals;
         }
+    }
+}
+
+/// Logs the totals, if anything was refused.
+pub(crate) fn log(totals: &Totals) {
+    if !totals.is_empty() {
+        tracing::info!(since_start = %sentence(totals), "refused");
     }
 }
 

@@ -33,6 +33,7 @@ use crate::meters::Meters;
 use crate::peers::{self, Peers, PeersConfig};
 use crate::post::Post;
 use crate::priority::{behind, step_back};
+use crate::refused;
 use crate::scrub::{Pace, Scrub};
 use crate::seldom::Seldom;
 use crate::supervision::{Supervision, Surroundings};
@@ -351,10 +352,12 @@ async fn run_bounded(
 }
 
 async fn shut_down(driver: Driver, committer: Committer<u64>, ended: Ended) -> anyhow::Result<()> {
-    let Driver { peers, clients, gossip, log, workers, .. } = driver;
     if ended != Ended::Deaf {
-        gossip.leave().await;
+        driver.gossip.leave().await;
     }
+    // After the departure, which brings the detector's counts up to date.
+    refused::log(&driver.refused());
+    let Driver { peers, clients, gossip, log, workers, .. } = driver;
     clients.stop().await;
     peers.stop().await;
     drop(log);

@@ -152,6 +152,7 @@ impl Driver {
                         self.membership.leave(self.now());
                         self.carry_out();
                         self.say_goodbye().await;
+                        self.publish_refused();
                         // The caller may have given up.
                         let _ = said.send(());
                     }
@@ -194,6 +195,10 @@ impl Driver {
         }
         self.membership.tick(self.now(), unix_ms());
         self.links.reap();
+        self.publish_refused();
+    }
+
+    fn publish_refused(&self) {
         let refused = (self.endpoint.refusals().counts().collect(), self.membership.counters());
         self.news.refused.send_if_modified(|old| {
             let news = *old != refused;

@@ -3,9 +3,10 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use bytes::Bytes;
 use cortado_membership::{Identity, KnownPeer, MemberState, Profile};
 use cortado_protocol::NodeId;
-use cortado_transport::{EndpointError, Refusal};
+use cortado_transport::{Endpoint, EndpointError, Kind, Refusal};
 
 use super::*;
 use crate::history::History;
@@ -145,6 +146,23 @@ async fn a_node_of_another_authority_stays_out() {
     assert_eq!(stranger.views().borrow().live(), [node(2)]);
     assert_eq!(first.views().borrow().live(), [node(1), node(3)]);
     friend.stop().unwrap();
+}
+
+#[tokio::test]
+async fn what_was_refused_just_before_a_departure_is_counted() {
+    let certificates = Certificates::new();
+    let gossip = start(&certificates, 1, Vec::new(), &Disk::default());
+    let any_port = (Ipv4Addr::LOCALHOST, 0).into();
+    let other = Endpoint::node(Kind::Gossip, any_port, &certificates.node(node(2))).unwrap();
+    let connection = other.dial(gossip.local_addr(), Some(node(1))).await.unwrap();
+    // Far more than the send buffer and the first congestion window hold: the node has read the first datagrams
+    // when the last one is taken.
+    for _ in 0..1_000 {
+        connection.send_datagram_wait(Bytes::from_static(&[0xff; 1_000])).await.unwrap();
+    }
+    gossip.leave().await;
+    let (_, datagrams) = gossip.refused();
+    assert!(datagrams.malformed > 0, "{datagrams:?}");
 }
 
 #[tokio::test]
