@@ -47,12 +47,6 @@ def settled(look, seconds: float = 10.0):
     return least
 
 
-def seconds_of(command: list[str]) -> float:
-    began = time.perf_counter()
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
-    return time.perf_counter() - began
-
-
 def kib_each(sizes: list[float]) -> str:
     return f"{statistics.median(sizes) / 1024:.1f} KiB, {max(sizes) / 1024:.1f} KiB"
 
@@ -180,8 +174,8 @@ class Storage:
             share = (cluster.cpu() - cpu) / (time.perf_counter() - began) / len(pids)
             yield ("the same: processor of an idle node", f"{100 * share:.2f} % of a core")
             listed = len(cluster.json("jobs"))
-            text, as_json = (statistics.median(seconds_of(cluster.command("jobs", *options)) for _ in range(5))
-                             for options in [[], ["--json"]])
+            text, as_json = (statistics.median(measured(command)[0].seconds for _ in range(5))
+                             for command in [cluster.command("jobs"), cluster.command("jobs", "--json")])
             yield (f"the same: `cortado jobs` of {listed} (with `--json`)", f"{text:.2f} s ({as_json:.2f} s)")
             began = time.perf_counter()
             subprocess.run(cluster.command("drain", "node-5"), check=True, capture_output=True)

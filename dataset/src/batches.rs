@@ -91,7 +91,7 @@ impl TableReader {
     /// Aims for batches of so many bytes, at most [`limits::BATCH_TARGET_BYTES`].
     #[must_use]
     pub fn with_target(self, target: usize) -> Self {
-        Self { target: target.clamp(1, limits::BATCH_TARGET_BYTES), ..self }
+        Self { target, ..self }
     }
 
     /// Batches returned so far; the table's number of batches once there are no more.

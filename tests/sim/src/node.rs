@@ -128,9 +128,8 @@ impl SimNode {
             LogConfig { first_segment_bytes: 16 << 10, segment_bytes: 64 << 10, reserve_bytes };
         let mut copies = Vec::new();
         let mut deliver = |record: RecordRef, meta: &cortado_log::RecordMeta, head: &[u8]| {
-            let head = Bytes::copy_from_slice(head);
-            core.restore(record, meta.wall_ms, &head).expect("the log delivers whole heads");
-            copies.extend(copy_of(record, &head));
+            core.restore(record, meta.wall_ms, head).expect("the log delivers whole heads");
+            copies.extend(copy_of(record, head));
         };
         let opened = Log::open(self.storage.clone(), log_config, rng.random(), &mut deliver);
         let (log, recovery) = opened.ok()?;

@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 
 use cortado_protocol::job::JobStatus;
 use cortado_protocol::limits::{HEAD_BYTES, JOBS_PER_ANSWER};
-use cortado_protocol::{JobId, NodeId, frame};
+use cortado_protocol::{JobId, NodeId};
+use postcard::ser_flavors::Size;
 
 /// Most bytes of a page that has more than [`JOBS_PER_ANSWER`] jobs.
 const PAGE_BYTES: usize = HEAD_BYTES / 2;
@@ -44,7 +45,8 @@ impl Page {
     pub(super) fn finish(self) -> Vec<JobStatus> {
         let (mut page, mut bytes) = (Vec::new(), 0);
         for (job, status) in self.jobs {
-            bytes += frame::to_postcard(&status).len();
+            bytes += postcard::serialize_with_flavor(&status, Size::default())
+                .expect("counting can't fail");
             let fits = bytes <= PAGE_BYTES && self.complete_to.is_none_or(|last| job <= last);
             if !fits && page.len() >= JOBS_PER_ANSWER {
                 break;
@@ -57,6 +59,7 @@ impl Page {
 
 #[cfg(test)]
 mod tests {
+    use cortado_protocol::frame;
     use cortado_protocol::job::JobState;
 
     use super::*;
