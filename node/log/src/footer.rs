@@ -125,11 +125,7 @@ impl Footer {
     /// The footer of a segment whose file has this length, if there is a valid one.
     pub(crate) fn read(storage: &dyn Storage, of: Of, len: u64) -> io::Result<Option<Self>> {
         let name = segment_name(of.segment);
-        let mut trailer = [0; TRAILER_BYTES];
-        let Some(at) = len.checked_sub(TRAILER_BYTES as u64) else { return Ok(None) };
-        if read_full(storage, &name, at, &mut trailer)? < TRAILER_BYTES || trailer[..8] != MAGIC {
-            return Ok(None);
-        }
+        let Some((trailer, at)) = trailer(storage, &name, len)? else { return Ok(None) };
         let (start, entries) = (u32_at(&trailer, 8), u32_at(&trailer, 12));
         let possible = u64_at(&trailer, 16) == of.first_sequence && start >= DATA_START;
         // One record alone may have a longer head.
@@ -199,6 +195,37 @@ impl Footer {
     pub(crate) fn count(&self) -> u64 {
         self.entries.into()
     }
+}
+
+/// The records that the footer of a segment seems to list; the file has this length. Entries are read one by one,
+/// without their heads, so the checksum can't be checked: a damaged footer may list wrong records, or too few.
+pub(crate) fn skim(storage: &dyn Storage, segment: u32, len: u64) -> io::Result<Vec<RecordRef>> {
+    let (name, mut records) = (segment_name(segment), Vec::new());
+    let Some((trailer, end)) = trailer(storage, &name, len)? else { return Ok(records) };
+    let (mut at, mut entry) = (u64::from(u32_at(&trailer, 8)), [0; ENTRY_BYTES]);
+    let mut expected = u64::from(DATA_START);
+    while at < end && read_full(storage, &name, at, &mut entry)? == ENTRY_BYTES {
+        let record = RecordRef { segment, offset: u32_at(&entry, 0), len: u32_at(&entry, 4) };
+        if u64::from(record.offset) != expected || record.len as usize > PAYLOAD_BYTES {
+            break;
+        }
+        records.push(record);
+        expected += RECORD_HEADER_BYTES as u64 + u64::from(record.len);
+        at += ENTRY_BYTES as u64 + u64::from(u32_at(&entry, 8));
+    }
+    Ok(records)
+}
+
+/// The trailer of a file of this length, and its offset, if the file ends with one.
+fn trailer(
+    storage: &dyn Storage,
+    name: &str,
+    len: u64,
+) -> io::Result<Option<([u8; TRAILER_BYTES], u64)>> {
+    let mut trailer = [0; TRAILER_BYTES];
+    let Some(at) = len.checked_sub(TRAILER_BYTES as u64) else { return Ok(None) };
+    let whole = read_full(storage, name, at, &mut trailer)? == TRAILER_BYTES;
+    Ok((whole && trailer[..8] == MAGIC).then_some((trailer, at)))
 }
 
 struct RawEntry {

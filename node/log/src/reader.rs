@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::error::ReadError;
-use crate::footer::{Footer, Of};
+use crate::footer::{self, Footer, Of};
 use crate::format::{
     Address, PAYLOAD_BYTES, RECORD_HEADER_BYTES, RecordHeader, RecordMeta, RecordRef,
     SEGMENT_HEADER_BYTES, SegmentHeader, payload_crc, segment_name, segment_number,
@@ -48,6 +48,20 @@ impl LogReader {
             records.map(|one| (one.record, footer.share(&one))).collect()
         });
         Ok(listed.unwrap_or_default())
+    }
+
+    /// The records of [`Self::listed`] without their heads, which may take a megabyte. The footer is not checked: if
+    /// one of these records can't be read, `listed` says whether it exists.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn skim(&self, segment: u32) -> io::Result<Vec<RecordRef>> {
+        let len = len_of(&*self.storage, &segment_name(segment))?.unwrap_or_default();
+        match footer::skim(&*self.storage, segment, len) {
+            // Deleted meanwhile.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+            records => records,
+        }
     }
 
     /// The valid footer of a segment, if it has one.

@@ -44,6 +44,9 @@ fn a_start_delivers_heads_alike_with_and_without_a_footer() {
     let listed: Vec<_> = listed.flatten().map(|(record, head)| (record, head.to_vec())).collect();
     assert_eq!(listed, appended);
     assert_eq!(reader.listed(999).unwrap(), Vec::new());
+    let skimmed = reader.segments().unwrap().into_iter().flat_map(|s| reader.skim(s).unwrap());
+    assert!(skimmed.eq(appended.iter().map(|(record, _)| *record)));
+    assert_eq!(reader.skim(999).unwrap(), Vec::new());
     // By now the segment that was written last has a footer, too.
     assert_eq!(start(&storage).1, seen);
     let mut scanned = Vec::new();
