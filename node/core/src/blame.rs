@@ -15,7 +15,7 @@ const WHOLE: u32 = 1000;
 const ENOUGH: u32 = 2 * WHOLE;
 
 /// The ends of processes, by their number in the job's log.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Blame(BTreeMap<u64, Crash>);
 
 impl Blame {

@@ -10,11 +10,13 @@ use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobEntry, JobSpec, Manifest, TableFiles};
+use cortado_protocol::stream::Floors;
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, META_SLOT, content_hash, frame, limits};
 use cortado_stream::StreamPlan;
 
 use crate::blame::Blame;
 use crate::config::Config;
+use crate::ends::Ends;
 use crate::packed::Packed;
 use crate::stream_log::StreamLog;
 
@@ -160,9 +162,11 @@ impl Life {
 
 /// The parts of a specification that listings show. Of a job that is done, memory holds nothing else
 /// of the specification.
+#[derive(Clone)]
 pub(crate) struct Brief {
-    pub(crate) owner: String,
-    pub(crate) plan_name: String,
+    /// The owner's name and, from byte `plan_name_at` on, the plan's: one allocation for both.
+    names: Box<str>,
+    plan_name_at: usize,
     pub(crate) slots: u8,
     is_stream: bool,
     tables: Packed<Vec<(String, u64)>>,
@@ -174,11 +178,22 @@ impl Brief {
     fn new(spec: &JobSpec) -> Self {
         let bytes = |table: &TableFiles| table.files.iter().map(|file| file.bytes).sum();
         let tables = spec.tables.iter().map(|table| (table.name.clone(), bytes(table)));
-        let (owner, plan_name) = (spec.owner.clone(), spec.plan_name.clone());
+        let names = [&*spec.owner, &spec.plan_name].concat().into();
         let (slots, tables) = (spec.slots, Packed::new(&tables.collect()));
         // Only a stream has no tables.
         let is_stream = spec.tables.is_empty();
-        Self { owner, plan_name, slots, is_stream, tables, hash: hash_of(spec) }
+        let plan_name_at = spec.owner.len();
+        Self { names, plan_name_at, slots, is_stream, tables, hash: hash_of(spec) }
+    }
+
+    /// Who submitted it.
+    pub(crate) fn owner(&self) -> &str {
+        &self.names[..self.plan_name_at]
+    }
+
+    /// The name of its plan.
+    pub(crate) fn plan_name(&self) -> &str {
+        &self.names[self.plan_name_at..]
     }
 
     /// Whether it is a stream.
@@ -198,7 +213,7 @@ impl Brief {
 
     /// Estimated memory of a job that is done, in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        1_536 + self.owner.len() + self.plan_name.len() + self.tables.len()
+        1_536 + self.names.len() + self.tables.len()
     }
 }
 
@@ -207,7 +222,7 @@ fn hash_of(spec: &JobSpec) -> u64 {
 }
 
 /// The job log of one job, as far as this node has it.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct JobLog {
     /// Present when the specification is known.
     pub(crate) brief: Option<Box<Brief>>,
@@ -216,12 +231,12 @@ pub(crate) struct JobLog {
     /// A specification whose plan is not compiled yet.
     pub(crate) uncompiled: Option<Box<JobSpec>>,
     /// Declared number of batches per table.
-    pub(crate) ends: Vec<Option<u64>>,
+    pub(crate) ends: Ends,
     pub(crate) cancelled: bool,
     manifest: Option<Packed<Manifest>>,
     is_done: bool,
     /// The ends of nodes' processes that it is likely to have caused.
-    pub(crate) blame: Blame,
+    blame: Option<Box<Blame>>,
     /// What a stream's own entries say. Other jobs spend no memory on it.
     stream: Option<Box<StreamLog>>,
     /// The last sign of life.
@@ -245,8 +260,13 @@ impl JobLog {
     }
 
     /// The same, to be changed.
-    pub(crate) fn stream_mut(&mut self) -> &mut StreamLog {
+    fn stream_mut(&mut self) -> &mut StreamLog {
         self.stream.get_or_insert_default()
+    }
+
+    /// Forgets a stream's publishers that are over; returns their edges.
+    pub(crate) fn take_over(&mut self, floors: &Floors) -> Vec<Edge> {
+        self.stream.as_mut().map_or_else(Vec::new, |stream| stream.take_over(floors))
     }
 
     /// Estimated memory of its specification, in bytes.
@@ -271,13 +291,13 @@ impl JobLog {
         match entry {
             JobEntry::Spec(_) if self.brief.is_some() => {}
             JobEntry::Spec(spec) => {
-                self.ends.resize(spec.tables.len().max(self.ends.len()), None);
+                self.ends.expect(spec.tables.len());
                 self.submitted_ms = wall_ms;
                 self.brief = Some(Box::new(Brief::new(&spec)));
                 self.uncompiled = (!self.is_done()).then(|| Box::new(spec));
             }
             JobEntry::Cancel => self.cancelled = true,
-            JobEntry::Crash(crash) => self.blame.add(crash),
+            JobEntry::Crash(crash) => self.blame.get_or_insert_default().add(crash),
             JobEntry::Stop => self.stream_mut().stopping = true,
             JobEntry::Schemas { set, files } => {
                 self.stream_mut().schemas.entry(set).or_insert(files);
@@ -293,14 +313,12 @@ impl JobLog {
                 self.is_done = matches!(manifest, Manifest::Done { .. });
                 if self.is_done {
                     (self.plan, self.uncompiled) = (None, None);
-                    self.ends.shrink_to_fit();
                 }
             }
             JobEntry::TableEnd { table, batches } => {
                 let table = usize::from(table);
                 if table < limits::TABLES {
-                    self.ends.resize(self.ends.len().max(table + 1), None);
-                    self.ends[table] = Some(batches);
+                    self.ends.declare(table, batches);
                 }
             }
         }
@@ -309,7 +327,7 @@ impl JobLog {
     /// Declared number of batches of all tables, once all are declared.
     pub(crate) fn all_ends(&self) -> Option<Vec<u64>> {
         self.brief.as_ref()?;
-        self.ends.iter().copied().collect()
+        self.ends.iter().collect()
     }
 
     /// Declared number of batches of each table; of a table whose end is not declared yet, more than
@@ -364,6 +382,6 @@ impl JobLog {
     pub(crate) fn verdict(&self) -> Option<String> {
         let is_job = self.brief.as_ref().is_some_and(|brief| !brief.is_stream());
         let open = is_job && !self.cancelled && self.manifest.is_none();
-        open.then(|| self.blame.verdict()).flatten()
+        self.blame.as_ref().filter(|_| open)?.verdict()
     }
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::{JobId, NodeId};
 
+use crate::defragment::Defragmenter;
 use crate::job::{JobLog, Life};
 use crate::record::RecordRef;
 
@@ -15,6 +16,7 @@ use crate::record::RecordRef;
 #[derive(Default)]
 pub(crate) struct Jobs {
     logs: BTreeMap<JobId, Box<JobLog>>,
+    defragmenter: Defragmenter,
     /// Agreements that a job is over, by job and proposer: the number of the proposal, and whether
     /// the agreement is on disk.
     agreed: BTreeMap<JobId, BTreeMap<NodeId, (u64, bool)>>,
@@ -67,8 +69,12 @@ impl Jobs {
     pub(crate) fn apply(&mut self, job: JobId, now: Duration, wall_ms: u64, entry: JobEntry) {
         self.seen(job, now, true);
         let log = self.logs.entry(job).or_default();
+        let was_done = log.is_done();
         log.apply(entry, wall_ms);
         log.compile(job);
+        if log.is_done() && !was_done {
+            self.defragmenter.done(job, &mut self.logs);
+        }
     }
 
     /// A record of the job has this place in the log.
@@ -218,7 +224,7 @@ mod tests {
             jobs.apply(JOB, seconds(1), 0, entry.clone());
             jobs.apply(JOB, seconds(2), 0, entry);
         }
-        assert_eq!(jobs[JOB].ends, [None, Some(4)]);
+        assert_eq!(jobs[JOB].ends.iter().collect::<Vec<_>>(), [None, Some(4)]);
         assert!(jobs[JOB].cancelled && !jobs.forget(JOB) && jobs.get(JOB).is_none());
     }
 }

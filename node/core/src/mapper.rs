@@ -287,8 +287,8 @@ fn map(
         let message = format!("a table has at most {} batches", limits::BATCHES);
         return refuse(out, ticket, &header, message);
     }
-    let end = facts.jobs.get(plan.spec.job).and_then(|log| log.ends.get(table).copied());
-    if let Some(end) = end.flatten().filter(|end| header.number >= *end) {
+    let end = facts.jobs.get(plan.spec.job).and_then(|log| log.ends.of(table));
+    if let Some(end) = end.filter(|end| header.number >= *end) {
         let number = header.number;
         let message = format!("batch {number} is beyond the table's declared end, {end} batches");
         tracing::warn!(job = %plan.spec.job, table, number, end, "refused a batch beyond the end");

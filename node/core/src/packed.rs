@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// An encoded value.
+#[derive(Clone)]
 pub(crate) struct Packed<T> {
     bytes: Box<[u8]>,
     of: PhantomData<T>,

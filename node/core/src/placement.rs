@@ -139,8 +139,8 @@ impl Placement {
 #[derive(Default)]
 pub(crate) struct Placements(BTreeMap<(JobId, u8), Arc<Placement>>);
 
-/// Limit of the placements kept. They are cheap to compute again.
-const KEPT: usize = 256;
+/// Limit of the placements kept. One takes about 5 KiB, and is cheap to compute again.
+const KEPT: usize = 128;
 
 impl Placements {
     /// Drops all placements, because the view has changed.

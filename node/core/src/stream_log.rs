@@ -6,7 +6,7 @@ use cortado_protocol::Edge;
 use cortado_protocol::stream::{Floors, Publisher, SchemaFile, Seal};
 
 /// See the module's description.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct StreamLog {
     /// Whether the stream is to end once all publishers have ended.
     pub(crate) stopping: bool,

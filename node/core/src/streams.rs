@@ -129,7 +129,7 @@ impl Streams {
         let now = facts.now;
         let stream = self.all.entry(job).or_insert_with(|| {
             let edge = Edge::output(facts.config.node, out.fresh_id());
-            let name = log.brief.as_ref().map(|brief| &*brief.plan_name);
+            let name = log.brief.as_ref().map(|brief| brief.plan_name());
             let span = tracing::error_span!("stream", %job, stream = name);
             Stream::new(now, edge, (Arc::clone(plan), slots), span)
         });

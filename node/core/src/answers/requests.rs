@@ -97,7 +97,7 @@ impl Answers {
             }
             return self.search(facts, out, (origin, job), asked);
         };
-        if let Err(refused) = asked.caller.may_with(asked.request.right(), &brief.owner) {
+        if let Err(refused) = asked.caller.may_with(asked.request.right(), brief.owner()) {
             answer(out, origin, ClientResponse::Error(refused));
             return Next::Nothing;
         }
@@ -269,7 +269,7 @@ fn list(
     caller: &Caller,
     after: Option<JobId>,
 ) -> Vec<cortado_protocol::job::JobStatus> {
-    let sees = |log: &JobLog| log.brief.as_ref().is_some_and(|brief| caller.sees(&brief.owner));
+    let sees = |log: &JobLog| log.brief.as_ref().is_some_and(|brief| caller.sees(brief.owner()));
     let jobs = facts.jobs.after(after).filter(|(_, log)| sees(log));
     let jobs = jobs.take(JOBS_PER_ANSWER);
     let mut jobs: Vec<_> = jobs.filter_map(|(job, _)| status::of(facts, progress, job)).collect();
@@ -305,8 +305,8 @@ fn submitted(facts: &Facts, caller: &Caller, spec: JobSpec) -> Result<JobSpec, C
     };
     let refuse = |kind, message: String| Err(ClientError::new(kind, message));
     if let Some(brief) = facts.jobs.get(job).and_then(|log| log.brief.as_ref()) {
-        caller.may_with(Right::Submit, &brief.owner)?;
-        let spec = JobSpec { owner: brief.owner.clone(), ..spec };
+        caller.may_with(Right::Submit, brief.owner())?;
+        let spec = JobSpec { owner: brief.owner().to_owned(), ..spec };
         if brief.is_of(&spec) {
             // This node has the entry, but perhaps fewer than W nodes: the owners are asked again.
             return Ok(spec);
@@ -345,7 +345,7 @@ fn room_for_a_job(facts: &Facts, owner: &str, bytes: usize) -> Result<(), String
         let takes = log.bytes();
         jobs += 1;
         all += takes;
-        if brief.owner == owner {
+        if brief.owner() == owner {
             own_jobs += 1;
             own += takes;
         }
@@ -371,19 +371,20 @@ fn room_for_a_job(facts: &Facts, owner: &str, bytes: usize) -> Result<(), String
 
 /// Checks whether a table can end with so many batches.
 fn ended(facts: &Facts, job: JobId, table: u16, batches: u64) -> Result<(), ClientError> {
-    match facts.jobs[job].ends.get(usize::from(table)) {
-        None => Err(no_such_table()),
-        Some(_) if batches > BATCHES => {
+    let (ends, table) = (&facts.jobs[job].ends, usize::from(table));
+    match ends.of(table) {
+        _ if table >= ends.tables() => Err(no_such_table()),
+        _ if batches > BATCHES => {
             let message = format!("a table has at most {BATCHES} batches");
             Err(ClientError::new(ErrorKind::BadInput, message))
         }
-        Some(Some(before)) if *before != batches => {
+        Some(before) if before != batches => {
             let message = format!(
                 "the table was declared to have {before} batches before, now {batches}: the dataset changed"
             );
             Err(ClientError::new(ErrorKind::Conflict, message))
         }
-        Some(_) => Ok(()),
+        _ => Ok(()),
     }
 }
 

@@ -38,8 +38,8 @@ pub(crate) fn of(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<
     let waits_for = waits_for(facts, job, &state, &tables, progress);
     Some(JobStatus {
         job,
-        owner: brief.owner.clone(),
-        plan: brief.plan_name.clone(),
+        owner: brief.owner().to_owned(),
+        plan: brief.plan_name().to_owned(),
         state,
         coordinator: facts.coordinator(job),
         tables,
@@ -56,12 +56,8 @@ fn table(
     progress: Option<&Progress>,
     (table, (name, total_bytes)): (usize, (String, u64)),
 ) -> TableStatus {
-    let mut status = TableStatus {
-        name,
-        declared: log.ends.get(table).copied().flatten(),
-        total_bytes,
-        ..TableStatus::default()
-    };
+    let mut status =
+        TableStatus { name, declared: log.ends.of(table), total_bytes, ..TableStatus::default() };
     if let Some(Manifest::Done { tables, .. }) = manifest {
         let total = tables.get(table).copied().unwrap_or_default();
         (status.batches, status.rows, status.bytes) = (total.batches, total.rows, total.bytes);
@@ -189,6 +185,6 @@ fn stages(progress: &Progress) -> Vec<StageStatus> {
 
 /// The batches of a table that are here, for a client that resumes.
 pub(crate) fn coverage(facts: &Facts, job: JobId, table: usize, from: u64) -> TableCoverage {
-    let declared = facts.jobs.get(job).and_then(|log| *log.ends.get(table)?);
+    let declared = facts.jobs.get(job).and_then(|log| log.ends.of(table));
     facts.coverage((job, Edge::table(table)), from, declared)
 }

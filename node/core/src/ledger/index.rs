@@ -33,7 +33,7 @@ pub(crate) enum Comparison {
 }
 
 /// One edge of one job.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct EdgeIndex {
     /// By number / 64, in order.
     chunks: Vec<(u64, Chunk)>,
@@ -41,9 +41,16 @@ pub(crate) struct EdgeIndex {
     pending: usize,
     /// Numbers whose meta slot is durable here, and all below the floor.
     meta: Coverage,
+    /// Other edges than those of streams spend no memory on it.
+    stream: Option<Box<OfStream>>,
+}
+
+/// What only the edges of streams have.
+#[derive(Clone, Default)]
+struct OfStream {
     /// Batches below this number are retired: they count as held, but are dropped.
     floor: u64,
-    /// Groups of which the log has records, by number / 64. Only edges of streams have such groups.
+    /// Groups of which the log has records, by number / 64.
     logged: Coverage,
 }
 
@@ -77,7 +84,7 @@ impl EdgeIndex {
     /// both contain. If the entry lacks slots of a record that is held, the deltas can't be
     /// compared one by one, and the source alone decides: equal batches are mapped to equal deltas.
     pub(crate) fn compare(&self, head: &EntryHead) -> Comparison {
-        if head.key.number < self.floor {
+        if head.key.number < self.floor() {
             return Comparison::Known;
         }
         let mut fresh = head.slots;
@@ -94,22 +101,22 @@ impl EdgeIndex {
 
     /// The first number that is not retired.
     pub(crate) fn floor(&self) -> u64 {
-        self.floor
+        self.stream.as_ref().map_or(0, |stream| stream.floor)
     }
 
     /// The number behind the last one of which anything is here, or on its way.
     pub(crate) fn end(&self) -> u64 {
         let last = self.chunks.last().and_then(|(at, chunk)| Some((at, chunk.last()?)));
-        last.map_or(0, |(at, low)| at * chunk::NUMBERS + u64::from(low) + 1).max(self.floor)
+        last.map_or(0, |(at, low)| at * chunk::NUMBERS + u64::from(low) + 1).max(self.floor())
     }
 
     /// Retires the batches below this number: drops the durable ones. Those on their way are dropped once
     /// they are durable.
     fn retire(&mut self, floor: u64) {
-        if floor <= self.floor {
+        if floor <= self.floor() {
             return;
         }
-        self.floor = floor;
+        self.stream.get_or_insert_default().floor = floor;
         for (at, chunk) in &mut self.chunks {
             let first = *at * chunk::NUMBERS;
             if first < floor {
@@ -131,23 +138,25 @@ impl EdgeIndex {
     /// A record with this key is in the log, or on its way there.
     pub(crate) fn log(&mut self, key: &EntryKey) {
         if key.edge.is_of_stream() {
-            self.logged.insert(key.number / chunk::NUMBERS);
+            self.stream.get_or_insert_default().logged.insert(key.number / chunk::NUMBERS);
         }
     }
 
     /// The first number of each group of which the log has records.
     fn groups(&self) -> impl Iterator<Item = u64> + '_ {
-        let groups = self.logged.intervals().iter().flat_map(|(start, end)| *start..*end);
-        groups.map(|group| group * chunk::NUMBERS)
+        let logged = self.stream.iter().flat_map(|stream| stream.logged.intervals());
+        logged.flat_map(|(start, end)| *start..*end).map(|group| group * chunk::NUMBERS)
     }
 
     /// The first number of each group that is not needed any more, because all its numbers are
     /// retired. Returns each group once.
     pub(crate) fn take_retired(&mut self) -> Vec<u64> {
-        let retired = Coverage::range(0, self.floor / chunk::NUMBERS);
+        let retired = Coverage::range(0, self.floor() / chunk::NUMBERS);
         let groups =
-            self.groups().take_while(|first| first + chunk::NUMBERS <= self.floor).collect();
-        self.logged = self.logged.minus(&retired);
+            self.groups().take_while(|first| first + chunk::NUMBERS <= self.floor()).collect();
+        if let Some(stream) = &mut self.stream {
+            stream.logged = stream.logged.minus(&retired);
+        }
         groups
     }
 
@@ -189,7 +198,7 @@ impl EdgeIndex {
 
     /// Updates whether the meta slot of a number is durable here.
     fn note_meta(&mut self, number: u64) {
-        if number < self.floor || self.slots(number, true).contains(META_SLOT) {
+        if number < self.floor() || self.slots(number, true).contains(META_SLOT) {
             self.meta.insert(number);
         } else {
             self.meta.remove(number);
@@ -302,7 +311,7 @@ impl EdgeIndex {
         let mut held = self.coverage_within(offer.edge, offer.slots, start..end, durable_only);
         held.iter_mut().for_each(|part| part.coverage = part.coverage.and(&offer.coverage));
         held.retain(|part| !part.coverage.is_empty());
-        let retired = Coverage::range(0, self.floor).and(&offer.coverage);
+        let retired = Coverage::range(0, self.floor()).and(&offer.coverage);
         if !retired.is_empty() {
             let mut rest = offer.slots;
             for part in &mut held {
@@ -415,7 +424,7 @@ impl EdgeIndex {
         self.chunks.iter_mut().for_each(|(_, chunk)| chunk.drop_slots(slots, None));
         self.chunks.retain(|(_, chunk)| !chunk.is_empty());
         if slots.contains(META_SLOT) {
-            self.meta = Coverage::range(0, self.floor);
+            self.meta = Coverage::range(0, self.floor());
         }
     }
 }
@@ -426,7 +435,7 @@ pub(crate) fn numbers(parts: &[EdgeCoverage]) -> u64 {
 }
 
 /// One job.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct JobIndex {
     /// Ordered by edge. A job has few.
     edges: Vec<(Edge, EdgeIndex)>,
@@ -439,6 +448,7 @@ pub(crate) struct JobIndex {
 }
 
 /// The edges of publishers that are over: see [`Floors::is_over`].
+#[derive(Clone)]
 struct Over {
     floors: Floors,
     /// Held entries of each of them: none. All their numbers count as held.

@@ -150,7 +150,7 @@ impl Core {
     pub fn describe(&self, job: JobId) -> String {
         let coordinator = self.facts.coordinator(job);
         let phase = self.coordination.describe(job);
-        let ends = self.facts.jobs.get(job).map(|log| log.ends.clone());
+        let ends = self.facts.jobs.get(job).map(|log| log.ends.iter().collect::<Vec<_>>());
         let waits = self.status(job).and_then(|status| status.waits_for);
         format!("coordinator {coordinator}, {phase}, ends {ends:?}, waits {waits:?}")
     }

@@ -83,7 +83,7 @@ impl Core {
     pub(super) fn drop_publishers(&mut self, job: JobId) {
         let Facts { retention, jobs, ledger, .. } = &mut self.facts;
         if let (Some(floors), Some(log)) = (retention.floors(job), jobs.get_mut(job)) {
-            let over = log.stream_mut().take_over(floors);
+            let over = log.take_over(floors);
             ledger.drop_publishers(&mut self.out, job, &over);
         }
     }

@@ -179,7 +179,7 @@ impl Streams {
         let known = self.all.iter().filter(|(_, stream)| stream.state.has_caught_up());
         let figures = |(job, stream): (&JobId, &Stream)| {
             let log = facts.jobs.get(*job)?;
-            let name = log.brief.as_ref()?.plan_name.clone();
+            let name = log.brief.as_ref()?.plan_name().to_owned();
             let status = status_of(facts, *job, (log, stream));
             let dead = stream.state.dead_by_reason();
             let parts = stream.state.counted_by_part(&stream.plan);

@@ -71,7 +71,7 @@ impl Held {
 }
 
 /// See the module's description.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Chunk {
     /// The sets of slots that records of the chunk speak for: usually one.
     sets: Vec<SlotSet>,

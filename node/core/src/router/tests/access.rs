@@ -68,8 +68,8 @@ fn owners_and_admins_change_a_job_and_readers_only_look_at_it() {
     }
     // Nothing of this has changed the job; its owner and an admin may.
     let log = bench.core.facts.jobs.get(job).unwrap();
-    assert!(!log.cancelled && log.ends[0].is_none());
-    assert_eq!(log.brief.as_ref().unwrap().owner, ME);
+    assert!(!log.cancelled && log.ends.of(0).is_none());
+    assert_eq!(log.brief.as_ref().unwrap().owner(), ME);
     for (ticket, name, role) in [(1, ME, Role::Client), (2, "root", Role::Admin)] {
         let request = ClientRequest::EndTable { job, table: 0, batches: 1 };
         assert!(!is_forbidden(&mut bench, ticket, (name, role), &request));
@@ -84,7 +84,7 @@ fn the_submitting_client_owns_a_job_whatever_the_specification_says() {
     bench.input(request_as(1, "alice", Role::Client, ClientRequest::Submit(spec.clone())));
     bench.sync();
     let log = bench.core.facts.jobs.get(job).unwrap();
-    assert_eq!(log.brief.as_ref().unwrap().owner, "alice");
+    assert_eq!(log.brief.as_ref().unwrap().owner(), "alice");
     assert!(is_forbidden(&mut bench, 2, ("eve", Role::Client), &ClientRequest::Submit(spec)));
 }
 

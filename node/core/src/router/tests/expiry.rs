@@ -287,7 +287,8 @@ fn a_restart_puts_nothing_off_and_forgets_nothing_that_came_after() {
 #[test]
 fn a_job_does_not_expire_while_its_coordinator_works_on_it() {
     let (mut bench, job) = old_job();
-    bench.core.facts.jobs.get_mut(job).unwrap().ends = vec![Some(0); 5];
+    let log = bench.core.facts.jobs.get_mut(job).unwrap();
+    (0..5).for_each(|table| log.ends.declare(table, 0));
     bench.core.on_admitted(job, 0);
     bench.tick();
     assert!(bench.proposals("b").is_empty());

@@ -30,7 +30,8 @@ fn folding(bench: &mut Bench, count: usize) -> Vec<Folding> {
         let spec = JobSpec { job, ..first.clone() };
         bench.input(request_of(ticket, ClientRequest::Submit(spec)));
         bench.sync();
-        bench.core.facts.jobs.get_mut(job).unwrap().ends = vec![Some(0); 5];
+        let log = bench.core.facts.jobs.get_mut(job).unwrap();
+        (0..5).for_each(|table| log.ends.declare(table, 0));
         bench.core.on_admitted(job, 0);
         bench.input(Input::Tick);
         let asked = bench.sent.iter().find_map(|(to, message, _)| match message {
