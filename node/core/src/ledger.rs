@@ -233,6 +233,12 @@ impl Ledger {
         self.tombstones.iter().map(|(job, proof)| (*job, proof))
     }
 
+    /// Whether another entry is held under the number of this one.
+    pub(crate) fn contradicts(&self, head: &EntryHead) -> bool {
+        let edge = self.edge(head.key.job, head.key.edge);
+        edge.is_some_and(|edge| matches!(edge.compare(head), Comparison::Conflict(_)))
+    }
+
     /// Takes in a record that was in the log when the process started. Returns the group of a retired one, if
     /// nothing of the group is needed any more.
     pub(crate) fn restore(&mut self, head: &EntryHead, record: RecordRef) -> Option<Group> {

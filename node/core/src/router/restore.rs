@@ -1,10 +1,9 @@
 //! Restores what an earlier process left: the files beside the log, and the log's records.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use cortado_protocol::entry::{Entry, EntryHead};
 use cortado_protocol::expiry::Forgotten;
+use cortado_protocol::job::JobEntry;
 use cortado_protocol::{Edge, JobId, frame};
 
 use super::Core;
@@ -69,10 +68,7 @@ impl Core {
     ) -> Result<(), frame::FrameError> {
         let head = EntryHead::decode(bytes)?;
         let job = head.key.job;
-        let says = match head.key.edge {
-            Edge::JOB => job_entry(&Entry::decode(&Bytes::copy_from_slice(bytes))?),
-            _ => None,
-        };
+        let says = self.restored_job_entry(&head, bytes)?;
         if self.facts.ledger.is_forgotten(job) {
             self.restored_in_vain(Group::of(&head.key));
             return Ok(());
@@ -80,12 +76,26 @@ impl Core {
         if let Some(group) = self.facts.ledger.restore(&head, record) {
             self.restored_in_vain(group);
         }
-        // A record counts as a sign of life if it is newer than the job's state in the file.
+        // Now, so that the indexes of all jobs that are done do not pile up until the log is read.
+        if matches!(&says, Some(JobEntry::Manifest(manifest)) if manifest.drops_batches()) {
+            self.facts.ledger.job_mut(job).complete();
+        }
         let at = (record.segment, record.offset);
-        let known = self.restoring.idle.get(&job).filter(|idle| at <= idle.newest);
-        let before = known.map_or(Duration::ZERO, |idle| Duration::from_millis(idle.idle_ms));
-        self.facts.jobs.restore(job, at, before, wall_ms, says);
+        self.facts.jobs.restore(job, at, self.restoring.idle_since(job, at), wall_ms, says);
         Ok(())
+    }
+
+    /// What a restored record says about its job, if it belongs to the job's log. A record that contradicts an
+    /// earlier one says nothing: it was refused, and is kept only for inspection.
+    fn restored_job_entry(
+        &self,
+        head: &EntryHead,
+        bytes: &[u8],
+    ) -> Result<Option<JobEntry>, frame::FrameError> {
+        if head.key.edge != Edge::JOB || self.facts.ledger.contradicts(head) {
+            return Ok(None);
+        }
+        Ok(job_entry(&Entry::decode(&Bytes::copy_from_slice(bytes))?))
     }
 
     /// A record of a group was found that is not needed any more: the log may drop it.

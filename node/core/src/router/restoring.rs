@@ -1,6 +1,7 @@
 //! What an earlier process wrote to the files beside the log.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use cortado_protocol::{JobId, NodeId};
 use serde::{Deserialize, Serialize};
@@ -42,4 +43,13 @@ pub(super) struct Restoring {
     pub(super) idle: BTreeMap<JobId, IdleJob>,
     /// Groups that are not needed any more, and of which records were found.
     pub(super) dropped: BTreeSet<Group>,
+}
+
+impl Restoring {
+    /// How long a job was idle since its record at this segment and offset. A record that is newer than the job's
+    /// state in the file is a sign of life.
+    pub(super) fn idle_since(&self, job: JobId, at: (u32, u32)) -> Duration {
+        let known = self.idle.get(&job).filter(|idle| at <= idle.newest);
+        known.map_or(Duration::ZERO, |idle| Duration::from_millis(idle.idle_ms))
+    }
 }

@@ -307,6 +307,17 @@ fn a_specification_with_more_slots_than_there_are_is_no_specification() {
 }
 
 #[test]
+fn an_entry_that_was_refused_as_a_conflict_has_no_effect_after_a_start() {
+    let (mut core, job) = (Bench::alone(1).core, JobId(1));
+    for (offset, batches) in [(0, 5), (100, 6)] {
+        let bytes = job_log_entry(job, &JobEntry::TableEnd { table: 0, batches }).encode();
+        let record = RecordRef { segment: 1, offset, len: bytes.len() as u32 };
+        core.restore(record, 0, &bytes).unwrap();
+    }
+    assert_eq!(core.facts.jobs[job].ends.of(0), Some(5));
+}
+
+#[test]
 fn numbers_of_one_boot_never_come_back_in_the_next() {
     let mut first = Bench::new(1_700_000_000_000);
     let mut second = Bench::new(1_700_000_000_001);
