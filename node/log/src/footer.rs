@@ -145,12 +145,8 @@ impl Footer {
     fn is_sound(&self) -> bool {
         let (mut at, mut offset, mut entries) = (0, u64::from(DATA_START), 0);
         while let Some((entry, next)) = self.entry(at) {
-            let record = entry.record;
-            if u64::from(record.offset) != offset || record.len as usize > PAYLOAD_BYTES {
-                return false;
-            }
-            offset += RECORD_HEADER_BYTES as u64 + u64::from(record.len);
-            (at, entries) = (next, entries + 1);
+            let Some(end) = end_of(entry.record, offset) else { return false };
+            (at, offset, entries) = (next, end, entries + 1);
         }
         let last = self.of.first_sequence.saturating_add(self.entries.into());
         let whole = at == self.bytes.len() && entries == self.entries;
@@ -159,8 +155,7 @@ impl Footer {
 
     fn entry(&self, at: usize) -> Option<(RawEntry, usize)> {
         let bytes = self.bytes.get(at..at + ENTRY_BYTES)?;
-        let (segment, head) = (self.of.segment, u32_at(bytes, 8));
-        let record = RecordRef { segment, offset: u32_at(bytes, 0), len: u32_at(bytes, 4) };
+        let (record, head) = record_and_head(self.of.segment, bytes);
         let end = (at + ENTRY_BYTES).checked_add(head as usize)?;
         if end > self.bytes.len() || head > record.len {
             return None;
@@ -205,15 +200,23 @@ pub(crate) fn skim(storage: &dyn Storage, segment: u32, len: u64) -> io::Result<
     let (mut at, mut entry) = (u64::from(u32_at(&trailer, 8)), [0; ENTRY_BYTES]);
     let mut expected = u64::from(DATA_START);
     while at < end && read_full(storage, &name, at, &mut entry)? == ENTRY_BYTES {
-        let record = RecordRef { segment, offset: u32_at(&entry, 0), len: u32_at(&entry, 4) };
-        if u64::from(record.offset) != expected || record.len as usize > PAYLOAD_BYTES {
-            break;
-        }
+        let (record, head) = record_and_head(segment, &entry);
+        let Some(next) = end_of(record, expected) else { break };
         records.push(record);
-        expected += RECORD_HEADER_BYTES as u64 + u64::from(record.len);
-        at += ENTRY_BYTES as u64 + u64::from(u32_at(&entry, 8));
+        (at, expected) = (at + ENTRY_BYTES as u64 + u64::from(head), next);
     }
     Ok(records)
+}
+
+/// The record of a footer's entry, and the length of its head.
+fn record_and_head(segment: u32, entry: &[u8]) -> (RecordRef, u32) {
+    (RecordRef { segment, offset: u32_at(entry, 0), len: u32_at(entry, 4) }, u32_at(entry, 8))
+}
+
+/// Where a record ends, if it begins at `expected` and has a length that a writer accepts.
+fn end_of(record: RecordRef, expected: u64) -> Option<u64> {
+    let possible = u64::from(record.offset) == expected && record.len as usize <= PAYLOAD_BYTES;
+    possible.then(|| expected + RECORD_HEADER_BYTES as u64 + u64::from(record.len))
 }
 
 /// The trailer of a file of this length, and its offset, if the file ends with one.
