@@ -102,6 +102,17 @@ pub(crate) struct Durable {
     pub(crate) job_entry: Option<JobEntry>,
 }
 
+/// What became of a record that a start has read.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Restored {
+    /// It is in the index.
+    Held,
+    /// It contradicts an earlier one: it was refused, and is kept only for inspection.
+    Conflict,
+    /// It is below its edge's floor. With its group, if nothing of the group is needed any more.
+    Retired(Option<Group>),
+}
+
 impl Ledger {
     /// What is held of a job.
     pub(crate) fn job(&self, job: JobId) -> Option<&JobIndex> {
@@ -233,23 +244,20 @@ impl Ledger {
         self.tombstones.iter().map(|(job, proof)| (*job, proof))
     }
 
-    /// Whether another entry is held under the number of this one.
-    pub(crate) fn contradicts(&self, head: &EntryHead) -> bool {
-        let edge = self.edge(head.key.job, head.key.edge);
-        edge.is_some_and(|edge| matches!(edge.compare(head), Comparison::Conflict(_)))
-    }
-
-    /// Takes in a record that was in the log when the process started. Returns the group of a retired one, if
-    /// nothing of the group is needed any more.
-    pub(crate) fn restore(&mut self, head: &EntryHead, record: RecordRef) -> Option<Group> {
+    /// Takes in a record that was in the log when the process started.
+    pub(crate) fn restore(&mut self, head: &EntryHead, record: RecordRef) -> Restored {
         let edge = self.edge_of(head.key);
         let (number, floor) = (head.key.number, edge.floor());
         if number < floor {
             let whole = number / Group::BATCHES < floor / Group::BATCHES;
-            return whole.then(|| Group::of(&head.key));
+            return Restored::Retired(whole.then(|| Group::of(&head.key)));
         }
-        edge.restore(head, record);
-        None
+        if edge.restore(head, record) { Restored::Held } else { Restored::Conflict }
+    }
+
+    /// Like [`Self::complete`], at a start: nobody waits for a batch yet.
+    pub(crate) fn restore_complete(&mut self, job: JobId) {
+        self.job_mut(job).complete();
     }
 
     /// Drops the batches of a job that is done, and refuses to store more of them. Nodes that wait

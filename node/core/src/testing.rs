@@ -52,7 +52,7 @@ pub(crate) fn spec_of(job: JobId) -> JobSpec {
 pub(crate) fn restore(facts: &mut Facts, key: EntryKey) {
     let record = RecordRef { segment: 1, offset: key.number as u32, len: 1 };
     let head = Entry::meta(key, Bytes::from_static(b"summary")).head;
-    assert!(facts.ledger.restore(&head, record).is_none());
+    assert_eq!(facts.ledger.restore(&head, record), crate::ledger::Restored::Held);
 }
 
 /// Empties an outbox; returns the messages that were in it.

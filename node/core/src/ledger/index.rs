@@ -182,11 +182,14 @@ impl EdgeIndex {
     }
 
     /// Takes in a record at a start, in log order. Of two copies of a delta the later one is used, as before the
-    /// start: it may have been fetched because the earlier one is damaged, which a footer does not show.
-    pub(crate) fn restore(&mut self, head: &EntryHead, record: RecordRef) {
+    /// start: it may have been fetched because the earlier one is damaged, which a footer does not show. Returns
+    /// `false` if the record contradicts an earlier one.
+    pub(crate) fn restore(&mut self, head: &EntryHead, record: RecordRef) -> bool {
         let (number, compared) = (head.key.number, self.compare(head));
-        if head.slots.is_empty() || matches!(compared, Comparison::Conflict(_)) {
-            return self.log(&head.key);
+        let agrees = !matches!(compared, Comparison::Conflict(_));
+        if head.slots.is_empty() || !agrees {
+            self.log(&head.key);
+            return agrees;
         }
         if compared != Comparison::New(head.slots)
             && let Ok(at) = self.place(number)
@@ -194,6 +197,7 @@ impl EdgeIndex {
             self.chunks[at].1.drop_slots(head.slots, Some(number));
         }
         self.insert(head, Location::Durable(record));
+        true
     }
 
     /// Updates whether the meta slot of a number is durable here.

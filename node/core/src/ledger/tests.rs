@@ -247,7 +247,7 @@ fn after_a_start_a_refilled_copy_is_used_instead_of_the_damaged_record() {
     ledger.restore(&head(1, all, 8), record(20));
     ledger.restore(&head(1, refilled, 8), record(30));
     // A record that contradicts the others is never used.
-    ledger.restore(&head(1, refilled, 9), record(40));
+    assert_eq!(ledger.restore(&head(1, refilled, 9), record(40)), Restored::Conflict);
     ledger.unreadable(&[(key(1), record(20), all)]);
     let wanted = EdgeCoverage { edge: Edge::table(0), slots: all, coverage: Coverage::range(0, 2) };
     let held: Vec<_> = ledger.edge(JOB, wanted.edge).unwrap().wanted(&wanted).collect();

@@ -10,6 +10,7 @@ use super::Core;
 use super::restoring::{ExpiryFile, Restoring};
 use crate::effect::{Effect, StateFile};
 use crate::job::{JobLog, job_entry};
+use crate::ledger::Restored;
 use crate::peers::Peers;
 use crate::record::{Group, RecordRef};
 use crate::retention::Retention;
@@ -68,34 +69,26 @@ impl Core {
     ) -> Result<(), frame::FrameError> {
         let head = EntryHead::decode(bytes)?;
         let job = head.key.job;
-        let says = self.restored_job_entry(&head, bytes)?;
+        let mut says = match head.key.edge {
+            Edge::JOB => job_entry(&Entry::decode(&Bytes::copy_from_slice(bytes))?),
+            _ => None,
+        };
         if self.facts.ledger.is_forgotten(job) {
             self.restored_in_vain(Group::of(&head.key));
             return Ok(());
         }
-        if let Some(group) = self.facts.ledger.restore(&head, record) {
-            self.restored_in_vain(group);
+        match self.facts.ledger.restore(&head, record) {
+            Restored::Conflict => says = None,
+            Restored::Retired(Some(group)) => self.restored_in_vain(group),
+            Restored::Held | Restored::Retired(None) => {}
         }
         // Now, so that the indexes of all jobs that are done do not pile up until the log is read.
         if matches!(&says, Some(JobEntry::Manifest(manifest)) if manifest.drops_batches()) {
-            self.facts.ledger.job_mut(job).complete();
+            self.facts.ledger.restore_complete(job);
         }
         let at = (record.segment, record.offset);
         self.facts.jobs.restore(job, at, self.restoring.idle_since(job, at), wall_ms, says);
         Ok(())
-    }
-
-    /// What a restored record says about its job, if it belongs to the job's log. A record that contradicts an
-    /// earlier one says nothing: it was refused, and is kept only for inspection.
-    fn restored_job_entry(
-        &self,
-        head: &EntryHead,
-        bytes: &[u8],
-    ) -> Result<Option<JobEntry>, frame::FrameError> {
-        if head.key.edge != Edge::JOB || self.facts.ledger.contradicts(head) {
-            return Ok(None);
-        }
-        Ok(job_entry(&Entry::decode(&Bytes::copy_from_slice(bytes))?))
     }
 
     /// A record of a group was found that is not needed any more: the log may drop it.
@@ -118,7 +111,8 @@ impl Core {
         let done = self.facts.jobs.iter().filter(|(_, log)| drops(log));
         let done: Vec<_> = done.map(|(job, _)| job).collect();
         for job in done {
-            self.drop_batches(job);
+            self.facts.ledger.restore_complete(job);
+            self.out.effect(Effect::Forget(Group::batches(job)));
         }
     }
 

@@ -297,7 +297,7 @@ fn readers_of_a_stream_that_has_ended_get_only_rows_that_its_coordinator_knew() 
     let append = |bench: &mut Bench, records: &mut Vec<Bytes>, edge, number, batch: OutputBatch| {
         let entry = Entry::meta(EntryKey { job, edge, number }, batch.encode());
         let record = RecordRef { segment: 1, offset: records.len() as u32, len: 1 };
-        assert!(bench.facts.ledger.restore(&entry.head, record).is_none());
+        assert_eq!(bench.facts.ledger.restore(&entry.head, record), crate::ledger::Restored::Held);
         records.push(entry.encode());
     };
     let batch = || OutputBatch::new(Cut::default(), 0);
