@@ -46,10 +46,16 @@ pub struct Finished {
 ///
 /// # Errors
 /// [`Error::Ended`] if the job failed or was cancelled, [`Error::Incomplete`] with what it waits
-/// for if it still runs.
+/// for if it still runs, [`Error::BadInput`] if it is a stream.
 pub fn finished(status: &JobStatus) -> Result<Finished, Error> {
     if let Some(error) = job::ended(status) {
         return Err(error);
+    }
+    if status.tables.is_empty() {
+        let (job, name) = (status.job, &status.plan);
+        return Err(Error::BadInput(format!(
+            "job {job} is a stream, and has no result files: `cortado events tail --stream {name}` prints its rows"
+        )));
     }
     match (&status.state, &status.manifest) {
         (JobState::Done, Some(Manifest::Done { files, chunks, hash, .. })) => {

@@ -526,6 +526,9 @@ fn another_stream_has_other_windows_and_wrong_commands_say_what_to_do() {
     assert_eq!(tail("deadletter.processing")[0]["path"], "/data/button");
     of(&["check"]).run().ok();
     let _ = of(&["publish", "--count", "1"]).run().exits(1, &["the job is done"]);
+    let job = of(&["status", "--json"]).run().ok().json()["job"].clone();
+    let result = cluster.cortado(&["result", job.as_str().unwrap()]).run();
+    let _ = result.exits(2, &["is a stream", "cortado events tail"]);
     // After the end a stream of the same name can begin anew.
     assert_eq!(of(&["start", plan]).args(&["--json"]).run().ok().json()["new"], true);
     // One that was stopped is waited for, but not its publishers, which may never come back.

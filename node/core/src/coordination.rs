@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::Durability;
-use cortado_protocol::client::ClientError;
+use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{JobEntry, Manifest};
 use cortado_protocol::peer::NotStored;
@@ -315,12 +315,18 @@ impl Coordination {
         error: &ClientError,
     ) -> Next {
         let job = key.job;
-        let Some(round) = self.rounds.get(&job) else { return Next::Nothing };
+        let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
         if key.edge == Edge::JOB && key.number != JobEntry::MANIFEST {
             return Next::Nothing;
         }
         let manifest = facts.jobs.get(job).and_then(JobLog::manifest);
         match (&round.phase, manifest) {
+            // Another coordinator has ended the job, for example with a failure that names its own limit of
+            // memory. No node replaces a manifest, so writing this one again would never end.
+            (Phase::Close, Some(_)) if error.kind == ErrorKind::Conflict => {
+                tracing::warn!(%job, "another coordinator has ended the job with another manifest");
+                round.phase = Phase::Collect { gather: None };
+            }
             (Phase::Close, Some(manifest)) => return self.close(facts, job, manifest),
             (Phase::Write { .. } | Phase::Close, _) => {
                 tracing::warn!(%job, %error, "could not write the result; trying again");

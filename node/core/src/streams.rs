@@ -21,7 +21,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_protocol::client::ClientError;
 use cortado_protocol::entry::Entry;
-use cortado_protocol::job::{JobEntry, Manifest, ResultFile};
+use cortado_protocol::job::{JobEntry, Manifest};
 use cortado_protocol::peer::{EdgeCoverage, NotStored, PeerMessage};
 use cortado_protocol::{
     Coverage, Edge, EntryKey, JobId, NodeId, Slot, SlotSet, content_hash, frame,
@@ -59,11 +59,9 @@ use events::Reads;
 use state::Round;
 use stream::{Folded, Step, Stream};
 
-/// The result file of a stream that has ended.
-const SUMMARY_FILE: &str = "stream.json";
 /// Pause between two rounds.
 const ROUND_EVERY: Duration = Duration::from_millis(100);
-/// Time that a new coordinator gives other nodes to send their entries before it publishes.
+/// Pause after a step that failed.
 const RETRY_AFTER: Duration = Duration::from_millis(300);
 /// How long a new coordinator waits for what others hold before it publishes.
 const SETTLE: Duration = Duration::from_secs(1);
@@ -156,8 +154,7 @@ impl Streams {
             }
             Step::Close { summary, written, sent: sent @ false } => {
                 *sent = true;
-                let manifest = || manifest(job, summary);
-                Next::Replicate(Box::new(if *written { manifest() } else { summary.clone() }))
+                Next::Replicate(Box::new(if *written { manifest(job) } else { summary.clone() }))
             }
             Step::Read
             | Step::Gather(_)
@@ -443,13 +440,11 @@ fn is_manifest(key: EntryKey) -> bool {
     key.edge == Edge::JOB && key.number == JobEntry::MANIFEST
 }
 
-/// The manifest of a stream that has ended. Its result is a summary; the outputs are on edges of
-/// their own.
-fn manifest(job: JobId, summary: &Entry) -> Entry {
-    let bytes = &summary.data;
-    let file = ResultFile { name: SUMMARY_FILE.to_owned(), bytes: bytes.len() as u64, rows: 0 };
-    let (files, tables) = (vec![file], Vec::new());
-    let done = Manifest::Done { files, chunks: 1, hash: content_hash(bytes), tables };
+/// The manifest of a stream that has ended. It names no result: several coordinators may write it, so it has
+/// nothing in which they could differ. The outputs and the summaries are entries of their own.
+fn manifest(job: JobId) -> Entry {
+    let (files, tables) = (Vec::new(), Vec::new());
+    let done = Manifest::Done { files, chunks: 0, hash: content_hash(&[]), tables };
     job_log_entry(job, &JobEntry::Manifest(done))
 }
 

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::stream::StreamResponse;
+use cortado_protocol::stream::{StreamResponse, StreamStatus};
 use cortado_protocol::{META_SLOT, frame};
 use cortado_stream::DeadLetter;
 
@@ -54,15 +54,18 @@ pub(crate) fn on_rejects(out: &mut Outbox, origin: Origin, output: TaskOutput) {
     answer(out, origin, response);
 }
 
-/// Sends how a stream stood at its end.
+/// Sends how a stream stood at its end. If several coordinators have written a summary, it is the one with the
+/// most events.
 pub(crate) fn on_stream_summary(out: &mut Outbox, origin: Origin, output: TaskOutput) {
     let TaskOutput::Entries(entries) = output else {
         return answer(out, origin, damaged());
     };
-    let bytes = entries.first().and_then(|entry| entry.delta(META_SLOT)).unwrap_or_default();
-    let response = match serde_json::from_slice(&bytes) {
-        Ok(status) => ClientResponse::Stream(StreamResponse::Status(Box::new(status))),
-        Err(_) => damaged(),
+    let summaries = entries
+        .iter()
+        .filter_map(|entry| serde_json::from_slice::<StreamStatus>(&entry.delta(META_SLOT)?).ok());
+    let response = match summaries.max_by_key(|status| status.events.received) {
+        Some(status) => ClientResponse::Stream(StreamResponse::Status(Box::new(status))),
+        None => damaged(),
     };
     answer(out, origin, response);
 }

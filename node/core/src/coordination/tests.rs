@@ -249,6 +249,18 @@ fn a_manifest_that_could_not_be_stored_is_written_again_unchanged_if_it_is_in_a_
 }
 
 #[test]
+fn a_job_ends_although_other_nodes_have_another_failure_of_it() {
+    let mut bench = Bench::folding();
+    let written = replicated(bench.compute(TaskOutput::Failed("more than 64 MiB".to_owned())));
+    bench.facts.jobs.apply(bench.job, bench.facts.now, 0, job_entry(&written[0]).unwrap());
+    let error = ClientError::new(ErrorKind::Conflict, "another entry has this number");
+    let next = bench.coordination.entry_failed(&bench.facts, bench.manifest_key(), &error);
+    assert!(matches!(next, Next::Nothing), "it is not written again");
+    let _ = bench.drive();
+    assert_eq!(bench.progress().step, Step::Ended);
+}
+
+#[test]
 fn a_mapper_is_answered_once_the_job_has_a_place_and_a_running_job_keeps_its_own() {
     let mut bench = Bench::with(0);
     let answers = |bench: &mut Bench| {

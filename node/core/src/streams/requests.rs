@@ -9,7 +9,7 @@ use cortado_protocol::stream::{
 use cortado_protocol::{Edge, EntryKey, JobId};
 use cortado_stream::SchemaSet;
 
-use super::status::{status_of, waits_for};
+use super::status::{status_of, summaries, waits_for};
 use super::stream::Stream;
 use super::{Streams, reading};
 use crate::facts::Facts;
@@ -51,11 +51,12 @@ impl Streams {
         let log = &facts.jobs[job];
         let checked = match request {
             StreamRequest::Status if log.is_done() => {
-                let Some(summary) = facts.located_at(job, Edge::RESULT, 0) else {
+                let summaries = summaries(facts, job);
+                if summaries.is_empty() {
                     let message = "this node lacks the stream's summary";
                     return now(ClientResponse::error(ErrorKind::Unavailable, message));
-                };
-                out.run(Task::Read(vec![summary]), Purpose::StreamSummary(origin));
+                }
+                out.run(Task::Read(summaries), Purpose::StreamSummary(origin));
                 return Answer::Later;
             }
             StreamRequest::Status => {

@@ -2,12 +2,13 @@
 
 use cortado_protocol::entry::Entry;
 use cortado_protocol::stream::{Publisher, PublisherStatus, StreamStatus};
-use cortado_protocol::{Coverage, Edge, EntryKey, JobId};
+use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet, content_hash};
 
 use super::reading;
 use super::stream::{Step, Stream};
 use crate::facts::Facts;
 use crate::job::JobLog;
+use crate::record::Located;
 use crate::stream_log::StreamLog;
 
 /// The status of a stream, without its coordinator and without what it waits for.
@@ -44,8 +45,20 @@ pub(super) fn status_of(
     }
 }
 
-/// The result of a stream that has ended. Two coordinators that end it write the same bytes: all its
-/// publishers have ended, so both have read the same batches.
+/// The summaries of a stream have numbers below this, on its edge of results.
+const SUMMARIES: u64 = u32::MAX as u64;
+
+/// The summaries that this node holds of a stream that has ended.
+pub(super) fn summaries(facts: &Facts, job: JobId) -> Vec<Located> {
+    let all = (Edge::RESULT, Coverage::range(0, SUMMARIES));
+    facts.located(job, [&all].into_iter(), SlotSet::META)
+}
+
+/// The last status of a stream.
+///
+/// Two coordinators that end it write the same bytes as a rule, but not always: one may have sealed a publisher
+/// whose last batch the other one had read. So the entry's number is a hash of its bytes, and a second summary is
+/// stored beside the first.
 pub(super) fn summary(facts: &Facts, job: JobId, of: (&JobLog, &Stream)) -> Entry {
     let status = status_of(facts, job, of);
     // The number of revisions depends on the coordinators.
@@ -59,7 +72,8 @@ pub(super) fn summary(facts: &Facts, job: JobId, of: (&JobLog, &Stream)) -> Entr
     }
     (status.lag_ms, status.webhooks) = (None, Vec::new());
     let bytes = serde_json::to_vec_pretty(&status).unwrap_or_default();
-    Entry::meta(EntryKey { job, edge: Edge::RESULT, number: 0 }, bytes.into())
+    let number = content_hash(&bytes) % SUMMARIES;
+    Entry::meta(EntryKey { job, edge: Edge::RESULT, number }, bytes.into())
 }
 
 fn publisher_status(

@@ -374,6 +374,44 @@ fn a_stream_ends_only_after_all_members_were_asked_for_other_publishers() {
     assert!(!bench.streams.all[&bench.job].asked);
 }
 
+/// A coordinator ends the stream. Returns the summary and the manifest that it writes.
+fn end(bench: &mut Bench) -> (Entry, Entry) {
+    let Next::Gather { job, attempt, .. } = bench.drive() else { panic!("members are asked") };
+    bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, attempt), &[]);
+    let mut written = Vec::new();
+    for _ in 0..10 {
+        bench.facts.now += RETRY_AFTER;
+        let mut next = bench.drive();
+        while let Next::Replicate(entry) = next {
+            next = bench.streams.entry_durable(&bench.facts, &mut bench.out, entry.head.key);
+            written.push(*entry);
+        }
+    }
+    let [_, summary, manifest] = written.try_into().expect("a last batch, a summary, a manifest");
+    (summary, manifest)
+}
+
+/// Seed 129265467: the first coordinator lost its role between the summary and the manifest. The second one sealed
+/// the publisher, and its summary was refused for ever.
+#[test]
+fn two_coordinators_that_end_a_stream_differently_write_no_conflicting_entries() {
+    let (mut first, mut second) = (Bench::new(), Bench::new());
+    let seal = Seal { end: 1, void: Coverage::default() };
+    let seal = JobEntry::Seal { edge: Edge::publisher("p", 0), seal };
+    second.facts.jobs.apply(second.job, Duration::ZERO, 0, seal);
+    let ((one, manifest), (other, other_manifest)) = (end(&mut first), end(&mut second));
+    assert_ne!(one.data, other.data);
+    assert_ne!(one.head.key, other.head.key);
+    assert_eq!(manifest.encode(), other_manifest.encode());
+    assert_eq!(end(&mut Bench::new()).0.head.key, one.head.key, "equal ones are stored once");
+
+    // A client's request for the status reads both.
+    for summary in [one, other] {
+        restore(&mut first.facts, summary.head.key);
+    }
+    assert_eq!(status::summaries(&first.facts, first.job).len(), 2);
+}
+
 #[test]
 fn a_stream_does_not_end_while_all_holders_of_a_batch_may_be_away() {
     let mut bench = Bench::new();
