@@ -10,6 +10,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobState, JobStatus, TableFiles};
 use cortado_protocol::limits::{JOBS_PER_ANSWER, NUMBERS};
+use cortado_protocol::listing::JobRow;
 use cortado_stream::StreamPlan;
 
 use crate::cluster::unexpected;
@@ -111,20 +112,19 @@ pub async fn cancel(cluster: &Cluster, job: JobId) -> Result<JobStatus, Error> {
     status_after(cluster, &ClientRequest::Cancel(job)).await
 }
 
-/// The state of all jobs.
+/// All jobs, in the order of their ids: each as a [`JobStatus`], or faster as a
+/// [`ListedJob`](cortado_protocol::job::ListedJob).
 ///
 /// # Errors
 /// Like [`Cluster::request`].
-pub async fn list(cluster: &Cluster) -> Result<Vec<JobStatus>, Error> {
-    let mut jobs: Vec<JobStatus> = Vec::new();
+pub async fn list<Row: JobRow>(cluster: &Cluster) -> Result<Vec<Row>, Error> {
+    let mut jobs = Vec::new();
     loop {
-        let after = jobs.last().map(|status| status.job);
-        let page = match cluster.request(&ClientRequest::Jobs { after }).await? {
-            (ClientResponse::Jobs(page), _) => page,
-            (other, _) => return Err(unexpected(&other)),
-        };
+        let after = jobs.last().map(Row::job);
+        let (answer, _) = cluster.request(&Row::request(after)).await?;
+        let page = Row::page(answer).map_err(|other| unexpected(&other))?;
         // Only larger ids are accepted, so the loop ends whatever the node answers.
-        let news = page.into_iter().filter(|status| after.is_none_or(|after| status.job > after));
+        let news = page.into_iter().filter(|row| after.is_none_or(|after| row.job() > after));
         let before = jobs.len();
         jobs.extend(news);
         if jobs.len() - before < JOBS_PER_ANSWER {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use cortado_engine::Plan;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::job::{JobSpec, JobState, JobStatus};
+use cortado_protocol::job::{JobSpec, JobState, ListedJob};
 use cortado_protocol::stream::{
     Cursor, Place, Publisher, Row, SchemaFile, StoredEvent, StreamRequest, StreamResponse,
     StreamStatus,
@@ -170,7 +170,7 @@ pub async fn start(
     name: &str,
     source: &StreamSource,
 ) -> Result<(JobId, bool), Error> {
-    let running = |jobs: &[JobStatus]| {
+    let running = |jobs: &[ListedJob]| {
         let found = newest(jobs, name, &cluster.caller().name)?;
         (found.state == JobState::Running).then_some(found.job)
     };

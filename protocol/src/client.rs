@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::access::{AccessRequest, Token};
 use crate::chaos;
 use crate::event::Event;
-use crate::job::{JobSpec, JobStatus};
+use crate::job::{JobSpec, JobStatus, ListedJob};
 use crate::stream::{StreamRequest, StreamResponse};
 use crate::{Coverage, JobId, NodeId, Slot};
 
@@ -106,6 +106,12 @@ pub enum ClientRequest {
     Stream(JobId, StreamRequest),
     /// A request about tokens and revocations.
     Access(AccessRequest),
+    /// Like [`ClientRequest::Jobs`], but without the progress of the jobs, and so several times as fast. Answered by
+    /// [`ClientResponse::JobStates`].
+    JobStates {
+        /// Only jobs with a larger id.
+        after: Option<JobId>,
+    },
 }
 
 impl ClientRequest {
@@ -126,6 +132,7 @@ impl ClientRequest {
             | Self::Rejects { job, .. } => Some(*job),
             Self::Cluster
             | Self::Jobs { .. }
+            | Self::JobStates { .. }
             | Self::Ring
             | Self::Log { .. }
             | Self::Chaos(_)
@@ -171,6 +178,8 @@ pub enum ClientResponse {
     Stream(StreamResponse),
     /// To [`AccessRequest::List`]: the tokens, without their hashes.
     Access(Vec<Token>),
+    /// To [`ClientRequest::JobStates`].
+    JobStates(Vec<ListedJob>),
 }
 
 /// The kind of an error, which decides exit codes and retries.

@@ -390,6 +390,23 @@ pub struct JobStatus {
     pub manifest: Option<Manifest>,
 }
 
+/// The state of a job without its progress: a small part of a [`JobStatus`], for lists of many jobs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ListedJob {
+    /// The job.
+    pub job: JobId,
+    /// The name of the client that it belongs to.
+    pub owner: String,
+    /// The plan's name, which is also the name of a stream.
+    pub plan: String,
+    /// Whether it is a stream.
+    pub is_stream: bool,
+    /// Its state.
+    pub state: JobState,
+    /// Its present coordinator.
+    pub coordinator: NodeId,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

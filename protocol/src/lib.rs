@@ -34,6 +34,7 @@ pub mod health;
 mod id;
 pub mod job;
 pub mod limits;
+pub mod listing;
 pub mod peer;
 mod record;
 pub mod rights;
@@ -50,7 +51,7 @@ pub use slot::{META_SLOT, Slot, SlotSet};
 
 /// Version of both protocols and of the log's record payloads. Nodes with different versions refuse
 /// each other's streams with a clear error.
-pub const PROTOCOL_VERSION: u32 = 21;
+pub const PROTOCOL_VERSION: u32 = 22;
 
 /// ALPN of node-to-node connections that carry data.
 pub const ALPN_PEER: &[u8] = b"cortado-peer/1";

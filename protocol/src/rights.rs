@@ -106,7 +106,8 @@ impl ClientRequest {
     #[must_use]
     pub fn right(&self) -> Right {
         match self {
-            Self::Cluster | Self::Ring | Self::Log { .. } | Self::Jobs { .. } => Right::Any,
+            Self::Cluster | Self::Ring | Self::Log { .. } => Right::Any,
+            Self::Jobs { .. } | Self::JobStates { .. } => Right::Any,
             Self::Submit(_) => Right::Submit,
             Self::Spec(_)
             | Self::Coverage { .. }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cortado_protocol::JobId;
-use cortado_protocol::job::{JobState, JobStatus};
+use cortado_protocol::job::{JobState, ListedJob};
 use cortado_protocol::stream::{EventCounts, PublisherStatus, Refusal, StreamStatus};
 use cortado_stream::time_text;
 use serde::Serialize;
@@ -253,30 +253,26 @@ fn slowed(of: &PublisherStatus, sends: bool) -> Option<String> {
 }
 
 /// Whether a job is a stream: only a stream has no tables.
-fn is_stream(status: &JobStatus) -> bool {
-    status.tables.is_empty()
-}
-
 /// The stream of a name: the one that runs, otherwise the newest. Of several that run under one name,
 /// which two clients can have started at once, all clients use the oldest. A client finds its own streams
 /// without its name before theirs ([`cortado_protocol::rights::Caller::stream_name`]); `me` is that name.
 #[must_use]
-pub fn newest<'s>(jobs: &'s [JobStatus], name: &str, me: &str) -> Option<&'s JobStatus> {
+pub fn newest<'s>(jobs: &'s [ListedJob], name: &str, me: &str) -> Option<&'s ListedJob> {
     of_name(jobs, name).or_else(|| of_name(jobs, &format!("{me}:{name}")))
 }
 
-fn of_name<'s>(jobs: &'s [JobStatus], name: &str) -> Option<&'s JobStatus> {
-    let streams = || jobs.iter().filter(|status| is_stream(status) && status.plan == name);
+fn of_name<'s>(jobs: &'s [ListedJob], name: &str) -> Option<&'s ListedJob> {
+    let streams = || jobs.iter().filter(|status| status.is_stream && status.plan == name);
     let running = streams().filter(|status| status.state == JobState::Running);
     running.min_by_key(|status| status.job).or_else(|| streams().max_by_key(|status| status.job))
 }
 
 /// The streams among jobs, by name; outputs are left empty.
 #[must_use]
-pub fn streams(jobs: &[JobStatus]) -> Vec<StreamName> {
-    let names = jobs.iter().filter(|status| is_stream(status)).map(|status| status.plan.as_str());
+pub fn streams(jobs: &[ListedJob]) -> Vec<StreamName> {
+    let names = jobs.iter().filter(|status| status.is_stream).map(|status| status.plan.as_str());
     let names: BTreeSet<&str> = names.collect();
-    let named = |(name, status): (&str, &JobStatus)| StreamName {
+    let named = |(name, status): (&str, &ListedJob)| StreamName {
         stream: name.to_owned(),
         job: status.job,
         state: status.state.name(),

@@ -276,7 +276,10 @@ fn request(victims: &Victims, rng: &mut StdRng) -> ClientRequest {
         4 => ClientRequest::Coverage { job, table, from },
         5 => ClientRequest::EndTable { job, table, batches },
         6 => ClientRequest::Status { job, wait_ms },
-        7 => ClientRequest::Jobs { after: rng.random_bool(0.5).then_some(job) },
+        7 => match (rng.random_bool(0.5).then_some(job), rng.random_bool(0.5)) {
+            (after, true) => ClientRequest::Jobs { after },
+            (after, false) => ClientRequest::JobStates { after },
+        },
         8 | 9 => ClientRequest::Cancel(job),
         10 => ClientRequest::Result { job, chunk: from },
         11 => ClientRequest::Rejects { job, table },

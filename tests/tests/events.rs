@@ -527,7 +527,8 @@ fn another_stream_has_other_windows_and_wrong_commands_say_what_to_do() {
     of(&["check"]).run().ok();
     let _ = of(&["publish", "--count", "1"]).run().exits(1, &["the job is done"]);
     let job = of(&["status", "--json"]).run().ok().json()["job"].clone();
-    let result = cluster.cortado(&["result", job.as_str().unwrap()]).run();
+    let out = path_text(&cluster.path("out"));
+    let result = cluster.cortado(&["result", job.as_str().unwrap(), "--out", &out]).run();
     let _ = result.exits(2, &["is a stream", "cortado events tail"]);
     // After the end a stream of the same name can begin anew.
     assert_eq!(of(&["start", plan]).args(&["--json"]).run().ok().json()["new"], true);

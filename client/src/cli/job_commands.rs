@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::job::{JobStatus, ListedJob};
 use serde_json::json;
 
 use super::destination::Destination;
@@ -16,18 +17,17 @@ use crate::cluster::unexpected;
 use crate::{Cluster, Error, job, verify};
 
 pub(super) async fn jobs(cluster: &Cluster, output: Output) -> Result<(), Error> {
-    let jobs = job::list(cluster).await?;
-    let json: Vec<_> = jobs.iter().map(cortado_report::Job::from).collect();
-    output.show(&json, |_| {
-        if jobs.is_empty() {
-            return "no jobs".into();
-        }
-        let rows = jobs
-            .iter()
-            .map(|job| vec![job.job.to_string(), job.plan.clone(), job.state.name().to_owned()])
-            .collect();
-        table(&["JOB", "PLAN", "STATE"], &[], rows)
-    })
+    if output.json {
+        let jobs: Vec<JobStatus> = job::list(cluster).await?;
+        let jobs: Vec<_> = jobs.iter().map(cortado_report::Job::from).collect();
+        return output.show(&jobs, |_| String::new());
+    }
+    let jobs: Vec<ListedJob> = job::list(cluster).await?;
+    if jobs.is_empty() {
+        return output.line("no jobs");
+    }
+    let row = |job: ListedJob| vec![job.job.to_string(), job.plan, job.state.name().to_owned()];
+    output.line(&table(&["JOB", "PLAN", "STATE"], &[], jobs.into_iter().map(row).collect()))
 }
 
 pub(super) async fn status(cluster: &Cluster, id: JobId, output: Output) -> Result<(), Error> {

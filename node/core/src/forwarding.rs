@@ -8,12 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_protocol::NodeId;
 use cortado_protocol::client::{
     ANSWER_TIMEOUT, ClientError, ClientRequest, ClientResponse, ErrorKind,
 };
 use cortado_protocol::peer::PeerMessage;
-use cortado_protocol::rights::Caller;
-use cortado_protocol::{JobId, NodeId};
 
 use crate::facts::Facts;
 use crate::outbox::Outbox;
@@ -140,9 +139,7 @@ impl Forwarding {
     ) {
         if let Some(listing) = self.listings.get_mut(&id) {
             listing.open.remove(&from);
-            if let ClientResponse::Jobs(jobs) = response {
-                listing.page.add(from, jobs);
-            }
+            listing.page.add(from, response);
             return self.finish_listing(facts, out, id, false);
         }
         let now = facts.now;
@@ -216,14 +213,7 @@ impl Forwarding {
     }
 
     /// A client of this node wants the list of jobs.
-    pub(crate) fn list(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        ticket: u64,
-        caller: &Caller,
-        after: Option<JobId>,
-    ) {
+    pub(crate) fn list(&mut self, facts: &Facts, out: &mut Outbox, ticket: u64, asked: &Asked) {
         if facts.is_joining() {
             let message = "this node has just started and does not see enough of the others yet";
             return out.reply(
@@ -238,10 +228,10 @@ impl Forwarding {
         let well = |node: &NodeId| *node == me || facts.members.ill.binary_search(node).is_err();
         let open: BTreeSet<_> = facts.members.reachable.iter().copied().filter(well).collect();
         let until = facts.now + ANSWER_WITHIN;
-        let listing = Listing { ticket, open: open.clone(), page: Page::default(), until };
+        let listing = Listing { ticket, open: open.clone(), page: Page::of(&asked.request), until };
         self.listings.insert(id, listing);
         for node in open {
-            let (caller, request) = (caller.clone(), Box::new(ClientRequest::Jobs { after }));
+            let (caller, request) = (asked.caller.clone(), Box::new(asked.request.clone()));
             out.send(node, PeerMessage::Ask { id, caller, request });
         }
     }
@@ -250,14 +240,15 @@ impl Forwarding {
         let Some(listing) = self.listings.get(&id) else { return };
         let over = listing.open.is_empty() || (tick && facts.now >= listing.until);
         if over && let Some(listing) = self.listings.remove(&id) {
-            out.reply(listing.ticket, ClientResponse::Jobs(listing.page.finish()), Bytes::new());
+            out.reply(listing.ticket, listing.page.finish(), Bytes::new());
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use cortado_protocol::rights::Role;
+    use cortado_protocol::JobId;
+    use cortado_protocol::rights::{Caller, Role};
 
     use super::*;
     use crate::effect::Effect;

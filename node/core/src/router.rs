@@ -220,9 +220,8 @@ impl Core {
             ClientRequest::Ring => ClientResponse::Ring(self.ring_view()),
             ClientRequest::Forget(node) => return self.forget_member(ticket, node),
             ClientRequest::Access(request) => return self.on_access_request(ticket, request),
-            ClientRequest::Jobs { after } => {
-                let (facts, out) = (&self.facts, &mut self.out);
-                return self.forwarding.list(facts, out, ticket, &asked.caller, after);
+            ClientRequest::Jobs { .. } | ClientRequest::JobStates { .. } => {
+                return self.forwarding.list(&self.facts, &mut self.out, ticket, &asked);
             }
             // The shell answers these itself.
             ClientRequest::Upload(_) | ClientRequest::Log { .. } | ClientRequest::Chaos(_) => {

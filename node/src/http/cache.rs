@@ -7,7 +7,7 @@ use std::future::Future;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use cortado_protocol::job::JobStatus;
+use cortado_protocol::job::{JobStatus, ListedJob};
 use cortado_stream::StreamPlan;
 use serde_json::{Map, Value};
 use tracing::Instrument;
@@ -125,6 +125,7 @@ impl<T: Clone + Send + 'static> Kept<T> {
 pub(super) struct Cache {
     pub(super) answers: Kept<Answer>,
     pub(super) jobs: Kept<Arc<Vec<JobStatus>>>,
+    pub(super) job_states: Kept<Arc<Vec<ListedJob>>>,
     pub(super) plans: Kept<Arc<StreamPlan>>,
     pub(super) metrics: Kept<Arc<Vec<Map<String, Value>>>>,
 }

@@ -10,8 +10,9 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::job::{JobSpec, JobStatus, Manifest, ResultFile};
+use cortado_protocol::job::{JobSpec, JobStatus, ListedJob, Manifest, ResultFile};
 use cortado_protocol::limits::{CHUNK_BYTES, JOBS_PER_ANSWER};
+use cortado_protocol::listing::JobRow;
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_report::{Job, Rejected};
 use futures_util::stream;
@@ -27,25 +28,22 @@ use super::site::Site;
 const JOBS: usize = 10_000;
 
 /// All jobs that live members know, in the order of their ids; streams are among them.
-pub(super) async fn list(site: &Arc<Site>) -> Result<Arc<Vec<JobStatus>>, Refused> {
-    let of = Arc::clone(site);
-    let ask = async move {
-        let mut all: Vec<JobStatus> = Vec::new();
-        loop {
-            let after = all.last().map(|status| status.job);
-            match of.ask(ClientRequest::Jobs { after }).await? {
-                (ClientResponse::Jobs(page), _) => {
-                    let is_last = page.len() < JOBS_PER_ANSWER || all.len() >= JOBS;
-                    all.extend(page);
-                    if is_last {
-                        return Ok(Arc::new(all));
-                    }
-                }
-                (other, _) => return Err(Refused::unexpected(&other)),
-            }
+async fn all<Row: JobRow>(site: Arc<Site>) -> Result<Arc<Vec<Row>>, Refused> {
+    let mut all = Vec::new();
+    loop {
+        let (answer, _) = site.ask(Row::request(all.last().map(Row::job))).await?;
+        let page = Row::page(answer).map_err(|other| Refused::unexpected(&other))?;
+        let is_last = page.len() < JOBS_PER_ANSWER || all.len() >= JOBS;
+        all.extend(page);
+        if is_last {
+            return Ok(Arc::new(all));
         }
-    };
-    site.cache.jobs.get("jobs", SHORT, ask).await
+    }
+}
+
+/// The state of all jobs and streams, without their progress.
+pub(super) async fn states(site: &Arc<Site>) -> Result<Arc<Vec<ListedJob>>, Refused> {
+    site.cache.job_states.get("states", SHORT, all(Arc::clone(site))).await
 }
 
 /// Checks whether the caller may look at a job. Readers share answers; clients see only their own
@@ -101,7 +99,7 @@ pub(super) async fn jobs(
     let of = Arc::clone(&site);
     let question = site.question("jobs", &caller);
     let ask = async move {
-        let all = list(&of).await?;
+        let all = of.cache.jobs.get("jobs", SHORT, all(Arc::clone(&of))).await?;
         let seen = all.iter().filter(|status| caller.sees(&status.owner));
         Ok(Answer::json(&seen.map(Job::from).collect::<Vec<_>>()))
     };

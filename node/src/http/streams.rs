@@ -36,7 +36,7 @@ pub(super) async fn find(
     name: &str,
     right: Right,
 ) -> Result<JobId, Refused> {
-    let all = jobs::list(site).await?;
+    let all = jobs::states(site).await?;
     let none = || Refused::not_found(format!("there is no stream '{name}'"));
     let status = newest(&all, name, &caller.name).ok_or_else(none)?;
     caller.may_with(right, &status.owner)?;
@@ -92,7 +92,7 @@ pub(super) async fn seen_streams(
     site: &Arc<Site>,
     caller: &Caller,
 ) -> Result<Vec<StreamName>, Refused> {
-    let all = jobs::list(site).await?;
+    let all = jobs::states(site).await?;
     let seen = all.iter().filter(|status| caller.sees(&status.owner)).cloned();
     Ok(cortado_report::streams(&seen.collect::<Vec<_>>()))
 }

@@ -15,7 +15,7 @@ use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::expiry::{ExpireAnswer, Forgotten, Reason};
 use cortado_protocol::frame::to_postcard;
 use cortado_protocol::job::{
-    BatchHeader, FileSpec, JobEntry, JobSpec, JobState, JobStatus, Manifest, ResultFile,
+    BatchHeader, FileSpec, JobEntry, JobSpec, JobState, JobStatus, ListedJob, Manifest, ResultFile,
     StageStatus, TableFiles, TableStatus, TableTotal,
 };
 use cortado_protocol::peer::{
@@ -394,6 +394,7 @@ pub(crate) fn requests() -> Vec<ClientRequest> {
         ClientRequest::EndTable { job, table: 0, batches: 1 },
         ClientRequest::Status { job, wait_ms: 100 },
         ClientRequest::Jobs { after: None },
+        ClientRequest::JobStates { after: Some(job) },
         ClientRequest::Cancel(job),
         ClientRequest::Result { job, chunk: 0 },
         ClientRequest::Rejects { job, table: 0 },
@@ -465,6 +466,14 @@ pub(crate) fn responses() -> Vec<ClientResponse> {
             floor: 0,
         }),
         ClientResponse::Jobs(vec![status]),
+        ClientResponse::JobStates(vec![ListedJob {
+            job: JOB,
+            owner: "alice".to_owned(),
+            plan: "events".to_owned(),
+            is_stream: true,
+            state: JobState::Running,
+            coordinator: node("a"),
+        }]),
         ClientResponse::Chunk,
         ClientResponse::Rejects(vec![reject]),
         ClientResponse::Ring(RingView { version: 1, slots, moves: vec![(JOB, node("b"), 3)] }),

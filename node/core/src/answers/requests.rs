@@ -5,7 +5,7 @@ use std::time::Duration;
 use cortado_engine::mebi;
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::expiry::Reason;
-use cortado_protocol::job::{JobEntry, JobSpec, Manifest};
+use cortado_protocol::job::{JobEntry, JobSpec, JobStatus, Manifest};
 use cortado_protocol::limits::{BATCHES, JOBS_PER_ANSWER};
 use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::stream::StreamRequest;
@@ -42,8 +42,15 @@ impl Answers {
     ) -> Next {
         match (&asked.request, asked.request.job()) {
             (ClientRequest::Jobs { after }, _) => {
-                let jobs = list(facts, progress, &asked.caller, *after);
-                answer(out, origin, ClientResponse::Jobs(jobs));
+                let jobs = page(facts, &asked.caller, *after);
+                let jobs = jobs.filter_map(|job| status_in_list(facts, progress, job));
+                answer(out, origin, ClientResponse::Jobs(jobs.collect()));
+                Next::Nothing
+            }
+            (ClientRequest::JobStates { after }, _) => {
+                let jobs = page(facts, &asked.caller, *after);
+                let jobs = jobs.filter_map(|job| status::listed(facts, progress, job));
+                answer(out, origin, ClientResponse::JobStates(jobs.collect()));
                 Next::Nothing
             }
             (ClientRequest::Drain(node), _) if *node == facts.config.node => Next::Drain(origin),
@@ -222,6 +229,7 @@ impl Answers {
             | ClientRequest::Upload(_)
             | ClientRequest::Cluster
             | ClientRequest::Jobs { .. }
+            | ClientRequest::JobStates { .. }
             | ClientRequest::Ring
             | ClientRequest::Log { .. }
             | ClientRequest::Chaos(_)
@@ -262,22 +270,20 @@ impl Answers {
     }
 }
 
-/// The status of the jobs with an id above `after` that the caller may look at, as this node sees them.
-fn list(
-    facts: &Facts,
-    progress: ProgressOf<'_>,
-    caller: &Caller,
-    after: Option<JobId>,
-) -> Vec<cortado_protocol::job::JobStatus> {
+/// The first jobs with an id above `after` that this node knows and the caller may look at.
+fn page(facts: &Facts, caller: &Caller, after: Option<JobId>) -> impl Iterator<Item = JobId> {
     let sees = |log: &JobLog| log.brief.as_ref().is_some_and(|brief| caller.sees(brief.owner()));
-    let jobs = facts.jobs.after(after).filter(|(_, log)| sees(log));
-    let jobs = jobs.take(JOBS_PER_ANSWER);
-    let mut jobs: Vec<_> = jobs.filter_map(|(job, _)| status::of(facts, progress, job)).collect();
-    for table in jobs.iter_mut().flat_map(|job| &mut job.tables) {
-        // The status of a single job lists all intervals.
+    let jobs = facts.jobs.after(after).filter(move |(_, log)| sees(log));
+    jobs.take(JOBS_PER_ANSWER).map(|(job, _)| job)
+}
+
+/// The status of a job, with fewer intervals of missing batches than an answer about that job alone has.
+fn status_in_list(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<JobStatus> {
+    let mut status = status::of(facts, progress, job)?;
+    for table in &mut status.tables {
         let _ = table.missing.split_off(MISSING_IN_LISTS);
     }
-    jobs
+    Some(status)
 }
 
 /// Whether a request takes the next generation or schema set of a stream, or asks for the next batch number. If

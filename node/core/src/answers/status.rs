@@ -1,7 +1,7 @@
 //! The status of a job, as clients receive it.
 
 use cortado_protocol::client::TableCoverage;
-use cortado_protocol::job::{JobState, JobStatus, Manifest, StageStatus, TableStatus};
+use cortado_protocol::job::{JobState, JobStatus, ListedJob, Manifest, StageStatus, TableStatus};
 use cortado_protocol::{Coverage, Edge, JobId, limits};
 
 use crate::facts::Facts;
@@ -15,26 +15,11 @@ pub(crate) fn of(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<
     let brief = log.brief.as_ref()?;
     let progress = progress(job);
     let progress = progress.as_ref();
-    let closing = progress.is_some_and(|progress| progress.step == Step::Close);
-    let manifest = log.manifest();
-    let verdict = log.verdict().filter(|_| !closing);
-    let state = match manifest.as_ref().filter(|_| !closing) {
-        Some(Manifest::Done { .. }) => JobState::Done,
-        Some(Manifest::Failed { message }) => JobState::Failed { message: message.clone() },
-        None if log.cancelled => JobState::Cancelled,
-        None if brief.is_stream() => JobState::Running,
-        None if verdict.is_some() => JobState::Failed { message: verdict.unwrap_or_default() },
-        None => match progress.and_then(|progress| progress.place) {
-            Some(0) if log.all_ends().is_some() => JobState::Finishing,
-            Some(0) => JobState::Uploading,
-            None if progress.is_some_and(|p| p.silent_for.is_some()) => JobState::Uploading,
-            place => JobState::Queued { position: place.unwrap_or(0) },
-        },
-    };
+    let (state, manifest) = (state(log, progress), log.manifest());
     let names = brief.tables().into_iter().enumerate();
     let tables = names.map(|of| table(facts, job, (log, manifest.as_ref()), progress, of));
     let tables: Vec<_> = tables.collect();
-    let manifest = manifest.filter(|_| !closing);
+    let manifest = manifest.filter(|_| !is_closing(progress));
     let waits_for = waits_for(facts, job, &state, &tables, progress);
     Some(JobStatus {
         job,
@@ -47,6 +32,47 @@ pub(crate) fn of(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<
         waits_for,
         manifest,
     })
+}
+
+/// The state of a job without its progress, if this node knows the job.
+pub(crate) fn listed(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<ListedJob> {
+    let log = facts.jobs.get(job)?;
+    let brief = log.brief.as_ref()?;
+    Some(ListedJob {
+        job,
+        owner: brief.owner().to_owned(),
+        plan: brief.plan_name().to_owned(),
+        is_stream: brief.is_stream(),
+        state: state(log, progress(job).as_ref()),
+        coordinator: facts.coordinator(job),
+    })
+}
+
+/// Whether the job's end is being written to the replicas. Clients do not learn of it until then.
+fn is_closing(progress: Option<&Progress>) -> bool {
+    progress.is_some_and(|progress| progress.step == Step::Close)
+}
+
+fn state(log: &JobLog, progress: Option<&Progress>) -> JobState {
+    let closing = is_closing(progress);
+    // Most jobs of a list are done, and their manifests need not be decoded.
+    if log.is_done() && !closing {
+        return JobState::Done;
+    }
+    let verdict = log.verdict().filter(|_| !closing);
+    match log.manifest().filter(|_| !closing) {
+        Some(Manifest::Done { .. }) => JobState::Done,
+        Some(Manifest::Failed { message }) => JobState::Failed { message },
+        None if log.cancelled => JobState::Cancelled,
+        None if log.brief.as_ref().is_some_and(|brief| brief.is_stream()) => JobState::Running,
+        None if verdict.is_some() => JobState::Failed { message: verdict.unwrap_or_default() },
+        None => match progress.and_then(|progress| progress.place) {
+            Some(0) if log.all_ends().is_some() => JobState::Finishing,
+            Some(0) => JobState::Uploading,
+            None if progress.is_some_and(|p| p.silent_for.is_some()) => JobState::Uploading,
+            place => JobState::Queued { position: place.unwrap_or(0) },
+        },
+    }
 }
 
 fn table(

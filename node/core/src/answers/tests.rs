@@ -1,15 +1,18 @@
 //! Answers alone: what a client's request waits for, and what the client receives then.
 
 use cortado_protocol::client::ClientRequest;
-use cortado_protocol::job::{JobState, Manifest};
+use cortado_protocol::entry::Entry;
+use cortado_protocol::job::{JobState, JobStatus, ListedJob, Manifest};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::rights::{Caller, Role};
+use cortado_protocol::stream::{StreamResponse, StreamStatus};
 use cortado_protocol::{Edge, NodeId};
 
 use super::*;
 use crate::facts::tests::facts_of;
 use crate::outbox::Out;
 use crate::purpose::Purpose;
+use crate::task::TaskOutput;
 use crate::testing::{node, own_jobs, reach, restore, sent, spec_of};
 
 /// Node `a` of three, the coordinator of a job. Clients ask it through `b`.
@@ -247,6 +250,50 @@ fn a_job_is_not_shown_as_done_before_its_manifest_is_durable_on_enough_nodes() {
         let status = status_of(&bench.facts, &|_| Some(progress.clone()), bench.job).unwrap();
         assert_eq!((status.state == JobState::Done, status.manifest.is_some()), (is_done, is_done));
     }
+}
+
+#[test]
+fn of_several_summaries_of_a_stream_the_one_with_most_events_is_shown() {
+    let mut bench = Bench::fresh();
+    let summary = |received| {
+        let mut status = StreamStatus::default();
+        status.events.received = received;
+        let key = EntryKey { job: bench.job, edge: Edge::RESULT, number: received };
+        Entry::meta(key, serde_json::to_vec(&status).unwrap().into())
+    };
+    let read = TaskOutput::Entries([3, 7, 5].map(summary).into());
+    on_stream_summary(&mut bench.out, (node("b"), 1), read);
+    let [(1, ClientResponse::Stream(StreamResponse::Status(status)))] = &bench.answered()[..]
+    else {
+        panic!("the client is answered")
+    };
+    assert_eq!(status.events.received, 7);
+}
+
+#[test]
+fn both_lists_of_jobs_show_the_same_state() {
+    let mut bench = Bench::fresh();
+    let state = |bench: &mut Bench| {
+        let _ = bench.ask(1, ClientRequest::Jobs { after: None });
+        let _ = bench.ask(2, ClientRequest::JobStates { after: None });
+        let answers = bench.answered();
+        let [(1, ClientResponse::Jobs(whole)), (2, ClientResponse::JobStates(short))] =
+            &answers[..]
+        else {
+            panic!("{answers:?}")
+        };
+        let JobStatus { job, owner, plan, state, coordinator, .. } = whole[0].clone();
+        assert_eq!(
+            short[..],
+            [ListedJob { job, owner, plan, is_stream: false, state, coordinator }]
+        );
+        short[0].state.clone()
+    };
+    assert_eq!(state(&mut bench), JobState::Uploading);
+    bench.facts.jobs.apply(bench.job, Duration::ZERO, 0, done(1));
+    assert_eq!(state(&mut bench), JobState::Done);
+    bench.step = Step::Close;
+    assert!(!state(&mut bench).is_final(), "the manifest is not on enough nodes");
 }
 
 #[test]

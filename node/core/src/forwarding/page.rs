@@ -6,52 +6,90 @@
 
 use std::collections::BTreeMap;
 
-use cortado_protocol::job::JobStatus;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::job::{JobStatus, ListedJob};
 use cortado_protocol::limits::{HEAD_BYTES, JOBS_PER_ANSWER};
+use cortado_protocol::listing::JobRow;
 use cortado_protocol::{JobId, NodeId};
 use postcard::ser_flavors::Size;
 
 /// Most bytes of a page that has more than [`JOBS_PER_ANSWER`] jobs.
 const PAGE_BYTES: usize = HEAD_BYTES / 2;
 
-/// See the module's description.
-#[derive(Default)]
-pub(super) struct Page {
-    jobs: BTreeMap<JobId, JobStatus>,
+/// A page with the kind of rows that the client asked for.
+pub(super) enum Page {
+    Statuses(Rows<JobStatus>),
+    States(Rows<ListedJob>),
+}
+
+impl Page {
+    /// An empty page for a request for a list.
+    pub(super) fn of(request: &ClientRequest) -> Self {
+        match request {
+            ClientRequest::JobStates { .. } => Self::States(Rows::new()),
+            _ => Self::Statuses(Rows::new()),
+        }
+    }
+
+    /// Adds the answer of a member. An error adds nothing: other members have the same jobs.
+    pub(super) fn add(&mut self, from: NodeId, answer: ClientResponse) {
+        match (self, answer) {
+            (Self::Statuses(rows), ClientResponse::Jobs(jobs)) => rows.add(from, jobs),
+            (Self::States(rows), ClientResponse::JobStates(jobs)) => rows.add(from, jobs),
+            _ => {}
+        }
+    }
+
+    /// The answer for the client.
+    pub(super) fn finish(self) -> ClientResponse {
+        match self {
+            Self::Statuses(rows) => ClientResponse::Jobs(rows.finish()),
+            Self::States(rows) => ClientResponse::JobStates(rows.finish()),
+        }
+    }
+}
+
+/// The merged rows of a page.
+pub(super) struct Rows<Row> {
+    jobs: BTreeMap<JobId, Row>,
     /// Some member has not sent its jobs after this one.
     complete_to: Option<JobId>,
 }
 
-impl Page {
+impl<Row: JobRow> Rows<Row> {
+    fn new() -> Self {
+        Self { jobs: BTreeMap::new(), complete_to: None }
+    }
+
     /// Adds the page of a member.
-    pub(super) fn add(&mut self, from: NodeId, jobs: Vec<JobStatus>) {
+    fn add(&mut self, from: NodeId, jobs: Vec<Row>) {
         if jobs.len() >= JOBS_PER_ANSWER {
-            let last = jobs.last().map(|status| status.job);
+            let last = jobs.last().map(Row::job);
             self.complete_to = self.complete_to.into_iter().chain(last).min();
         }
-        for status in jobs {
+        for row in jobs {
             // A final state stays. Otherwise the coordinator's answer replaces that of a node that
             // only has copies.
-            let listed = self.jobs.get(&status.job);
-            let ended = listed.is_some_and(|listed| listed.state.is_final());
-            let counts = status.state.is_final() || status.coordinator == from;
+            let listed = self.jobs.get(&row.job());
+            let ended = listed.is_some_and(|listed| listed.state().is_final());
+            let counts = row.state().is_final() || row.coordinator() == from;
             if listed.is_none() || (counts && !ended) {
-                self.jobs.insert(status.job, status);
+                self.jobs.insert(row.job(), row);
             }
         }
     }
 
     /// The first jobs of all, without a gap. They are fewer than [`JOBS_PER_ANSWER`] only if there are no more.
-    pub(super) fn finish(self) -> Vec<JobStatus> {
+    fn finish(self) -> Vec<Row> {
         let (mut page, mut bytes) = (Vec::new(), 0);
-        for (job, status) in self.jobs {
-            bytes += postcard::serialize_with_flavor(&status, Size::default())
+        for (job, row) in self.jobs {
+            bytes += postcard::serialize_with_flavor(&row, Size::default())
                 .expect("counting can't fail");
             let fits = bytes <= PAGE_BYTES && self.complete_to.is_none_or(|last| job <= last);
             if !fits && page.len() >= JOBS_PER_ANSWER {
                 break;
             }
-            page.push(status);
+            page.push(row);
         }
         page
     }
@@ -84,7 +122,7 @@ mod tests {
         let holder = |job: u128| ["a", "b", "a", "c"][job as usize % 4];
         let (mut pages, mut after) = (Vec::new(), 0);
         loop {
-            let mut page = Page::default();
+            let mut page = Rows::new();
             for member in ["b", "a", "c"] {
                 let held = (after + 1..=2_000).filter(|job| holder(*job) == member);
                 let held = held.take(JOBS_PER_ANSWER).map(|job| status(job, state.clone()));
@@ -119,7 +157,7 @@ mod tests {
     #[test]
     fn a_final_state_or_else_that_of_the_coordinator_is_listed() {
         let listed = |answers: [(&str, JobState); 2]| {
-            let mut page = Page::default();
+            let mut page = Rows::new();
             for (from, state) in answers {
                 page.add(node(from), vec![status(1, state)]);
             }

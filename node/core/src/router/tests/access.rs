@@ -91,12 +91,12 @@ fn the_submitting_client_owns_a_job_whatever_the_specification_says() {
 #[test]
 fn a_listing_shows_a_client_only_its_own_jobs() {
     let (mut bench, _) = coordinator_of_a_job();
-    for (ticket, name, role, jobs) in
-        [(5, ME, Role::Client, 1), (6, "eve", Role::Client, 0), (7, "eve", Role::Reader, 1)]
-    {
+    let callers = [(ME, Role::Client, 1), ("eve", Role::Client, 0), ("eve", Role::Reader, 1)];
+    let lists = [ClientRequest::Jobs { after: None }, ClientRequest::JobStates { after: None }];
+    let cases = lists.iter().flat_map(|list| callers.map(|caller| (list.clone(), caller)));
+    for (ticket, (list, (name, role, jobs))) in (5..).zip(cases) {
         bench.sent.clear();
         bench.replies.clear();
-        let list = ClientRequest::Jobs { after: None };
         bench.input(request_as(ticket, name, role, list));
         let asked = bench.sent.iter().filter_map(|(to, message, _)| match message {
             PeerMessage::Ask { id, caller, .. } => Some((*to, *id, caller.clone())),
@@ -113,6 +113,7 @@ fn a_listing_shows_a_client_only_its_own_jobs() {
         }
         let listed = bench.replies.iter().find_map(|(of, response)| match response {
             ClientResponse::Jobs(listed) if *of == ticket => Some(listed.len()),
+            ClientResponse::JobStates(listed) if *of == ticket => Some(listed.len()),
             _ => None,
         });
         assert_eq!(listed, Some(jobs), "{name} {role}");
