@@ -28,6 +28,8 @@ pub const PAGE_INTERVALS: usize = 30_000;
 pub const LOOKUP_KEYS_BYTES: usize = 4 << 20;
 /// Size of the pieces in which nodes send and log results and large slot outputs.
 pub const CHUNK_BYTES: usize = 1 << 20;
+/// Entries on a job's edge of results have numbers below this.
+pub const RESULT_NUMBERS: u64 = u32::MAX as u64;
 /// Longest node name.
 pub const NODE_ID_BYTES: usize = 24;
 /// Most members of one cluster.

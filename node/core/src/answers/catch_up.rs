@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
+use cortado_protocol::limits::RESULT_NUMBERS;
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
 
@@ -75,8 +76,7 @@ impl Answers {
             slots: SlotSet::META,
             coverage: Coverage::range(0, end),
         };
-        let offered =
-            [whole(Edge::JOB, JobEntry::NUMBERS), whole(Edge::RESULT, u64::from(u32::MAX))];
+        let offered = [whole(Edge::JOB, JobEntry::NUMBERS), whole(Edge::RESULT, RESULT_NUMBERS)];
         let wanted = match facts.ledger.job(job) {
             Some(held) => held.missing(&offered),
             None => offered.to_vec(),

@@ -1,6 +1,7 @@
 //! The status of a stream, for clients.
 
 use cortado_protocol::entry::Entry;
+use cortado_protocol::limits::RESULT_NUMBERS;
 use cortado_protocol::stream::{Publisher, PublisherStatus, StreamStatus};
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet, content_hash};
 
@@ -45,12 +46,9 @@ pub(super) fn status_of(
     }
 }
 
-/// The summaries of a stream have numbers below this, on its edge of results.
-const SUMMARIES: u64 = u32::MAX as u64;
-
 /// The summaries that this node holds of a stream that has ended.
 pub(super) fn summaries(facts: &Facts, job: JobId) -> Vec<Located> {
-    let all = (Edge::RESULT, Coverage::range(0, SUMMARIES));
+    let all = (Edge::RESULT, Coverage::range(0, RESULT_NUMBERS));
     facts.located(job, [&all].into_iter(), SlotSet::META)
 }
 
@@ -72,7 +70,7 @@ pub(super) fn summary(facts: &Facts, job: JobId, of: (&JobLog, &Stream)) -> Entr
     }
     (status.lag_ms, status.webhooks) = (None, Vec::new());
     let bytes = serde_json::to_vec_pretty(&status).unwrap_or_default();
-    let number = content_hash(&bytes) % SUMMARIES;
+    let number = content_hash(&bytes) % RESULT_NUMBERS;
     Entry::meta(EntryKey { job, edge: Edge::RESULT, number }, bytes.into())
 }
 
