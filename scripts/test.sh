@@ -155,11 +155,19 @@ tests() {
     fi
 }
 
-# The tests that run in one process: without daemons, containers and kernel faults.
+# The tests that run in one process: without daemons, containers and kernel faults. They are chosen by their
+# programs, not by their crates: without some crates the others have other features, and are built again.
 quick_tests() {
-    local outside=(--exclude tests --exclude cortado)
-    cargo test -q --workspace "${outside[@]}" --lib --bins --tests &&
-        cargo test -q -p cortado --lib --bins
+    local name programs=()
+    for name in $(cargo metadata --no-deps --format-version 1 |
+        grep -o '"kind":\["test"\],[^{}]*"name":"[^"]*"' | sed 's/.*"name":"\(.*\)"/\1/' | sort -u); do
+        [[ $name == end_to_end || $name == exit_codes ]] || programs+=(--test "$name")
+    done
+    if [[ ${#programs[@]} -eq 0 ]]; then
+        echo 'cargo metadata names no test program'
+        return 1
+    fi
+    cargo test -q --workspace --lib --bins "${programs[@]}" -- --skip revive::tests::docker
 }
 
 summary() {
