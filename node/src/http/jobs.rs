@@ -165,6 +165,7 @@ pub(super) fn has_changed(site: &Site, job: JobId) {
     site.cache.answers.forget(&format!("job {job}"));
     site.cache.answers.forget("jobs");
     site.cache.jobs.forget("jobs");
+    site.cache.job_states.forget("states");
 }
 
 /// Cancels a job, and returns its state.
