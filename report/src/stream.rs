@@ -252,7 +252,6 @@ fn slowed(of: &PublisherStatus, sends: bool) -> Option<String> {
     })
 }
 
-/// Whether a job is a stream: only a stream has no tables.
 /// The stream of a name: the one that runs, otherwise the newest. Of several that run under one name,
 /// which two clients can have started at once, all clients use the oldest. A client finds its own streams
 /// without its name before theirs ([`cortado_protocol::rights::Caller::stream_name`]); `me` is that name.
