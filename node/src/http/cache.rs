@@ -7,6 +7,7 @@ use std::future::Future;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use cortado_protocol::JobId;
 use cortado_protocol::job::{JobStatus, ListedJob};
 use cortado_stream::StreamPlan;
 use serde_json::{Map, Value};
@@ -106,6 +107,10 @@ impl<T: Clone + Send + 'static> Kept<T> {
         lock(&self.0).remove(question);
     }
 
+    fn forget_all(&self) {
+        lock(&self.0).clear();
+    }
+
     fn slot(&self, question: &str) -> Arc<Slot<T>> {
         let mut all = lock(&self.0);
         if all.len() >= KEPT {
@@ -130,11 +135,40 @@ pub(super) struct Cache {
     pub(super) metrics: Kept<Arc<Vec<Map<String, Value>>>>,
 }
 
+impl Cache {
+    /// A request to this node has changed a job: the next request gets its new status.
+    pub(super) fn forget_job(&self, job: JobId) {
+        self.answers.forget(&format!("job {job}"));
+        self.answers.forget("jobs");
+        self.jobs.forget_all();
+        self.job_states.forget_all();
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::{AtomicU64, Ordering};
 
     use super::*;
+
+    /// Whether a list is made again after a job has changed.
+    async fn is_made_again<T: Send + Sync + 'static>(
+        cache: &Cache,
+        kept: &Kept<Arc<Vec<T>>>,
+    ) -> bool {
+        let list = || kept.get("list", FOREVER, async { Ok(Arc::default()) });
+        let before = list().await.unwrap();
+        assert!(Arc::ptr_eq(&before, &list().await.unwrap()), "it is kept");
+        cache.forget_job(JobId(1));
+        !Arc::ptr_eq(&before, &list().await.unwrap())
+    }
+
+    #[tokio::test]
+    async fn no_list_of_jobs_outlives_a_change_of_a_job() {
+        let cache = Cache::default();
+        assert!(is_made_again(&cache, &cache.jobs).await);
+        assert!(is_made_again(&cache, &cache.job_states).await);
+    }
 
     #[tokio::test]
     async fn concurrent_requests_share_one_computation() {

@@ -160,14 +160,6 @@ pub(super) async fn rejects(
     Ok(Answer::json(&all).to(&headers))
 }
 
-/// A request to this node has changed a job: the next request gets its new status.
-pub(super) fn has_changed(site: &Site, job: JobId) {
-    site.cache.answers.forget(&format!("job {job}"));
-    site.cache.answers.forget("jobs");
-    site.cache.jobs.forget("jobs");
-    site.cache.job_states.forget("states");
-}
-
 /// Cancels a job, and returns its state.
 #[utoipa::path(post, path = "/api/v1/jobs/{id}/cancel", tag = "jobs",
     params(Named),
@@ -189,7 +181,7 @@ pub(super) async fn cancel(
 ) -> Result<Response, Refused> {
     let id = job_id(&id)?;
     let answered = site.inside()?.of(caller).ask(ClientRequest::Cancel(id)).await?;
-    has_changed(&site, id);
+    site.cache.forget_job(id);
     match answered {
         (ClientResponse::Status(status), _) => Ok(Answer::json(&Job::from(&status)).to(&headers)),
         (other, _) => Err(Refused::unexpected(&other)),
@@ -216,7 +208,7 @@ pub(super) async fn delete(
 ) -> Result<StatusCode, Refused> {
     let id = job_id(&id)?;
     let answered = site.inside()?.of(caller).ask(ClientRequest::Delete(id)).await?;
-    has_changed(&site, id);
+    site.cache.forget_job(id);
     match answered {
         (ClientResponse::Accepted, _) => Ok(StatusCode::NO_CONTENT),
         (other, _) => Err(Refused::unexpected(&other)),

@@ -147,7 +147,7 @@ async fn begin(
         }
         return Err(error.into());
     }
-    jobs::has_changed(site, job);
+    site.cache.forget_job(job);
     if is_new {
         let reads = Arc::clone(&datasets.reads);
         tokio::spawn(Sending { inside, dataset, job, reads }.run());
