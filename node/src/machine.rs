@@ -11,6 +11,9 @@ mod group;
 
 pub use group::MemoryKills;
 
+/// Enough for the segments that the log keeps open, and for the sockets.
+const RESERVED_FILES: i32 = 512;
+
 /// Memory that this process may use, in bytes: the machine's, or its control group's if that is
 /// less. `None` if neither can be read.
 #[must_use]
@@ -30,6 +33,15 @@ pub fn resident() -> Option<u64> {
 #[must_use]
 pub fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
+}
+
+/// Makes room for some hundred open files. Call it before the process has a second thread.
+///
+/// Linux doubles a process's table of files when it is full. With several threads, each doubling waits for an RCU
+/// grace period (`expand_fdtable` in fs/file.c): about 7 ms in which no file or socket can be opened.
+pub fn reserve_files() {
+    // The table never shrinks. If this fails, it grows later.
+    let _ = rustix::io::fcntl_dupfd_cloexec(io::stderr(), RESERVED_FILES - 1);
 }
 
 /// The space of the disk where a folder is, in bytes.
@@ -146,6 +158,14 @@ mod tests {
         assert_eq!(memory_below(root.path()), Some(2 << 30));
         write("sys/fs/cgroup/memory.max", "314572800\n");
         assert_eq!(memory_below(root.path()), Some(300 << 20));
+    }
+
+    #[test]
+    fn the_table_of_files_stays_large_after_files_were_reserved() {
+        reserve_files();
+        let status = std::fs::read_to_string("/proc/self/status").unwrap();
+        let size = status.lines().find_map(|line| line.strip_prefix("FDSize:")).unwrap();
+        assert!(size.trim().parse::<i32>().unwrap() >= RESERVED_FILES, "{size}");
     }
 
     #[test]

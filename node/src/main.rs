@@ -50,6 +50,7 @@ fn main() -> ExitCode {
     if let Some(Command::Health { ready }) = flags.command {
         return health(&settings.data, ready);
     }
+    machine::reserve_files();
     let log = Log::start(settings.log_format, settings.node.as_str(), &settings.log);
     if let Err(error) = settings.find_own_address() {
         complain(&error);

@@ -1,6 +1,6 @@
 //! The bytes of each group in each segment, and the segments that can be deleted.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The bytes of every group in every segment, and the forgotten groups among them.
 ///
@@ -10,14 +10,14 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 #[derive(Debug, Default)]
 pub(crate) struct Segments {
     all: BTreeMap<u32, Held>,
-    forgotten: HashSet<u128>,
+    forgotten: BTreeSet<u128>,
 }
 
 /// The content of a segment.
 #[derive(Debug, Default)]
 struct Held {
     /// Bytes by group, group 0 left out.
-    groups: HashMap<u128, u64>,
+    groups: BTreeMap<u128, u64>,
     bytes: u64,
     live: u64,
     /// Its live records have copies in a later segment.
