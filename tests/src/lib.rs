@@ -1,7 +1,7 @@
-//! End-to-end and fault tests of Cortado. Simulated clusters are in the crate `sim`.
+//! End-to-end and fault tests of Cortado. Simulated clusters are in the crate `sim`, the expected
+//! results in the crate `oracle`.
 //!
 //! - [`cluster`] runs the real programs as processes, [`containers`] runs them in containers.
-//! - [`oracle`] computes the expected results.
 //! - [`storm`] kills nodes for minutes, [`outage`] measures how long dead nodes are missed,
 //!   [`chaos`] makes random faults of every kind.
 //! - [`kernel`] filters ports and freezes disks, [`intruder`] breaks the protocols, [`forger`]
@@ -16,7 +16,6 @@ pub mod forger;
 pub mod hostile;
 pub mod intruder;
 pub mod kernel;
-pub mod oracle;
 pub mod outage;
 pub mod packages;
 pub mod storm;

@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use oracle::Answer;
 use serde_json::Value;
 
 use super::{Client, Cluster, Cortado, path_text, wait_for};
-use crate::oracle::{self, Answer};
 
 /// The size of a dataset.
 #[derive(Clone, Copy, Debug)]

@@ -1,14 +1,14 @@
 //! The four coffee reports, computed row by row with plain code that shares nothing with the
 //! engine: strings, maps and whole numbers of cents.
 
-mod csv;
+mod table;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write;
 use std::path::Path;
 
-use csv::{Record, read_table};
+use table::{Record, read_table};
 
 /// The results expected from a cluster.
 #[derive(Clone, Debug, Default)]
