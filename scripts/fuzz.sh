@@ -46,6 +46,11 @@ bin=${CARGO_TARGET_DIR:-target}/debug
 flags="-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-level=4 \
 -Cllvm-args=-sanitizer-coverage-inline-8bit-counters -Cllvm-args=-sanitizer-coverage-pc-table \
 -Cllvm-args=-sanitizer-coverage-trace-compares --cfg fuzzing -Ccodegen-units=1"
+# The optimizer takes minutes, more than a run of a few seconds can gain.
+wrapper=$folder/rustc input_seconds=10
+if ((seconds < 10)); then
+    wrapper=$folder/rustc-unoptimized input_seconds=60 flags+=' -Copt-level=0'
+fi
 # Built with the whole workspace: alone it would have other features, and need a build of
 # everything.
 cargo build -q --workspace --bin seeds
@@ -59,17 +64,17 @@ for target in "${targets[@]}"; do
 done
 "$bin/seeds" "$folder/seeds"
 # Cargo keeps what this wrapper builds apart, and shares all other crates with the usual build.
-cat >"$folder/rustc" <<END
+cat >"$wrapper" <<END
 #!/bin/sh
 exec "\$@" $flags
 END
-chmod +x "$folder/rustc"
-RUSTC_WORKSPACE_WRAPPER=$folder/rustc cargo build -q --workspace --bin fuzz --features fuzz/libfuzzer \
+chmod +x "$wrapper"
+RUSTC_WORKSPACE_WRAPPER=$wrapper cargo build -q --workspace --bin fuzz --features fuzz/libfuzzer \
     --config profile.dev.package.cortado-core.opt-level=0
 
-# At most 16 KiB of input, 10 s per input, 1 GiB of memory in all and 256 MiB at once. The
+# At most 16 KiB of input, 1 GiB of memory in all and 256 MiB at once. The
 # allocation test of the crate checks more exactly what an input may cost.
-limits=(-max_len=16384 -timeout=10 -rss_limit_mb=1024 -malloc_limit_mb=256)
+limits=(-max_len=16384 -timeout="$input_seconds" -rss_limit_mb=1024 -malloc_limit_mb=256)
 
 # fuzz TARGET: runs a target, and prints a line about it.
 fuzz() {

@@ -221,9 +221,16 @@ locked() {
     cargo metadata --locked --format-version 1 >/dev/null
 }
 
+# Like `cargo clippy -- -D warnings` and `cargo doc`. With one wrapper for both, the documentation uses the
+# crates that clippy has checked, and does not check them again.
 lints() {
-    step 'lints' cargo clippy --workspace --all-targets -q -- -D warnings
-    step 'documentation' env RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps -q
+    local clippy
+    clippy=$(realpath "$bin")/clippy
+    printf '#!/bin/sh\nexec clippy-driver "$@" -D warnings\n' >"$clippy"
+    chmod +x "$clippy"
+    step 'lints' env RUSTC_WORKSPACE_WRAPPER="$clippy" cargo check --workspace --all-targets -q
+    step 'documentation' env RUSTC_WORKSPACE_WRAPPER="$clippy" RUSTDOCFLAGS='-D warnings' \
+        cargo doc --workspace --no-deps -q
 }
 
 if [[ -n $extras ]]; then

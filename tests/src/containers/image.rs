@@ -9,6 +9,7 @@ use std::collections::hash_map::DefaultHasher;
 use std::hash::{Hash, Hasher};
 use std::path::Path;
 use std::process::Command;
+use std::time::SystemTime;
 
 use super::engine::{docker, run, try_docker};
 use super::repository;
@@ -20,10 +21,7 @@ pub(super) fn ensure() -> String {
     let script = repository().join("scripts/image.sh");
     // The hash need not be secret, only the same in every run. Each folder of programs has its own
     // images, so that two work trees do not remove each other's.
-    let parts =
-        [&*daemon, &*program(), &*script, &repository().join("Dockerfile")].map(|path: &Path| {
-            std::fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
-        });
+    let parts = [&*daemon, &*program(), &*script, &repository().join("Dockerfile")].map(version);
     let name = format!("cortado-test-{:016x}", hash(&programs()));
     let image = format!("{name}:{:016x}", hash(&parts));
     if try_docker(&["image", "inspect", &image]).is_err() {
@@ -36,6 +34,12 @@ pub(super) fn ensure() -> String {
         }
     }
     image
+}
+
+/// The length of a file and the time of its last change. Hashing the programs' bytes would take seconds.
+fn version(path: &Path) -> (u64, SystemTime) {
+    let found = path.metadata().and_then(|file| Ok((file.len(), file.modified()?)));
+    found.unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
 fn hash(what: &impl Hash) -> u64 {
