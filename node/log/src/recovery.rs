@@ -184,6 +184,11 @@ fn next_number(files: &[(String, u64)]) -> u32 {
     last.unwrap_or(0).saturating_add(1)
 }
 
+/// The bytes that a record takes in its segment.
+fn frame_bytes(record: RecordRef) -> u64 {
+    RECORD_HEADER_BYTES as u64 + u64::from(record.len)
+}
+
 /// Reading the whole log, segment by segment.
 struct Replay<'a, 'd> {
     storage: &'a dyn Storage,
@@ -252,20 +257,22 @@ impl Replay<'_, '_> {
 
     /// Delivers what a footer lists.
     fn listed(&mut self, footer: &Footer, end: Option<u64>) {
+        // Records of one group mostly follow each other, and are noted together.
+        let (mut group, mut bytes) = (0, 0);
         for Listed { record, meta, head } in footer.records() {
-            self.note(record, &meta);
+            if meta.group != group {
+                self.segments.note(footer.segment(), group, bytes);
+                (group, bytes) = (meta.group, 0);
+            }
+            bytes += frame_bytes(record);
             (self.deliver)(record, &meta, head);
             self.expected = meta.sequence + 1;
         }
+        self.segments.note(footer.segment(), group, bytes);
+        self.report.records += footer.count();
         if end.is_some_and(|end| end > self.expected) {
             self.lost(footer.segment(), footer.start, footer.start, end);
         }
-    }
-
-    fn note(&mut self, record: RecordRef, meta: &RecordMeta) {
-        let bytes = RECORD_HEADER_BYTES as u64 + u64::from(record.len);
-        self.segments.note(record.segment, meta.group, bytes);
-        self.report.records += 1;
     }
 
     /// A segment that was synced as a whole before the next one began: every bad place is damage.
@@ -382,7 +389,8 @@ impl Replay<'_, '_> {
                 break;
             }
             let record = found.record(scanner.segment);
-            self.note(record, &meta);
+            self.segments.note(record.segment, meta.group, frame_bytes(record));
+            self.report.records += 1;
             (self.deliver)(record, &meta, scanner.head(&found));
             seen(&found, scanner.head(&found));
             self.expected += 1;

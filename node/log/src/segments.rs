@@ -52,7 +52,7 @@ impl Segments {
         self.all.entry(segment).or_default();
     }
 
-    /// A record of this group is in this segment. A forgotten group becomes live again.
+    /// So many bytes of this group's records are in this segment. A forgotten group becomes live again.
     pub(crate) fn note(&mut self, segment: u32, group: u128, bytes: u64) {
         if group != 0 && self.forgotten.remove(&group) {
             for held in self.all.values_mut() {
