@@ -48,6 +48,19 @@ fn a_segment_goes_when_all_its_groups_are_forgotten() {
 }
 
 #[test]
+fn a_start_counts_the_bytes_of_groups_that_alternate_in_a_segment() {
+    let storage = Arc::new(MemStorage::new());
+    let (mut log, ..) = open(&storage);
+    let records = [(2, 250), (2, 250), (1, 10), (2, 250)]
+        .map(|(group, bytes)| log.append(1, group, 0, &[&[], &vec![1; bytes]]).unwrap());
+    assert!(records.iter().all(|record| record.segment == records[0].segment));
+    fill(&mut log, 3);
+    let (mut log, ..) = open(&copy_without_unsynced(&storage));
+    let moved: Vec<_> = forget(&mut log, 2).iter().map(|moved| moved.from).collect();
+    assert_eq!(moved, [records[2]], "less than a quarter of the segment lives");
+}
+
+#[test]
 fn what_little_lives_of_a_segment_is_copied_and_readable_until_it_is_released() {
     let storage = Arc::new(MemStorage::new());
     let (mut log, ..) = open(&storage);
