@@ -7,7 +7,8 @@
 #   scripts/fuzz.sh --list                   names of the targets
 #
 # Keeps useful inputs in target/fuzz/corpus for the next run. An input that breaks a promise ends
-# the run; the script prints its path and the command that repeats it.
+# the run; the script prints its path and the command that repeats it. Below 10 s a target, the
+# fuzzer is not optimized: it is built sooner and tries fewer inputs.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -21,7 +22,7 @@ while [[ $# -gt 0 ]]; do
             ;;
         --list) exec cargo run -q -p hostile --bin seeds ;;
         -h | --help)
-            sed -n '2,10s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
+            sed -n '2,11s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
             exit 0
             ;;
         -*)
@@ -46,7 +47,6 @@ bin=${CARGO_TARGET_DIR:-target}/debug
 flags="-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-level=4 \
 -Cllvm-args=-sanitizer-coverage-inline-8bit-counters -Cllvm-args=-sanitizer-coverage-pc-table \
 -Cllvm-args=-sanitizer-coverage-trace-compares --cfg fuzzing -Ccodegen-units=1"
-# The optimizer takes minutes, more than a run of a few seconds can gain.
 wrapper=$folder/rustc input_seconds=10
 if ((seconds < 10)); then
     wrapper=$folder/rustc-unoptimized input_seconds=60 flags+=' -Copt-level=0'
