@@ -21,8 +21,8 @@ use bytes::Bytes;
 use crc32fast::Hasher;
 
 use crate::format::{
-    DATA_START, HIGHEST_SEQUENCE, PAYLOAD_BYTES, RECORD_HEADER_BYTES, RecordMeta, RecordRef,
-    segment_name, u32_at, u64_at, u128_at,
+    DATA_START, HIGHEST_SEQUENCE, PAYLOAD_BYTES, RecordMeta, RecordRef, frame_bytes, segment_name,
+    u32_at, u64_at, u128_at,
 };
 use crate::storage::{Storage, read_full};
 
@@ -216,7 +216,7 @@ fn record_and_head(segment: u32, entry: &[u8]) -> (RecordRef, u32) {
 /// Where a record ends, if it begins at `expected` and has a length that a writer accepts.
 fn end_of(record: RecordRef, expected: u64) -> Option<u64> {
     let possible = u64::from(record.offset) == expected && record.len as usize <= PAYLOAD_BYTES;
-    possible.then(|| expected + RECORD_HEADER_BYTES as u64 + u64::from(record.len))
+    possible.then(|| expected + frame_bytes(record))
 }
 
 /// The trailer of a file of this length, and its offset, if the file ends with one.

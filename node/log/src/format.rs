@@ -47,12 +47,17 @@ pub(crate) const HIGHEST_SEQUENCE: u64 = u64::MAX / 2;
 pub(crate) const RECORD_MAGIC: [u8; 4] = [0xC0, 0x27, 0xAD, 0x0E];
 const SEGMENT_MAGIC: [u8; 8] = *b"CRTDLOG\0";
 
+/// The bytes that a record takes in its segment.
+pub(crate) fn frame_bytes(record: RecordRef) -> u64 {
+    RECORD_HEADER_BYTES as u64 + u64::from(record.len)
+}
+
 /// Where a record's bytes are, header included: the file's name and the range in it. For tests that
 /// damage them.
 #[must_use]
 pub fn file_range(record: RecordRef) -> (String, Range<u64>) {
-    let (start, header) = (u64::from(record.offset), RECORD_HEADER_BYTES as u64);
-    (segment_name(record.segment), start..start + header + u64::from(record.len))
+    let start = u64::from(record.offset);
+    (segment_name(record.segment), start..start + frame_bytes(record))
 }
 
 /// What is recorded with a payload.

@@ -17,8 +17,8 @@ use crate::current::{discard_spare, is_full};
 use crate::error::{OpenError, StateError};
 use crate::footer::{Builder, Footer, Listed, Of};
 use crate::format::{
-    BadHeader, DATA_START, FORMAT_VERSION, RECORD_HEADER_BYTES, RecordMeta, RecordRef,
-    SEGMENT_HEADER_BYTES, SegmentHeader, segment_number,
+    BadHeader, DATA_START, FORMAT_VERSION, RecordMeta, RecordRef, SEGMENT_HEADER_BYTES,
+    SegmentHeader, frame_bytes, segment_number,
 };
 use crate::mark;
 use crate::report::{Damage, Recovery, Report};
@@ -182,11 +182,6 @@ fn next_number(files: &[(String, u64)]) -> u32 {
     let number = |name: &String| segment_number(name.strip_prefix(QUARANTINE).unwrap_or(name));
     let last = files.iter().filter_map(|(name, _)| number(name)).max();
     last.unwrap_or(0).saturating_add(1)
-}
-
-/// The bytes that a record takes in its segment.
-fn frame_bytes(record: RecordRef) -> u64 {
-    RECORD_HEADER_BYTES as u64 + u64::from(record.len)
 }
 
 /// Reading the whole log, segment by segment.
