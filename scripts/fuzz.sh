@@ -47,6 +47,7 @@ bin=${CARGO_TARGET_DIR:-target}/debug
 flags="-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-level=4 \
 -Cllvm-args=-sanitizer-coverage-inline-8bit-counters -Cllvm-args=-sanitizer-coverage-pc-table \
 -Cllvm-args=-sanitizer-coverage-trace-compares --cfg fuzzing -Ccodegen-units=1"
+# Without optimization an input takes several times as long, so it gets more time.
 wrapper=$folder/rustc input_seconds=10
 if ((seconds < 10)); then
     wrapper=$folder/rustc-unoptimized input_seconds=60 flags+=' -Copt-level=0'
