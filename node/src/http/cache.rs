@@ -7,7 +7,6 @@ use std::future::Future;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use cortado_protocol::JobId;
 use cortado_protocol::job::{JobStatus, ListedJob};
 use cortado_stream::StreamPlan;
 use serde_json::{Map, Value};
@@ -102,12 +101,8 @@ impl<T: Clone + Send + 'static> Kept<T> {
         slot.make(ask).await
     }
 
-    /// The answer has changed: the next request makes a new one.
-    pub(super) fn forget(&self, question: &str) {
-        lock(&self.0).remove(question);
-    }
-
-    fn forget_all(&self) {
+    /// The next requests make new answers.
+    fn clear(&self) {
         lock(&self.0).clear();
     }
 
@@ -136,12 +131,13 @@ pub(super) struct Cache {
 }
 
 impl Cache {
-    /// A request to this node has changed a job: the next request gets its new status.
-    pub(super) fn forget_job(&self, job: JobId) {
-        self.answers.forget(&format!("job {job}"));
-        self.answers.forget("jobs");
-        self.jobs.forget_all();
-        self.job_states.forget_all();
+    /// A request to this node has changed a job: the next requests see the change. All answers go, since
+    /// most of them tell of jobs, and each client has its own.
+    pub(super) fn job_changed(&self) {
+        // The lists first: answers are made from them.
+        self.jobs.clear();
+        self.job_states.clear();
+        self.answers.clear();
     }
 }
 
@@ -159,7 +155,7 @@ mod tests {
         let list = || kept.get("list", FOREVER, async { Ok(Arc::default()) });
         let before = list().await.unwrap();
         assert!(Arc::ptr_eq(&before, &list().await.unwrap()), "it is kept");
-        cache.forget_job(JobId(1));
+        cache.job_changed();
         !Arc::ptr_eq(&before, &list().await.unwrap())
     }
 
@@ -168,6 +164,19 @@ mod tests {
         let cache = Cache::default();
         assert!(is_made_again(&cache, &cache.jobs).await);
         assert!(is_made_again(&cache, &cache.job_states).await);
+    }
+
+    #[tokio::test]
+    async fn no_answer_outlives_a_change_of_a_job() {
+        let cache = Cache::default();
+        for question in ["jobs", "jobs of alice", "streams"] {
+            let get = |answer| cache.answers.get(question, FOREVER, async { answer });
+            let gone = || Err(Refused::not_found("gone"));
+            assert!(get(Ok(Answer::json(&1))).await.is_ok());
+            assert!(get(gone()).await.is_ok(), "{question} is kept");
+            cache.job_changed();
+            assert!(get(gone()).await.is_err(), "{question} is made again");
+        }
     }
 
     #[tokio::test]
@@ -192,7 +201,7 @@ mod tests {
             tokio::task::yield_now().await;
         }
         assert!(given.iter().all(|answer| *answer == 0), "{given:?}");
-        kept.forget("other");
+        kept.clear();
         assert!(kept.get("other", FOREVER, ask()).await.unwrap() > 1, "it was made anew");
         let failed = async { Err(Refused::bad("no")) };
         assert!(kept.get("bad", FOREVER, failed).await.is_err());

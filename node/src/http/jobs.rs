@@ -181,7 +181,7 @@ pub(super) async fn cancel(
 ) -> Result<Response, Refused> {
     let id = job_id(&id)?;
     let answered = site.inside()?.of(caller).ask(ClientRequest::Cancel(id)).await?;
-    site.cache.forget_job(id);
+    site.cache.job_changed();
     match answered {
         (ClientResponse::Status(status), _) => Ok(Answer::json(&Job::from(&status)).to(&headers)),
         (other, _) => Err(Refused::unexpected(&other)),
@@ -208,7 +208,7 @@ pub(super) async fn delete(
 ) -> Result<StatusCode, Refused> {
     let id = job_id(&id)?;
     let answered = site.inside()?.of(caller).ask(ClientRequest::Delete(id)).await?;
-    site.cache.forget_job(id);
+    site.cache.job_changed();
     match answered {
         (ClientResponse::Accepted, _) => Ok(StatusCode::NO_CONTENT),
         (other, _) => Err(Refused::unexpected(&other)),

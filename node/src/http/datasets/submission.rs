@@ -147,7 +147,7 @@ async fn begin(
         }
         return Err(error.into());
     }
-    site.cache.forget_job(job);
+    site.cache.job_changed();
     if is_new {
         let reads = Arc::clone(&datasets.reads);
         tokio::spawn(Sending { inside, dataset, job, reads }.run());
