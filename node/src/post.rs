@@ -16,6 +16,7 @@ use hyper_util::rt::TokioExecutor;
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
+use tokio::sync::OnceCell;
 
 /// Time for a connection.
 const CONNECT: Duration = Duration::from_secs(5);
@@ -26,7 +27,10 @@ const ANSWER_BYTES: usize = 64 << 10;
 
 /// Keeps connections for later requests. Cheap to clone.
 #[derive(Clone)]
-pub struct Post {
+pub struct Post(Arc<OnceCell<Connections>>);
+
+/// The connections to servers.
+struct Connections {
     client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
     /// Whether there is any authority for servers.
     trusts: bool,
@@ -34,17 +38,35 @@ pub struct Post {
 
 impl Post {
     /// Opens no connection yet. The authorities for servers are those in the file (PEM), or those of the
-    /// system.
+    /// system. Those are read at the first request: most nodes send none.
     ///
     /// # Errors
     /// If the file can't be read, or has no certificate.
     pub fn new(authorities: Option<&Path>) -> anyhow::Result<Self> {
-        let roots = match authorities {
-            Some(file) => {
-                read(file).with_context(|| format!("webhook_ca in {}", file.display()))?
-            }
-            None => of_the_system(),
-        };
+        let Some(file) = authorities else { return Ok(Self(Arc::default())) };
+        let roots = read(file).with_context(|| format!("webhook_ca in {}", file.display()))?;
+        Ok(Self(Arc::new(Connections::new(roots)?.into())))
+    }
+
+    /// Sends a body. Every status except 2xx is a failure, and redirects are not followed.
+    ///
+    /// # Errors
+    /// A sentence that says what failed.
+    pub async fn json(
+        &self,
+        url: &str,
+        header: Option<(&'static str, &str)>,
+        body: Bytes,
+    ) -> Result<(), String> {
+        let connections = self.0.get_or_try_init(Connections::with_system_authorities).await;
+        let connections = connections.map_err(|error| format!("{error:#}"))?;
+        let sent = tokio::time::timeout(ANSWER, connections.send(url, header, body)).await;
+        sent.unwrap_or_else(|_| Err(format!("no answer within {ANSWER:?}")))
+    }
+}
+
+impl Connections {
+    fn new(roots: RootCertStore) -> anyhow::Result<Self> {
         let trusts = !roots.is_empty();
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider)
@@ -61,18 +83,8 @@ impl Post {
         Ok(Self { client, trusts })
     }
 
-    /// Sends a body. Every status except 2xx is a failure, and redirects are not followed.
-    ///
-    /// # Errors
-    /// A sentence that says what failed.
-    pub async fn json(
-        &self,
-        url: &str,
-        header: Option<(&'static str, &str)>,
-        body: Bytes,
-    ) -> Result<(), String> {
-        let sent = tokio::time::timeout(ANSWER, self.send(url, header, body)).await;
-        sent.unwrap_or_else(|_| Err(format!("no answer within {ANSWER:?}")))
+    async fn with_system_authorities() -> anyhow::Result<Self> {
+        Self::new(tokio::task::spawn_blocking(of_the_system).await?)
     }
 
     async fn send(

@@ -1,4 +1,5 @@
 //! Rows of a stream that go to a webhook, too.
+#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -80,24 +81,46 @@ fn each_row_reaches_its_webhook_or_is_a_dead_letter() {
     cluster.cortado(&["events", "check"]).run().ok();
 }
 
-/// Over TLS, only servers with a certificate of a known authority get rows; for others, the reason is
-/// reported.
+/// Makes an authority, and writes its certificate into a file.
+fn authority(cluster: &Cluster, file: &str) -> Authority {
+    let authority = Authority::generate("hooks", Party::Peer).unwrap();
+    std::fs::write(cluster.path(file), authority.certificate_pem()).unwrap();
+    authority
+}
+
+/// Starts the nodes again, on a system whose authorities are in this file.
+fn restart_with_system_authorities(cluster: &Cluster, file: &str) {
+    cluster.local("down").run().ok();
+    cluster.local("up").env("SSL_CERT_FILE", cluster.path(file)).run().ok();
+}
+
 #[test]
-fn over_tls_rows_go_to_servers_that_an_authority_vouches_for() {
+fn over_tls_the_authorities_of_the_configuration_replace_those_of_the_system() {
     let cluster = Cluster::up(3);
-    let authority = |file: &str| {
-        let authority = Authority::generate("hooks", Party::Peer).unwrap();
-        std::fs::write(cluster.path(file), authority.certificate_pem()).unwrap();
-        authority
-    };
-    let (known, unknown) = (authority("known.pem"), authority("unknown.pem"));
+    let [known, unknown] = ["known.pem", "system.pem"].map(|file| authority(&cluster, file));
     let ca = path_text(&cluster.path("known.pem"));
     for node in ["node-1", "node-2", "node-3"] {
         cluster.configure(node, &format!("webhook_ca = '{ca}'"));
     }
-    cluster.local("down").run().ok();
-    cluster.local("up").run().ok();
-    let [trusted, other] = [&known, &unknown].map(|authority| {
+    restart_with_system_authorities(&cluster, "system.pem");
+    only_servers_of_the_known_authority_get_rows(&cluster, &known, &unknown);
+}
+
+#[test]
+fn over_tls_the_authorities_of_the_system_are_read_at_the_first_request() {
+    let cluster = Cluster::up(1);
+    restart_with_system_authorities(&cluster, "system.pem");
+    let [known, unknown] = ["system.pem", "unknown.pem"].map(|file| authority(&cluster, file));
+    only_servers_of_the_known_authority_get_rows(&cluster, &known, &unknown);
+}
+
+/// Sends rows to a server of each authority. For the unknown one, the reason is reported.
+fn only_servers_of_the_known_authority_get_rows(
+    cluster: &Cluster,
+    known: &Authority,
+    unknown: &Authority,
+) {
+    let [trusted, other] = [known, unknown].map(|authority| {
         let addresses = [[127, 0, 0, 1].into()];
         let issued = authority.issue_node("hook".parse().unwrap(), &[], &addresses).unwrap();
         let chain = CertificateDer::from_pem_slice(issued.certificate_pem.as_bytes()).unwrap();

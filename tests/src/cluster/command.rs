@@ -68,8 +68,6 @@ impl Cortado {
         }
         // A killed node stays dead, unless the test says otherwise.
         command.env("CORTADO_REVIVER", "none");
-        // Nodes trust no authority of this machine. Each start would read them all.
-        command.env("SSL_CERT_FILE", "/dev/null").env_remove("SSL_CERT_DIR");
         command.args(arguments).stdin(Stdio::null());
         Self { command, seconds: LIMIT_SECONDS }
     }
