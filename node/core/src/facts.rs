@@ -435,7 +435,7 @@ pub(crate) mod tests {
     fn the_coordinator_is_the_first_owner_of_the_meta_slot() {
         let facts = facts_of(&["a", "b", "c", "d", "e"]);
         for job in (0..100).map(JobId) {
-            assert_eq!(facts.coordinator(job), facts.placement(job).owners(META_SLOT)[0]);
+            assert_eq!(Some(facts.coordinator(job)), facts.placement(job).owners(META_SLOT).next());
         }
     }
 }

@@ -532,9 +532,9 @@ impl Handoff {
         slots
             .iter()
             .filter(|slot| {
-                let owners = placement.owners(*slot).iter().filter(|owner| **owner != me);
-                let has_all = |owner: &&NodeId| {
-                    let confirmed = self.held_by(job, **owner);
+                let owners = placement.owners(*slot).filter(|owner| *owner != me);
+                let has_all = |owner: &NodeId| {
+                    let confirmed = self.held_by(job, *owner);
                     let mut mine = parts.iter().filter(|part| part.slots.contains(*slot));
                     mine.all(|part| covered(confirmed, part).contains(*slot))
                 };

@@ -98,10 +98,11 @@ pub(crate) struct Placement {
     slots: usize,
     /// Owners of a slot: R, or all members if there are fewer.
     each: usize,
-    /// Owners of each slot below the job's count, and of the meta slot at the end.
-    owners: Box<[NodeId]>,
+    /// Owners of each slot below the job's count, and of the meta slot at the end, as places in
+    /// `by_owner`.
+    owners: Box<[u16]>,
     /// The slots of each owner, ordered by id.
-    pub(crate) by_owner: Vec<(NodeId, SlotSet)>,
+    pub(crate) by_owner: Box<[(NodeId, SlotSet)]>,
 }
 
 impl Placement {
@@ -114,18 +115,30 @@ impl Placement {
             ring::first_owners(ring::slot_key(job, slot), live, each, &mut first);
             for (_, at) in &first {
                 owned[*at].insert(slot);
-                owners.push(live[*at]);
+                owners.push(*at);
             }
         }
-        let by_owner = live.iter().copied().zip(owned).filter(|(_, slots)| !slots.is_empty());
-        let (owners, by_owner) = (owners.into(), by_owner.collect());
-        Self { slots: usize::from(slots), each, owners, by_owner }
+        let (mut by_owner, mut places) = (Vec::new(), Vec::with_capacity(live.len()));
+        for (member, slots) in live.iter().zip(owned) {
+            places.push(by_owner.len() as u16);
+            if !slots.is_empty() {
+                by_owner.push((*member, slots));
+            }
+        }
+        let owners = owners.iter().map(|at| places[*at]).collect();
+        Self { slots: usize::from(slots), each, owners, by_owner: by_owner.into() }
+    }
+
+    /// Bytes of memory that it takes.
+    fn bytes(&self) -> usize {
+        size_of::<Self>() + size_of_val(&*self.owners) + size_of_val(&*self.by_owner)
     }
 
     /// The owners of a slot, the first one first.
-    pub(crate) fn owners(&self, slot: Slot) -> &[NodeId] {
+    pub(crate) fn owners(&self, slot: Slot) -> impl ExactSizeIterator<Item = NodeId> + Clone {
         let at = if slot == META_SLOT { self.slots } else { self.slots.min(slot.0.into()) };
-        &self.owners[at * self.each..][..self.each]
+        let places = &self.owners[at * self.each..][..self.each];
+        places.iter().map(|place| self.by_owner[usize::from(*place)].0)
     }
 
     /// The slots a node owns.
@@ -135,17 +148,21 @@ impl Placement {
     }
 }
 
-/// Placements by job and number of slots, computed once for each view.
+/// The placements of jobs that are not done, computed once for each view. A round of offers needs all of them.
 #[derive(Default)]
-pub(crate) struct Placements(BTreeMap<(JobId, u8), Arc<Placement>>);
+pub(crate) struct Placements {
+    kept: BTreeMap<JobId, Arc<Placement>>,
+    bytes: usize,
+}
 
-/// Limit of the placements kept. One takes about 5 KiB, and is cheap to compute again.
-const KEPT: usize = 128;
+/// Above this, all placements are dropped, also those of jobs whose end this node never stored. With five
+/// members and 64 slots it is enough for 3,000 jobs.
+const KEPT_BYTES: usize = 2 << 20;
 
 impl Placements {
-    /// Drops all placements, because the view has changed.
+    /// Drops all placements, for example because the view has changed.
     pub(crate) fn clear(&mut self) {
-        self.0.clear();
+        *self = Self::default();
     }
 
     /// The owners of a job with so many slots.
@@ -156,11 +173,22 @@ impl Placements {
         replicas: usize,
         live: &[NodeId],
     ) -> Arc<Placement> {
-        if self.0.len() >= KEPT {
-            self.0.clear();
+        if let Some(kept) = self.kept.get(&job).filter(|kept| kept.slots == usize::from(slots)) {
+            return Arc::clone(kept);
         }
-        let make = || Arc::new(Placement::new(job, slots, replicas, live));
-        Arc::clone(self.0.entry((job, slots)).or_insert_with(make))
+        if let Some(other) = self.kept.remove(&job) {
+            self.bytes -= other.bytes();
+        }
+        let placement = Arc::new(Placement::new(job, slots, replicas, live));
+        // A job that is done has only its meta slot, whose owners are quick to compute.
+        if slots > 0 {
+            if self.bytes + placement.bytes() > KEPT_BYTES {
+                self.clear();
+            }
+            self.bytes += placement.bytes();
+            self.kept.insert(job, Arc::clone(&placement));
+        }
+        placement
     }
 }
 
@@ -171,5 +199,56 @@ pub(crate) fn names_of(nodes: &[NodeId]) -> String {
             format!("{} and {last}", NodeId::join(rest, ", "))
         }
         _ => NodeId::join(nodes, ""),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn members(count: usize) -> Vec<NodeId> {
+        (10..10 + count).map(|n| format!("node-{n}").parse().unwrap()).collect()
+    }
+
+    #[test]
+    fn the_owners_of_a_slot_are_the_first_of_the_ring() {
+        // With 40 members and few slots, most members own nothing.
+        for (count, slots) in [(0, 4), (2, 4), (5, 64), (40, 4), (40, 0)] {
+            let live = members(count);
+            let placement = Placement::new(JobId(7), slots, 3, &live);
+            for slot in (0..slots).map(Slot).chain([META_SLOT]) {
+                let mut expected = ring::owners(ring::slot_key(JobId(7), slot), &live);
+                expected.truncate(3);
+                assert_eq!(placement.owners(slot).collect::<Vec<_>>(), expected);
+                let owns = |node: &NodeId| placement.slots_of(*node).contains(slot);
+                assert!(live.iter().all(|node| owns(node) == expected.contains(node)));
+            }
+        }
+    }
+
+    #[test]
+    fn a_second_round_over_thousands_of_jobs_computes_nothing() {
+        let (live, mut placements) = (members(5), Placements::default());
+        let mut round = || -> Vec<_> {
+            (0..3_000).map(|job| placements.of(JobId(job), 64, 3, &live)).collect()
+        };
+        assert!(round().iter().zip(&round()).all(|(first, second)| Arc::ptr_eq(first, second)));
+    }
+
+    #[test]
+    fn nothing_is_kept_of_a_job_that_is_done() {
+        let (live, mut placements) = (members(5), Placements::default());
+        for slots in [64, 4, 0] {
+            assert_eq!(placements.of(JobId(1), slots, 3, &live).slots, usize::from(slots));
+        }
+        assert_eq!((placements.kept.len(), placements.bytes), (0, 0));
+    }
+
+    #[test]
+    fn the_memory_is_bounded() {
+        let (live, mut placements) = (members(40), Placements::default());
+        let each = (0..1_500).map(|job| placements.of(JobId(job), 64, 3, &live).bytes());
+        assert!(each.sum::<usize>() > KEPT_BYTES, "the test reaches the limit");
+        assert!(placements.kept.values().map(|kept| kept.bytes()).sum::<usize>() <= KEPT_BYTES);
     }
 }

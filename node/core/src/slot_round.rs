@@ -259,7 +259,7 @@ fn next_requests(
 ) -> BTreeMap<(bool, NodeId), SlotSet> {
     let placement = facts.placement(job);
     let me = facts.config.node;
-    let owner = |slot, turn| placement.owners(slot).iter().cycle().nth(turn).copied().unwrap_or(me);
+    let owner = |slot, turn| placement.owners(slot).cycle().nth(turn).unwrap_or(me);
     let mut wanted: BTreeMap<_, SlotSet> = BTreeMap::new();
     for slot in slots.unasked().iter() {
         let turn = slots.passed_on.get(&slot).copied().unwrap_or_default();
@@ -268,8 +268,8 @@ fn next_requests(
     for (slow, of) in slots.take_slow(facts.now) {
         tracing::info!(%job, node = %slow, slots = of.len(), "slow: the next owners are asked too");
         for slot in of.iter() {
-            let mut owners = placement.owners(slot).iter();
-            let turn = owners.position(|owner| *owner == slow).unwrap_or_default();
+            let mut owners = placement.owners(slot);
+            let turn = owners.position(|owner| owner == slow).unwrap_or_default();
             let next = owner(slot, turn + 1);
             if next != slow {
                 wanted.entry((true, next)).or_default().insert(slot);

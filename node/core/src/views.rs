@@ -53,7 +53,7 @@ pub(crate) fn ring(facts: &Facts, moves: Vec<(JobId, NodeId, u64)>) -> RingView 
     // Owners depend on the job; the nil job stands for jobs in general.
     let placement = facts.placement(JobId(0));
     let slots = (0..facts.config.slots).map(Slot).chain([META_SLOT]);
-    let slots = slots.map(|slot| (slot, placement.owners(slot).to_vec())).collect();
+    let slots = slots.map(|slot| (slot, placement.owners(slot).collect())).collect();
     RingView { version: facts.members.version, slots, moves }
 }
 

@@ -173,7 +173,7 @@ fn a_batch_is_asked_of_the_client_when_no_owner_of_its_slot_has_it() {
     let (job, slot, key) = (bench.job, Slot(0), batch(bench.job, 1));
     let lost =
         EdgeCoverage { edge: key.edge, slots: SlotSet::one(slot), coverage: Coverage::range(1, 2) };
-    let owners = bench.facts.placement(job).owners(slot).to_vec();
+    let owners: Vec<_> = bench.facts.placement(job).owners(slot).collect();
     for owner in &owners {
         assert!(bench.progress().missing.is_empty());
         let asked = bench.asked().into_iter().find(|(.., slots)| slots.contains(slot));

@@ -27,8 +27,8 @@ impl Handoff {
             owner == facts.config.node || known.is_some_and(|known| known.whole.contains(slot))
         };
         let enough = |slot: &Slot| {
-            let owners = placement.owners(*slot).iter().copied();
-            let owners = owners.filter(|owner| lasting.owners(*slot).contains(owner));
+            let owners = placement.owners(*slot);
+            let owners = owners.filter(|owner| lasting.slots_of(*owner).contains(*slot));
             let copies = owners.filter(|owner| is_fresh || has_all(*owner, *slot)).count();
             copies >= usize::from(facts.config.min_copies)
         };

@@ -354,7 +354,7 @@ impl Bench {
 fn copies_of_a_member_that_is_away_for_a_short_time_are_not_replaced() {
     let mut bench = Bench::new();
     let before = bench.lose(&["e"]);
-    let lasting = bench.owned(|owner, slot| !before.owners(slot).contains(&owner));
+    let lasting = bench.owned(|owner, slot| !before.slots_of(owner).contains(slot));
     assert_ne!(lasting, bench.owned(|_, _| false), "others own its slots now");
     let offers = bench.offers();
     assert_eq!(slots_of(&offers), lasting);
@@ -375,9 +375,10 @@ fn copies_of_a_member_that_is_away_for_a_short_time_are_not_replaced() {
 fn copies_are_replaced_at_once_where_too_few_are_left() {
     let mut bench = Bench::new();
     let before = bench.lose(&["d", "e"]);
-    let left = |slot| before.owners(slot).iter().filter(|owner| **owner < node("d")).count();
-    let wanted = bench.owned(|owner, slot| !before.owners(slot).contains(&owner) && left(slot) > 1);
-    assert_ne!(wanted, bench.owned(|owner, slot| !before.owners(slot).contains(&owner)));
+    let left = |slot| before.owners(slot).filter(|owner| *owner < node("d")).count();
+    let wanted =
+        bench.owned(|owner, slot| !before.slots_of(owner).contains(slot) && left(slot) > 1);
+    assert_ne!(wanted, bench.owned(|owner, slot| !before.slots_of(owner).contains(slot)));
     assert_eq!(slots_of(&bench.offers()), wanted);
 
     // An owner does not say that it has its own: it may have lost it.

@@ -50,6 +50,16 @@ fn a_holder_writes_the_end_down_before_it_drops_its_batches() {
 }
 
 #[test]
+fn the_placement_of_a_job_goes_with_its_batches() {
+    let (mut bench, job) = holder();
+    let placement = std::sync::Arc::downgrade(&bench.core.facts.placement(job));
+    assert!(placement.upgrade().is_some(), "it is kept");
+    bench.hear_with("b", 1, PeerMessage::Ended { job }, end(job));
+    bench.sync();
+    assert!(placement.upgrade().is_none());
+}
+
+#[test]
 fn the_end_of_a_job_of_which_nothing_is_held_is_not_kept() {
     let mut bench = Bench::new(1);
     let job = JobId::v7(1_700_000_000_000, 1);

@@ -19,8 +19,8 @@ fn folding(bench: &mut Bench, count: usize) -> Vec<Folding> {
     let ids = (1..).map(|last| JobId::v7(1_700_000_000_000, last));
     let fits = |job: &JobId| {
         let placement = bench.core.facts.placement(*job);
-        let first = |slot: u8| placement.owners(Slot(slot))[0] == node("b");
-        placement.owners(META_SLOT)[0] == node("a")
+        let first = |slot: u8| placement.owners(Slot(slot)).next() == Some(node("b"));
+        placement.owners(META_SLOT).next() == Some(node("a"))
             && (0..4).filter(|slot| first(*slot)).count() >= 2
     };
     let mine = ids.into_iter().filter(fits);
@@ -89,9 +89,7 @@ fn a_job_that_does_not_fit_beside_the_others_is_refused_with_the_numbers() {
     bench.sync();
     assert_eq!(bench.stores("b").len(), 1);
     let ids = (1..).map(|last| JobId::v7(1_700_000_000_001, last));
-    let mut mine = ids
-        .into_iter()
-        .filter(|job| bench.core.facts.placement(*job).owners(META_SLOT)[0] == node("a"));
+    let mut mine = ids.into_iter().filter(|job| bench.core.facts.coordinator(*job) == node("a"));
     spec.job = mine.next().unwrap();
     let file = |n: usize| cortado_protocol::job::FileSpec {
         name: format!("{n}.csv"),
