@@ -153,6 +153,8 @@ impl Placement {
 pub(crate) struct Placements {
     kept: BTreeMap<JobId, Arc<Placement>>,
     bytes: usize,
+    /// Of the jobs that are done only the last one: a round asks for it once for each peer.
+    done: Option<(JobId, Arc<Placement>)>,
 }
 
 /// Above this, all placements are dropped, also those of jobs whose end this node never stored. With five
@@ -179,15 +181,18 @@ impl Placements {
         if let Some(other) = self.kept.remove(&job) {
             self.bytes -= other.bytes();
         }
-        let placement = Arc::new(Placement::new(job, slots, replicas, live));
-        // A job that is done has only its meta slot, whose owners are quick to compute.
-        if slots > 0 {
-            if self.bytes + placement.bytes() > KEPT_BYTES {
-                self.clear();
-            }
-            self.bytes += placement.bytes();
-            self.kept.insert(job, Arc::clone(&placement));
+        let make = || Arc::new(Placement::new(job, slots, replicas, live));
+        // A job that is done has only its meta slot.
+        if slots == 0 {
+            self.done.take_if(|(last, _)| *last != job);
+            return Arc::clone(&self.done.get_or_insert_with(|| (job, make())).1);
         }
+        let placement = make();
+        if self.bytes + placement.bytes() > KEPT_BYTES {
+            self.clear();
+        }
+        self.bytes += placement.bytes();
+        self.kept.insert(job, Arc::clone(&placement));
         placement
     }
 }
@@ -236,12 +241,22 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_kept_of_a_job_that_is_done() {
+    fn a_job_that_is_done_takes_no_room_from_the_others() {
         let (live, mut placements) = (members(5), Placements::default());
         for slots in [64, 4, 0] {
             assert_eq!(placements.of(JobId(1), slots, 3, &live).slots, usize::from(slots));
         }
         assert_eq!((placements.kept.len(), placements.bytes), (0, 0));
+    }
+
+    #[test]
+    fn of_the_jobs_that_are_done_the_last_one_is_kept() {
+        let (live, mut placements) = (members(5), Placements::default());
+        let mut of = |job| placements.of(JobId(job), 0, 3, &live);
+        let first = of(1);
+        assert!(Arc::ptr_eq(&first, &of(1)));
+        assert!(!Arc::ptr_eq(&first, &of(2)));
+        assert_eq!(Arc::strong_count(&first), 1, "the first one is dropped");
     }
 
     #[test]
