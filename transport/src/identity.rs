@@ -1,12 +1,12 @@
 //! The identity in a certificate: a URI among its subject alternative names,
 //! `urn:cortado:<cluster>:node:<id>` or `urn:cortado:<cluster>:client:<name>:<role>` (RFC 5280
-//! §4.2.1.6).
+//! §4.2.1.6). A client's certificate without a role was issued when there were no roles, and has all rights.
 //! Authorities write it; verifiers and connections read it.
 
 use std::fmt;
 
 use cortado_protocol::NodeId;
-use cortado_protocol::rights::Caller;
+use cortado_protocol::rights::{Caller, Role};
 use rustls_pki_types::CertificateDer;
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
@@ -69,9 +69,9 @@ pub enum IdentityError {
     /// It does not have exactly one `urn:cortado:` name.
     #[error("the certificate names no node or client: issue one with this cluster's authority")]
     Unnamed,
-    /// A client without a role.
+    /// A client with a role that this program does not know.
     #[error(
-        "the certificate does not say which role its client has: `cortado init client NAME --role ROLE` issues a new one"
+        "the certificate names a role that this version does not know: `cortado init client NAME --role ROLE` issues a new one"
     )]
     NoRole,
     /// A name that can't be used.
@@ -134,8 +134,10 @@ impl Identity {
                 Ok(Self::Node { cluster, node })
             }
             ("client", name) => {
-                let (name, role) = name.split_once(':').ok_or(IdentityError::NoRole)?;
-                let role = role.parse().map_err(|_| IdentityError::NoRole)?;
+                let (name, role) = match name.split_once(':') {
+                    Some((name, role)) => (name, role.parse().map_err(|_| IdentityError::NoRole)?),
+                    None => (name, Role::Admin),
+                };
                 Ok(Self::Client { cluster, caller: Caller::new(checked_name(name)?, role) })
             }
             ("authority", "peer") => Ok(Self::Authority { cluster, party: Party::Peer }),
@@ -218,7 +220,8 @@ mod tests {
         for text in ["", "dev", "dev:node", "dev:node:NODE", "dev:x:y", ":node:a", "a b:node:a"] {
             assert!(Identity::parse(text).is_err(), "{text}");
         }
-        for text in ["dev:client:a", "dev:client:a:root", "dev:client:a:admin:x"] {
+        assert_eq!(Identity::parse("dev:client:a"), Identity::parse("dev:client:a:admin"));
+        for text in ["dev:client:a:", "dev:client:a:root", "dev:client:a:admin:x"] {
             assert_eq!(Identity::parse(text), Err(IdentityError::NoRole), "{text}");
         }
         assert!(Identity::of(&CertificateDer::from(vec![0x30, 0x80, 1, 2, 3])).is_err());
