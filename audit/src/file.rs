@@ -10,7 +10,7 @@ use crate::error::AuditError;
 use crate::ids::Ids;
 
 /// Version of the tables.
-const FORMAT: &str = "3";
+const FORMAT: u32 = 3;
 
 /// An audit file that is open for writing.
 pub struct AuditFile {
@@ -40,9 +40,14 @@ impl AuditFile {
         match of {
             Ok(Some(of)) if of == format!("{stream} {FORMAT}") => {}
             Ok(Some(of)) if of.starts_with(&format!("{stream} ")) => {
-                let path = path.display();
+                let (path, found) = (path.display(), &of[stream.len() + 1..]);
+                let cure = match found.parse().is_ok_and(|found: u32| found > FORMAT) {
+                    true => "continue it with the newer program that wrote it",
+                    false => "keep it, and go on in a new file",
+                };
                 let message = format!(
-                    "{path} has the tables of another version: keep it, and go on in a new file"
+                    "{path} has tables of version {found}, and this program writes version {FORMAT}; \
+                     nothing was changed: {cure}"
                 );
                 return Err(AuditError::Other(message));
             }
