@@ -20,7 +20,8 @@ use cortado_protocol::client::{
 };
 use cortado_protocol::limits::BATCH_TARGET_BYTES;
 use cortado_protocol::rights::Caller;
-use cortado_protocol::{NodeId, frame, limits};
+use cortado_protocol::version::Versions;
+use cortado_protocol::{NodeId, limits};
 use cortado_transport::{FrameReader, FrameWriter, Profile};
 use futures_util::future::join_all;
 use tokio::time::Instant;
@@ -163,46 +164,57 @@ impl Cluster {
     /// # Errors
     /// Like [`Cluster::request`].
     pub async fn view(&self) -> Result<ClusterView, Error> {
-        let mut view = match self.request(&ClientRequest::Cluster).await? {
-            (ClientResponse::Cluster(view), _) => self.with_published(view),
+        Ok(self.view_with_versions().await?.0)
+    }
+
+    /// Like [`Cluster::view`], with the versions that the same node knows.
+    ///
+    /// # Errors
+    /// Like [`Cluster::request`].
+    pub async fn view_with_versions(&self) -> Result<(ClusterView, Versions), Error> {
+        let mut seen = match self.request(&ClientRequest::Cluster).await? {
+            (ClientResponse::Cluster(view), tail) => self.seen(view, &tail),
             (other, _) => return Err(unexpected(&other)),
         };
-        if self.any_node && 2 * alive(&view).count() <= view.members.len() {
-            view = self.widest_view(view).await;
+        if self.any_node && 2 * alive(&seen.0).count() <= seen.0.members.len() {
+            seen = self.widest_view(seen).await;
         }
-        self.known().view = Some(view.clone());
-        Ok(view)
+        self.known().view = Some(seen.0.clone());
+        Ok(seen)
     }
 
     /// The view of a node that `view` shows as down, if it has more live members than `view`; later
     /// requests go to that node first.
-    async fn widest_view(&self, view: ClusterView) -> ClusterView {
+    async fn widest_view(
+        &self,
+        (view, versions): (ClusterView, Versions),
+    ) -> (ClusterView, Versions) {
         let missed = view.members.iter().filter(|member| member.state == MemberState::Down);
         let asked = join_all(missed.map(|member| async {
             let addr = member.client_addr;
             match self.ask(addr, &ClientRequest::Cluster, HEAD_START).await {
-                Ok((ClientResponse::Cluster(view), _)) => Some((addr, self.with_published(view))),
+                Ok((ClientResponse::Cluster(view), tail)) => Some((addr, self.seen(view, &tail))),
                 _ => None,
             }
         }));
         let answers = asked.await.into_iter().flatten();
-        match answers.max_by_key(|(_, other)| alive(other).count()) {
-            Some((addr, other)) if alive(&other).count() > alive(&view).count() => {
+        match answers.max_by_key(|(_, (other, _))| alive(other).count()) {
+            Some((addr, other)) if alive(&other.0).count() > alive(&view).count() => {
                 self.known().last = Some(addr);
                 other
             }
-            _ => view,
+            _ => (view, versions),
         }
     }
 
-    /// The view, with the addresses at which clients reach the nodes.
-    fn with_published(&self, mut view: ClusterView) -> ClusterView {
+    /// The view, with the addresses at which clients reach the nodes, and the versions in its tail.
+    fn seen(&self, mut view: ClusterView, tail: &[u8]) -> (ClusterView, Versions) {
         for member in &mut view.members {
             if let Some(published) = self.published.get(&member.id) {
                 member.client_addr = *published;
             }
         }
-        view
+        (view, Versions::decode(tail))
     }
 
     /// The members that take work, in the last [`Cluster::view`].
@@ -311,7 +323,7 @@ impl Cluster {
     ) -> Result<(ClientResponse, Bytes), NoAnswer> {
         let exchange = async {
             let (mut writer, mut reader) = self.open(addr).await?;
-            writer.write(frame::encode(request, &[])).await.map_err(NoAnswer::new)?;
+            writer.write(request.encode()).await.map_err(NoAnswer::new)?;
             writer.finish();
             let answer = reader.message::<ClientResponse>().await.map_err(NoAnswer::new)?;
             answer.ok_or_else(|| NoAnswer::new("the node closed the stream without an answer"))

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use cortado_engine::Plan;
 use cortado_protocol::JobId;
-use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobState, JobStatus, TableFiles};
 use cortado_protocol::limits::{JOBS_PER_ANSWER, NUMBERS};
 use cortado_protocol::listing::JobRow;
@@ -15,6 +15,7 @@ use cortado_stream::StreamPlan;
 
 use crate::cluster::unexpected;
 use crate::dataset::{Known, TableWork};
+use crate::rules;
 pub use crate::status::{ended, status};
 use crate::status::{of_known_job, status_after};
 use crate::upload::upload;
@@ -91,7 +92,7 @@ pub async fn submit(
     source: &PlanSource,
     tables: Vec<TableFiles>,
 ) -> Result<JobSpec, Error> {
-    let slots = cluster.view().await?.slots;
+    let (ClusterView { slots, .. }, rules) = rules::for_new_work(cluster).await?;
     let spec = JobSpec {
         job,
         owner: String::new(),
@@ -100,7 +101,7 @@ pub async fn submit(
         slots,
         tables,
     };
-    status_after(cluster, &ClientRequest::Submit(spec.clone())).await?;
+    status_after(cluster, &ClientRequest::submit(rules, spec.clone())).await?;
     Ok(spec)
 }
 
@@ -144,15 +145,16 @@ pub async fn spec(cluster: &Cluster, job: JobId) -> Result<JobSpec, Error> {
     }
 }
 
-/// Reads the job's specification, and compares it with the dataset at `root`.
+/// Reads the job's specification, and compares it with the dataset at `root`. The plan has the job's rules.
 ///
 /// # Errors
 /// [`Error::BadInput`] with the name of the file that differs; otherwise like [`spec`].
 pub async fn open(cluster: &Cluster, job: JobId, root: &Path) -> Result<(JobSpec, Plan), Error> {
     let spec = spec(cluster, job).await?;
     let source = PlanSource::parse(spec.plan_toml.clone(), &spec.plan_name)?;
-    dataset::compare(&spec.tables, &dataset::scan(root, &source.plan)?)?;
-    Ok((spec, source.plan))
+    let plan = source.plan.under(rules::to_follow(cluster, job).await?);
+    dataset::compare(&spec.tables, &dataset::scan(root, &plan)?)?;
+    Ok((spec, plan))
 }
 
 /// Uploads the batches of a job that the cluster does not have.

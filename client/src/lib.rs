@@ -20,6 +20,7 @@ pub mod local;
 mod progress;
 pub mod publish;
 pub mod result;
+pub mod rules;
 mod status;
 pub mod stream;
 mod timing;

@@ -11,7 +11,7 @@ use cortado_protocol::stream::{
     Cursor, Place, Publisher, Row, SchemaFile, StoredEvent, StreamRequest, StreamResponse,
     StreamStatus,
 };
-use cortado_protocol::{Edge, JobId, frame};
+use cortado_protocol::{Edge, JobId, Rules, frame};
 use cortado_report::{newest, object_of};
 use cortado_stream::{Cut, EVENTS, EVENTS_SCHEMAS, SchemaSet, StreamPlan};
 use serde_json::Value;
@@ -20,7 +20,7 @@ use crate::cluster::unexpected;
 use crate::dataset::Known;
 use crate::job::{self, new_job_id};
 use crate::status::status_after;
-use crate::{Cluster, Error};
+use crate::{Cluster, Error, rules};
 
 /// Most bytes of a schema file.
 const SCHEMA_BYTES: u64 = 1 << 20;
@@ -248,7 +248,7 @@ async fn put_first_set(cluster: &Cluster, job: JobId, source: &StreamSource) -> 
     Ok(())
 }
 
-/// Puts a schema set in force.
+/// Puts a schema set in force, with the newest rules that all members have.
 ///
 /// # Errors
 /// [`Error::BadInput`] if a schema has a mistake, or another set has this number; otherwise like
@@ -259,7 +259,24 @@ pub async fn put_schemas(
     set: u32,
     files: Vec<SchemaFile>,
 ) -> Result<(), Error> {
-    record(cluster, job, StreamRequest::PutSchemas { set, files }).await
+    let (_, rules) = rules::for_new_work(cluster).await?;
+    record(cluster, job, StreamRequest::put_schemas(rules, set, files)).await
+}
+
+/// Gives a stream the newest rules that all members have: puts its schemas in force again, as the next set.
+/// Batches that name an earlier set keep its rules. Returns the rules, and the new set if one was needed.
+///
+/// # Errors
+/// Like [`put_schemas`].
+pub async fn upgrade(cluster: &Cluster, job: JobId) -> Result<(Rules, Option<u32>), Error> {
+    let (set, files) = schemas(cluster, job).await?;
+    let (_, newest) = rules::for_new_work(cluster).await?;
+    let present = rules::of(cluster, job).await?;
+    if present >= newest {
+        return Ok((present, None));
+    }
+    record(cluster, job, StreamRequest::put_schemas(newest, set + 1, files)).await?;
+    Ok((newest, Some(set + 1)))
 }
 
 /// The newest schema set, and its number.

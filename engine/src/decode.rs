@@ -5,6 +5,7 @@
 
 mod columns;
 mod fixed;
+mod problem;
 mod value;
 
 use cortado_protocol::limits::RECORD_BYTES;
@@ -12,67 +13,12 @@ use cortado_protocol::limits::RECORD_BYTES;
 use crate::batch::{Batch, Column, Span, Texts, retain};
 use crate::csv::{BREAK, Dialect, Field, Quoted, Scan, scan_record, separators};
 use crate::plan::{Layout, TableSchema};
-use crate::types::Type;
 use columns::ColumnReader;
-use value::ValueProblem;
-
-/// Above this many columns the reason does not name the exact number, which limits the number of
-/// different reasons.
-const MOST_FIELDS_TOLD: usize = 100;
+use problem::MOST_FIELDS_TOLD;
+pub(crate) use problem::Problem;
 
 /// Rows whose fields are found together, as long as all rows are regular.
 const RUN: usize = 64;
-
-/// Why a row is rejected.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Problem {
-    /// The row has another number of columns than the header.
-    Fields { expected: usize, found: usize },
-    /// A quote that is never closed.
-    Unclosed,
-    /// The row is longer than [`RECORD_BYTES`].
-    TooLong,
-    /// A needed value can't be read.
-    Value { column: usize, problem: ValueProblem },
-    /// An expression of a stage can't be computed.
-    Arithmetic { stage: usize },
-}
-
-impl Problem {
-    /// The reason as it appears in receipts and in `cortado rejects`.
-    pub(crate) fn reason(self, table: &TableSchema, outputs: impl Fn(usize) -> String) -> String {
-        match self {
-            Self::Fields { .. } if table.files.is_converted() => {
-                "not a JSON object on one line".to_owned()
-            }
-            Self::Fields { expected, found } if found > MOST_FIELDS_TOLD => {
-                format!("expected {expected} columns, found more than {MOST_FIELDS_TOLD}")
-            }
-            Self::Fields { expected, found } => {
-                format!("expected {expected} columns, found {found}")
-            }
-            Self::Unclosed => "a quote is never closed".to_owned(),
-            Self::TooLong => format!("longer than {RECORD_BYTES} bytes"),
-            Self::Value { column, problem } => {
-                let column = &table.columns[column];
-                let (name, ty) = (&column.name, column.ty);
-                let article = if ty.ty == Type::Int { "an" } else { "a" };
-                match (problem, ty.ty) {
-                    (ValueProblem::Empty, _) => format!("{name}: empty"),
-                    (ValueProblem::NotUtf8, _) => format!("{name}: not valid UTF-8"),
-                    (ValueProblem::OutOfRange, _) => format!("{name}: out of range"),
-                    (ValueProblem::NotFinite, _) => format!("{name}: not a finite number"),
-                    (ValueProblem::TooPrecise, Type::Decimal(scale)) => {
-                        format!("{name}: more than {scale} fractional digits")
-                    }
-                    (_, Type::Decimal(_)) => format!("{name}: not a decimal"),
-                    (_, ty) => format!("{name}: not {article} {ty}"),
-                }
-            }
-            Self::Arithmetic { stage } => format!("{}: a value can't be computed", outputs(stage)),
-        }
-    }
-}
 
 /// A decoded batch.
 pub(crate) struct Decoded<'a> {

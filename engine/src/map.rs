@@ -118,7 +118,7 @@ pub fn map_within(
     }
     let summary = BatchSummary::new(plan, header, payload, rows, rejected, counts, &problems);
     let mut deltas = slices.finish();
-    deltas.push((META_SLOT, summary.encode()));
+    deltas.push((META_SLOT, summary.encode(plan, &plan.tables()[index])));
     Ok(Mapped { deltas, rows, rejected })
 }
 

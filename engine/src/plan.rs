@@ -18,7 +18,7 @@ mod types;
 
 use std::sync::Arc;
 
-use cortado_protocol::content_hash;
+use cortado_protocol::{Rules, content_hash};
 pub use document::PlanError;
 pub use files::{Compression, FileOptions, Format};
 pub use layout::{HeaderError, Layout};
@@ -112,7 +112,7 @@ const PLAN_BYTES: usize = 256 << 10;
 ///
 /// A result beyond 38 digits or beyond all floats fails the job.
 #[derive(Clone, Debug)]
-pub struct Plan(Arc<Compiled>);
+pub struct Plan(Arc<Compiled>, Rules);
 
 #[derive(Debug)]
 struct Compiled {
@@ -129,7 +129,7 @@ impl Plan {
     /// A plan that computes nothing.
     #[must_use]
     pub fn none() -> Self {
-        Self(Arc::new(Compiled {
+        let compiled = Compiled {
             name: String::new(),
             hash: 0,
             tables: Vec::new(),
@@ -137,10 +137,11 @@ impl Plan {
             stages: Vec::new(),
             keyings: Vec::new(),
             queries: Vec::new(),
-        }))
+        };
+        Self(Arc::new(compiled), Rules::NEWEST)
     }
 
-    /// Parses and checks a plan.
+    /// Parses and checks a plan. It has the newest rules.
     ///
     /// # Errors
     /// If the plan has a mistake: the line, what is wrong and what was expected.
@@ -173,7 +174,20 @@ impl Plan {
         }
         let QueryParser { programs, stages, keyings, queries, .. } = parser;
         let hash = content_hash(text.as_bytes());
-        Ok(Self(Arc::new(Compiled { name, hash, tables, programs, stages, keyings, queries })))
+        let compiled = Compiled { name, hash, tables, programs, stages, keyings, queries };
+        Ok(Self(Arc::new(compiled), Rules::NEWEST))
+    }
+
+    /// The same plan for a job with these rules.
+    #[must_use]
+    pub fn under(self, rules: Rules) -> Self {
+        Self(self.0, rules)
+    }
+
+    /// The rules by which its batches are mapped.
+    #[must_use]
+    pub fn rules(&self) -> Rules {
+        self.1
     }
 
     /// The plan's name.

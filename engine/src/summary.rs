@@ -1,7 +1,11 @@
 //! Batch summaries: the deltas of the meta slot, and their fold. Mappers write them; the
 //! coordinator folds them for receipts and rejected rows.
+//!
+//! The job's rules say how a summary stores reasons: as codes ([`Problem`]) or as sentences. The type
+//! parameter `R` is one of the two.
 
 use cortado_protocol::client::Reject;
+use cortado_protocol::frame::FrameError;
 use cortado_protocol::job::{BatchHeader, JobSpec, TableTotal};
 use cortado_protocol::limits::REJECTS_KEPT;
 use cortado_protocol::{Coverage, content_hash, frame};
@@ -9,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::csv::{Dialect, Records};
 use crate::decode::Problem;
-use crate::plan::Plan;
+use crate::plan::{Plan, TableSchema};
 use crate::tally::Tally;
 use crate::wire::DeltaError;
 
@@ -34,35 +38,35 @@ pub(crate) struct StageCount {
 
 /// Rows rejected for one reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ReasonCount {
+pub(crate) struct ReasonCount<R = String> {
     /// The stage that rejected them; `None` if they were rejected for the whole table.
     pub(crate) stage: Option<u32>,
-    pub(crate) reason: String,
+    pub(crate) reason: R,
     pub(crate) rows: u64,
 }
 
 /// A rejected row, ordered by its position.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-struct Kept {
+struct Kept<R = String> {
     line: u64,
-    reason: String,
+    reason: R,
     row: Vec<u8>,
 }
 
 /// The summary of a batch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct BatchSummary {
+pub(crate) struct BatchSummary<R> {
     file: u32,
     content: u64,
     bytes: u64,
     rows: u64,
     rejected: u64,
     stages: Vec<StageCount>,
-    reasons: Vec<ReasonCount>,
-    kept: Vec<Kept>,
+    reasons: Vec<ReasonCount<R>>,
+    kept: Vec<Kept<R>>,
 }
 
-impl BatchSummary {
+impl BatchSummary<Problem> {
     pub(crate) fn new(
         plan: &Plan,
         header: &BatchHeader,
@@ -80,21 +84,16 @@ impl BatchSummary {
             }
         }
         let table = &plan.tables()[usize::from(header.table)];
-        let outputs = |stage| {
-            let of_stage = plan.queries_of(stage);
-            of_stage.map(|query| query.output.as_str()).collect::<Vec<_>>().join(", ")
-        };
-        let mut reasons: Vec<_> = counts
+        let reasons = counts
             .into_iter()
             .map(|(problem, rows)| {
                 let stage = match problem {
                     Problem::Arithmetic { stage } => Some(stage as u32),
                     _ => None,
                 };
-                ReasonCount { stage, reason: problem.reason(table, outputs), rows }
+                ReasonCount { stage, reason: problem, rows }
             })
             .collect();
-        reasons.sort_by(|a, b| (a.stage, &a.reason).cmp(&(b.stage, &b.reason)));
         let mut first = problems.to_vec();
         first.sort_by_key(|(start, _)| *start);
         first.truncate(REJECTS_PER_BATCH);
@@ -115,7 +114,7 @@ impl BatchSummary {
                 }
                 _ => raw_row(payload, start, &dialect).to_vec(),
             };
-            kept.push(Kept { line, reason: problem.reason(table, outputs), row });
+            kept.push(Kept { line, reason: problem, row });
         }
         Self {
             file: header.file,
@@ -129,8 +128,38 @@ impl BatchSummary {
         }
     }
 
-    pub(crate) fn encode(&self) -> bytes::Bytes {
-        postcard::to_stdvec(self).expect("a summary has no unserializable type").into()
+    /// The delta of the meta slot for a batch of this table.
+    pub(crate) fn encode(self, plan: &Plan, table: &TableSchema) -> bytes::Bytes {
+        match plan.rules().stores_codes() {
+            true => frame::to_postcard(&self),
+            false => frame::to_postcard(&self.in_words(plan, table)),
+        }
+    }
+
+    /// The same summary with sentences for its codes.
+    fn in_words(self, plan: &Plan, table: &TableSchema) -> BatchSummary<String> {
+        let Self { file, content, bytes, rows, rejected, stages, reasons, kept } = self;
+        let words = |problem: Problem| problem.reason(plan, table);
+        let count = |ReasonCount { stage, reason, rows }| ReasonCount {
+            stage,
+            reason: words(reason),
+            rows,
+        };
+        let mut reasons: Vec<_> = reasons.into_iter().map(count).collect();
+        reasons.sort_by(|a, b| (a.stage, &a.reason).cmp(&(b.stage, &b.reason)));
+        let row = |Kept { line, reason, row }| Kept { line, reason: words(reason), row };
+        let kept = kept.into_iter().map(row).collect();
+        BatchSummary { file, content, bytes, rows, rejected, stages, reasons, kept }
+    }
+}
+
+impl BatchSummary<String> {
+    /// Reads what [`BatchSummary::encode`] wrote.
+    fn decode(delta: &[u8], plan: &Plan, table: &TableSchema) -> Result<Self, FrameError> {
+        match plan.rules().stores_codes() {
+            true => Ok(frame::from_postcard::<BatchSummary<Problem>>(delta)?.in_words(plan, table)),
+            false => frame::from_postcard(delta),
+        }
     }
 }
 
@@ -193,9 +222,9 @@ impl SummaryFold {
     /// If the bytes are no summary of this plan and table, or the batch was added before. After an
     /// error the fold is worth nothing.
     pub fn add(&mut self, table: usize, number: u64, delta: &[u8]) -> Result<(), DeltaError> {
-        let summary: BatchSummary =
-            frame::from_postcard(delta).map_err(|_| DeltaError::Malformed("batch summary"))?;
         let known = self.tables.get_mut(table).ok_or(DeltaError::Malformed("unknown table"))?;
+        let summary = BatchSummary::decode(delta, &self.plan, &self.plan.tables()[table])
+            .map_err(|_| DeltaError::Malformed("batch summary"))?;
         if known.coverage.contains(number) {
             return Err(DeltaError::Twice(number));
         }
@@ -231,7 +260,7 @@ impl SummaryFold {
 }
 
 impl TableSummary {
-    fn merge(&mut self, number: u64, summary: BatchSummary) -> Result<(), DeltaError> {
+    fn merge(&mut self, number: u64, summary: BatchSummary<String>) -> Result<(), DeltaError> {
         let add = |to: &mut u64, value: u64| {
             *to = to.checked_add(value).ok_or(DeltaError::Malformed("count beyond 64 bits"))?;
             Ok::<_, DeltaError>(())

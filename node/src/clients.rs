@@ -13,6 +13,7 @@ mod shared;
 #[cfg(test)]
 mod tests;
 mod upload;
+mod versions;
 
 use std::io;
 use std::net::SocketAddr;
@@ -21,6 +22,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use cortado_protocol::client::{BatchReply, ClientResponse};
+use cortado_protocol::version::Protocols;
 use cortado_transport::{BufferPool, Endpoint, EndpointError, Kind, NodeTls, Refusal};
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
@@ -60,7 +62,7 @@ impl Clients {
     /// # Errors
     /// If the port or the certificates can't be used.
     pub fn start(
-        (bind, tls): (SocketAddr, &NodeTls),
+        (bind, tls, protocols): (SocketAddr, &NodeTls, Protocols),
         room: usize,
         (history, chaos): (History, Option<Chaos>),
         meters: Arc<Meters>,
@@ -69,6 +71,7 @@ impl Clients {
         let shared = Arc::new(Shared {
             endpoint: Endpoint::node(Kind::Client, bind, tls)?,
             register: tls.register().clone(),
+            protocols,
             events,
             history,
             chaos,

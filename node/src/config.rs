@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use cortado_membership::Profile;
+use cortado_protocol::version::Protocols;
 use cortado_protocol::{NodeId, limits};
 use serde::Deserialize;
 
@@ -44,6 +45,9 @@ pub struct Flags {
     /// bears it.
     #[arg(long, env = "CORTADO_ALLOW_CHAOS")]
     pub allow_chaos: bool,
+    /// Speak no newer version of the protocol than this one, so that the cluster keeps to it.
+    #[arg(long, env = "CORTADO_MAX_PROTOCOL", value_name = "VERSION")]
+    pub max_protocol: Option<u32>,
     /// How the node writes its log: by default text on a terminal, and JSON otherwise.
     #[arg(long, env = "CORTADO_LOG_FORMAT", value_name = "FORMAT", value_enum)]
     pub log_format: Option<LogFormat>,
@@ -138,6 +142,8 @@ pub struct Settings {
     /// Copies needed before an acknowledgement (W).
     #[serde(default = "two")]
     pub min_copies: u8,
+    /// The newest version of the protocol that this node speaks; the program's newest if not given.
+    pub max_protocol: Option<u32>,
     /// Slots of new jobs.
     #[serde(default = "sixty_four")]
     pub slots: u8,
@@ -302,6 +308,7 @@ impl Settings {
             settings.join.clone_from(join);
         }
         settings.allow_chaos |= flags.allow_chaos;
+        settings.max_protocol = flags.max_protocol.or(settings.max_protocol);
         settings.log_format = flags.log_format.unwrap_or(settings.log_format);
         settings.advertise = flags.advertise.or(settings.advertise);
         settings.follow_own_name = settings.advertise.is_none() && settings.bind.is_unspecified();
@@ -330,6 +337,9 @@ impl Settings {
         }
         if usize::from(self.replicas) > limits::MEMBERS {
             bail!("replicas = {}: expected at most {}", self.replicas, limits::MEMBERS);
+        }
+        if let Some(version) = self.max_protocol.filter(|of| !Protocols::ALL.contains(*of)) {
+            bail!("max_protocol = {version}: this program speaks {}", Protocols::ALL);
         }
         if let Err(error) = self.log.parse::<tracing_subscriber::EnvFilter>() {
             bail!("log = \"{}\": {error}; expected for example info,cortado_core=debug", self.log);
@@ -426,6 +436,12 @@ impl Settings {
     #[must_use]
     pub fn http_certificate(&self) -> Option<(&Path, &Path)> {
         Some((self.http_cert.as_deref()?, self.http_key.as_deref()?))
+    }
+
+    /// The versions of the protocol that this node speaks.
+    #[must_use]
+    pub fn protocols(&self) -> Protocols {
+        self.max_protocol.map_or(Protocols::ALL, Protocols::up_to)
     }
 
     /// Time without a batch after which an upload loses its place in the queue.

@@ -5,10 +5,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
-use cortado_core::{Core, RecordRef, StateFile};
+use cortado_core::{Core, ENTRY_RECORD, RecordRef, StateFile};
 use cortado_log::{FileStorage, Log, LogConfig, StateError, StateFiles, Storage};
 use cortado_membership::{KnownPeer, next_generation};
 use cortado_protocol::crash::Crash;
+use cortado_protocol::version::Protocols;
 use cortado_protocol::{JobId, LogId, NodeId, frame};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -20,9 +21,6 @@ const GENERATION: &str = "generation";
 pub(crate) const PEERS: &str = "peers";
 const PROBE: &str = "probe";
 const OWNER: &str = "owner";
-
-/// Kind of the log's records that hold entries.
-pub const ENTRY_RECORD: u8 = 1;
 
 /// State files of a node.
 #[derive(Clone)]
@@ -124,11 +122,12 @@ impl Disk {
     /// be disturbed.
     ///
     /// # Errors
-    /// If another process uses it, if it belongs to another node, or the disk fails.
+    /// If another process uses it, if it belongs to another node, if a newer program has written to it, or
+    /// the disk fails.
     pub fn open(
         folder: &Path,
-        cluster: &str,
-        node: NodeId,
+        (cluster, node): (&str, NodeId),
+        speaks: Protocols,
         chaos: Option<&Chaos>,
     ) -> anyhow::Result<Self> {
         std::fs::create_dir_all(folder)
@@ -139,6 +138,8 @@ impl Disk {
         if let Some(chaos) = chaos {
             storage = chaos.disk(storage);
         }
+        cortado_upgrade::check(&storage, speaks)
+            .with_context(|| format!("can't use the data folder {}", folder.display()))?;
         let state = NodeState::new(StateFiles::new(Arc::clone(&storage)));
         match state.read(OWNER)? {
             None => state.write(OWNER, &Owner { cluster: cluster.to_owned(), node })?,
@@ -154,6 +155,16 @@ impl Disk {
             Some(_) => {}
         }
         Ok(Self { storage, state })
+    }
+
+    /// Migrates what an earlier release wrote, and notes which protocols the node speaks. Call it before
+    /// [`Self::restore_state`].
+    ///
+    /// # Errors
+    /// If the disk fails or is full.
+    pub fn upgrade(&self, node: NodeId, speaks: Protocols) -> anyhow::Result<()> {
+        cortado_upgrade::upgrade(&self.storage, node, speaks)
+            .context("can't upgrade the data folder")
     }
 
     /// Restores the core from the files beside the log. Call it before [`Self::open_log`].
@@ -202,7 +213,7 @@ impl Disk {
             tracing::error!(%file, "set aside: not a segment of this log");
         }
         if unreadable > 0 {
-            tracing::error!(unreadable, "records of another version were left alone");
+            tracing::error!(unreadable, "records that hold no entry were left alone");
         }
         Ok(log)
     }

@@ -6,7 +6,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use bytes::Bytes;
-use cortado_core::{Core, Effect, Figures, Group, Input, Members, MovedRecord, RecordRef};
+use cortado_core::{
+    Core, ENTRY_RECORD, Effect, Figures, Group, Input, Members, MovedRecord, RecordRef,
+};
 use cortado_log::{Append, AppendError, Collected, CommitQueue, Committed, Moved};
 use cortado_membership::{Lead, MemberState, View};
 use cortado_protocol::NodeId;
@@ -20,7 +22,6 @@ use tracing::Span;
 use crate::chaos::Switch;
 use crate::clients::{ClientEvent, Clients};
 use crate::clock::unix_ms;
-use crate::disk::ENTRY_RECORD;
 use crate::gossip::Gossip;
 use crate::health::Ping;
 use crate::keeper::Keeper;
@@ -150,7 +151,7 @@ impl Driver {
             tokio::select! {
                 Some(event) = inputs.peers.recv() => {
                     next.extend(self.certified(&event));
-                    next.push(from_peer(event));
+                    from_peer(event, &mut next);
                 }
                 _ = inputs.log.recv_many(&mut committed, BATCH) => {
                     next = from_log(&mut committed, &mut self.full);
@@ -331,16 +332,25 @@ impl Driver {
     }
 }
 
-fn from_peer(event: PeerEvent) -> Input {
+/// The inputs for an event of a link. The core gets a peer's terms before its link.
+fn from_peer(event: PeerEvent, inputs: &mut Vec<Input>) {
     match event {
-        PeerEvent::LinkUp { hello, .. } => Input::LinkUp(hello),
-        PeerEvent::LinkDown { peer, refused } => Input::LinkDown { peer, refused },
-        PeerEvent::LinkAck { peer, next } => Input::LinkAck(peer, next),
-        PeerEvent::Inbound { conn, hello } => Input::Inbound(conn, hello),
-        PeerEvent::Message { conn, from, seq, message, tail } => {
-            Input::Message { conn, from, seq, message, tail }
+        PeerEvent::LinkUp { peer, hello, terms } => {
+            inputs.extend([Input::Terms(peer, Some(terms)), Input::LinkUp(hello)]);
         }
-        PeerEvent::InboundClosed { conn } => Input::InboundClosed(conn),
+        PeerEvent::Inbound { conn, hello, terms } => {
+            inputs.extend([Input::Terms(hello.node, Some(terms)), Input::Inbound(conn, hello)]);
+        }
+        PeerEvent::Outdated { peer } => inputs.push(Input::Terms(peer, None)),
+        PeerEvent::LinkDown { peer, refused } => inputs.push(Input::LinkDown { peer, refused }),
+        PeerEvent::LinkAck { peer, next } => inputs.push(Input::LinkAck(peer, next)),
+        PeerEvent::Message { conn, from, seq, message, tail } => {
+            inputs.push(Input::Message { conn, from, seq, message, tail });
+        }
+        PeerEvent::Unknown { conn, from, seq, head } => {
+            inputs.push(Input::Unknown { conn, from, seq, head });
+        }
+        PeerEvent::InboundClosed { conn } => inputs.push(Input::InboundClosed(conn)),
     }
 }
 

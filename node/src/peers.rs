@@ -26,6 +26,7 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use cortado_protocol::NodeId;
 use cortado_protocol::frame::PREFIX_BYTES;
+use cortado_protocol::peer::LinkFrame;
 use cortado_transport::{Endpoint, EndpointError, Kind, Refusal, RefusalLog};
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
@@ -200,9 +201,5 @@ async fn run(shared: Arc<Shared>, mut targets: watch::Receiver<Option<Targets>>)
 
 /// Reads the number of an encoded `LinkFrame::Message` without decoding the message.
 fn message_number(frame: &Bytes) -> Option<u64> {
-    let head = frame.get(PREFIX_BYTES + 4..)?;
-    match postcard::take_from_bytes::<(u32, u64)>(head) {
-        Ok(((0, seq), _)) => Some(seq),
-        _ => None,
-    }
+    LinkFrame::number_in(frame.get(PREFIX_BYTES + 4..)?)
 }

@@ -79,11 +79,14 @@ pub async fn run(
     let chaos =
         settings.allow_chaos.then(|| Chaos::new(seed as u64, settings.disk_reserve_mib << 20));
     let faults = chaos.as_ref().map(|chaos| chaos.network().clone());
-    let disk = Disk::open(&settings.data, &settings.cluster, settings.node, chaos.as_ref())?;
+    let (owner, protocols) = ((&*settings.cluster, settings.node), settings.protocols());
+    let disk = Disk::open(&settings.data, owner, protocols, chaos.as_ref())?;
     NodeDir::new(&settings.folder).claim().context("can't write down this node's process")?;
     let health = HealthPort::open(&settings.data, disk.state.clone())
         .context("can't answer for this node's health")?;
     let reviver = settings.reviver()?;
+    // This may take long. The health check says meanwhile that the node starts, so nobody kills it.
+    tokio::task::block_in_place(|| disk.upgrade(settings.node, protocols))?;
     let generation = disk.state.next_generation(unix_ms())?;
     let known = disk.state.peers()?;
     let notes = take_notes(&settings, &disk.state, generation)?;
@@ -113,7 +116,7 @@ pub async fn run(
         }
     };
     let config = core_config(&settings, generation);
-    let memory = config.memory;
+    let (memory, terms) = (config.memory, config.terms());
     let mut core = Core::new(config);
     disk.restore_state(&mut core)?;
     let (departed, barred) = core.departed();
@@ -181,12 +184,13 @@ pub async fn run(
         tls: tls.clone(),
         boot: generation,
         log: log_id,
+        terms,
         faults: faults.clone(),
     };
     let peers = Peers::start(config, resume, to_peers)?;
     let (to_clients, client_events) = mpsc::channel(clients::EVENTS);
     let (client_port, events) =
-        ((bind(settings.client_port), &tls), (history.clone(), chaos.clone()));
+        ((bind(settings.client_port), &tls, protocols), (history.clone(), chaos.clone()));
     let clients = Clients::start(client_port, memory.clients, events, meters, to_clients)?;
 
     let (peer_port, client_port) = (peers.local_addr()?.port(), clients.local_addr()?.port());
@@ -383,6 +387,8 @@ fn core_config(settings: &Settings, generation: u64) -> Config {
         cluster: settings.cluster.clone(),
         boot: generation,
         log: LogId::default(),
+        program: format!("{} ({})", env!("CARGO_PKG_VERSION"), env!("CORTADO_REVISION")),
+        protocols: settings.protocols(),
         replicas: settings.replicas,
         min_copies: settings.min_copies,
         slots: settings.slots,

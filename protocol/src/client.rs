@@ -1,11 +1,13 @@
 //! Messages between clients and nodes. Each request is a bidirectional stream: one frame with a
-//! [`ClientRequest`], answered by one frame with a [`ClientResponse`]. [`ClientRequest::Upload`]
+//! [`ClientRequest`] and the client's [`Protocols`] as tail, answered by one frame with a
+//! [`ClientResponse`]. [`ClientRequest::Upload`]
 //! turns its stream into an upload: frames of [`BatchHeader`](crate::job::BatchHeader) with the
 //! payload as tail, answered in any order by frames of [`BatchReply`].
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::access::{AccessRequest, Token};
@@ -13,7 +15,8 @@ use crate::chaos;
 use crate::event::Event;
 use crate::job::{JobSpec, JobStatus, ListedJob};
 use crate::stream::{StreamRequest, StreamResponse};
-use crate::{Coverage, JobId, NodeId, Slot};
+use crate::version::Protocols;
+use crate::{Coverage, JobId, NodeId, Rules, Slot, frame};
 
 /// How long a client waits for an answer, beyond the wait that it asks for. Nodes give up earlier,
 /// so that they can answer with the reason.
@@ -24,7 +27,8 @@ pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 pub enum ClientRequest {
     /// Asks for the members. Answered by [`ClientResponse::Cluster`].
     Cluster,
-    /// Submits a job. Answered by [`ClientResponse::Status`] once it is durable.
+    /// Submits a stream, or a job with [`Rules::V1`]. Answered by [`ClientResponse::Status`] once it is
+    /// durable.
     Submit(JobSpec),
     /// Asks for the specification of a job. Answered by [`ClientResponse::Spec`].
     Spec(JobId),
@@ -112,15 +116,44 @@ pub enum ClientRequest {
         /// Only jobs with a larger id.
         after: Option<JobId>,
     },
+    /// Like [`ClientRequest::Submit`], for a job with other rules.
+    SubmitUnder(Rules, JobSpec),
+    /// Asks for the rules of a job, or of a stream's newest schema set. Answered by
+    /// [`ClientResponse::Rules`].
+    Rules(JobId),
 }
 
 impl ClientRequest {
+    /// The request that submits a job, in the oldest form that can name its rules.
+    #[must_use]
+    pub fn submit(rules: Rules, spec: JobSpec) -> Self {
+        if rules == Rules::V1 { Self::Submit(spec) } else { Self::SubmitUnder(rules, spec) }
+    }
+
+    /// The request's frame, which also says which versions this program speaks.
+    #[must_use]
+    pub fn encode(&self) -> Bytes {
+        frame::encode(self, &frame::to_postcard(&Protocols::ALL))
+    }
+
+    /// The version of the protocol that brought this kind of request, and the kinds of its answers.
+    #[must_use]
+    pub const fn since(&self) -> u32 {
+        match self {
+            Self::SubmitUnder(..)
+            | Self::Rules(_)
+            | Self::Stream(_, StreamRequest::PutSchemasUnder { .. }) => 23,
+            _ => 22,
+        }
+    }
+
     /// The job that the request is about.
     #[must_use]
     pub fn job(&self) -> Option<JobId> {
         match self {
-            Self::Submit(spec) => Some(spec.job),
+            Self::Submit(spec) | Self::SubmitUnder(_, spec) => Some(spec.job),
             Self::Spec(job)
+            | Self::Rules(job)
             | Self::Coverage { job, .. }
             | Self::Upload(job)
             | Self::Cancel(job)
@@ -146,7 +179,7 @@ impl ClientRequest {
 /// A node's answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClientResponse {
-    /// To [`ClientRequest::Cluster`].
+    /// To [`ClientRequest::Cluster`]; [`crate::version::Versions`] are the frame's tail.
     Cluster(ClusterView),
     /// The state of the job.
     Status(JobStatus),
@@ -180,6 +213,8 @@ pub enum ClientResponse {
     Access(Vec<Token>),
     /// To [`ClientRequest::JobStates`].
     JobStates(Vec<ListedJob>),
+    /// To [`ClientRequest::Rules`].
+    Rules(Rules),
 }
 
 /// The kind of an error, which decides exit codes and retries.

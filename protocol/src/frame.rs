@@ -18,8 +18,8 @@ use crate::limits::HEAD_BYTES;
 /// Bytes of the outer length prefix.
 pub const PREFIX_BYTES: usize = 4;
 
-/// Why bytes are not a message. The connection that they came from is closed; nothing else is
-/// affected.
+/// Why bytes are not a message. [`FrameError::Unknown`] is answered; after any other error the connection
+/// that the bytes came from is closed. Nothing else is affected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// The bytes end before the message does.
@@ -36,6 +36,9 @@ pub enum FrameError {
     /// The bytes are not a value of the expected type.
     #[error("message is malformed: {0}")]
     Malformed(&'static str),
+    /// The bytes name a variant or a value that this version does not have. A later version may.
+    #[error("message is of an unknown kind")]
+    Unknown,
 }
 
 /// Encodes a frame, prefix included.
@@ -77,13 +80,22 @@ pub fn frame_len(prefix: [u8; PREFIX_BYTES], limit: usize) -> Result<usize, Fram
 /// # Errors
 /// If the bytes are not exactly one head of type `T` and a tail.
 pub fn decode<T: DeserializeOwned>(frame: &Bytes) -> Result<(T, Bytes), FrameError> {
+    let (head, tail) = split(frame)?;
+    Ok((from_postcard(head)?, tail))
+}
+
+/// Splits a frame without its prefix into the encoded head and the tail.
+///
+/// # Errors
+/// If the length of the head is over the limit or beyond the frame.
+pub fn split(frame: &Bytes) -> Result<(&[u8], Bytes), FrameError> {
     let prefix = frame.get(..4).ok_or(FrameError::Truncated)?;
     let head_len = u32::from_le_bytes([prefix[0], prefix[1], prefix[2], prefix[3]]) as usize;
     if head_len > HEAD_BYTES {
         return Err(FrameError::TooLarge { bytes: head_len, limit: HEAD_BYTES });
     }
     let head = frame.get(4..4 + head_len).ok_or(FrameError::Truncated)?;
-    Ok((from_postcard(head)?, frame.slice(4 + head_len..)))
+    Ok((head, frame.slice(4 + head_len..)))
 }
 
 /// Whether a receiver with this limit accepts an encoded frame (prefix included), even if the
@@ -105,12 +117,13 @@ pub fn to_postcard<T: Serialize>(value: &T) -> Bytes {
 /// Decodes a postcard value and refuses trailing bytes.
 ///
 /// # Errors
-/// [`FrameError::Malformed`] if the bytes are not exactly one `T`.
+/// If the bytes are not exactly one `T`.
 pub fn from_postcard<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, FrameError> {
     match postcard::take_from_bytes(bytes) {
         Ok((value, [])) => Ok(value),
         Ok(_) => Err(FrameError::Malformed("trailing bytes")),
         Err(postcard::Error::DeserializeUnexpectedEnd) => Err(FrameError::Truncated),
+        Err(postcard::Error::SerdeDeCustom) => Err(FrameError::Unknown),
         Err(_) => Err(FrameError::Malformed("not a value of the expected type")),
     }
 }

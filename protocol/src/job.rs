@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::crash::Crash;
 use crate::stream::{Publisher, SchemaFile, Seal, StreamHeader};
-use crate::{Coverage, Edge, JobId, NodeId};
+use crate::{Coverage, Edge, JobId, NodeId, Rules};
 
 /// What a client submits. To submit the same specification again is harmless; a different one under
 /// the same id is refused.
@@ -136,7 +136,7 @@ pub fn trace_id(job: JobId, table: u16, number: u64) -> u64 {
 /// number, and their order of arrival has no effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobEntry {
-    /// The specification.
+    /// The specification of a stream, or of a job with [`Rules::V1`].
     Spec(JobSpec),
     /// The user has cancelled the job. If a manifest exists too, the manifest wins.
     Cancel,
@@ -151,7 +151,7 @@ pub enum JobEntry {
     },
     /// The stream ends once all its publishers have ended.
     Stop,
-    /// A schema set of the stream.
+    /// A schema set of the stream, with [`Rules::V1`].
     Schemas {
         /// Its number, from 0.
         set: u32,
@@ -169,9 +169,22 @@ pub enum JobEntry {
     },
     /// A node's process ended, and the job is a likely cause.
     Crash(Crash),
+    /// The specification of a job with other rules.
+    SpecUnder(Rules, JobSpec),
+    /// A schema set of the stream with other rules.
+    SchemasUnder {
+        /// The rules of the batches that name the set.
+        rules: Rules,
+        /// Its number, from 0.
+        set: u32,
+        /// Its files.
+        files: Vec<SchemaFile>,
+    },
 }
 
 impl JobEntry {
+    /// Number of the specification.
+    pub const SPEC: u64 = 0;
     /// Number of the manifest.
     pub const MANIFEST: u64 = 2;
     /// First number of the table ends.
@@ -188,6 +201,30 @@ impl JobEntry {
     pub const NUMBERS: u64 = 1 << 44;
     /// The numbers of the entries that open publishers.
     pub const OPENING: Range<u64> = Self::PUBLISHERS..Self::SEALS;
+
+    /// The entry of a job's specification, in the oldest form that can name its rules.
+    #[must_use]
+    pub fn spec(rules: Rules, spec: JobSpec) -> Self {
+        if rules == Rules::V1 { Self::Spec(spec) } else { Self::SpecUnder(rules, spec) }
+    }
+
+    /// The entry of a schema set, in the oldest form that can name its rules.
+    #[must_use]
+    pub fn schemas(rules: Rules, set: u32, files: Vec<SchemaFile>) -> Self {
+        match rules {
+            Rules::V1 => Self::Schemas { set, files },
+            _ => Self::SchemasUnder { rules, set, files },
+        }
+    }
+
+    /// The version of the protocol that brought this kind of entry.
+    #[must_use]
+    pub const fn since(&self) -> u32 {
+        match self {
+            Self::SpecUnder(..) | Self::SchemasUnder { .. } => 23,
+            _ => 22,
+        }
+    }
 
     /// The part of a publisher's edge by which its entries are numbered.
     fn hash_of(edge: Edge) -> u64 {
@@ -210,12 +247,14 @@ impl JobEntry {
     #[must_use]
     pub fn number(&self) -> u64 {
         match self {
-            Self::Spec(_) => 0,
+            Self::Spec(_) | Self::SpecUnder(..) => Self::SPEC,
             Self::Cancel => 1,
             Self::Manifest(_) => Self::MANIFEST,
             Self::TableEnd { table, .. } => Self::TABLE_END + u64::from(*table),
             Self::Stop => 3,
-            Self::Schemas { set, .. } => Self::SCHEMAS + u64::from(*set),
+            Self::Schemas { set, .. } | Self::SchemasUnder { set, .. } => {
+                Self::SCHEMAS + u64::from(*set)
+            }
             Self::Publisher(publisher) => Self::numbers_of(publisher.edge())[0],
             Self::Seal { edge, .. } => Self::numbers_of(*edge)[1],
             Self::Crash(crash) => Self::CRASHES + crash.number(),

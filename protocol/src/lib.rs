@@ -39,19 +39,19 @@ pub mod peer;
 mod record;
 pub mod rights;
 mod role;
+mod rules;
 mod slot;
 pub mod stream;
+pub mod version;
 
 pub use coverage::Coverage;
 pub use entry::{Edge, EntryKey};
 pub use hash::{client_key, content_hash, wide_hash};
 pub use id::{IdError, JobId, LogId, NodeId};
 pub use record::RecordRef;
+pub use rules::Rules;
 pub use slot::{META_SLOT, Slot, SlotSet};
-
-/// Version of both protocols and of the log's record payloads. Nodes with different versions refuse
-/// each other's streams with a clear error.
-pub const PROTOCOL_VERSION: u32 = 22;
+pub use version::{OLDEST_PROTOCOL, PROTOCOL_VERSION};
 
 /// ALPN of node-to-node connections that carry data.
 pub const ALPN_PEER: &[u8] = b"cortado-peer/1";

@@ -13,12 +13,12 @@ use crate::expiry::{ExpireAnswer, Forgotten, Reason};
 use crate::limits::PAGE_INTERVALS;
 use crate::rights::Caller;
 use crate::stream::Floors;
-use crate::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, Slot, SlotSet};
+use crate::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, Rules, Slot, SlotSet};
 
-/// First frame in both directions of a link.
+/// First frame in both directions of a link; the sender's [`crate::version::Terms`] are the tail.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
-    /// [`crate::PROTOCOL_VERSION`] of the sender.
+    /// The newest version of the protocol that the sender speaks.
     pub version: u32,
     /// The cluster's name.
     pub cluster: String,
@@ -48,6 +48,17 @@ pub enum LinkFrame {
         /// The next number expected.
         next: u64,
     },
+}
+
+impl LinkFrame {
+    /// Reads the number of a message from the encoded head of its frame, without decoding the message.
+    #[must_use]
+    pub fn number_in(head: &[u8]) -> Option<u64> {
+        match crate::frame::first_of_postcard::<(u32, u64)>(head) {
+            Ok((0, seq)) => Some(seq),
+            _ => None,
+        }
+    }
 }
 
 /// Coverage of some slots of an edge.
@@ -436,6 +447,24 @@ pub enum PeerMessage {
     },
     /// An empty message. Its acknowledgement shows that the receiver's data link and loop work.
     Ping,
+    /// All members have promised to speak this version of the protocol. Every node with terms reads this
+    /// message, whatever versions it speaks.
+    InForce(u32),
+    /// The sender does not know a message of the receiver; the head of that message's frame is the tail. Every
+    /// node with terms reads this message, too.
+    Unknown,
+}
+
+impl PeerMessage {
+    /// The version of the protocol that brought this kind of message. It says nothing about the tail.
+    #[must_use]
+    pub fn since(&self) -> u32 {
+        match self {
+            Self::Ask { request, .. } => request.since(),
+            Self::JobIs { admission: Admission::RunningUnder { .. }, .. } => 23,
+            _ => 22,
+        }
+    }
 }
 
 /// A job that holds a place in the queue or wants one.
@@ -517,7 +546,7 @@ pub enum Work {
 /// Whether a job's batches are accepted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Admission {
-    /// Yes.
+    /// Yes, and all of them are mapped by [`Rules::V1`].
     Running,
     /// Not yet.
     Queued {
@@ -528,6 +557,13 @@ pub enum Admission {
     Ended(ClientError),
     /// The coordinator does not know the job.
     Unknown,
+    /// Yes, and they are mapped by these rules.
+    RunningUnder {
+        /// The rules of a job.
+        job: Rules,
+        /// The rules of each schema set of a stream.
+        sets: Vec<(u32, Rules)>,
+    },
 }
 
 #[cfg(test)]

@@ -108,8 +108,9 @@ impl ClientRequest {
         match self {
             Self::Cluster | Self::Ring | Self::Log { .. } => Right::Any,
             Self::Jobs { .. } | Self::JobStates { .. } => Right::Any,
-            Self::Submit(_) => Right::Submit,
+            Self::Submit(_) | Self::SubmitUnder(..) => Right::Submit,
             Self::Spec(_)
+            | Self::Rules(_)
             | Self::Coverage { .. }
             | Self::Status { .. }
             | Self::Result { .. }
@@ -128,6 +129,7 @@ impl ClientRequest {
                 | StreamRequest::Cut { .. }
                 | StreamRequest::Latest { .. } => Right::Look,
                 StreamRequest::PutSchemas { .. }
+                | StreamRequest::PutSchemasUnder { .. }
                 | StreamRequest::Open(_)
                 | StreamRequest::Stop
                 | StreamRequest::Deliver(_) => Right::Change,

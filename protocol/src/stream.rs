@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Coverage, Edge, NodeId};
+use crate::{Coverage, Edge, NodeId, Rules};
 
 /// The part of a batch's head that only batches of events have.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,7 +73,7 @@ pub struct SchemaFile {
 pub enum StreamRequest {
     /// Asks for the status of the stream. Answered by [`StreamResponse::Status`].
     Status,
-    /// Puts a schema set in force. Answered by the job's status once it is durable.
+    /// Puts a schema set with [`Rules::V1`] in force. Answered by the job's status once it is durable.
     PutSchemas {
         /// Its number: one more than the newest one's.
         set: u32,
@@ -134,6 +134,26 @@ pub enum StreamRequest {
         /// The number of newest windows whose rows are wanted.
         windows: u16,
     },
+    /// Like [`StreamRequest::PutSchemas`], with other rules.
+    PutSchemasUnder {
+        /// The rules of the batches that name the set.
+        rules: Rules,
+        /// Its number: one more than the newest one's.
+        set: u32,
+        /// Its files.
+        files: Vec<SchemaFile>,
+    },
+}
+
+impl StreamRequest {
+    /// The request that puts a schema set in force, in the oldest form that can name its rules.
+    #[must_use]
+    pub fn put_schemas(rules: Rules, set: u32, files: Vec<SchemaFile>) -> Self {
+        match rules {
+            Rules::V1 => Self::PutSchemas { set, files },
+            _ => Self::PutSchemasUnder { rules, set, files },
+        }
+    }
 }
 
 /// The place of an event: its publisher's edge, its batch, its line in the batch. Or of a row: the edge of

@@ -1,6 +1,7 @@
 //! The members, and the owners of the slots.
 
 use cortado_protocol::client::{ClusterView, MemberView, RingView};
+use cortado_protocol::version::Versions;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -17,6 +18,8 @@ pub struct Cluster {
     pub min_copies: u8,
     /// Slots of a job.
     pub slots: u8,
+    /// The newest version of the protocol that all members speak; null until each has been heard.
+    pub protocol: Option<u32>,
     /// Members that the cluster must have seen before it takes the first job.
     pub expected_nodes: u16,
     /// Whether it has seen that many.
@@ -48,6 +51,23 @@ pub struct Member {
     pub jobs: Option<u32>,
     /// Why it is ill or takes no roles yet, as a sentence.
     pub reason: Option<String>,
+    /// What it has said of itself; null until the node that answers has heard it.
+    pub terms: Option<Terms>,
+}
+
+/// What a member has to agree on with the others.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct Terms {
+    /// Version and revision of its program.
+    pub version: String,
+    /// The oldest version of the protocol that it speaks.
+    pub oldest_protocol: u32,
+    /// The newest one.
+    pub newest_protocol: u32,
+    /// Copies that it aims at.
+    pub replicas: u8,
+    /// Copies that it needs before an acknowledgement.
+    pub min_copies: u8,
 }
 
 /// The elected supervisor.
@@ -104,8 +124,10 @@ fn names<'n>(nodes: impl IntoIterator<Item = &'n cortado_protocol::NodeId>) -> V
     nodes.into_iter().map(ToString::to_string).collect()
 }
 
-impl From<&ClusterView> for Cluster {
-    fn from(view: &ClusterView) -> Self {
+impl Cluster {
+    /// The members in a view, with the versions that came with it.
+    #[must_use]
+    pub fn new(view: &ClusterView, versions: &Versions) -> Self {
         let supervisor = view.supervisor.as_ref();
         Self {
             cluster: view.cluster.clone(),
@@ -113,9 +135,10 @@ impl From<&ClusterView> for Cluster {
             replicas: view.replicas,
             min_copies: view.min_copies,
             slots: view.slots,
+            protocol: versions.in_force,
             expected_nodes: view.expected_nodes,
             formed: view.formed,
-            members: view.members.iter().map(Member::from).collect(),
+            members: view.members.iter().map(|member| Member::new(member, versions)).collect(),
             supervisor: supervisor
                 .map(|(node, term)| Supervisor { node: node.to_string(), term: *term }),
             crash_looping: names(&view.crash_looping),
@@ -127,8 +150,8 @@ impl From<&ClusterView> for Cluster {
     }
 }
 
-impl From<&MemberView> for Member {
-    fn from(view: &MemberView) -> Self {
+impl Member {
+    fn new(view: &MemberView, versions: &Versions) -> Self {
         Self {
             id: view.id.to_string(),
             state: view.state.name(),
@@ -137,6 +160,13 @@ impl From<&MemberView> for Member {
             generation: view.generation,
             jobs: view.jobs,
             reason: view.reason.clone(),
+            terms: versions.of(view.id).map(|terms| Terms {
+                version: terms.program.clone(),
+                oldest_protocol: terms.protocols.oldest,
+                newest_protocol: terms.protocols.newest,
+                replicas: terms.replicas,
+                min_copies: terms.min_copies,
+            }),
         }
     }
 }

@@ -4,13 +4,13 @@
 
 use std::fmt::Write;
 
-use cortado_json::{Invalid, Node, Plain};
+use cortado_json::{Node, Plain};
 use hashbrown::HashMap;
 use serde_json::Value;
 
+use crate::defect::Defect;
 use crate::event::SEPARATOR;
 use crate::plan::StreamPlan;
-use crate::summary::Kind;
 use crate::texts::Texts;
 
 /// Longest text by which a window groups, in bytes.
@@ -40,7 +40,7 @@ impl<'p> Counting<'p> {
     ///
     /// # Errors
     /// If the event lacks one of them.
-    pub fn of(&mut self, event: Node<'_>) -> Result<u32, (Kind, Invalid)> {
+    pub fn of(&mut self, event: Node<'_>) -> Result<u32, Defect> {
         self.fields.clear();
         let is_whole = add_fields(&mut self.fields, self.plan, event).is_some();
         if let Some(found) = self.found.get(&self.fields).filter(|_| is_whole) {
@@ -100,7 +100,7 @@ fn add_fields(to: &mut String, plan: &StreamPlan, event: Node<'_>) -> Option<()>
 pub(crate) fn counted_by(
     plan: &StreamPlan,
     event: &Value,
-) -> Result<(Vec<String>, Vec<String>), (Kind, Invalid)> {
+) -> Result<(Vec<String>, Vec<String>), Defect> {
     texts_of(plan, |path| Plain::of(path.iter().try_fold(event, |value, field| value.get(field))?))
 }
 
@@ -108,7 +108,7 @@ pub(crate) fn counted_by(
 fn texts_of<'e>(
     plan: &StreamPlan,
     at: impl Fn(&[String]) -> Option<Plain<'e>>,
-) -> Result<(Vec<String>, Vec<String>), (Kind, Invalid)> {
+) -> Result<(Vec<String>, Vec<String>), Defect> {
     let add = |to: &mut String, path: &[String]| add_wanted(to, at(path), path);
     let mut keys = Vec::new();
     for path in plan.windows().iter().flat_map(|window| &window.group_by) {
@@ -143,18 +143,9 @@ fn texts_of<'e>(
 }
 
 /// Adds the text of the value at a path that the plan counts by.
-fn add_wanted(
-    to: &mut String,
-    value: Option<Plain<'_>>,
-    path: &[String],
-) -> Result<(), (Kind, Invalid)> {
-    value.and_then(|value| add_text(to, value)).ok_or_else(|| {
-        let reason = format!(
-            "the plan counts by {}, which is no text of up to {KEY_BYTES} bytes, number or boolean",
-            path.join(".")
-        );
-        (Kind::Processing, Invalid { reason, path: format!("/{}", path.join("/")) })
-    })
+fn add_wanted(to: &mut String, value: Option<Plain<'_>>, path: &[String]) -> Result<(), Defect> {
+    let added = value.and_then(|value| add_text(to, value));
+    added.ok_or_else(|| Defect::Field { path: path.to_vec(), limit: KEY_BYTES })
 }
 
 /// Adds a value to a text; `None` if events can't be counted by it.
@@ -202,7 +193,8 @@ mod tests {
             texts.push((number, counted_by(&plan, &event).unwrap()));
         }
         let lacks = serde_json::json!({ "region": "norte" });
-        assert_eq!(of(&lacks).unwrap_err().1.path, "/source");
+        let path = vec!["source".to_owned()];
+        assert_eq!(of(&lacks), Err(Defect::Field { path, limit: KEY_BYTES }));
         assert!(of(&lacks).is_err());
         for (number, (keys, paths)) in texts {
             let (of_keys, of_paths) = counting.numbers(number);

@@ -12,11 +12,13 @@
 mod alerts;
 mod counting;
 mod cut;
+mod defect;
 mod delivery;
 mod event;
 mod fold;
 mod ids;
 mod late;
+mod letters;
 mod map;
 mod outputs;
 mod plan;
@@ -33,11 +35,13 @@ mod time;
 pub use alerts::Recent;
 pub use counting::Counting;
 pub use cut::Cut;
+pub use defect::Defect;
 pub use delivery::{failed_row, key_of};
 pub use event::stored_events;
 pub use fold::{Wanted, WantedWindow, WindowFold, part_of};
 pub use ids::{IdIndex, IdSpan};
 pub use late::{LateEvents, late_rows};
+pub use letters::{CodedLetter, DeadLetter, DeadLetters, Kind};
 pub use map::{dead_letters, map_events};
 pub use outputs::{
     Fresh, Known, Made, Mismatch, OutputBatch, OutputRow, PublishedWindow, Span, Touch, publish,
@@ -47,7 +51,7 @@ pub use reason::Reason;
 pub use recount::{Comparison, Difference, NotValid, Recount, Recounted, RowAt, metric_ids};
 pub use retirement::{Checkpoint, GoneOutput, GoneSource, GoneSpan, LateBatch, Over};
 pub use schema::{SchemaError, SchemaSet};
-pub use summary::{DeadLetter, Kind, Summary, WindowCount};
+pub use summary::{Summary, WindowCount};
 pub use texts::{Interned, Texts};
 pub use time::{parse_time, time_text};
 

@@ -1,5 +1,5 @@
 //! Turns a batch of events into deltas, one for each slot: a pure function of the batch, the plan and
-//! the schema set that the batch names. Mappers call it.
+//! the schema set that the batch names, with its rules. Mappers call it.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -7,18 +7,19 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_engine::{MapError, Mapped, slot_of};
-use cortado_json::{Document, Invalid, Node};
+use cortado_json::{Document, Node};
 use cortado_protocol::limits::{ENTRY_BYTES, EVENT_BYTES, EVENTS_PER_BATCH, SLOTS};
 use cortado_protocol::stream::StreamHeader;
 use cortado_protocol::{META_SLOT, Slot, content_hash};
 
 use crate::counting::Counting;
+use crate::defect::Defect;
 use crate::event::{Fact, Facts};
+use crate::letters::{CodedLetter, DeadLetter, DeadLetters};
 use crate::plan::{StreamPlan, WindowKey, start_of};
-use crate::reason::{FUTURE, ID, NOT_JSON, TIME};
 use crate::schema::SchemaSet;
-use crate::summary::{DeadLetter, Kind, Summary, WindowCount};
-use crate::time::{parse_time, time_text};
+use crate::summary::{Summary, WindowCount};
+use crate::time::parse_time;
 
 /// Longest id of an event, in bytes.
 const ID_BYTES: usize = 256;
@@ -56,10 +57,10 @@ pub fn map_events(
                 let slot = slot_of(reader.ids[event.id.clone()].as_bytes(), slots);
                 of_slots[usize::from(slot.0)].push((position, event));
             }
-            Err(invalid) => dead.push(dead_letter(position, line, invalid)),
+            Err(defect) => dead.push(dead_letter(position, line, defect)),
         }
     }
-    let rejected = dead.len() as u32;
+    let (rejected, dead) = (dead.len() as u32, DeadLetters::new(dead, schemas));
     let windows = windows.into_iter().map(|(key, events)| WindowCount { key, events }).collect();
     let bytes = u32::try_from(payload.len()).unwrap_or(u32::MAX);
     let summary = Summary { header: header.clone(), received, valid, bytes, windows, dead };
@@ -81,8 +82,8 @@ pub fn dead_letters(
 ) -> Vec<DeadLetter> {
     let mut reader = Reader::new(plan, schemas, header);
     let dead = |(position, line)| {
-        let invalid = reader.read(line).err()?;
-        Some(dead_letter(position, line, invalid))
+        let defect = reader.read(line).err()?;
+        Some(dead_letter(position, line, defect).explain(schemas))
     };
     lines_of(payload).filter_map(dead).collect()
 }
@@ -97,9 +98,8 @@ fn lines_of(payload: &[u8]) -> impl Iterator<Item = (u32, &[u8])> {
     lines.filter(|(_, line)| !line.iter().all(u8::is_ascii_whitespace))
 }
 
-fn dead_letter(position: u32, line: &[u8], (kind, invalid): (Kind, Invalid)) -> DeadLetter {
-    let Invalid { reason, path } = invalid;
-    DeadLetter { position, kind, reason, path, raw: Bytes::copy_from_slice(line) }
+fn dead_letter(position: u32, line: &[u8], defect: Defect) -> CodedLetter {
+    CodedLetter { position, defect, raw: Bytes::copy_from_slice(line) }
 }
 
 /// Marks a text that is not in the delta.
@@ -172,36 +172,27 @@ impl<'b> Reader<'b> {
         deltas
     }
 
-    fn read(&mut self, line: &'b [u8]) -> Result<Event<'b>, (Kind, Invalid)> {
+    fn read(&mut self, line: &'b [u8]) -> Result<Event<'b>, Defect> {
         let Self { plan, schemas, header, counting, event, text, ids } = self;
-        let at = |path: &str, reason: String| {
-            let path = if path.is_empty() { String::new() } else { format!("/{path}") };
-            (Kind::Validation, Invalid { reason, path })
-        };
         if line.len() > EVENT_BYTES {
-            let reason = format!("{} bytes: an event has at most {EVENT_BYTES}", line.len());
-            return Err(at("", reason));
+            return Err(Defect::TooLarge { limit: EVENT_BYTES });
         }
-        let event = event.read(line).map_err(|error| at("", format!("{NOT_JSON}: {error}")))?;
+        let event = event.read(line).map_err(|_| Defect::NotJson)?;
         if !event.is_object() {
-            return Err(at("", NOT_JSON.to_owned()));
+            return Err(Defect::NotObject);
         }
-        schemas.check(plan, event).map_err(|invalid| (Kind::Validation, invalid))?;
+        schemas.check(plan, event)?;
         let id = event.get(plan.id()).and_then(Node::text).unwrap_or_default();
         if id.is_empty() || id.len() > ID_BYTES {
-            let reason = format!("{ID} 1 to {ID_BYTES} bytes");
-            return Err(at(plan.id(), reason));
+            return Err(Defect::Id { field: plan.id().to_owned(), limit: ID_BYTES });
         }
         let time = event.get(plan.time()).and_then(Node::text);
         let Some(at_ms) = time.and_then(parse_time) else {
-            let reason = format!("{TIME}, such as 2024-01-31T10:06:50Z");
-            return Err(at(plan.time(), reason));
+            return Err(Defect::Time { field: plan.time().to_owned() });
         };
-        let latest = header.sent_at_ms.saturating_add(plan.future_ms());
-        if at_ms > latest {
-            let reason =
-                format!("{FUTURE}: its batch was sent at {}", time_text(header.sent_at_ms));
-            return Err(at(plan.time(), reason));
+        let sent_at_ms = header.sent_at_ms;
+        if at_ms > sent_at_ms.saturating_add(plan.future_ms()) {
+            return Err(Defect::Future { field: plan.time().to_owned(), sent_at_ms });
         }
         let counted = counting.of(event)?;
         text.clear();
@@ -229,7 +220,9 @@ fn canonical(id: &str) -> Cow<'_, str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{EVENTS, EVENTS_SCHEMAS, Reason};
+    use crate::letters::{NOT_JSON, TIME};
+    use crate::{EVENTS, EVENTS_SCHEMAS, Kind, Reason};
+    use cortado_protocol::Rules;
 
     fn schemas(plan: &StreamPlan) -> SchemaSet {
         let files = EVENTS_SCHEMAS.map(|(name, text)| cortado_protocol::stream::SchemaFile {
@@ -271,12 +264,17 @@ mod tests {
 
     /// The reason and the path for which a line becomes a dead letter.
     fn dead(line: &[u8]) -> (String, String) {
-        let mut summary = summary(line);
+        let summary = summary(line);
         assert_eq!((summary.received, summary.valid), (1, 0), "{}", String::from_utf8_lossy(line));
         let plan = StreamPlan::parse(EVENTS).unwrap();
         let alone = dead_letters(&plan, &schemas(&plan), &header(), line);
-        assert_eq!(alone, summary.dead);
-        let DeadLetter { reason, path, raw, .. } = summary.dead.remove(0);
+        assert!(matches!(summary.dead, DeadLetters::Coded(_)));
+        assert_eq!(summary.dead.explain(&schemas(&plan)), alone);
+        let older =
+            map_events(&plan, &schemas(&plan).under(Rules::V1), 4, &header(), line).unwrap();
+        let older = Summary::decode(&older.deltas.last().unwrap().1).unwrap();
+        assert_eq!(older.dead, DeadLetters::Explained(alone.clone()));
+        let DeadLetter { reason, path, raw, .. } = alone[0].clone();
         assert_eq!(raw, line);
         (reason, path)
     }
@@ -332,7 +330,7 @@ mod tests {
         let mixed = [VALID.as_bytes(), b"\r\n\n{\n  \n", VALID.as_bytes(), b"\n"].concat();
         let summary = summary(&mixed);
         assert_eq!((summary.received, summary.valid), (3, 2));
-        assert_eq!(summary.dead[0].position, 2);
+        assert_eq!((summary.dead.count(), summary.dead.at(2).count()), (1, 1));
         assert_eq!(summary.windows.iter().map(|window| window.events).sum::<u32>(), 2);
     }
 
@@ -343,7 +341,9 @@ mod tests {
         let classes = |plan: &StreamPlan, schemas: &SchemaSet, lines: &str| {
             let mapped = map_events(plan, schemas, 4, &header(), lines.as_bytes()).unwrap();
             let summary = Summary::decode(&mapped.deltas.last().unwrap().1).unwrap();
-            summary.dead.iter().map(Reason::of).collect::<Vec<_>>()
+            let classes = Reason::of(&summary.dead);
+            assert_eq!(Reason::of(&DeadLetters::Explained(summary.dead.explain(schemas))), classes);
+            classes
         };
         let long = format!("{{\"i\":\"{}\"}}", "x".repeat(EVENT_BYTES));
         let lines = [
@@ -376,7 +376,7 @@ mod tests {
             let line = format!(r#"{{"g":"x","i":"a","t":"2024-01-01T11:00:00Z","g":{value}}}"#);
             let mapped = map_events(&plan, &none, 1, &header(), line.as_bytes()).unwrap();
             let summary = Summary::decode(&mapped.deltas.last().unwrap().1).unwrap();
-            match summary.dead.first() {
+            match summary.dead.explain(&none).first() {
                 Some(dead) => dead.reason.clone(),
                 None => Facts::decode(&mapped.deltas[0].1).unwrap().texts[0].to_string(),
             }
@@ -393,9 +393,22 @@ mod tests {
         let plan = StreamPlan::parse(&text).unwrap();
         let mapped = map_events(&plan, &schemas(&plan), 4, &header(), VALID.as_bytes()).unwrap();
         let summary = Summary::decode(&mapped.deltas.last().unwrap().1).unwrap();
-        assert_eq!(
-            (summary.dead[0].kind, &*summary.dead[0].path),
-            (Kind::Processing, "/payload/severity")
-        );
+        let dead = summary.dead.explain(&schemas(&plan));
+        assert_eq!((dead[0].kind, &*dead[0].path), (Kind::Processing, "/payload/severity"));
+    }
+
+    #[test]
+    fn a_summary_with_codes_stores_no_words_of_the_parser_or_the_validator() {
+        let plan = StreamPlan::parse(EVENTS).unwrap();
+        for line in ["{\"a\": 1".to_owned(), VALID.replace("norte", "atlantis")] {
+            let reason = dead(line.as_bytes()).0;
+            let words = &reason.as_bytes()[reason.len() - 12..];
+            let stores_words = |rules| {
+                let schemas = schemas(&plan).under(rules);
+                let mapped = map_events(&plan, &schemas, 4, &header(), line.as_bytes()).unwrap();
+                memchr::memmem::find(&mapped.deltas.last().unwrap().1, words).is_some()
+            };
+            assert!(stores_words(Rules::V1) && !stores_words(Rules::V2), "{reason}");
+        }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use cortado_protocol::frame::{self, FrameError};
-use cortado_protocol::stream::{Cursor, Place};
+use cortado_protocol::stream::{Cursor, Place, StreamHeader};
 use cortado_protocol::{Edge, Slot};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -13,10 +13,10 @@ use crate::alerts::{Alert, Counts, Recent, alerts};
 use crate::cut::Cut;
 use crate::event::SEPARATOR;
 use crate::fold::{Conflict, Wanted, WindowPart};
+use crate::letters::{DeadLetter, Kind};
 use crate::plan::{DEAD_PROCESSING, DEAD_VALIDATION, StreamPlan, WindowKey};
 use crate::retirement::{Checkpoint, LateBatch};
 use crate::rows::{is_days, metric_id, span_text, stats_of, tell, window_head};
-use crate::summary::{Kind, Summary};
 use crate::text_list::TextList;
 use crate::time::time_text;
 
@@ -45,8 +45,10 @@ pub struct Fresh {
     pub edge: Edge,
     /// Its number.
     pub number: u64,
-    /// Its summary.
-    pub summary: Summary,
+    /// Its head.
+    pub header: StreamHeader,
+    /// Its dead letters.
+    pub dead: Vec<DeadLetter>,
 }
 
 /// A published batch.
@@ -295,8 +297,8 @@ pub fn publish(
     for (span, sum) in spans.iter().zip(sums) {
         batch.rows.extend(sum.rows(plan, cut, span.key));
     }
-    for Fresh { edge, number, summary } in fresh {
-        for letter in &summary.dead {
+    for Fresh { edge, number, header, dead } in fresh {
+        for letter in dead {
             let origin = Place { edge: *edge, batch: *number, position: letter.position };
             let output = match letter.kind {
                 Kind::Validation => DEAD_VALIDATION,
@@ -304,9 +306,9 @@ pub fn publish(
             };
             let mut row = dead_row(cut, origin, &letter.reason);
             row.insert("path".into(), letter.path.as_str().into());
-            row.insert("publisher".into(), summary.header.publisher.as_str().into());
-            row.insert("generation".into(), summary.header.generation.into());
-            row.insert("sent_at".into(), time_text(summary.header.sent_at_ms).into());
+            row.insert("publisher".into(), header.publisher.as_str().into());
+            row.insert("generation".into(), header.generation.into());
+            row.insert("sent_at".into(), time_text(header.sent_at_ms).into());
             row.insert("raw".into(), shortened(&letter.raw).into());
             row.insert("raw_bytes".into(), letter.raw.len().into());
             batch.rows.push(OutputRow { output: output.to_owned(), json: text(row) });

@@ -3,16 +3,8 @@
 
 use cortado_protocol::limits::EVENT_BYTES;
 
-use crate::summary::{DeadLetter, Kind};
-
-/// The start of the reason for a line that is no JSON object.
-pub(crate) const NOT_JSON: &str = "not a JSON object";
-/// The start of the reason for an unusable id.
-pub(crate) const ID: &str = "the id is no text of";
-/// The start of the reason for an unreadable time.
-pub(crate) const TIME: &str = "the time is not RFC 3339";
-/// The start of the reason for a time that is later than the plan allows.
-pub(crate) const FUTURE: &str = "the time is too far in the future";
+use crate::defect::Defect;
+use crate::letters::{DeadLetter, DeadLetters, FUTURE, ID, Kind, NOT_JSON, TIME};
 
 /// A class of reasons.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,10 +37,35 @@ impl Reason {
         Self::Field,
     ];
 
-    /// The class of a dead letter. A reason from a JSON Schema begins with a value or with one of its
-    /// keywords, so it begins like none of the others.
+    /// The class of each dead letter.
     #[must_use]
-    pub fn of(letter: &DeadLetter) -> Self {
+    pub fn of(letters: &DeadLetters) -> Vec<Self> {
+        match letters {
+            DeadLetters::Explained(letters) => letters.iter().map(Self::of_sentence).collect(),
+            DeadLetters::Coded(letters) => {
+                letters.iter().map(|letter| Self::of_code(&letter.defect)).collect()
+            }
+        }
+    }
+
+    fn of_code(defect: &Defect) -> Self {
+        match defect {
+            Defect::TooLarge { .. } => Self::TooLarge,
+            Defect::NotJson | Defect::NotObject => Self::NotJson,
+            Defect::NoPayload { .. }
+            | Defect::NoText { .. }
+            | Defect::NoSchema { .. }
+            | Defect::Schema { .. } => Self::Schema,
+            Defect::Id { .. } => Self::Id,
+            Defect::Time { .. } => Self::Time,
+            Defect::Future { .. } => Self::Future,
+            Defect::Field { .. } => Self::Field,
+        }
+    }
+
+    /// A reason from a JSON Schema begins with a value or with one of its keywords, so it begins like none of
+    /// the others.
+    fn of_sentence(letter: &DeadLetter) -> Self {
         let begins = |text: &str| letter.reason.starts_with(text);
         match letter.kind {
             Kind::Processing => Self::Field,

@@ -11,8 +11,10 @@ use serde_json::{Map, Value};
 use crate::counting::counted_by;
 use crate::cut::Cut;
 use crate::event::SEPARATOR;
+use crate::letters::explain;
 use crate::plan::{StreamPlan, WindowKey, start_of};
 use crate::rows::{metric_id, stats_of, tell};
+use crate::schema::SchemaSet;
 use crate::texts::Interned;
 use crate::time::{parse_time, time_text};
 
@@ -92,8 +94,8 @@ impl<'p> Recount<'p> {
         let json: Value = serde_json::from_slice(&event.raw).map_err(|e| wrong(e.to_string()))?;
         let at_ms = json.get(self.plan.time()).and_then(Value::as_str).and_then(parse_time);
         let at_ms = at_ms.ok_or_else(|| wrong("it has no time".to_owned()))?;
-        let (keys, paths) =
-            counted_by(self.plan, &json).map_err(|(_, invalid)| wrong(invalid.reason))?;
+        let why = |defect| wrong(explain(&defect, &event.raw, &SchemaSet::default()).reason);
+        let (keys, paths) = counted_by(self.plan, &json).map_err(why)?;
         let id = wide_hash(event.id.as_bytes());
         if let Some(metric) = &self.traced
             && metrics_of(self.plan, &paths, at_ms).any(|of| of == *metric)

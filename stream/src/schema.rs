@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use cortado_json::{Invalid, Node, REASON_CHARS, Schema};
+use cortado_json::{Document, Invalid, Node, REASON_CHARS, Schema};
+use cortado_protocol::Rules;
 use cortado_protocol::stream::SchemaFile;
 
+use crate::defect::Defect;
 use crate::plan::{Payload, Piece, StreamPlan};
 
 /// Most bytes of all files of a set.
@@ -20,81 +22,119 @@ pub struct SchemaError {
     pub message: String,
 }
 
-/// A compiled schema set.
+/// A compiled schema set, and the rules of the batches that name it.
 #[derive(Debug)]
 pub struct SchemaSet {
     schemas: BTreeMap<String, Schema>,
+    rules: Rules,
+}
+
+impl Default for SchemaSet {
+    /// A set without schemas, with the newest rules.
+    fn default() -> Self {
+        Self { schemas: BTreeMap::new(), rules: Rules::NEWEST }
+    }
 }
 
 impl SchemaSet {
-    /// Compiles a schema set. Formats are asserted; nothing is fetched from anywhere.
+    /// Compiles a schema set for a plan. It has the newest rules.
     ///
     /// # Errors
-    /// If a file is not a JSON Schema of draft 2020-12, or the plan names one that is missing.
+    /// Like [`SchemaSet::of`], or if the plan names a file that is missing.
     pub fn compile(plan: &StreamPlan, files: &[SchemaFile]) -> Result<Self, SchemaError> {
-        let error = |file: &str, message: String| SchemaError { file: file.to_owned(), message };
+        let set = Self::of(files)?;
+        match plan.envelope().filter(|name| !set.schemas.contains_key(*name)) {
+            Some(name) => {
+                Err(error(name, "the plan names it as the envelope: it is missing".into()))
+            }
+            None => Ok(set),
+        }
+    }
+
+    /// Compiles the files of a set. Formats are asserted; nothing is fetched from anywhere.
+    ///
+    /// # Errors
+    /// If a file is not a JSON Schema of draft 2020-12.
+    pub fn of(files: &[SchemaFile]) -> Result<Self, SchemaError> {
         if files.iter().map(|file| file.text.len()).sum::<usize>() > SET_BYTES {
             let message = format!("all schemas together have at most {SET_BYTES} bytes");
             return Err(error("schemas", message));
         }
-        let mut schemas = BTreeMap::new();
+        let mut set = Self::default();
         for SchemaFile { name, text } in files {
             let schema = Schema::compile(text).map_err(|message| error(name, message))?;
-            if schemas.insert(name.clone(), schema).is_some() {
+            if set.schemas.insert(name.clone(), schema).is_some() {
                 return Err(error(name, "there are two files of this name".to_owned()));
             }
         }
-        if let Some(envelope) = plan.envelope().filter(|name| !schemas.contains_key(*name)) {
-            return Err(error(envelope, "the plan names it as the envelope: it is missing".into()));
-        }
-        Ok(Self { schemas })
+        Ok(set)
+    }
+
+    /// The same set with these rules.
+    #[must_use]
+    pub fn under(self, rules: Rules) -> Self {
+        Self { rules, ..self }
+    }
+
+    /// The rules of the batches that name the set.
+    #[must_use]
+    pub fn rules(&self) -> Rules {
+        self.rules
     }
 
     /// Checks an event.
-    pub(crate) fn check(&self, plan: &StreamPlan, event: Node<'_>) -> Result<(), Invalid> {
+    pub(crate) fn check(&self, plan: &StreamPlan, event: Node<'_>) -> Result<(), Defect> {
         if let Some(name) = plan.envelope() {
-            self.validate(name, event)?;
+            self.validate(name, None, event)?;
         }
         if let Some(payload) = plan.payload() {
-            let file = file_of(payload, event)?;
-            let field = &payload.field;
-            let part = event.get(field).ok_or_else(|| Invalid {
-                reason: format!("the field '{field}' is missing"),
-                path: String::new(),
-            })?;
-            self.validate(&file, part).map_err(|Invalid { reason, path }| Invalid {
-                reason,
-                path: format!("/{field}{path}"),
-            })?;
+            let (file, field) = (file_of(payload, event)?, &payload.field);
+            let part =
+                event.get(field).ok_or_else(|| Defect::NoPayload { field: field.clone() })?;
+            self.validate(&file, Some(field), part)?;
         }
         Ok(())
     }
 
-    fn validate(&self, file: &str, part: Node<'_>) -> Result<(), Invalid> {
-        let Some(schema) = self.schemas.get(file) else {
-            // A part of an event may be long.
-            let file: String = file.chars().take(REASON_CHARS).collect();
-            return Err(Invalid {
-                reason: format!("there is no schema {file}"),
-                path: String::new(),
-            });
-        };
-        schema.validate(part)
+    fn validate(&self, file: &str, field: Option<&String>, part: Node<'_>) -> Result<(), Defect> {
+        match self.schemas.get(file) {
+            Some(schema) if schema.is_valid(part) => Ok(()),
+            Some(_) => Err(Defect::Schema { file: file.to_owned(), field: field.cloned() }),
+            None => {
+                // The name is made of parts of the event, which may be long.
+                let file = file.chars().take(REASON_CHARS).collect();
+                Err(Defect::NoSchema { file, field: field.cloned() })
+            }
+        }
+    }
+
+    /// The first reason why a line, or one field of it, does not fit a schema of the set.
+    pub(crate) fn first_error(
+        &self,
+        file: &str,
+        field: Option<&str>,
+        line: &[u8],
+    ) -> Option<Invalid> {
+        let mut document = Document::default();
+        let event = document.read(line).ok()?;
+        let part = field.map_or(Some(event), |field| event.get(field))?;
+        self.schemas.get(file)?.validate(part).err()
     }
 }
 
+fn error(file: &str, message: String) -> SchemaError {
+    SchemaError { file: file.to_owned(), message }
+}
+
 /// The name of the schema file of an event's payload.
-fn file_of(payload: &Payload, event: Node<'_>) -> Result<String, Invalid> {
+fn file_of(payload: &Payload, event: Node<'_>) -> Result<String, Defect> {
     let mut name = String::with_capacity(64);
     for piece in &payload.file {
         match piece {
             Piece::Text(text) => name.push_str(text),
             Piece::Field(field) => match event.get(field).and_then(Node::text) {
                 Some(text) => name.push_str(text),
-                None => {
-                    let reason = format!("the field '{field}' is missing or no text");
-                    return Err(Invalid { reason, path: format!("/{field}") });
-                }
+                None => return Err(Defect::NoText { field: field.clone() }),
             },
         }
     }

@@ -5,10 +5,11 @@ use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::stream::StreamHeader;
 use serde::{Deserialize, Serialize};
 
+use crate::letters::{DeadLetter, DeadLetters};
 use crate::plan::WindowKey;
 
 /// The summary of a batch.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Summary {
     /// The batch's head.
     pub header: StreamHeader,
@@ -20,8 +21,8 @@ pub struct Summary {
     pub bytes: u32,
     /// The windows that contain valid events, in order.
     pub windows: Vec<WindowCount>,
-    /// All other events, in order.
-    pub dead: Vec<DeadLetter>,
+    /// All other events.
+    pub dead: DeadLetters,
 }
 
 /// Valid events of a batch in one window.
@@ -33,35 +34,24 @@ pub struct WindowCount {
     pub events: u32,
 }
 
-/// The output for a dead letter.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Kind {
-    /// The event is not valid.
-    Validation,
-    /// The event is valid, but a value that the plan needs can't be computed from it.
-    Processing,
-}
-
-/// An event that is not counted.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DeadLetter {
-    /// Its line in the batch, from 0.
-    pub position: u32,
-    /// Its kind.
-    pub kind: Kind,
-    /// The reason why it is not counted.
-    pub reason: String,
-    /// Where in the event the reason is: a JSON Pointer (RFC 6901), or nothing.
-    pub path: String,
-    /// The line as it was sent.
-    pub raw: Bytes,
-}
+/// The fields of a summary as they are stored, with the letters that have sentences. Letters with codes follow
+/// as a second value, if there are any.
+type Stored = (StreamHeader, u32, u32, u32, Vec<WindowCount>, Vec<DeadLetter>);
 
 impl Summary {
     /// The bytes of the delta.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        frame::to_postcard(self)
+        let Self { header, received, valid, bytes, windows, dead } = self;
+        let (explained, coded) = match dead {
+            DeadLetters::Explained(letters) => (&letters[..], None),
+            DeadLetters::Coded(letters) => (&[][..], Some(letters)),
+        };
+        let stored = (header, received, valid, bytes, windows, explained);
+        match coded {
+            None => frame::to_postcard(&stored),
+            Some(coded) => frame::to_postcard(&(stored, coded)),
+        }
     }
 
     /// Reads what [`Summary::encode`] wrote.
@@ -69,6 +59,16 @@ impl Summary {
     /// # Errors
     /// If the bytes are no summary.
     pub fn decode(bytes: &[u8]) -> Result<Self, FrameError> {
-        frame::from_postcard(bytes)
+        let malformed = FrameError::Malformed("not the summary of a batch of events");
+        let Ok((stored, rest)) = postcard::take_from_bytes::<Stored>(bytes) else {
+            return Err(malformed);
+        };
+        let (header, received, valid, bytes, windows, explained) = stored;
+        let dead = match rest {
+            [] => DeadLetters::Explained(explained),
+            _ if explained.is_empty() => DeadLetters::Coded(frame::from_postcard(rest)?),
+            _ => return Err(malformed),
+        };
+        Ok(Self { header, received, valid, bytes, windows, dead })
     }
 }

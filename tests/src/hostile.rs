@@ -178,7 +178,7 @@ async fn upload(
     harm: &mut Harm,
 ) -> bool {
     let job = some_job(victims, rng);
-    if writer.write(frame::encode(&ClientRequest::Upload(job), b"")).await.is_err() {
+    if writer.write(ClientRequest::Upload(job).encode()).await.is_err() {
         return false;
     }
     for _ in 0..rng.random_range(1..8) {

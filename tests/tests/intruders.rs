@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 use cortado_protocol::peer::Hello;
 use cortado_protocol::rights::Role;
+use cortado_protocol::version::{Protocols, Terms};
 use cortado_protocol::{ALPN_CLIENT, ALPN_GOSSIP, ALPN_PEER, LogId, PROTOCOL_VERSION, frame};
 use cortado_transport::{Authority, Issued, Party, Refusal};
 use tests::cluster::{Cluster, Coffee, Shape, job_id, wait_for};
@@ -132,7 +133,9 @@ async fn misbehave(target: &Target) {
             log: LogId(7),
             seq: 0,
         };
-        frame::encode(&hello, b"")
+        let terms =
+            Terms { program: String::new(), protocols: Protocols::ALL, replicas: 3, min_copies: 2 };
+        frame::encode(&hello, &frame::to_postcard(&terms))
     };
     // A greeting that names another node than the certificate.
     let answer = peer.say(target.peer_port, hello("node-2")).await;

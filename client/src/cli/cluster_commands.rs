@@ -4,6 +4,7 @@ use cortado_protocol::NodeId;
 use cortado_protocol::client::{
     ClientRequest, ClientResponse, ClusterView, MemberState, MemberView, Overdue, RingView,
 };
+use cortado_protocol::version::Versions;
 use serde_json::json;
 
 use super::output::{Output, grouped, table};
@@ -11,8 +12,10 @@ use crate::cluster::unexpected;
 use crate::{Cluster, Error};
 
 pub(super) async fn nodes(cluster: &Cluster, output: Output) -> Result<(), Error> {
-    let view = cluster.view().await?;
-    output.show(&cortado_report::Cluster::from(&view), |_| {
+    let (view, versions) = cluster.view_with_versions().await?;
+    output.show(&cortado_report::Cluster::new(&view, &versions), |_| {
+        let protocol = versions.in_force.map(|version| format!(", protocol {version}"));
+        let protocol = protocol.unwrap_or_default();
         let supervisor = match &view.supervisor {
             Some((node, term)) => format!("{node} (term {term})"),
             None => "none, an election is on".into(),
@@ -24,8 +27,8 @@ pub(super) async fn nodes(cluster: &Cluster, output: Output) -> Result<(), Error
         };
         let overdue = view.overdue.as_ref().map(overdue_text).unwrap_or_default();
         format!(
-            "{}\n{}\ncluster {}, {} slots, fsync on {} of {}; seen by {}\nsupervisor: {supervisor}{formed}{overdue}",
-            members_table(&view),
+            "{}\n{}\ncluster {}, {} slots, fsync on {} of {}{protocol}; seen by {}\nsupervisor: {supervisor}{formed}{overdue}",
+            members_table(&view, Some(&versions)),
             reasons(&view),
             view.cluster,
             view.slots,
@@ -86,13 +89,13 @@ fn overdue_text(overdue: &Overdue) -> String {
     )
 }
 
-/// The members as a table.
-pub(super) fn members_table(view: &ClusterView) -> String {
+/// The members as a table, with their versions if these are given.
+pub(super) fn members_table(view: &ClusterView, versions: Option<&Versions>) -> String {
     let rows = view
         .members
         .iter()
         .map(|member| {
-            vec![
+            let mut row = vec![
                 member.id.to_string(),
                 if view.crash_looping.contains(&member.id) {
                     "crash-looping".into()
@@ -101,10 +104,15 @@ pub(super) fn members_table(view: &ClusterView) -> String {
                 },
                 member.client_addr.to_string(),
                 member.jobs.map_or_else(String::new, |jobs| jobs.to_string()),
-            ]
+            ];
+            if let Some(terms) = versions.and_then(|versions| versions.of(member.id)) {
+                row.extend([terms.protocols.to_string(), terms.program.clone()]);
+            }
+            row
         })
         .collect();
-    table(&["NODE", "STATE", "CLIENTS", "JOBS"], &[3], rows)
+    let head = ["NODE", "STATE", "CLIENTS", "JOBS", "PROTOCOL", "VERSION"];
+    table(if versions.is_some() { &head } else { &head[..4] }, &[3], rows)
 }
 
 /// The reasons why members take no roles, one per line.

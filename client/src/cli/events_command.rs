@@ -86,6 +86,15 @@ pub(super) async fn run(
                 format!("schema set {set} is in force")
             })
         }
+        EventsCommand::Upgrade { stream } => {
+            let job = stream::find(&cluster, &stream.stream).await?;
+            let (rules, set) = stream::upgrade(&cluster, job).await?;
+            let value = json!({ "stream": stream.stream, "rules": rules, "new_schema_set": set });
+            output.show(&value, |_| match set {
+                Some(set) => format!("new batches get rules {rules}, with schema set {set}"),
+                None => format!("the stream has rules {rules}, the newest that all nodes have"),
+            })
+        }
         EventsCommand::Metrics { mut wanted, region, date, source, output: name, stream } => {
             let job = stream::find(&cluster, &stream.stream).await?;
             let more = [("region", region), ("date", date)];

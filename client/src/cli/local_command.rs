@@ -2,14 +2,15 @@
 
 use std::path::Path;
 
+use cortado_protocol::version::Versions;
 use rustix::process::Signal;
 use serde_json::json;
 
 use super::args::{LocalCommand, NodeArguments, Reviver};
 use super::cluster_commands::members_table;
 use super::output::{self, Output};
-use crate::Error;
 use crate::local::{self, Folder, NodeFolder, Options, UpReport};
+use crate::{Cluster, Error};
 
 /// `profile` is the profile that clients use.
 pub(super) async fn run(
@@ -24,10 +25,10 @@ pub(super) async fn run(
             let revive = reviver == Reviver::Process;
             let options = Options { nodes, replicas, min_copies, timing, revive, allow_chaos };
             let report = local::up(&dir, &options).await?;
-            show_up(&report, output)
+            show_up(&report, output).await
         }
         LocalCommand::Add { dir, count } => {
-            show_up(&local::add(&dir.or(profile)?, count).await?, output)
+            show_up(&local::add(&dir.or(profile)?, count).await?, output).await
         }
         LocalCommand::Down { dir, wipe } => {
             let ended = local::down(&dir.or(profile)?, wipe)?;
@@ -79,15 +80,19 @@ fn open(arguments: &NodeArguments, profile: Option<&Path>) -> Result<(Folder, No
     Ok((folder, node))
 }
 
-fn show_up(report: &UpReport, output: Output) -> Result<(), Error> {
+async fn show_up(report: &UpReport, output: Output) -> Result<(), Error> {
+    let versions = match output.json {
+        true => Cluster::from_folder(&report.folder)?.view_with_versions().await?.1,
+        false => Versions::default(),
+    };
     let value = json!({
         "dir": report.folder,
         "started": report.started,
-        "cluster": cortado_report::Cluster::from(&report.view),
+        "cluster": cortado_report::Cluster::new(&report.view, &versions),
         "durability": report.durability,
     });
     output.show(&value, |_| {
-        format!("{}\n\n{}", members_table(&report.view), report.durability.sentence())
+        format!("{}\n\n{}", members_table(&report.view, None), report.durability.sentence())
     })?;
     if !output.json {
         let dir = output::quoted(&report.folder);

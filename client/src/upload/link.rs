@@ -55,8 +55,7 @@ async fn exchange(
     events: &mpsc::Sender<LinkEvent>,
 ) -> Result<(), NoAnswer> {
     let (mut writer, mut reader) = cluster.open(addr).await?;
-    let request = frame::encode(&ClientRequest::Upload(job), &[]);
-    writer.write(request).await.map_err(NoAnswer::new)?;
+    writer.write(ClientRequest::Upload(job).encode()).await.map_err(NoAnswer::new)?;
     let _ = events.send(LinkEvent::Up(node)).await;
 
     let owed = AtomicUsize::new(0);

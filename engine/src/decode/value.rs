@@ -2,8 +2,8 @@
 
 use crate::number::NumberError;
 
-/// Why a value can't be read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Why a value can't be read. Summaries store it, so variants are only appended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) enum ValueProblem {
     Empty,
     NotUtf8,

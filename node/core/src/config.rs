@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cortado_protocol::version::{Protocols, Terms};
 use cortado_protocol::{LogId, NodeId};
 
 use crate::memory::Budget;
@@ -17,6 +18,10 @@ pub struct Config {
     pub boot: u64,
     /// The id of this node's log.
     pub log: LogId,
+    /// Version and revision of the program, for people.
+    pub program: String,
+    /// The versions of the protocol that this node speaks. Its data folder admits no program that speaks less.
+    pub protocols: Protocols,
     /// Copies aimed at (R).
     pub replicas: u8,
     /// Copies needed before an acknowledgement (W).
@@ -38,6 +43,15 @@ pub struct Config {
     pub job_ttl: Duration,
     /// A planted fault that the simulator has to find. The daemon can't set it.
     pub planted: Option<PlantedBug>,
+}
+
+impl Config {
+    /// What this node tells its peers.
+    #[must_use]
+    pub fn terms(&self) -> Terms {
+        let Self { protocols, replicas, min_copies, .. } = *self;
+        Terms { program: self.program.clone(), protocols, replicas, min_copies }
+    }
 }
 
 /// Planted faults: each breaks one promise on purpose, and the simulator has to find it.
@@ -103,6 +117,8 @@ pub(crate) mod tests {
             upload_idle: Duration::from_secs(30),
             rereplicate_after: Duration::from_secs(60),
             memory: Budget::of(1 << 30, 1),
+            program: String::new(),
+            protocols: Protocols::ALL,
             job_ttl: Duration::from_secs(3600),
             planted: None,
         }

@@ -93,8 +93,6 @@ pub enum Effect {
 pub enum StateFile {
     /// One part of the jobs that are forgotten for good, with the proofs.
     Tombstones(u8),
-    /// All tombstones that an earlier version wrote. It is only read.
-    EarlierTombstones,
     /// What this node agreed to, and for how long jobs have shown no sign of life.
     Expiry,
     /// The roster.
@@ -108,6 +106,8 @@ pub enum StateFile {
     /// What earlier processes of this node died of, until it is in the jobs' logs. At the start the
     /// shell adds the end of the last process.
     Crashes,
+    /// The version of the protocol that is in force for good.
+    Protocol,
 }
 
 impl StateFile {
@@ -117,20 +117,21 @@ impl StateFile {
     /// All of them.
     pub fn all() -> impl Iterator<Item = Self> {
         let single = [
-            Self::EarlierTombstones,
             Self::Expiry,
             Self::Members,
             Self::Peers,
             Self::Retention,
             Self::Access,
             Self::Crashes,
+            Self::Protocol,
         ];
         (0..Self::PARTS).map(Self::Tombstones).chain(single)
     }
 
     /// The file with a job's tombstone. Jobs of the same four seconds share one, since they often expire
     /// together.
-    pub(crate) fn of_tombstone(job: JobId) -> Self {
+    #[must_use]
+    pub fn of_tombstone(job: JobId) -> Self {
         Self::Tombstones((job.unix_ms() / 4_096 % u64::from(Self::PARTS)) as u8)
     }
 
@@ -144,13 +145,13 @@ impl StateFile {
     pub fn name(self) -> String {
         let name = match self {
             Self::Tombstones(part) => return format!("tombstones-{part}"),
-            Self::EarlierTombstones => "tombstones",
             Self::Expiry => "expiry",
             Self::Members => "members",
             Self::Peers => "logs-of-peers",
             Self::Retention => "retention",
             Self::Access => "access",
             Self::Crashes => "crashes",
+            Self::Protocol => "protocol",
         };
         name.to_owned()
     }

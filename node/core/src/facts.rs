@@ -7,14 +7,15 @@ use std::time::Duration;
 
 use cortado_membership::ring;
 use cortado_protocol::access::Access;
-use cortado_protocol::client::TableCoverage;
+use cortado_protocol::client::{ClientError, ErrorKind, TableCoverage};
 use cortado_protocol::expiry::needed;
 use cortado_protocol::limits::BATCHES_PER_ANSWER;
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::Seal;
-use cortado_protocol::{Coverage, Edge, EntryKey, JobId, META_SLOT, NodeId, SlotSet};
+use cortado_protocol::{Coverage, Edge, EntryKey, JobId, META_SLOT, NodeId, Rules, SlotSet};
 
 use crate::absence::Absence;
+use crate::agreement::Agreement;
 use crate::config::Config;
 use crate::job::{BoundPlan, JobLog};
 use crate::jobs::Jobs;
@@ -45,6 +46,7 @@ pub(crate) struct Facts {
     /// Live members that some other live member does not reach with data, ordered by id.
     half_reached: Vec<NodeId>,
     pub(crate) roster: Roster,
+    pub(crate) agreement: Agreement,
     absence: Absence,
     /// Computed on demand.
     placements: RefCell<Placements>,
@@ -68,6 +70,7 @@ impl Facts {
             members: Members::alone(config.node),
             half_reached: Vec::new(),
             roster: Roster::default(),
+            agreement: Agreement::new(config.node, config.terms()),
             absence: Absence::default(),
             placements: RefCell::default(),
             peers: Peers::default(),
@@ -89,17 +92,50 @@ impl Facts {
         std::mem::replace(&mut self.members, members)
     }
 
-    /// These members; those that are not settled yet get no roles.
+    /// These members; those that are not settled yet get no roles, and misfits count as away.
     pub(crate) fn settled_of(&self, told: &Members) -> Members {
         let mut members = told.clone();
-        members.live.retain(|node| !self.roster.is_new(*node));
-        members.ill.retain(|node| !self.roster.is_new(*node));
+        let fits = |node: &NodeId| self.agreement.misfit(*node).is_none();
+        members.live.retain(|node| !self.roster.is_new(*node) && fits(node));
+        members.ill.retain(|node| !self.roster.is_new(*node) && fits(node));
+        members.reachable.retain(|node| *node == self.config.node || fits(node));
         let nobody = members.live.is_empty() && members.ill.is_empty();
         if nobody && told.live.contains(&self.config.node) {
             // Without any live member no node would answer clients.
             members.live.push(self.config.node);
         }
         members
+    }
+
+    /// The newest version of the protocol that all members have promised to speak, if each has been heard.
+    pub(crate) fn in_force(&self) -> Option<u32> {
+        let is_whole = self.roster.known().len() >= self.expected_members();
+        let promised = self.agreement.promised_by(self.roster.known()).filter(|_| is_whole);
+        promised.max(self.agreement.fixed())
+    }
+
+    /// The newest version of the protocol whose messages and records may be used.
+    pub(crate) fn protocol(&self) -> u32 {
+        self.in_force().unwrap_or(self.config.protocols.oldest)
+    }
+
+    /// Checks whether a new job or schema set may have these rules.
+    ///
+    /// # Errors
+    /// If not every member is known to have them.
+    pub(crate) fn admits(&self, rules: Rules) -> Result<(), ClientError> {
+        let newest = Rules::of_protocol(self.protocol());
+        if (Rules::V1..=newest).contains(&rules) {
+            return Ok(());
+        }
+        // The node that told the client may have heard of the last promise a moment earlier.
+        let may_come = rules > newest && rules <= Rules::of_protocol(self.config.protocols.newest);
+        let kind = if may_come { ErrorKind::Unavailable } else { ErrorKind::BadInput };
+        let message = format!(
+            "rules {rules} are not in force: all members have rules {} to {newest}; see `cortado nodes`",
+            Rules::V1
+        );
+        Err(ClientError::new(kind, message))
     }
 
     /// The owners of a job's slots.
@@ -253,13 +289,15 @@ impl Facts {
         self.began.is_none_or(|began| self.now < began + JOIN) && self.misses_too_many()
     }
 
-    /// Whether as many members live as an acknowledgement needs.
+    /// Whether as many members live as an acknowledgement needs, and this node may count them.
     ///
     /// # Errors
-    /// A sentence that says how many are missing.
+    /// A sentence that says what is missing.
     pub(crate) fn replicas_suffice(&self) -> Result<(), String> {
         let (live, needed) = (self.members.live.len(), usize::from(self.config.min_copies));
-        if live < needed {
+        if let Some(why) = self.agreement.misfit(self.config.node) {
+            Err(format!("{} takes no roles: {why}", self.config.node))
+        } else if live < needed {
             Err(format!("waiting for replicas: {live} of {needed}"))
         } else if self.would_acknowledge_unseen() {
             Err("this node has joined or returned, and waits for an older member".to_owned())

@@ -7,6 +7,7 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::peer::{Hello, PeerMessage};
 use cortado_protocol::rights::Caller;
+use cortado_protocol::version::Terms;
 use cortado_protocol::{JobId, NodeId};
 
 use crate::placement::Members;
@@ -20,6 +21,9 @@ pub enum Input {
     Tick,
     /// The membership changed.
     Members(Members),
+    /// A peer has greeted this node with these terms, or without any. It comes before [`Input::LinkUp`] and
+    /// [`Input::Inbound`]; without terms neither follows.
+    Terms(NodeId, Option<Terms>),
     /// The link this node dialled is ready, with the peer's hello.
     LinkUp(Hello),
     /// The link this node dialled broke.
@@ -45,6 +49,17 @@ pub enum Input {
         message: PeerMessage,
         /// Its tail.
         tail: Bytes,
+    },
+    /// A message of a kind that this program does not know arrived on a connection that was welcomed.
+    Unknown {
+        /// The connection.
+        conn: u64,
+        /// The node of its certificate.
+        from: NodeId,
+        /// The message's number.
+        seq: u64,
+        /// The head of its frame.
+        head: Bytes,
     },
     /// A connection that a peer had dialled is gone.
     InboundClosed(u64),

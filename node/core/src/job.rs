@@ -11,7 +11,9 @@ use cortado_protocol::entry::Entry;
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobEntry, JobSpec, Manifest, TableFiles};
 use cortado_protocol::stream::Floors;
-use cortado_protocol::{Coverage, Edge, EntryKey, JobId, META_SLOT, content_hash, frame, limits};
+use cortado_protocol::{
+    Coverage, Edge, EntryKey, JobId, META_SLOT, Rules, content_hash, frame, limits,
+};
 use cortado_stream::StreamPlan;
 
 use crate::blame::Blame;
@@ -71,6 +73,12 @@ impl BoundPlan {
         Ok(Self { spec, plan, stream: None, layouts, bytes })
     }
 
+    /// The same for a job with these rules.
+    #[must_use]
+    pub fn under(self, rules: Rules) -> Self {
+        Self { plan: self.plan.under(rules), ..self }
+    }
+
     fn of_stream(spec: JobSpec) -> Result<Self, ClientError> {
         let bad = |message: String| ClientError::new(ErrorKind::BadInput, message);
         let stream =
@@ -113,7 +121,7 @@ pub(crate) fn job_entry(entry: &Entry) -> Option<JobEntry> {
     }
     let bytes = entry.delta(META_SLOT)?;
     let decoded: JobEntry = frame::from_postcard(&bytes).ok()?;
-    if matches!(&decoded, JobEntry::Spec(spec) if !has_slots(spec)) {
+    if matches!(&decoded, JobEntry::Spec(spec) | JobEntry::SpecUnder(_, spec) if !has_slots(spec)) {
         return None;
     }
     (decoded.number() == entry.head.key.number).then_some(decoded)
@@ -168,6 +176,7 @@ pub(crate) struct Brief {
     names: Box<str>,
     plan_name_at: usize,
     pub(crate) slots: u8,
+    pub(crate) rules: Rules,
     is_stream: bool,
     tables: Packed<Vec<(String, u64)>>,
     /// Content hash of the encoded specification.
@@ -175,7 +184,7 @@ pub(crate) struct Brief {
 }
 
 impl Brief {
-    fn new(spec: &JobSpec) -> Self {
+    fn new(spec: &JobSpec, rules: Rules) -> Self {
         let bytes = |table: &TableFiles| table.files.iter().map(|file| file.bytes).sum();
         let tables = spec.tables.iter().map(|table| (table.name.clone(), bytes(table)));
         let names = [&*spec.owner, &spec.plan_name].concat().into();
@@ -183,7 +192,7 @@ impl Brief {
         // Only a stream has no tables.
         let is_stream = spec.tables.is_empty();
         let plan_name_at = spec.owner.len();
-        Self { names, plan_name_at, slots, is_stream, tables, hash: hash_of(spec) }
+        Self { names, plan_name_at, slots, rules, is_stream, tables, hash: hash_of(spec) }
     }
 
     /// Who submitted it.
@@ -277,9 +286,9 @@ impl JobLog {
 
     /// Compiles the plan, if there is one to compile.
     pub(crate) fn compile(&mut self, job: JobId) {
-        let Some(spec) = self.uncompiled.take() else { return };
+        let (Some(spec), Some(brief)) = (self.uncompiled.take(), &self.brief) else { return };
         match BoundPlan::new(*spec) {
-            Ok(bound) => self.plan = Some(Arc::new(bound)),
+            Ok(bound) => self.plan = Some(Arc::new(bound.under(brief.rules))),
             // It was compiled before it was accepted; a node of another version may differ.
             Err(error) => tracing::error!(%job, %error, "can't read an accepted plan"),
         }
@@ -289,18 +298,14 @@ impl JobLog {
     /// compiles the plan.
     pub(crate) fn apply(&mut self, entry: JobEntry, wall_ms: u64) {
         match entry {
-            JobEntry::Spec(_) if self.brief.is_some() => {}
-            JobEntry::Spec(spec) => {
-                self.ends.expect(spec.tables.len());
-                self.submitted_ms = wall_ms;
-                self.brief = Some(Box::new(Brief::new(&spec)));
-                self.uncompiled = (!self.is_done()).then(|| Box::new(spec));
-            }
+            JobEntry::Spec(spec) => self.specify(spec, Rules::V1, wall_ms),
+            JobEntry::SpecUnder(rules, spec) => self.specify(spec, rules, wall_ms),
             JobEntry::Cancel => self.cancelled = true,
             JobEntry::Crash(crash) => self.blame.get_or_insert_default().add(crash),
             JobEntry::Stop => self.stream_mut().stopping = true,
-            JobEntry::Schemas { set, files } => {
-                self.stream_mut().schemas.entry(set).or_insert(files);
+            JobEntry::Schemas { set, files } => self.stream_mut().add_set(set, files, Rules::V1),
+            JobEntry::SchemasUnder { rules, set, files } => {
+                self.stream_mut().add_set(set, files, rules)
             }
             JobEntry::Publisher(publisher) => {
                 self.stream_mut().publishers.entry(publisher.edge()).or_insert(publisher);
@@ -321,6 +326,15 @@ impl JobLog {
                     self.ends.declare(table, batches);
                 }
             }
+        }
+    }
+
+    fn specify(&mut self, spec: JobSpec, rules: Rules, wall_ms: u64) {
+        if self.brief.is_none() {
+            self.ends.expect(spec.tables.len());
+            self.submitted_ms = wall_ms;
+            self.brief = Some(Box::new(Brief::new(&spec, rules)));
+            self.uncompiled = (!self.is_done()).then(|| Box::new(spec));
         }
     }
 

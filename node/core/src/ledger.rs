@@ -17,7 +17,7 @@ use crate::defragment::Defragmenter;
 use crate::effect::Effect;
 use crate::job::job_entry;
 use crate::outbox::Outbox;
-use crate::record::{Group, Located, MovedRecord, RecordRef};
+use crate::record::{Group, Located, MovedRecord, RecordRef, head_len};
 
 pub(crate) mod index;
 
@@ -512,9 +512,7 @@ impl Ledger {
 /// Appends an entry to the log; returns the ticket of the answer.
 fn log(out: &mut Outbox, key: &EntryKey, reserved: bool, bytes: Bytes) -> u64 {
     let (ticket, group) = (out.fresh_id(), Group::of(key));
-    // The next start needs the whole content of a job's own entries.
-    let all = key.edge == Edge::JOB;
-    let head = if all { bytes.len() } else { Entry::head_len(&bytes) };
+    let head = head_len(key, &bytes);
     out.effect(Effect::Append { ticket, group, reserved, bytes, head });
     ticket
 }

@@ -42,6 +42,7 @@
 //! | `absence` | the members that are expected back soon, so that their copies are not made anew |
 //! | `reach` | the members that are passed over, because no data link to them works |
 //! | `roster` | all members of the cluster, whether they answer or not |
+//! | `agreement` | the version of the protocol that is in force, and the members whose version, R or W does not fit |
 //! | `peers` | the identities of the peers, and the links that are up |
 //!
 //! The order in which components get an *event* matters where one needs what another one has done. Each row
@@ -57,6 +58,7 @@
 
 mod absence;
 mod admission;
+mod agreement;
 mod answers;
 mod blame;
 mod completion;
@@ -117,5 +119,6 @@ pub use input::Input;
 pub use job::BoundPlan;
 pub use memory::Budget;
 pub use placement::Members;
-pub use record::{Group, Located, MovedRecord, RecordRef};
+pub use record::{ENTRY_RECORD, Group, Located, MovedRecord, RecordRef, head_len};
 pub use router::Core;
+pub use stream_log::{StoredSet, StoredSets};

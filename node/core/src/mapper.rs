@@ -14,7 +14,9 @@ use cortado_protocol::job::{BatchHeader, JobSpec};
 use cortado_protocol::peer::{Admission, PeerMessage};
 use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::stream::SchemaFile;
-use cortado_protocol::{Edge, EntryKey, JobId, META_SLOT, SlotSet, client_key, frame, limits};
+use cortado_protocol::{
+    Edge, EntryKey, JobId, META_SLOT, Rules, SlotSet, client_key, frame, limits,
+};
 use cortado_stream::SchemaSet;
 
 use crate::facts::Facts;
@@ -154,22 +156,9 @@ impl Mapper {
                 state.queued = Some(position);
                 state.running = false;
             }
-            Admission::Running => {
-                let Ok((spec, schemas)) = frame::from_postcard::<(JobSpec, Sets)>(tail) else {
-                    return tracing::warn!(%job, "the coordinator sent no specification");
-                };
-                let known = state.known.take();
-                let plan = known.as_ref().map(|known| Arc::clone(&known.plan)).or(compiled);
-                let plan = plan.map_or_else(|| BoundPlan::new(spec).map(Arc::new), Ok);
-                match plan {
-                    Ok(plan) => {
-                        let before = known.map(|known| known.schemas).unwrap_or_default();
-                        state.known = Some(Known::new(plan, before, schemas));
-                    }
-                    Err(error) => state.ended = Some(error),
-                }
-                state.running = true;
-                state.queued = None;
+            Admission::Running => state.runs(job, compiled, tail, (Rules::V1, &[])),
+            Admission::RunningUnder { job: rules, sets } => {
+                state.runs(job, compiled, tail, (rules, &sets));
             }
         }
         state.told_at = facts.now;
@@ -238,16 +227,49 @@ impl Mapper {
     }
 }
 
+impl MapperJob {
+    /// The job takes batches. `tail` has its specification and schema sets; `of_sets` has the rules of those
+    /// sets that do not have [`Rules::V1`].
+    fn runs(
+        &mut self,
+        job: JobId,
+        compiled: Option<Arc<BoundPlan>>,
+        tail: &[u8],
+        (rules, of_sets): (Rules, &[(u32, Rules)]),
+    ) {
+        let Ok((spec, schemas)) = frame::from_postcard::<(JobSpec, Sets)>(tail) else {
+            return tracing::warn!(%job, "the coordinator sent no specification");
+        };
+        let known = self.known.take();
+        let plan = known.as_ref().map(|known| Arc::clone(&known.plan)).or(compiled);
+        let bind = || BoundPlan::new(spec).map(|plan| Arc::new(plan.under(rules)));
+        match plan.map_or_else(bind, Ok) {
+            Ok(plan) => {
+                let before = known.map(|known| known.schemas).unwrap_or_default();
+                self.known = Some(Known::new(plan, before, (schemas, of_sets)));
+            }
+            Err(error) => self.ended = Some(error),
+        }
+        self.running = true;
+        self.queued = None;
+    }
+}
+
 impl Known {
     /// Takes in the coordinator's answer. Schema sets that are compiled already are kept.
-    fn new(plan: Arc<BoundPlan>, mut schemas: BTreeMap<u32, Arc<SchemaSet>>, told: Sets) -> Self {
+    fn new(
+        plan: Arc<BoundPlan>,
+        mut schemas: BTreeMap<u32, Arc<SchemaSet>>,
+        (told, of_sets): (Sets, &[(u32, Rules)]),
+    ) -> Self {
         let Some(stream) = &plan.stream else { return Self { plan, schemas } };
         for (set, files) in told {
             if schemas.contains_key(&set) {
                 continue;
             }
+            let rules = of_sets.iter().find(|(of, _)| *of == set).map_or(Rules::V1, |of| of.1);
             match SchemaSet::compile(stream, &files) {
-                Ok(compiled) => drop(schemas.insert(set, Arc::new(compiled))),
+                Ok(compiled) => drop(schemas.insert(set, Arc::new(compiled.under(rules)))),
                 // The schema set was compiled before it was put in force, but a node of another
                 // version may differ.
                 Err(error) => tracing::error!(set, %error, "can't read an accepted schema set"),

@@ -2,8 +2,18 @@
 
 use bytes::Bytes;
 pub use cortado_protocol::RecordRef;
+use cortado_protocol::entry::Entry;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::{Edge, EntryKey, JobId, SlotSet, wide_hash};
+
+/// Kind of the log's records that hold entries.
+pub const ENTRY_RECORD: u8 = 1;
+
+/// How many bytes of an encoded entry a start needs: the head, or all of an entry of a job's log.
+#[must_use]
+pub fn head_len(key: &EntryKey, bytes: &[u8]) -> usize {
+    if key.edge == Edge::JOB { bytes.len() } else { Entry::head_len(bytes) }
+}
 
 /// An entry, its place in this node's log, and the slots for which it is read. The record may
 /// contain other slots; another record is used for those.

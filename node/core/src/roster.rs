@@ -62,9 +62,7 @@ impl Roster {
     /// # Errors
     /// If it is not a roster.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, frame::FrameError> {
-        // Files of earlier versions end before `settled`: it is empty there.
-        let earlier = || frame::from_postcard(&[bytes, &[0]].concat());
-        let mut roster: Self = frame::from_postcard(bytes).or_else(|_| earlier())?;
+        let mut roster: Self = frame::from_postcard(bytes)?;
         roster.on_disk = roster.generations();
         Ok(roster)
     }
@@ -390,14 +388,12 @@ mod tests {
     }
 
     #[test]
-    fn a_roster_is_read_as_it_was_written_and_so_is_one_of_an_earlier_version() {
+    fn a_roster_is_read_as_it_was_written() {
         let mut roster = of_three();
         roster.depart(node("c"), 1);
         let bytes = frame::to_postcard(&roster);
-        assert_eq!(Roster::decode(&bytes).unwrap(), roster_on_disk(roster.clone()));
-        let without_settled = &bytes[..bytes.len() - 1];
-        assert_eq!(Roster::decode(without_settled).unwrap(), roster_on_disk(roster));
-        assert!(Roster::decode(&bytes[..bytes.len() - 2]).is_err());
+        assert_eq!(Roster::decode(&bytes).unwrap(), roster_on_disk(roster));
+        assert!(Roster::decode(&bytes[..bytes.len() - 1]).is_err());
     }
 
     fn roster_on_disk(mut roster: Roster) -> Roster {

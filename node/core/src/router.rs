@@ -55,6 +55,7 @@ mod retiring;
 mod streams;
 #[cfg(test)]
 mod tests;
+mod versions;
 mod work;
 
 use restoring::Restoring;
@@ -161,6 +162,7 @@ impl Core {
         match input {
             Input::Tick => self.tick(),
             Input::Members(members) => self.on_members(members),
+            Input::Terms(peer, terms) => self.on_terms(peer, terms),
             Input::LinkUp(hello) => self.on_link_up(&hello),
             Input::LinkDown { peer, refused } => {
                 self.facts.peers.set_linked(peer, false);
@@ -175,7 +177,13 @@ impl Core {
             Input::Inbound(conn, hello) => self.on_inbound(conn, hello),
             Input::Message { conn, from, seq, message, tail } => {
                 if self.links.expects(conn, from, seq) {
-                    self.on_message(from, message, tail);
+                    self.on_link_message((from, seq), message, tail);
+                }
+                self.out.effect(Effect::Ack(conn, self.links.expected(from)));
+            }
+            Input::Unknown { conn, from, seq, head } => {
+                if self.links.expects(conn, from, seq) {
+                    self.answer_unknown(from, head);
                 }
                 self.out.effect(Effect::Ack(conn, self.links.expected(from)));
             }
@@ -216,7 +224,7 @@ impl Core {
             return self.out.reply(ticket, ClientResponse::Error(refused), Bytes::new());
         }
         let response = match asked.request {
-            ClientRequest::Cluster => ClientResponse::Cluster(self.cluster_view()),
+            ClientRequest::Cluster => return self.show_cluster(ticket),
             ClientRequest::Ring => ClientResponse::Ring(self.ring_view()),
             ClientRequest::Forget(node) => return self.forget_member(ticket, node),
             ClientRequest::Access(request) => return self.on_access_request(ticket, request),
@@ -236,6 +244,7 @@ impl Core {
     fn tick(&mut self) {
         self.facts.ledger.measure(self.facts.now);
         self.look_at_links();
+        self.tick_protocol();
         self.tick_replicator();
         self.mapper.tick(&self.facts, &mut self.out);
         self.forwarding.tick(&self.facts, &mut self.out);

@@ -1,9 +1,30 @@
 //! A stream's own entries: its publishers, its schema sets, and whether it is to end.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
 
-use cortado_protocol::Edge;
 use cortado_protocol::stream::{Floors, Publisher, SchemaFile, Seal};
+use cortado_protocol::{Edge, Rules};
+use cortado_stream::SchemaSet;
+
+/// The schema sets of a stream, by number.
+pub type StoredSets = BTreeMap<u32, Arc<StoredSet>>;
+
+/// A schema set, as the job log has it.
+#[derive(Debug)]
+pub struct StoredSet {
+    pub(crate) files: Vec<SchemaFile>,
+    pub(crate) rules: Rules,
+    compiled: OnceLock<SchemaSet>,
+}
+
+impl StoredSet {
+    /// The set that explains dead letters. The first task that needs it compiles it.
+    pub(crate) fn compiled(&self) -> &SchemaSet {
+        // Without its schemas a letter still says which one the event does not fit.
+        self.compiled.get_or_init(|| SchemaSet::of(&self.files).unwrap_or_default())
+    }
+}
 
 /// See the module's description.
 #[derive(Clone, Debug, Default)]
@@ -15,10 +36,16 @@ pub(crate) struct StreamLog {
     /// Which batches count of publishers that were sealed.
     pub(crate) seals: BTreeMap<Edge, Seal>,
     /// The schema sets.
-    pub(crate) schemas: BTreeMap<u32, Vec<SchemaFile>>,
+    pub(crate) schemas: StoredSets,
 }
 
 impl StreamLog {
+    /// Adds a schema set, unless its number is taken.
+    pub(crate) fn add_set(&mut self, set: u32, files: Vec<SchemaFile>, rules: Rules) {
+        let stored = || Arc::new(StoredSet { files, rules, compiled: OnceLock::new() });
+        self.schemas.entry(set).or_insert_with(stored);
+    }
+
     /// The newest schema set.
     pub(crate) fn newest_set(&self) -> Option<u32> {
         self.schemas.last_key_value().map(|(set, _)| *set)

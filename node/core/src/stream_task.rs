@@ -9,14 +9,15 @@ use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::stream::{Cursor, Place, Row};
 use cortado_protocol::{Coverage, Edge, EntryKey, META_SLOT, Slot, SlotSet, frame};
 use cortado_stream::{
-    Checkpoint, Cut, DeadLetter, Fresh, IdIndex, Known, LateBatch, LateEvents, Made, OutputBatch,
-    OutputRow, PublishedWindow, Reason, StreamPlan, Summary, Touch, Wanted, WindowCount,
-    WindowFold, late_rows, publish, stored_events,
+    Checkpoint, Cut, DeadLetter, DeadLetters, Fresh, IdIndex, Known, LateBatch, LateEvents, Made,
+    OutputBatch, OutputRow, PublishedWindow, Reason, StreamPlan, Summary, Touch, Wanted,
+    WindowCount, WindowFold, late_rows, publish, stored_events,
 };
 
 use crate::job::BoundPlan;
 use crate::reading::{Records, Stop, for_each};
 use crate::record::Located;
+use crate::stream_log::{StoredSet, StoredSets};
 
 /// Number of unpublished dead letters beyond which no more summaries are read.
 pub(crate) const DEAD_LETTERS: u64 = 1_000;
@@ -58,6 +59,8 @@ pub enum StreamTask {
         located: Located,
         /// Its line in the batch.
         position: u32,
+        /// The stream's schema sets.
+        sets: StoredSets,
     },
     /// Read a row, for a client or to deliver it again.
     Row {
@@ -81,6 +84,8 @@ pub struct Making {
     pub parts: Vec<(Slot, Bytes)>,
     /// The batches with dead letters that are included for the first time.
     pub fresh: Vec<Located>,
+    /// The stream's schema sets, which explain these dead letters.
+    pub sets: StoredSets,
     /// What else the coordinator knows.
     pub known: Known,
 }
@@ -134,9 +139,9 @@ pub enum StreamOutput {
 /// Dead letters by class of their reasons.
 pub(crate) type Reasons = BTreeMap<Reason, u64>;
 
-fn reasons_of(dead: &[DeadLetter]) -> Reasons {
+fn reasons_of(dead: &DeadLetters) -> Reasons {
     let mut reasons = Reasons::new();
-    dead.iter().for_each(|letter| *reasons.entry(Reason::of(letter)).or_default() += 1);
+    Reason::of(dead).into_iter().for_each(|reason| *reasons.entry(reason).or_default() += 1);
     reasons
 }
 
@@ -377,8 +382,8 @@ pub(crate) fn execute(task: StreamTask, records: &dyn Records) -> Result<StreamO
         StreamTask::Summaries(wanted) => summaries(&wanted, records),
         StreamTask::Published(wanted) => published(&wanted, records),
         StreamTask::Publish(making) => {
-            let Making { plan, cut, wanted, parts, fresh, known } = &*making;
-            let fresh = read_fresh(fresh, records)?;
+            let Making { plan, cut, wanted, parts, fresh, sets, known } = &*making;
+            let fresh = read_fresh(fresh, sets, records)?;
             match publish(plan, cut, wanted, parts, (&fresh, known)) {
                 Ok(Made::Batch(batch)) => fits(batch),
                 Ok(Made::Touched(touches)) => Ok(StreamOutput::Touched(touches, making)),
@@ -387,7 +392,7 @@ pub(crate) fn execute(task: StreamTask, records: &dyn Records) -> Result<StreamO
         }
         StreamTask::Late(telling) => late(*telling),
         StreamTask::Cut(located) => cut(located, records),
-        StreamTask::Dead { located, position } => dead(located, position, records),
+        StreamTask::Dead { located, position, sets } => dead((located, position), &sets, records),
         StreamTask::Row { located, row } => row_at(located, row, records),
         StreamTask::Rows { output, after, gone, entries, all, ends } => {
             rows(&output, (after, gone), (&entries, all, ends.as_deref()), records)
@@ -417,15 +422,29 @@ fn fits(batch: OutputBatch) -> Result<StreamOutput, Stop> {
     Ok(StreamOutput::Output(batch))
 }
 
-fn read_fresh(fresh: &[Located], records: &dyn Records) -> Result<Vec<Fresh>, Stop> {
+fn read_fresh(
+    fresh: &[Located],
+    sets: &StoredSets,
+    records: &dyn Records,
+) -> Result<Vec<Fresh>, Stop> {
     let mut all = Vec::with_capacity(fresh.len());
     for_each(fresh, records, |entry, _| {
-        let summary = summary_of(&entry.delta(META_SLOT).unwrap_or_default())?;
-        let key = entry.head.key;
-        all.push(Fresh { edge: key.edge, number: key.number, summary });
+        let Summary { header, dead, .. } = summary_of(&entry.delta(META_SLOT).unwrap_or_default())?;
+        let (key, dead) = (entry.head.key, explained(dead, sets.get(&header.schema_set))?);
+        all.push(Fresh { edge: key.edge, number: key.number, header, dead });
         Ok(())
     })?;
     Ok(all)
+}
+
+/// Dead letters with sentences. A node may hold a batch a moment before the schema set that the batch names;
+/// then the task is repeated, so that all nodes say the same.
+fn explained(dead: DeadLetters, set: Option<&Arc<StoredSet>>) -> Result<Vec<DeadLetter>, Stop> {
+    match (dead, set) {
+        (DeadLetters::Explained(letters), _) => Ok(letters),
+        (coded, Some(set)) => Ok(coded.explain(set.compiled())),
+        (_, None) => Err(Stop::Unreadable(Vec::new())),
+    }
 }
 
 fn summary_of(delta: &[u8]) -> Result<Summary, Stop> {
@@ -438,7 +457,7 @@ fn summaries(wanted: &[Located], records: &dyn Records) -> Result<StreamOutput, 
     for located in wanted {
         for_each([located], records, |entry, _| {
             let summary = summary_of(&entry.delta(META_SLOT).unwrap_or_default())?;
-            dead += summary.dead.len() as u64;
+            dead += summary.dead.count() as u64;
             let key = entry.head.key;
             all.push(Brief {
                 edge: key.edge,
@@ -447,7 +466,7 @@ fn summaries(wanted: &[Located], records: &dyn Records) -> Result<StreamOutput, 
                 sent_at_ms: summary.header.sent_at_ms,
                 last: summary.header.last,
                 received: u64::from(summary.received),
-                dead: summary.dead.len() as u64,
+                dead: summary.dead.count() as u64,
                 bytes: u64::from(summary.bytes),
                 reasons: reasons_of(&summary.dead),
                 windows: summary.windows,
@@ -486,11 +505,15 @@ fn cut(located: Located, records: &dyn Records) -> Result<StreamOutput, Stop> {
     Ok(StreamOutput::Cut(found))
 }
 
-fn dead(located: Located, position: u32, records: &dyn Records) -> Result<StreamOutput, Stop> {
+fn dead(
+    (located, position): (Located, u32),
+    sets: &StoredSets,
+    records: &dyn Records,
+) -> Result<StreamOutput, Stop> {
     let mut found = None;
     for_each([&located], records, |entry, _| {
         let summary = summary_of(&entry.delta(META_SLOT).unwrap_or_default())?;
-        found = summary.dead.into_iter().find(|letter| letter.position == position);
+        found = explained(summary.dead.at(position), sets.get(&summary.header.schema_set))?.pop();
         Ok(())
     })?;
     Ok(StreamOutput::Dead(found))

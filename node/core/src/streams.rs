@@ -601,7 +601,8 @@ impl Stream {
         }
         let Round { cut, wanted, known, .. } = round;
         let plan = Arc::clone(&self.plan);
-        self.make(out, job, Box::new(Making { plan, cut, wanted, parts, fresh, known }));
+        let sets = facts.jobs.get(job).map(|log| log.stream().schemas.clone()).unwrap_or_default();
+        self.make(out, job, Box::new(Making { plan, cut, wanted, parts, fresh, sets, known }));
         Next::Nothing
     }
 

@@ -4,6 +4,7 @@
 use cortado_protocol::client::{
     ClientError, ClusterView, ErrorKind, MemberState, Overdue, RingView,
 };
+use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, META_SLOT, NodeId, Slot};
 
 use crate::expiry::{self, Works};
@@ -23,6 +24,10 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>) -> ClusterView {
         if member.state == MemberState::Alive && !serves && !by.is_empty() {
             member.state = MemberState::Ill;
             member.reason = Some(format!("{} can not reach its data port", names_of(&by)));
+        }
+        if let Some(why) = facts.agreement.misfit(member.id) {
+            member.state = MemberState::Ill;
+            member.reason = Some(format!("does not fit, and takes no roles: {why}"));
         }
         if member.state == MemberState::Alive && facts.roster.is_new(member.id) {
             let needed = config.min_copies;
@@ -46,6 +51,13 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>) -> ClusterView {
         crash_looping: Vec::new(),
         overdue,
     }
+}
+
+/// The version in force, and the terms of the members.
+pub(crate) fn versions(facts: &Facts) -> Versions {
+    let terms = |node: &NodeId| Some((*node, facts.agreement.terms(*node)?.clone()));
+    let members = facts.told.known.iter().filter_map(terms).collect();
+    Versions { in_force: facts.in_force(), members }
 }
 
 /// The owners of each slot; `moves` are the entries still to be moved, by job and owner.

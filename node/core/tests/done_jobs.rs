@@ -14,6 +14,7 @@ use cortado_protocol::job::{
     FileSpec, JobEntry, JobSpec, Manifest, ResultFile, TableFiles, TableTotal,
 };
 use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
+use cortado_protocol::version::Protocols;
 use cortado_protocol::{
     Edge, EntryKey, JobId, LogId, META_SLOT, NodeId, PROTOCOL_VERSION, Slot, SlotSet, frame,
 };
@@ -49,6 +50,8 @@ fn config() -> Config {
         upload_idle: Duration::from_secs(30),
         rereplicate_after: Duration::from_secs(60),
         memory: Budget::of(1 << 30, 1),
+        program: String::new(),
+        protocols: Protocols::ALL,
         job_ttl: Duration::from_secs(86_400),
         planted: None,
     }

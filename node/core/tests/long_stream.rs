@@ -15,6 +15,7 @@ use cortado_protocol::client::{BatchOutcome, ClientRequest, ClientResponse};
 use cortado_protocol::job::{BatchHeader, JobSpec};
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stream::{Publisher, StreamHeader, StreamRequest, StreamResponse};
+use cortado_protocol::version::Protocols;
 use cortado_protocol::{JobId, LogId, content_hash};
 use cortado_stream::{EVENTS, time_text};
 use peak_alloc::PeakAlloc;
@@ -86,6 +87,8 @@ impl Node {
             upload_idle: Duration::from_secs(30),
             rereplicate_after: Duration::from_secs(60),
             memory: Budget::of(1 << 30, 1),
+            program: String::new(),
+            protocols: Protocols::ALL,
             job_ttl: Duration::from_secs(86_400),
             planted: None,
         };

@@ -16,16 +16,13 @@ pub enum OpenError {
         source: io::Error,
     },
     /// The log was written by another version of this program.
-    #[error(
-        "log segment {segment} has format version {found}; this program reads {supported}: fetch the \
-         results with the version that wrote it, or start with an empty data folder"
-    )]
+    #[error("log segment {segment} has format version {found}; this program writes {supported}")]
     Version {
         /// The segment's number.
         segment: u32,
         /// Its version.
         found: u32,
-        /// The version this program reads and writes.
+        /// The version that this program writes.
         supported: u32,
     },
 }

@@ -19,15 +19,16 @@
 //! place (a misdirected write, a file of another log, a record inside a payload) is not valid here.
 //! The header has its own checksum, so a damaged length is never followed.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 pub use cortado_protocol::RecordRef;
 use crc32fast::Hasher;
 
-/// Version of this format and of the records' content; every segment contains it. 2: a specification writes
-/// each header once; 4: records have a head, sealed segments a footer, manifests totals; 5: output batches
-/// of streams have checkpoints; 6: they contain what their coordinator had read, and what was delivered.
-pub(crate) const FORMAT_VERSION: u32 = 9;
+/// Version of this framing; every segment contains it. It says nothing about payloads.
+pub const FORMAT_VERSION: u32 = 10;
+/// The versions that are read in place. 9 has the layout of 10. Its programs do not check the versions of
+/// payloads and state files, so a folder that has those needs a segment that keeps these programs out.
+pub const READ_VERSIONS: RangeInclusive<u32> = 9..=FORMAT_VERSION;
 /// Largest payload of one record in bytes: a peer frame (16 MiB) and some slack.
 pub const PAYLOAD_BYTES: usize = (16 << 20) + (64 << 10);
 /// Head length that stands for the whole payload.
@@ -194,22 +195,24 @@ impl SegmentHeader {
         bytes
     }
 
-    /// Magic, version and checksum keep their places in every version, so that another version can
-    /// be distinguished from damage.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, BadHeader> {
-        let bytes = bytes.get(..SEGMENT_HEADER_BYTES).ok_or(BadHeader::Damaged)?;
-        if bytes[..8] != SEGMENT_MAGIC || u32_at(bytes, 12) != segment_crc(bytes) {
-            return Err(BadHeader::Damaged);
-        }
-        match u32_at(bytes, 8) {
-            FORMAT_VERSION if u64_at(bytes, 40) > HIGHEST_SEQUENCE => Err(BadHeader::Damaged),
-            FORMAT_VERSION => Ok(Self {
+        match Self::version(bytes).ok_or(BadHeader::Damaged)? {
+            other if !READ_VERSIONS.contains(&other) => Err(BadHeader::Version(other)),
+            _ if u64_at(bytes, 40) > HIGHEST_SEQUENCE => Err(BadHeader::Damaged),
+            _ => Ok(Self {
                 log_id: u128_at(bytes, 16),
                 segment: u32_at(bytes, 32),
                 first_sequence: u64_at(bytes, 40),
             }),
-            other => Err(BadHeader::Version(other)),
         }
+    }
+
+    /// The version in a header, unless the header is damaged. Magic, version and checksum keep their places
+    /// in every version, so that another version can be distinguished from damage.
+    pub(crate) fn version(bytes: &[u8]) -> Option<u32> {
+        let bytes = bytes.get(..SEGMENT_HEADER_BYTES)?;
+        let is_whole = bytes[..8] == SEGMENT_MAGIC && u32_at(bytes, 12) == segment_crc(bytes);
+        is_whole.then(|| u32_at(bytes, 8))
     }
 }
 

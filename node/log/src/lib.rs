@@ -54,6 +54,7 @@ mod schedule;
 mod segments;
 mod state;
 mod storage;
+mod survey;
 #[cfg(test)]
 mod tests;
 
@@ -61,11 +62,12 @@ pub use collect::{Collected, Moved};
 pub use commit::{Busy, Committed, Committer, Meter, SYNC_CLASSES};
 pub use error::{AppendError, OpenError, ReadError, StateError, SyncError};
 pub use file::{FileStorage, LockError};
-pub use format::{PAYLOAD_BYTES, RecordMeta, RecordRef, file_range};
+pub use format::{FORMAT_VERSION, PAYLOAD_BYTES, READ_VERSIONS, RecordMeta, RecordRef, file_range};
 pub use log::{Log, LogConfig};
 pub use mem::{Fate, MemStorage, Unsynced};
 pub use queue::{Append, CommitQueue, QueueClosed};
 pub use reader::LogReader;
 pub use report::{Damage, Recovery, Report};
 pub use state::StateFiles;
-pub use storage::Storage;
+pub use storage::{Storage, read_full};
+pub use survey::{SegmentFile, survey};

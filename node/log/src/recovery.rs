@@ -17,15 +17,16 @@ use crate::current::{discard_spare, is_full};
 use crate::error::{OpenError, StateError};
 use crate::footer::{Builder, Footer, Listed, Of};
 use crate::format::{
-    BadHeader, DATA_START, FORMAT_VERSION, RecordMeta, RecordRef, SEGMENT_HEADER_BYTES,
-    SegmentHeader, frame_bytes, segment_number,
+    BadHeader, DATA_START, FORMAT_VERSION, RecordMeta, RecordRef, SegmentHeader, frame_bytes,
+    segment_number,
 };
 use crate::mark;
 use crate::report::{Damage, Recovery, Report};
 use crate::scan::{Found, Scanner};
 use crate::segments::Segments;
 use crate::state::StateFiles;
-use crate::storage::{Storage, read_full};
+use crate::storage::Storage;
+use crate::survey::{SegmentFile, survey};
 
 const IDENTITY: &str = "log-id";
 const QUARANTINE: &str = "quarantine-";
@@ -48,9 +49,9 @@ pub(crate) fn recover(
     deliver: Deliver<'_>,
 ) -> Result<(Recovered, Recovery), OpenError> {
     let io = |what| move |source| OpenError::Io { what, source };
+    let mut found = read_headers(&**storage)?;
     discard_spare(&**storage).map_err(io("delete a spare segment"))?;
     let files = storage.list().map_err(io("list the directory"))?;
-    let mut found = read_headers(&**storage, &files)?;
     let log_id = identify(storage, new_id, &found)?;
     let mut report = Report { fresh: log_id == new_id && found.is_empty(), ..Report::default() };
     for segment in &mut found {
@@ -88,40 +89,28 @@ pub(crate) fn recover(
     Ok((recovered, Recovery { log_id, report }))
 }
 
-/// A segment's file.
-struct SegmentFile {
+/// A segment of a version that is read in place.
+struct Segment {
     number: u32,
     len: u64,
     header: Option<SegmentHeader>,
 }
 
-fn read_headers(
-    storage: &dyn Storage,
-    files: &[(String, u64)],
-) -> Result<Vec<SegmentFile>, OpenError> {
-    let mut found = Vec::new();
-    for (name, len) in files {
-        let Some(number) = segment_number(name) else { continue };
-        let mut bytes = [0; SEGMENT_HEADER_BYTES];
-        read_full(storage, name, 0, &mut bytes)
-            .map_err(|source| OpenError::Io { what: "read a segment", source })?;
-        let header = match SegmentHeader::decode(&bytes) {
-            Ok(header) => Some(header),
-            Err(BadHeader::Damaged) => None,
-            Err(BadHeader::Version(found)) => {
-                let supported = FORMAT_VERSION;
-                return Err(OpenError::Version { segment: number, found, supported });
-            }
-        };
-        found.push(SegmentFile { number, len: *len, header });
-    }
-    found.sort_by_key(|segment| segment.number);
-    Ok(found)
+fn read_headers(storage: &dyn Storage) -> Result<Vec<Segment>, OpenError> {
+    let files =
+        survey(storage).map_err(|source| OpenError::Io { what: "read a segment", source })?;
+    let segment = |SegmentFile { number, len, header, .. }| match SegmentHeader::decode(&header) {
+        Err(BadHeader::Version(found)) => {
+            Err(OpenError::Version { segment: number, found, supported: FORMAT_VERSION })
+        }
+        header => Ok(Segment { number, len, header: header.ok() }),
+    };
+    files.into_iter().map(segment).collect()
 }
 
 /// Numbers grow from segment to segment. A header whose segment would begin behind a later one would
 /// hide the records of all later segments, so it is ignored.
-fn distrust(found: &mut [SegmentFile]) {
+fn distrust(found: &mut [Segment]) {
     let mut least = u64::MAX;
     for segment in found.iter_mut().rev() {
         segment.header = segment.header.filter(|header| header.first_sequence <= least);
@@ -133,7 +122,7 @@ fn distrust(found: &mut [SegmentFile]) {
 fn identify(
     storage: &Arc<dyn Storage>,
     new_id: u128,
-    found: &[SegmentFile],
+    found: &[Segment],
 ) -> Result<u128, OpenError> {
     let state = StateFiles::new(Arc::clone(storage));
     let failed = |error| OpenError::Io {
@@ -159,7 +148,7 @@ fn identify(
 }
 
 /// Renames segments without any record of this log; never deletes them.
-fn set_aside(replay: &mut Replay<'_, '_>, found: &mut Vec<SegmentFile>) -> io::Result<()> {
+fn set_aside(replay: &mut Replay<'_, '_>, found: &mut Vec<Segment>) -> io::Result<()> {
     let mut aside = HashSet::new();
     for segment in found.iter().filter(|segment| segment.header.is_none()) {
         let mut scanner = Scanner::new(replay.storage, replay.log_id, segment.number, segment.len);
@@ -201,7 +190,7 @@ struct Replay<'a, 'd> {
 }
 
 impl Replay<'_, '_> {
-    fn segment(&mut self, file: &SegmentFile, next: Option<&SegmentFile>) -> io::Result<()> {
+    fn segment(&mut self, file: &Segment, next: Option<&Segment>) -> io::Result<()> {
         let mut scanner = Scanner::new(self.storage, self.log_id, file.number, file.len);
         self.segments.add(file.number);
         self.previous = None;
@@ -240,7 +229,7 @@ impl Replay<'_, '_> {
     /// The footer of a segment behind which another one begins.
     fn footer(
         &self,
-        file: &SegmentFile,
+        file: &Segment,
         of: Option<Of>,
         end: Option<u64>,
     ) -> io::Result<Option<Footer>> {
@@ -292,7 +281,7 @@ impl Replay<'_, '_> {
     fn last(
         &mut self,
         scanner: &mut Scanner<'_>,
-        file: &SegmentFile,
+        file: &Segment,
         of: Option<Of>,
     ) -> io::Result<()> {
         self.cut_footer(scanner, file, of)?;
@@ -350,7 +339,7 @@ impl Replay<'_, '_> {
     fn cut_footer(
         &self,
         scanner: &mut Scanner<'_>,
-        file: &SegmentFile,
+        file: &Segment,
         of: Option<Of>,
     ) -> io::Result<()> {
         let Some(of) = of else { return Ok(()) };

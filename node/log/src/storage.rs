@@ -77,7 +77,10 @@ pub(crate) fn len_of(storage: &dyn Storage, name: &str) -> io::Result<Option<u64
 }
 
 /// Reads until `buffer` is full or the file ends; returns how many bytes were read.
-pub(crate) fn read_full(
+///
+/// # Errors
+/// Like [`Storage::read_at`].
+pub fn read_full(
     storage: &dyn Storage,
     name: &str,
     offset: u64,

@@ -9,7 +9,8 @@ use cortado_protocol::frame;
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::rights::Caller;
 use cortado_transport::{
-    FrameReader, FrameWriter, Handshake, Identity, Refusal, fingerprint, peer_certificate,
+    FrameReader, FrameWriter, Handshake, Identity, ReadError, Refusal, fingerprint,
+    peer_certificate,
 };
 use quinn::{RecvStream, SendStream};
 use tokio::sync::oneshot;
@@ -20,6 +21,7 @@ use crate::chaos;
 use super::share::Share;
 use super::shared::{ClientEvent, Ended, FRAME_TIMEOUT, Shared, Waiting, next_ticket, report};
 use super::upload::{self, Upload};
+use super::versions;
 use crate::lock::lock;
 
 /// Serves one client from its first packet to its end.
@@ -94,11 +96,16 @@ async fn request(
         room = shared.requests.enter_behind(&share.requests, bytes) => room,
         () = &mut gone => return Err(Ended::ClientLeft),
     };
-    let frame = tokio::time::timeout(FRAME_TIMEOUT, reader.message::<ClientRequest>()).await;
-    let Some((request, _)) = frame.map_err(|_| Ended::ClientLeft)?? else { return Ok(()) };
-    if let Err(refused) = caller.may(request.right()) {
-        return answer(writer, frame::encode(&ClientResponse::Error(refused), b"")).await;
-    }
+    let frame = tokio::time::timeout(FRAME_TIMEOUT, reader.next()).await;
+    let Some(frame) = frame.map_err(|_| Ended::ClientLeft)?? else { return Ok(()) };
+    let request = versions::read(&frame, shared.protocols).map_err(ReadError::from)?;
+    drop(frame);
+    let request = match request.and_then(|request| caller.may(request.right()).map(|()| request)) {
+        Ok(request) => request,
+        Err(refused) => {
+            return answer(writer, frame::encode(&ClientResponse::Error(refused), b"")).await;
+        }
+    };
     if let ClientRequest::Upload(job) = request {
         drop(room);
         return upload::serve(&shared, Upload { job, caller, share }, reader, writer).await;

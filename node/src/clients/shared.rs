@@ -10,6 +10,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::client::{BatchOutcome, ClientRequest, ClientResponse};
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::rights::Caller;
+use cortado_protocol::version::Protocols;
 use cortado_transport::{BufferPool, Endpoint, ReadError, Register};
 use tokio::sync::{mpsc, oneshot};
 use tracing::Span;
@@ -106,6 +107,8 @@ impl ClientEvent {
 pub(super) struct Shared {
     pub(super) endpoint: Endpoint,
     pub(super) register: Register,
+    /// The versions that this node speaks.
+    pub(super) protocols: Protocols,
     pub(super) events: mpsc::Sender<ClientEvent>,
     pub(super) history: History,
     pub(super) chaos: Option<Chaos>,

@@ -33,7 +33,7 @@ impl Port {
         let (to_core, events) = mpsc::channel(EVENTS);
         let bind = (Ipv4Addr::LOCALHOST, 0).into();
         let clients = Clients::start(
-            (bind, &certificates.node(node(1))),
+            (bind, &certificates.node(node(1)), Protocols::ALL),
             ROOM,
             (History::new(1), None),
             Arc::default(),
@@ -81,7 +81,7 @@ async fn open(connection: &Connection) -> (FrameWriter, FrameReader) {
 
 async fn upload(connection: &Connection) -> (FrameWriter, FrameReader) {
     let (mut writer, reader) = open(connection).await;
-    writer.write(encode(&ClientRequest::Upload(JobId(7)), b"")).await.unwrap();
+    writer.write(ClientRequest::Upload(JobId(7)).encode()).await.unwrap();
     (writer, reader)
 }
 
@@ -111,11 +111,11 @@ async fn requests_are_answered_in_any_order() {
     let connection = port.connect().await;
     let (mut one, mut answer_one) = open(&connection).await;
     let (mut two, mut answer_two) = open(&connection).await;
-    one.write(encode(&ClientRequest::Jobs { after: None }, b"")).await.unwrap();
+    one.write(ClientRequest::Jobs { after: None }.encode()).await.unwrap();
     let ClientEvent::Request { ticket: first, request, .. } = port.event().await else { panic!() };
     assert_eq!(request, ClientRequest::Jobs { after: None });
     let chunk = ClientRequest::Result { job: JobId(7), chunk: 3 };
-    two.write(encode(&chunk, b"")).await.unwrap();
+    two.write(chunk.encode()).await.unwrap();
     let ClientEvent::Request { ticket: second, request, .. } = port.event().await else { panic!() };
     assert_eq!(request, chunk);
 
@@ -205,7 +205,7 @@ async fn a_client_that_vanishes_frees_everything() {
     let mut port = Port::open();
     let connection = port.connect().await;
     let (mut asking, _answer) = open(&connection).await;
-    asking.write(encode(&ClientRequest::Cluster, b"")).await.unwrap();
+    asking.write(ClientRequest::Cluster.encode()).await.unwrap();
     let ClientEvent::Request { ticket: asked, .. } = port.event().await else { panic!() };
     let (mut writer, _reader) = upload(&connection).await;
     writer.write_many(&mut [batch(0, b"a"), batch(1, b"b"), batch(2, b"c")]).await.unwrap();
@@ -229,13 +229,13 @@ async fn a_request_given_up_is_reported_and_others_go_on() {
     let mut port = Port::open();
     let connection = port.connect().await;
     let (mut writer, mut reader) = open(&connection).await;
-    writer.write(encode(&ClientRequest::Ring, b"")).await.unwrap();
+    writer.write(ClientRequest::Ring.encode()).await.unwrap();
     let ClientEvent::Request { ticket, .. } = port.event().await else { panic!() };
     reader.stop(0);
     let ClientEvent::ClientLeft { ticket: gone } = port.event().await else { panic!() };
     assert_eq!(gone, ticket);
     let (mut writer, mut reader) = open(&connection).await;
-    writer.write(encode(&ClientRequest::Jobs { after: None }, b"")).await.unwrap();
+    writer.write(ClientRequest::Jobs { after: None }.encode()).await.unwrap();
     let ClientEvent::Request { ticket, .. } = port.event().await else { panic!() };
     port.clients.reply(ticket, &ClientResponse::Accepted, b"");
     assert!(reader.next().await.unwrap().is_some());
@@ -256,7 +256,7 @@ async fn hostile_bytes_cost_the_connection_and_a_counter() {
     // Other connections are served as before.
     let connection = port.connect().await;
     let (mut writer, mut reader) = open(&connection).await;
-    writer.write(encode(&ClientRequest::Jobs { after: None }, b"")).await.unwrap();
+    writer.write(ClientRequest::Jobs { after: None }.encode()).await.unwrap();
     assert!(matches!(port.event().await, ClientEvent::Request { .. }));
     port.clients.stop().await;
     assert!(reader.next().await.is_err());

@@ -8,6 +8,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use cortado_protocol::PROTOCOL_VERSION;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::version::Versions;
 use cortado_report::{Cluster, Event, Ring};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -31,7 +32,9 @@ pub(super) async fn nodes(
     let of = Arc::clone(&site);
     let ask = async move {
         match of.ask(ClientRequest::Cluster).await? {
-            (ClientResponse::Cluster(view), _) => Ok(Answer::json(&Cluster::from(&view))),
+            (ClientResponse::Cluster(view), tail) => {
+                Ok(Answer::json(&Cluster::new(&view, &Versions::decode(&tail))))
+            }
             (other, _) => Err(Refused::unexpected(&other)),
         }
     };

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use cortado_protocol::NodeId;
-use cortado_protocol::frame::encode;
 use cortado_protocol::peer::{Hello, LinkFrame};
+use cortado_protocol::version::Terms;
 use cortado_transport::{ConnectError, FrameReader, FrameWriter, ReadError, Refusal, Side};
 use quinn::Connection;
 use tokio::sync::{mpsc, watch};
@@ -33,6 +33,7 @@ struct Greeted {
     reader: FrameReader,
     writer: FrameWriter,
     hello: Hello,
+    terms: Terms,
     /// The lowest number that this node's greeting named.
     resume: u64,
 }
@@ -104,15 +105,15 @@ async fn greet(
         let mut writer = FrameWriter::new(send);
         let mut reader = FrameReader::new(recv, SMALL_FRAME_BYTES);
         let resume = (shared.resume)(peer);
-        let sent = writer.write(encode(&shared.hello(resume), b"")).await;
-        let hello = match reader.message::<Hello>().await {
-            Ok(Some((hello, _))) if sent.is_ok() => hello,
+        let sent = writer.write(shared.greeting(resume)).await;
+        let greeting = match reader.message::<Hello>().await {
+            Ok(Some(greeting)) if sent.is_ok() => greeting,
             Err(ReadError::Frame(_)) => return Err(refuse(Refusal::Misbehaved)),
             // The connection has the exact reason of its loss.
             _ => return Err(lost(&connection)),
         };
-        shared.check(&hello, peer).map_err(refuse)?;
-        Ok(Greeted { connection: connection.clone(), reader, writer, hello, resume })
+        let (terms, hello) = (shared.check(&greeting, peer).await.map_err(refuse)?, greeting.0);
+        Ok(Greeted { connection: connection.clone(), reader, writer, hello, terms, resume })
     };
     match tokio::time::timeout(HELLO_TIMEOUT, greeting).await {
         Ok(greeted) => greeted,
@@ -134,11 +135,11 @@ async fn run(
     link: Greeted,
     target: &mut watch::Receiver<Option<SocketAddr>>,
 ) -> Result<(), Stopped> {
-    let Greeted { connection, reader, writer, hello, resume } = link;
+    let Greeted { connection, reader, writer, hello, terms, resume } = link;
     let (queue, queued) = mpsc::unbounded_channel();
     lock(&shared.links).insert(peer, Link { queue, next: hello.seq.max(resume) });
     tracing::info!(%peer, %address, boot = hello.boot, "link up");
-    shared.report(PeerEvent::LinkUp { peer, hello }).await?;
+    shared.report(PeerEvent::LinkUp { peer, hello, terms }).await?;
     let reason = tokio::select! {
         reason = write(writer, queued, &connection) => Ok(reason.to_string()),
         reason = read(shared, peer, reader, &connection) => reason,

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use bytes::Bytes;
 use cortado_protocol::NodeId;
-use cortado_protocol::frame::encode;
+use cortado_protocol::frame::{FrameError, encode, from_postcard, split};
 use cortado_protocol::limits::PEER_FRAME_BYTES;
 use cortado_protocol::peer::{Hello, LinkFrame};
+use cortado_protocol::version::Terms;
 use cortado_transport::{
     ConnectError, FrameReader, FrameWriter, Handshake, Identity, ReadError, Refusal, Side,
 };
@@ -25,7 +27,7 @@ pub(super) async fn serve(shared: Arc<Shared>, handshake: Handshake) {
     let Identity::Node { node, .. } = identity else { return };
     let greeted = tokio::time::timeout(HELLO_TIMEOUT, greet(&shared, node, &connection)).await;
     let greeted = greeted.unwrap_or_else(|_| Err(refused(Refusal::Timeout)));
-    let (reader, writer, hello) = match greeted {
+    let (reader, writer, hello, terms) = match greeted {
         Ok(greeted) => greeted,
         Err(error) => {
             let kind = error.refusal().unwrap_or(Refusal::Closed);
@@ -41,7 +43,7 @@ pub(super) async fn serve(shared: Arc<Shared>, handshake: Handshake) {
     lock(&shared.inbound).insert(conn, answer);
     let mut code = 0u32.into();
     let report = async {
-        shared.report(PeerEvent::Inbound { conn, hello }).await?;
+        shared.report(PeerEvent::Inbound { conn, hello, terms }).await?;
         let reason = tokio::select! {
             // Ends the task also when the peer is replaced or gone.
             reason = connection.closed() => ConnectError::from(reason),
@@ -75,7 +77,7 @@ async fn greet(
     shared: &Shared,
     node: NodeId,
     connection: &Connection,
-) -> Result<(FrameReader, FrameWriter, Hello), ConnectError> {
+) -> Result<(FrameReader, FrameWriter, Hello, Terms), ConnectError> {
     let (send, recv) = connection.accept_bi().await?;
     let mut writer = FrameWriter::new(send);
     let mut reader = FrameReader::new(recv, PEER_FRAME_BYTES);
@@ -83,20 +85,22 @@ async fn greet(
     if reader.peek_len().await.is_ok_and(|len| len > Some(super::dialler::SMALL_FRAME_BYTES)) {
         return Err(refused(Refusal::Misbehaved));
     }
-    let hello = match reader.message::<Hello>().await {
-        Ok(Some((hello, _))) => hello,
+    let greeting = match reader.message::<Hello>().await {
+        Ok(Some(greeting)) => greeting,
         Err(ReadError::Frame(_)) => return Err(refused(Refusal::Misbehaved)),
         Ok(None) | Err(ReadError::Lost(_)) => return Err(lost(connection)),
     };
-    if let Err(refusal) = shared.check(&hello, node) {
-        // This node's greeting shows the other side what differs.
-        if writer.write(encode(&shared.hello(0), b"")).await.is_ok() {
-            writer.finish();
-            writer.delivered().await;
+    match shared.check(&greeting, node).await {
+        Ok(terms) => Ok((reader, writer, greeting.0, terms)),
+        Err(refusal) => {
+            // This node's greeting shows the other side what differs.
+            if writer.write(shared.greeting(0)).await.is_ok() {
+                writer.finish();
+                writer.delivered().await;
+            }
+            Err(refused(refusal))
         }
-        return Err(refused(refusal));
     }
-    Ok((reader, writer, hello))
 }
 
 /// Makes this connection the peer's current one, and closes the older one.
@@ -122,7 +126,7 @@ async fn acknowledge(
         let answer = *answers.borrow_and_update();
         if let Some(seq) = answer.welcome.filter(|_| !welcomed) {
             welcomed = true;
-            if writer.write(encode(&shared.hello(seq), b"")).await.is_err() {
+            if writer.write(shared.greeting(seq)).await.is_err() {
                 return lost(connection);
             }
         }
@@ -146,12 +150,27 @@ async fn read(
     connection: &Connection,
 ) -> Result<ConnectError, Stopped> {
     loop {
-        match reader.message::<LinkFrame>().await {
-            Ok(Some((LinkFrame::Message { seq, message, .. }, tail))) => {
-                shared.report(PeerEvent::Message { conn, from, seq, message, tail }).await?;
-            }
-            Ok(Some(_)) | Err(ReadError::Frame(_)) => return Ok(refused(Refusal::Misbehaved)),
+        let event = match reader.next().await {
+            Ok(Some(frame)) => event_of(conn, from, &frame),
+            Err(ReadError::Frame(_)) => None,
             Ok(None) | Err(ReadError::Lost(_)) => return Ok(lost(connection)),
+        };
+        let Some(event) = event else { return Ok(refused(Refusal::Misbehaved)) };
+        shared.report(event).await?;
+    }
+}
+
+/// The event for a frame; `None` if no version of the protocol allows the frame.
+fn event_of(conn: u64, from: NodeId, frame: &Bytes) -> Option<PeerEvent> {
+    let (head, tail) = split(frame).ok()?;
+    match from_postcard(head) {
+        Ok(LinkFrame::Message { seq, message }) => {
+            Some(PeerEvent::Message { conn, from, seq, message, tail })
         }
+        Err(FrameError::Unknown) => {
+            let (seq, head) = (LinkFrame::number_in(head)?, Bytes::copy_from_slice(head));
+            Some(PeerEvent::Unknown { conn, from, seq, head })
+        }
+        Ok(LinkFrame::Ack { .. }) | Err(_) => None,
     }
 }

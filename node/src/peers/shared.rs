@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use cortado_protocol::peer::{Hello, PeerMessage};
-use cortado_protocol::{LogId, NodeId, PROTOCOL_VERSION};
+use cortado_protocol::version::Terms;
+use cortado_protocol::{LogId, NodeId, frame};
 use cortado_transport::{Endpoint, NetworkFaults, NodeTls, Refusal, RefusalLog};
 use quinn::Connection;
 use tokio::sync::{mpsc, watch};
@@ -22,6 +23,8 @@ pub enum PeerEvent {
         peer: NodeId,
         /// Its greeting.
         hello: Hello,
+        /// Its terms.
+        terms: Terms,
     },
     /// This node's link to the peer is lost. Messages without an acknowledgement may be lost with
     /// it.
@@ -44,6 +47,13 @@ pub enum PeerEvent {
         conn: u64,
         /// Its greeting; the certificate proves `node`.
         hello: Hello,
+        /// Its terms.
+        terms: Terms,
+    },
+    /// A peer has greeted without terms, and was refused: its program knows no ranges of versions.
+    Outdated {
+        /// The peer.
+        peer: NodeId,
     },
     /// A message of a peer.
     Message {
@@ -57,6 +67,17 @@ pub enum PeerEvent {
         message: PeerMessage,
         /// Its tail.
         tail: Bytes,
+    },
+    /// A message of a kind that this program does not know.
+    Unknown {
+        /// The connection.
+        conn: u64,
+        /// The peer, as its certificate proves.
+        from: NodeId,
+        /// The message's number.
+        seq: u64,
+        /// The head of its frame.
+        head: Bytes,
     },
     /// The connection is closed; no event of it follows.
     InboundClosed {
@@ -76,6 +97,8 @@ pub struct PeersConfig {
     pub boot: u64,
     /// The id of this node's log.
     pub log: LogId,
+    /// This node's terms.
+    pub terms: Terms,
     /// The faults of the network, if it can be disturbed.
     pub faults: Option<NetworkFaults>,
 }
@@ -126,28 +149,33 @@ impl std::fmt::Debug for Shared {
 }
 
 impl Shared {
-    pub(super) fn hello(&self, seq: u64) -> Hello {
-        Hello {
-            version: PROTOCOL_VERSION,
-            cluster: self.config.tls.cluster().to_owned(),
-            node: self.config.tls.node(),
-            boot: self.config.boot,
-            log: self.config.log,
-            seq,
-        }
+    /// The frame of this node's greeting.
+    pub(super) fn greeting(&self, seq: u64) -> Bytes {
+        let PeersConfig { tls, boot, log, terms, .. } = &self.config;
+        let (version, cluster) = (terms.protocols.newest, tls.cluster().to_owned());
+        let hello = Hello { version, cluster, node: tls.node(), boot: *boot, log: *log, seq };
+        frame::encode(&hello, &frame::to_postcard(terms))
     }
 
-    /// Checks a greeting. `node` is the name in the certificate.
-    pub(super) fn check(&self, hello: &Hello, node: NodeId) -> Result<(), Refusal> {
-        if hello.version != PROTOCOL_VERSION {
-            Err(Refusal::OtherVersion)
-        } else if hello.cluster != self.config.tls.cluster() {
-            Err(Refusal::OtherCluster)
-        } else if hello.node != node {
-            Err(Refusal::OtherNode)
-        } else {
-            Ok(())
+    /// Checks a greeting, and reads the terms in its tail. `node` is the name in the certificate. The core
+    /// decides whether the terms fit: a link to a misfit stays up, so that both sides can say why.
+    pub(super) async fn check(
+        &self,
+        (hello, tail): &(Hello, Bytes),
+        node: NodeId,
+    ) -> Result<Terms, Refusal> {
+        if hello.cluster != self.config.tls.cluster() {
+            return Err(Refusal::OtherCluster);
         }
+        if hello.node != node {
+            return Err(Refusal::OtherNode);
+        }
+        if tail.is_empty() {
+            // If the core has ended, nobody asks who does not fit.
+            let _ = self.report(PeerEvent::Outdated { peer: node }).await;
+            return Err(Refusal::OtherVersion);
+        }
+        frame::first_of_postcard(tail).map_err(|_| Refusal::Misbehaved)
     }
 
     /// Reports an event to the core; waits while the core is behind. Fails when the core has ended.

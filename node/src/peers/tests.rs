@@ -3,7 +3,9 @@ use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
 use cortado_protocol::frame::encode;
+use cortado_protocol::frame::to_postcard;
 use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
+use cortado_protocol::version::{Protocols, Terms};
 use cortado_protocol::{JobId, LogId, PROTOCOL_VERSION};
 use tokio::sync::mpsc::Receiver;
 
@@ -21,6 +23,10 @@ struct Node {
     handled: BTreeMap<NodeId, u64>,
 }
 
+fn terms() -> Terms {
+    Terms { program: "p".to_owned(), protocols: Protocols::ALL, replicas: 3, min_copies: 2 }
+}
+
 impl Node {
     fn start(certificates: &Certificates, number: usize, boot: u64) -> Self {
         let config = PeersConfig {
@@ -28,6 +34,7 @@ impl Node {
             tls: certificates.node(node(number)),
             boot,
             log: LogId(number as u128),
+            terms: terms(),
             faults: None,
         };
         let unacknowledged: Arc<Mutex<BTreeMap<u64, Bytes>>> = Arc::default();
@@ -60,7 +67,7 @@ impl Node {
         let event = self.event().await;
         let mut new = false;
         match &event {
-            PeerEvent::LinkUp { peer, hello } => {
+            PeerEvent::LinkUp { peer, hello, .. } => {
                 for (_, frame) in lock(&self.unacknowledged).range(hello.seq..) {
                     self.peers.send(*peer, frame.clone());
                 }
@@ -69,7 +76,7 @@ impl Node {
                 let mut held = lock(&self.unacknowledged);
                 *held = held.split_off(next);
             }
-            PeerEvent::Inbound { conn, hello } => {
+            PeerEvent::Inbound { conn, hello, .. } => {
                 let next = *self.handled.entry(hello.node).or_insert(hello.seq);
                 self.peers.welcome(*conn, next);
             }
@@ -80,7 +87,10 @@ impl Node {
                 *next = (*seq + 1).max(*next);
                 self.peers.ack(*conn, *next);
             }
-            PeerEvent::LinkDown { .. } | PeerEvent::InboundClosed { .. } => {}
+            PeerEvent::LinkDown { .. }
+            | PeerEvent::InboundClosed { .. }
+            | PeerEvent::Outdated { .. }
+            | PeerEvent::Unknown { .. } => {}
         }
         (event, new)
     }
@@ -176,7 +186,7 @@ async fn three_nodes_talk_to_each_other() {
         let (mut up, mut heard) = (0, BTreeMap::new());
         while up < 2 || heard.len() < 2 {
             match me.step().await.0 {
-                PeerEvent::LinkUp { peer, hello } => {
+                PeerEvent::LinkUp { peer, hello, .. } => {
                     up += 1;
                     assert_eq!(hello.node, peer);
                     me.peers.send(peer, message(hello.seq, b"hello"));
@@ -203,7 +213,7 @@ async fn a_second_link_of_the_same_node_replaces_the_first() {
     let mut b = Node::start(&certificates, 2, 1);
     let mut first = Node::start(&certificates, 1, 1);
     first.peers.set_targets(vec![(node(2), b.address())]);
-    let PeerEvent::Inbound { conn, hello } = b.step().await.0 else { panic!() };
+    let PeerEvent::Inbound { conn, hello, .. } = b.step().await.0 else { panic!() };
     assert_eq!((hello.boot, hello.node), (1, node(1)));
     first.until(|event| matches!(event, PeerEvent::LinkUp { .. })).await;
 
@@ -211,7 +221,7 @@ async fn a_second_link_of_the_same_node_replaces_the_first() {
     second.peers.set_targets(vec![(node(2), b.address())]);
     let closed = b.step().await.0;
     assert!(matches!(closed, PeerEvent::InboundClosed { conn: old } if old == conn), "{closed:?}");
-    let PeerEvent::Inbound { conn: newer, hello } = b.step().await.0 else { panic!() };
+    let PeerEvent::Inbound { conn: newer, hello, .. } = b.step().await.0 else { panic!() };
     assert!(newer > conn);
     assert_eq!(hello.boot, 2);
     first.until(|event| matches!(event, PeerEvent::LinkDown { .. })).await;
@@ -236,6 +246,24 @@ async fn a_close_for_misbehaviour_is_distinguished_from_a_broken_link() {
     serving.abort();
     let down = a.until(|event| matches!(event, PeerEvent::LinkDown { .. })).await;
     assert!(matches!(down, PeerEvent::LinkDown { refused: false, .. }), "{down:?}");
+}
+
+#[tokio::test]
+async fn a_message_of_an_unknown_kind_reaches_the_core_and_the_link_goes_on() {
+    let certificates = Certificates::new();
+    let mut a = Node::start(&certificates, 1, 1);
+    let mut b = Node::start(&certificates, 2, 1);
+    a.peers.set_targets(vec![(node(2), b.address())]);
+    let up = a.until(|event| matches!(event, PeerEvent::LinkUp { .. }));
+    let (up, _) = tokio::join!(up, b.step());
+    assert!(matches!(up, PeerEvent::LinkUp { terms: said, .. } if said == terms()));
+    // Message 0 is of kind 1,000.
+    let unknown = (0_u32, 0_u64, 1_000_u32, "a field");
+    a.peers.send(node(2), encode(&unknown, b""));
+    a.peers.send(node(2), message(1, b""));
+    let PeerEvent::Unknown { seq: 0, head, .. } = b.event().await else { panic!() };
+    assert_eq!(head, to_postcard(&unknown));
+    assert!(matches!(b.event().await, PeerEvent::Message { seq: 1, .. }));
 }
 
 #[tokio::test]
@@ -273,7 +301,8 @@ async fn a_connection_that_breaks_the_protocol_is_closed_and_counted() {
     let greetings = [
         // Claims another name than its certificate's.
         (encode(&Hello { node: node(1), ..hello.clone() }, b""), Refusal::OtherNode),
-        (encode(&Hello { version: 99, ..hello.clone() }, b""), Refusal::OtherVersion),
+        (encode(&hello, b""), Refusal::OtherVersion),
+        (encode(&hello, b"\xff"), Refusal::Misbehaved),
         (encode(&Hello { cluster: "prod".into(), ..hello.clone() }, b""), Refusal::OtherCluster),
         (Bytes::from_static(&[5, 0, 0, 0, 255, 255, 255, 255, 9]), Refusal::Misbehaved),
         (Bytes::from_static(&[255, 255, 255, 255]), Refusal::Misbehaved),
@@ -289,12 +318,14 @@ async fn a_connection_that_breaks_the_protocol_is_closed_and_counted() {
         };
         assert_eq!(count(&b.peers.refusals()), count(&before) + 1, "{expected:?}");
     }
-    assert!(b.events.try_recv().is_err(), "the core must not hear of any of it");
+    let outdated = b.event().await;
+    assert!(matches!(outdated, PeerEvent::Outdated { peer } if peer == node(3)), "{outdated:?}");
+    assert!(b.events.try_recv().is_err(), "the core must not hear of the others");
 
     // The greeting is correct; the frame after it is not.
     let connection = hostile.dial(b.address(), Some(node(2))).await.unwrap();
     let (mut send, _recv) = connection.open_bi().await.unwrap();
-    send.write_all(&encode(&hello, b"")).await.unwrap();
+    send.write_all(&encode(&hello, &to_postcard(&terms()))).await.unwrap();
     send.write_all(&encode(&LinkFrame::Ack { next: 7 }, b"")).await.unwrap();
     b.until(|event| matches!(event, PeerEvent::InboundClosed { .. })).await;
 }

@@ -37,17 +37,19 @@ impl Schema {
             .map_err(|problem| format!("not a JSON Schema: {problem}"))
     }
 
+    /// Whether a value of a document is valid. This is faster than [`Schema::validate`], because it keeps no
+    /// paths.
+    #[must_use]
+    pub fn is_valid(&self, value: Node<'_>) -> bool {
+        self.0.is_valid(value)
+    }
+
     /// Checks a value of a document.
     ///
     /// # Errors
     /// If it is not valid: the first reason.
     pub fn validate(&self, value: Node<'_>) -> Result<(), Invalid> {
-        let Self(schema) = self;
-        // This is faster, because it keeps no paths.
-        if schema.is_valid(value) {
-            return Ok(());
-        }
-        schema.validate(value).map_err(|error| Invalid {
+        self.0.validate(value).map_err(|error| Invalid {
             // The message repeats the value, which may be long.
             reason: error.to_string().chars().take(REASON_CHARS).collect(),
             path: error.instance_path().to_string(),

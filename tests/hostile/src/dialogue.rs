@@ -14,6 +14,7 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::frame::{PREFIX_BYTES, decode, encode};
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
+use cortado_protocol::version::Protocols;
 use cortado_protocol::{JobId, LogId, NodeId};
 
 use crate::{Pieces, pieces, sample};
@@ -58,6 +59,8 @@ fn config(alone: bool) -> Config {
         upload_idle: Duration::from_secs(30),
         rereplicate_after: Duration::from_secs(60),
         memory: Budget::of(1 << 30, 1),
+        program: String::new(),
+        protocols: Protocols::ALL,
         job_ttl: Duration::from_secs(3600),
         planted: None,
     }

@@ -56,8 +56,8 @@ fn as_events(plan: &StreamPlan, schemas: &SchemaSet, bytes: &[u8]) {
     let Ok(mapped) = map_events(plan, schemas, SLOTS, &header(), bytes) else { return };
     let of = |slot| mapped.deltas.iter().find(|(other, _)| *other == slot).map(|(_, delta)| delta);
     let summary = Summary::decode(of(META_SLOT).unwrap()).unwrap();
-    assert_eq!(u64::from(summary.received), u64::from(summary.valid) + summary.dead.len() as u64);
-    assert!(summary.dead.iter().all(|letter| !letter.reason.is_empty()));
+    assert_eq!(u64::from(summary.received), u64::from(summary.valid) + summary.dead.count() as u64);
+    assert!(summary.dead.clone().explain(schemas).iter().all(|letter| !letter.reason.is_empty()));
     let (edge, batches) = (header().edge(), Coverage::range(0, 1));
     let window = |count: &WindowCount| {
         let (key, valid) = (count.key, u64::from(count.events));

@@ -163,6 +163,7 @@ impl World {
             seen: self.seen,
             acknowledged: self.clients.iter().map(|client| client.acknowledged()).sum(),
             frames: self.frames,
+            upgraded: self.upgraded,
             slowest: self.clients.iter().map(Actor::took).max().unwrap_or_default(),
         })
     }

@@ -10,6 +10,8 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 
+use crate::upgrade::Upgraded;
+
 /// How a stream forgets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retention {
@@ -161,6 +163,8 @@ pub struct Dials {
     pub index: usize,
     /// Share of syncs after which a log reclaims as much space as an idle one.
     pub idle_logs: f64,
+    /// When a rolling upgrade begins, and the time between two nodes. Without one, all nodes are new.
+    pub upgrade: Option<(Duration, Duration)>,
     /// A fault of the program itself, to see whether it is found.
     pub planted: Option<PlantedBug>,
 }
@@ -201,6 +205,7 @@ impl Dials {
             queues: None,
             index: 1 << 26,
             idle_logs: 0.0,
+            upgrade: None,
             planted: None,
         }
     }
@@ -294,6 +299,7 @@ impl Dials {
             running_clocks: StdRng::seed_from_u64(seed ^ 0x7_1c5).random_bool(0.5),
             replays: replays(seed),
             stop: stop(seed),
+            upgrade: upgrade(seed),
             task_ms: task_ms(seed),
             rereplicate_after: rereplicate_after(seed),
             upload,
@@ -410,6 +416,14 @@ fn replays(seed: u64) -> Vec<Duration> {
     (0..count).map(|_| Duration::from_millis(rng.random_range(1_500..10_000))).collect()
 }
 
+/// A stream of its own, too: every fifth cluster is upgraded while it works.
+fn upgrade(seed: u64) -> Option<(Duration, Duration)> {
+    let rng = &mut StdRng::seed_from_u64(seed ^ 0x0b_94ade);
+    let mut time = |ms| Duration::from_millis(rng.random_range(ms));
+    let upgrade = (time(100..3_000), time(100..1_500));
+    rng.random_bool(0.2).then_some(upgrade)
+}
+
 fn index(seed: u64) -> usize {
     if seed % 8 == 6 { 0 } else { 1 << 26 }
 }
@@ -450,4 +464,6 @@ pub struct Outcome {
     pub frames: u64,
     /// The longest time from a client's first question to its result.
     pub slowest: Duration,
+    /// What it has seen of versions.
+    pub upgraded: Upgraded,
 }

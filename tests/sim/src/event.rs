@@ -1,10 +1,13 @@
 //! What can happen in a simulated world.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use cortado_core::StateFile;
 use cortado_core::task::TaskOutput;
 use cortado_protocol::client::{BatchReply, ClientResponse};
 use cortado_protocol::peer::{Hello, LinkFrame};
+use cortado_protocol::version::Terms;
 use cortado_protocol::{JobId, frame};
 
 use crate::client::Sent;
@@ -22,7 +25,7 @@ pub(crate) enum Event {
     Datagram { from: usize, to: usize, data: Bytes },
     Dial { from: usize, to: usize, boot: u64 },
     Hello { from: usize, to: usize, conn: u64 },
-    Welcome { from: usize, to: usize, conn: u64, hello: Box<Hello> },
+    Welcome { from: usize, to: usize, conn: u64, hello: Box<(Hello, Terms)> },
     Frame { from: usize, to: usize, conn: u64, bytes: Bytes },
     Ack { from: usize, to: usize, conn: u64, next: u64 },
     Broken { from: usize, to: usize, boot: u64 },
@@ -43,6 +46,7 @@ pub(crate) enum Event {
     ClockBack(usize),
     DrainLimit { node: usize, boot: u64 },
     Start(usize),
+    Upgrade(Duration),
 }
 
 impl Event {
@@ -51,6 +55,7 @@ impl Event {
         match self {
             Self::Fault(fault) => format!("fault: {fault:?}"),
             Self::Heal => "heal".to_owned(),
+            Self::Upgrade(_) => "upgrade the next node".to_owned(),
             Self::Start(node) => format!("start node-{}", node + 1),
             Self::Broken { from, to, .. } => format!("link {} to {} broke", from + 1, to + 1),
             Self::Frame { from, to, bytes, .. } => {

@@ -50,7 +50,7 @@ impl World {
             Fault::Drain => self.some_running().map(|node| self.drain(node)).is_some(),
             Fault::Join => {
                 let node = self.nodes.len();
-                self.nodes.push(SimNode::new(node));
+                self.nodes.push(SimNode::new(node, self.protocols_of_new_node()));
                 self.start(node);
                 true
             }
@@ -165,8 +165,8 @@ impl World {
         let longest = if self.rng.random() { 100_000 } else { 6_000_000 };
         let delay = self.delay(10_000, longest);
         self.plan(delay, Event::Start(node));
-        let SimNode { boot, clock_ms, .. } = self.nodes[node];
-        self.nodes[node] = SimNode { boot, clock_ms, ..SimNode::new(node) };
+        let SimNode { boot, clock_ms, protocols, .. } = self.nodes[node];
+        self.nodes[node] = SimNode { boot, clock_ms, ..SimNode::new(node, protocols) };
         self.copies.remove_node(node, true);
     }
 

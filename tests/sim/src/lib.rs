@@ -25,9 +25,11 @@ mod node;
 mod requests;
 mod shrink;
 mod stream;
+mod upgrade;
 mod world;
 
 pub use data::Dataset;
 pub use dials::{Dials, Fault, Outcome, Retention};
 pub use shrink::{Shrunk, shrink};
+pub use upgrade::Upgraded;
 pub use world::World;

@@ -7,7 +7,7 @@ use cortado_core::Input;
 use cortado_protocol::client::MemberState as ShownState;
 use cortado_protocol::limits::PEER_FRAME_BYTES;
 use cortado_protocol::peer::LinkFrame;
-use cortado_protocol::{NodeId, PROTOCOL_VERSION, frame};
+use cortado_protocol::{NodeId, frame};
 use rand::RngExt;
 
 use crate::event::Event;
@@ -44,8 +44,7 @@ impl World {
         }
         let peer = self.nodes[to].id;
         let Some(process) = &self.nodes[from].process else { return };
-        let hello = process.core.hello(process.core.resume(peer));
-        debug_assert_eq!(hello.version, PROTOCOL_VERSION);
+        let hello = (process.core.hello(process.core.resume(peer)), process.core.terms());
         self.net.next_conn += 1;
         let conn = self.net.next_conn;
         let (forward, backward) = (self.now, self.now);
@@ -107,6 +106,7 @@ impl World {
         let (message, tail) = frame::decode::<LinkFrame>(&bytes.slice(frame::PREFIX_BYTES..))
             .expect("nodes send whole frames");
         if let LinkFrame::Message { seq, message } = message {
+            self.check_readable(to, &message, &tail);
             self.input(to, Input::Message { conn, from: sender, seq, message, tail });
         }
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cortado_protocol::peer::Hello;
+use cortado_protocol::version::Terms;
 
 /// A connection that `from` dialled to `to`.
 #[derive(Debug)]
@@ -13,7 +14,7 @@ pub(crate) struct Link {
     /// The listener has welcomed it and the dialler knows.
     pub(crate) up: bool,
     /// The dialler's hello, kept for the answer.
-    pub(crate) hello: Hello,
+    pub(crate) hello: (Hello, Terms),
     /// When the last frame in each direction arrives: nothing overtakes it.
     pub(crate) forward: Duration,
     pub(crate) backward: Duration,

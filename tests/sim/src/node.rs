@@ -12,6 +12,7 @@ use cortado_log::{Fate, Log, LogConfig, LogReader, MemStorage};
 use cortado_membership::{
     DetectorConfig, Identity, KnownPeer, Membership, Profile, next_generation,
 };
+use cortado_protocol::version::Protocols;
 use cortado_protocol::{LogId, NodeId};
 use rand::RngExt;
 use rand::rngs::StdRng;
@@ -39,6 +40,8 @@ pub(crate) struct Process {
 pub(crate) struct SimNode {
     pub(crate) id: NodeId,
     pub(crate) index: usize,
+    /// The versions that its program speaks.
+    pub(crate) protocols: Protocols,
     pub(crate) storage: Arc<MemStorage>,
     pub(crate) process: Option<Process>,
     /// Number of its process starts: events of an earlier one are stale.
@@ -88,10 +91,11 @@ pub(crate) fn node_index(id: NodeId) -> Option<usize> {
 }
 
 impl SimNode {
-    pub(crate) fn new(index: usize) -> Self {
+    pub(crate) fn new(index: usize, protocols: Protocols) -> Self {
         Self {
             id: node_id(index),
             index,
+            protocols,
             storage: Arc::new(MemStorage::new()),
             process: None,
             boot: 0,
@@ -119,7 +123,8 @@ impl SimNode {
         self.workers = [Duration::ZERO; 2];
         let generation = next_generation(self.generation, unix_ms);
         self.generation = Some(generation);
-        let config = Config { node: self.id, boot: generation, ..config.clone() };
+        let protocols = self.protocols;
+        let config = Config { node: self.id, boot: generation, protocols, ..config.clone() };
         let mut core = Core::new(config);
         for (file, bytes) in &self.files {
             core.restore_state(*file, bytes).expect("a file is as it was saved");

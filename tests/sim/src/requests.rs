@@ -53,6 +53,7 @@ impl World {
         let input = match sent {
             Sent::Request(request) => {
                 self.asked.insert(client, ticket);
+                let request = self.name_rules(node, request);
                 Input::Request { ticket, caller, request }
             }
             Sent::Batch { table, number } => {

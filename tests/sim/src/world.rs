@@ -9,6 +9,7 @@ use std::time::Duration;
 use cortado_core::task::execute;
 use cortado_core::{Budget, Config, Effect, Input};
 use cortado_protocol::client::{BatchOutcome, BatchReply};
+use cortado_protocol::version::Protocols;
 use cortado_protocol::{EntryKey, JobId, LogId, frame};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -23,6 +24,7 @@ use crate::event::Event;
 use crate::net::Net;
 use crate::node::{SimNode, SimRecords};
 use crate::stream::{Clock, Feed, SimPublisher, StreamOwner, Webhook};
+use crate::upgrade::{OLD, Upgraded};
 
 /// A simulated cluster with its clients.
 pub struct World {
@@ -53,6 +55,7 @@ pub struct World {
     pub(crate) trace: DefaultHasher,
     pub(crate) seen: BTreeMap<Fault, u32>,
     pub(crate) frames: u64,
+    pub(crate) upgraded: Upgraded,
 }
 
 /// Space the logs keep in reserve: enough that batches are refused before everything is.
@@ -117,6 +120,8 @@ impl World {
             upload_idle: Duration::from_secs(rng.random_range(2..=30)),
             rereplicate_after: dials.rereplicate_after,
             memory: memory(&dials),
+            program: String::new(),
+            protocols: Protocols::ALL,
             job_ttl: dials.job_ttl.unwrap_or(Duration::from_secs(86_400)),
             planted: dials.planted,
         };
@@ -136,11 +141,12 @@ impl World {
         if dials.publishers > 0 {
             clients.extend(of_stream(seed, &dials, job(clients.len())));
         }
+        let protocols = if dials.upgrade.is_some() { OLD } else { Protocols::ALL };
         Self {
             now: Duration::ZERO,
             rng,
             config,
-            nodes: (0..dials.nodes).map(SimNode::new).collect(),
+            nodes: (0..dials.nodes).map(|node| SimNode::new(node, protocols)).collect(),
             dials,
             net: Net::default(),
             clients,
@@ -157,6 +163,7 @@ impl World {
             trace: DefaultHasher::new(),
             seen: BTreeMap::new(),
             frames: 0,
+            upgraded: Upgraded::default(),
         }
     }
 
@@ -177,6 +184,9 @@ impl World {
         }
         for (at, fault) in self.dials.faults.clone() {
             self.plan(at, Event::Fault(fault));
+        }
+        if let Some((at, pause)) = self.dials.upgrade {
+            self.plan(at, Event::Upgrade(pause));
         }
         while !self.clients.iter().all(Actor::is_over) {
             if let Some(message) = self.clients.iter().find_map(Actor::failure) {
@@ -241,6 +251,7 @@ impl World {
     fn happen(&mut self, event: Event) {
         match event {
             Event::Start(node) => self.start(node),
+            Event::Upgrade(pause) => self.upgrade_next(pause),
             Event::Fault(fault) => {
                 let happened = self.fault(fault);
                 *self.seen.entry(fault).or_default() += u32::from(happened);
@@ -289,14 +300,17 @@ impl World {
             Event::Dial { from, to, boot } if self.runs(from, boot) => self.dial(from, to),
             Event::Hello { from, to, conn } => {
                 if let Some(link) = self.net.link(from, to, conn) {
-                    let hello = link.hello.clone();
+                    let (hello, terms) = link.hello.clone();
+                    self.input(to, Input::Terms(hello.node, Some(terms)));
                     self.input(to, Input::Inbound(conn, hello));
                 }
             }
             Event::Welcome { from, to, conn, hello } => {
                 if let Some(link) = self.net.link(from, to, conn) {
                     link.up = true;
-                    self.input(from, Input::LinkUp(*hello));
+                    let (hello, terms) = *hello;
+                    self.input(from, Input::Terms(hello.node, Some(terms)));
+                    self.input(from, Input::LinkUp(hello));
                 }
             }
             Event::Frame { from, to, conn, bytes } => self.frame(from, to, conn, &bytes),
@@ -429,7 +443,7 @@ impl World {
             Effect::Welcome(conn, next) => {
                 let Some(from) = self.dialler(node, conn) else { return };
                 let Some(process) = &self.nodes[node].process else { return };
-                let hello = Box::new(process.core.hello(next));
+                let hello = Box::new((process.core.hello(next), process.core.terms()));
                 let at = self.backward(from, node);
                 self.plan_at(at, Event::Welcome { from, to: node, conn, hello });
             }
@@ -494,6 +508,7 @@ impl World {
             let job = self.clients[client].job();
             let (edge, number) = (self.clients[client].edge(reply.table), reply.number);
             self.promise(node, EntryKey { job, edge, number });
+            self.count_during_upgrade(edge);
         }
         let (delay, life) = (self.delay(100, 2_000), self.clients[client].life());
         self.plan(delay, Event::BatchAnswer { client, life, reply });

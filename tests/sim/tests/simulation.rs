@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use cortado_core::PlantedBug;
-use sim::{Dials, Fault, Outcome, World};
+use cortado_protocol::Rules;
+use sim::{Dials, Fault, Outcome, Retention, World};
 
 const LIMIT: Duration = Duration::from_secs(180);
 
@@ -46,6 +47,30 @@ fn a_stream_with_new_schemas_wrong_clocks_and_replayed_dead_letters_is_the_model
         let (schemas, replays) = (at([900, 1_500]), at([2_500, 4_000]));
         let dials = Dials { publishers: 3, wrong_clocks: true, ..Dials::calm(3, 0) };
         run(seed, Dials { schemas, replays, ..dials });
+    }
+}
+
+/// Each run also checks that no old node is sent a new message or record.
+#[test]
+fn a_rolling_upgrade_of_five_nodes_under_uploads_and_a_stream_gives_the_models_answers() {
+    let ms = Duration::from_millis;
+    for seed in 0..10 {
+        let dials = Dials {
+            upgrade: Some((ms(1_500), ms(700))),
+            begin: ms(500)..ms(900),
+            upload: ms(8_000),
+            publishers: 12,
+            short: true,
+            retention: Retention::Time,
+            schemas: vec![ms(2_500), ms(6_000)],
+            ..Dials::calm(5, 2)
+        };
+        let upgraded = run(seed, dials).upgraded;
+        assert_eq!(upgraded.nodes, 5, "seed {seed}");
+        assert!(upgraded.batches > 0 && upgraded.event_batches > 0, "seed {seed}: {upgraded:?}");
+        let (of_jobs, of_sets) = upgraded.rules();
+        assert_eq!(of_jobs, [Rules::V1].into(), "seed {seed}");
+        assert_eq!(of_sets, [Rules::V1, Rules::V2].into(), "seed {seed}");
     }
 }
 

@@ -83,6 +83,11 @@ Examples:
         #[command(flatten)]
         stream: StreamArgument,
     },
+    /// Give a running stream the newest rules that all nodes have; what it has counted stays as it is
+    Upgrade {
+        #[command(flatten)]
+        stream: StreamArgument,
+    },
     /// Show the current daily metrics
     Metrics {
         /// Only rows in which this field has this text, such as region=norte; may be repeated

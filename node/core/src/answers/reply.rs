@@ -34,7 +34,7 @@ pub(crate) fn on_chunk(out: &mut Outbox, origin: Origin, output: TaskOutput) {
 pub(crate) fn on_spec(out: &mut Outbox, origin: Origin, output: TaskOutput) {
     let response = match output {
         TaskOutput::Entries(entries) => match entries.first().and_then(job_entry) {
-            Some(JobEntry::Spec(spec)) => ClientResponse::Spec(spec),
+            Some(JobEntry::Spec(spec) | JobEntry::SpecUnder(_, spec)) => ClientResponse::Spec(spec),
             _ => damaged(),
         },
         TaskOutput::Unreadable(_) => damaged(),

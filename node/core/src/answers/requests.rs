@@ -9,7 +9,7 @@ use cortado_protocol::job::{JobEntry, JobSpec, JobStatus, Manifest};
 use cortado_protocol::limits::{BATCHES, JOBS_PER_ANSWER};
 use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::stream::StreamRequest;
-use cortado_protocol::{Edge, JobId, SlotSet};
+use cortado_protocol::{Edge, JobId, Rules, SlotSet};
 
 use super::catch_up::{finds_all, not_found};
 use super::reply::answer;
@@ -84,9 +84,13 @@ impl Answers {
             answer(out, origin, ClientResponse::error(ErrorKind::NotFound, proof.reason.tell(job)));
             return Next::Nothing;
         }
-        if let ClientRequest::Submit(spec) = asked.request {
-            return match submitted(facts, &asked.caller, spec) {
-                Ok(spec) => self.record(origin, job, JobEntry::Spec(spec)),
+        let rules = match asked.request {
+            ClientRequest::SubmitUnder(rules, _) => rules,
+            _ => Rules::V1,
+        };
+        if let ClientRequest::Submit(spec) | ClientRequest::SubmitUnder(_, spec) = asked.request {
+            return match submitted(facts, &asked.caller, (spec, rules)) {
+                Ok(entry) => self.record(origin, job, entry),
                 Err(refused) => {
                     answer(out, origin, ClientResponse::Error(refused));
                     Next::Nothing
@@ -115,11 +119,15 @@ impl Answers {
                     return Next::Nothing;
                 }
                 let read = facts
-                    .located_at(job, Edge::JOB, 0)
+                    .located_at(job, Edge::JOB, JobEntry::SPEC)
                     .map(|record| (Task::Read(vec![record]), Purpose::Spec(origin)));
                 let missing = "no live node has the job's specification";
                 let asked = (asked, searched);
                 return self.read_or_search(facts, out, (origin, job), asked, read, missing);
+            }
+            ClientRequest::Rules(_) => {
+                let of_set = log.stream().schemas.last_key_value().map(|(_, set)| set.rules);
+                answer(out, origin, ClientResponse::Rules(of_set.unwrap_or(brief.rules)));
             }
             ClientRequest::Stream(..) if !brief.is_stream() => {
                 let message = format!("job {job} is no stream");
@@ -226,6 +234,7 @@ impl Answers {
                 out.run(task, Purpose::Rejects(origin));
             }
             ClientRequest::Submit(_)
+            | ClientRequest::SubmitUnder(..)
             | ClientRequest::Upload(_)
             | ClientRequest::Cluster
             | ClientRequest::Jobs { .. }
@@ -264,7 +273,7 @@ impl Answers {
     /// Asks the router to write an entry to the job log, and lets the client wait for it.
     pub(crate) fn record(&mut self, origin: Origin, job: JobId, entry: JobEntry) -> Next {
         let clients = self.clients.entry(job).or_default();
-        clients.fresh |= matches!(entry, JobEntry::Spec(_));
+        clients.fresh |= entry.number() == JobEntry::SPEC;
         clients.wait_for_entry(entry.number(), [origin]);
         Next::Record { job, entry: Box::new(entry) }
     }
@@ -294,6 +303,7 @@ fn takes_numbers(request: &StreamRequest) -> bool {
         request,
         StreamRequest::Open(_)
             | StreamRequest::PutSchemas { set: 1.., .. }
+            | StreamRequest::PutSchemasUnder { set: 1.., .. }
             | StreamRequest::Coverage { whole: false, .. }
     )
 }
@@ -302,8 +312,13 @@ fn no_such_table() -> ClientError {
     ClientError::new(ErrorKind::NotFound, "the plan has no such table")
 }
 
-/// Checks whether a job can be accepted; returns its specification with its owner.
-fn submitted(facts: &Facts, caller: &Caller, spec: JobSpec) -> Result<JobSpec, ClientError> {
+/// Checks whether a job can be accepted; returns the entry of its specification, with its owner. A job that
+/// is submitted again keeps the rules that it has.
+fn submitted(
+    facts: &Facts,
+    caller: &Caller,
+    (spec, rules): (JobSpec, Rules),
+) -> Result<JobEntry, ClientError> {
     let job = spec.job;
     let spec = match spec.tables.is_empty() {
         true => JobSpec { plan_name: caller.stream_name(&spec.plan_name), ..spec },
@@ -315,7 +330,7 @@ fn submitted(facts: &Facts, caller: &Caller, spec: JobSpec) -> Result<JobSpec, C
         let spec = JobSpec { owner: brief.owner().to_owned(), ..spec };
         if brief.is_of(&spec) {
             // This node has the entry, but perhaps fewer than W nodes: the owners are asked again.
-            return Ok(spec);
+            return Ok(JobEntry::spec(brief.rules, spec));
         }
         let message = format!("job {job} was submitted before with another plan or file list");
         return refuse(ErrorKind::Conflict, message);
@@ -332,10 +347,11 @@ fn submitted(facts: &Facts, caller: &Caller, spec: JobSpec) -> Result<JobSpec, C
     if let Err(reason) = facts.replicas_suffice() {
         return refuse(ErrorKind::Unavailable, reason);
     }
+    facts.admits(rules)?;
     let spec = JobSpec { owner: caller.name.clone(), ..spec };
     let bound = BoundPlan::new(spec.clone())?;
     match room_for_a_job(facts, &caller.name, bound.bytes) {
-        Ok(()) => Ok(spec),
+        Ok(()) => Ok(JobEntry::spec(rules, spec)),
         Err(message) => refuse(ErrorKind::BadInput, message),
     }
 }

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::peer::{Admission, PeerMessage, PlaceWish};
-use cortado_protocol::{JobId, NodeId, frame};
+use cortado_protocol::{JobId, NodeId, Rules, frame};
 
 use super::round::Round;
 use super::{Coordination, Next};
 use crate::facts::Facts;
-use crate::job::JobLog;
+use crate::job::{BoundPlan, JobLog};
 use crate::outbox::Outbox;
+use crate::stream_log::StoredSets;
 
 /// Pause between two reports.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
@@ -89,11 +90,7 @@ impl Coordination {
             let round = self.open(facts.now, job);
             let place = if plan.stream.is_some() { Some(0) } else { round.place };
             match place {
-                Some(0) => {
-                    let schemas = facts.jobs.get(job).map(|log| &log.stream().schemas);
-                    let schemas: Vec<_> = schemas.into_iter().flatten().collect();
-                    (Admission::Running, frame::to_postcard(&(&plan.spec, schemas)))
-                }
+                Some(0) => running(&plan, &facts.jobs[job].stream().schemas),
                 Some(position) => (Admission::Queued { position }, Bytes::new()),
                 None => {
                     round.wanted_by.insert(to);
@@ -129,4 +126,14 @@ impl Coordination {
         }
         self.drive(facts, out, job)
     }
+}
+
+/// What a mapper needs of a job that takes batches, in the oldest form that can name its rules.
+fn running(plan: &BoundPlan, sets: &StoredSets) -> (Admission, Bytes) {
+    let files: Vec<_> = sets.iter().map(|(number, set)| (number, &set.files)).collect();
+    let tail = frame::to_postcard(&(&plan.spec, files));
+    let job = plan.plan.rules();
+    let sets: Vec<_> = sets.iter().map(|(number, set)| (*number, set.rules)).collect();
+    let is_first = job == Rules::V1 && sets.iter().all(|(_, rules)| *rules == Rules::V1);
+    (if is_first { Admission::Running } else { Admission::RunningUnder { job, sets } }, tail)
 }

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use cortado_protocol::client::{ClusterView, RingView};
+use cortado_protocol::client::{ClientResponse, RingView};
 use cortado_protocol::peer::{EdgeCoverage, Hello};
-use cortado_protocol::{Edge, JobId, LogId, NodeId, PROTOCOL_VERSION, SlotSet};
+use cortado_protocol::version::{Terms, Versions};
+use cortado_protocol::{Edge, JobId, LogId, NodeId, SlotSet, frame};
 
 use super::Core;
 use crate::answers::status_of;
@@ -39,7 +40,7 @@ impl Core {
     pub fn hello(&self, seq: u64) -> Hello {
         let config = &self.facts.config;
         Hello {
-            version: PROTOCOL_VERSION,
+            version: config.protocols.newest,
             cluster: config.cluster.clone(),
             node: config.node,
             boot: match config.planted {
@@ -57,8 +58,22 @@ impl Core {
         (self.facts.roster.departed(), self.facts.roster.barred())
     }
 
-    pub(super) fn cluster_view(&self) -> ClusterView {
-        views::cluster(&self.facts, &|job| self.works(job))
+    pub(super) fn show_cluster(&mut self, ticket: u64) {
+        let view = views::cluster(&self.facts, &|job| self.works(job));
+        let versions = frame::to_postcard(&self.versions());
+        self.out.reply(ticket, ClientResponse::Cluster(view), versions);
+    }
+
+    /// The version in force and the terms of the members, as this node knows them.
+    #[must_use]
+    pub fn versions(&self) -> Versions {
+        views::versions(&self.facts)
+    }
+
+    /// The terms that go with this node's hello.
+    #[must_use]
+    pub fn terms(&self) -> Terms {
+        self.facts.config.terms()
     }
 
     pub(super) fn ring_view(&self) -> RingView {

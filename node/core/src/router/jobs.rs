@@ -81,6 +81,7 @@ impl Core {
         match next {
             answers::Next::Nothing => {}
             answers::Next::Record { job, entry } => {
+                self.fix_protocol();
                 self.coordination.open(self.facts.now, job);
                 self.replicate(job_log_entry(job, &entry), Asker::Coordinator);
             }

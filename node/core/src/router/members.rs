@@ -57,10 +57,10 @@ impl Core {
 
     /// The members changed, or this node's judgement of them. The facts change first, so that all
     /// components see the same owners. Queues to lost peers are dropped before anything else is sent.
-    fn take_members(&mut self) {
-        let (me, min_copies) = (self.facts.config.node, self.facts.config.min_copies);
-        let told = self.facts.settled_of(&self.facts.told);
-        let members = self.facts.reach.effective(&told, usize::from(min_copies));
+    pub(super) fn take_members(&mut self) {
+        self.facts.agreement.judge(&self.facts.told.reachable);
+        let (me, told) = (self.facts.config.node, self.facts.settled_of(&self.facts.told));
+        let members = self.facts.reach.effective(&told, self.facts.config.min_copies.into());
         let half_reached = self.facts.half_reached().to_vec();
         let before = self.facts.set_members(members);
         let members = &self.facts.members;
@@ -139,6 +139,9 @@ impl Core {
     /// Sends a peer what all members have to know: its link is new, or the peer was considered down for
     /// a while and has lost what it was sent then (seed 456).
     fn tell_standing(&mut self, peer: NodeId) {
+        if let Some(version) = self.facts.agreement.fixed() {
+            self.out.send(peer, PeerMessage::InForce(version));
+        }
         self.out.send(peer, PeerMessage::Roster(self.facts.roster.news()));
         if !self.facts.access.is_empty() {
             self.out.send(peer, PeerMessage::Access(self.facts.access.clone()));

@@ -114,6 +114,8 @@ impl Core {
             PeerMessage::LogLost => {
                 self.facts.peers.has_lost_log(self.facts.config.node, self.facts.now);
             }
+            PeerMessage::InForce(version) => self.on_in_force(from, version),
+            PeerMessage::Unknown => self.on_unknown(from, &tail),
             // The acknowledgement is the answer.
             PeerMessage::Ping => {}
         }

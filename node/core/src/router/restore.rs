@@ -27,7 +27,7 @@ impl Core {
         bytes: &[u8],
     ) -> Result<(), frame::FrameError> {
         match file {
-            StateFile::Tombstones(_) | StateFile::EarlierTombstones => {
+            StateFile::Tombstones(_) => {
                 let forgotten: Vec<(JobId, Forgotten)> = frame::from_postcard(bytes)?;
                 for (job, proof) in forgotten {
                     self.facts.ledger.forget(job, proof);
@@ -38,6 +38,9 @@ impl Core {
             StateFile::Peers => self.facts.peers = Peers::decode(bytes)?,
             StateFile::Access => self.facts.access = frame::from_postcard(bytes)?,
             StateFile::Crashes => self.crashes.restore(frame::from_postcard(bytes)?),
+            StateFile::Protocol => {
+                self.facts.agreement.fix(frame::from_postcard(bytes)?);
+            }
             StateFile::Retention => {
                 self.facts.retention = Retention::decode(bytes)?;
                 for (job, floors) in self.facts.retention.all_floors() {
@@ -126,7 +129,7 @@ impl Core {
         let crashes = &self.crashes;
         let works = |job| coordination.works(job) || streams.works(job);
         let bytes = |file| match file {
-            StateFile::Tombstones(_) | StateFile::EarlierTombstones => {
+            StateFile::Tombstones(_) => {
                 let forgotten = facts.ledger.tombstones().chain(expiry.decided());
                 let part = forgotten.filter(|(job, _)| StateFile::of_tombstone(*job) == file);
                 frame::to_postcard(&part.collect::<Vec<_>>())
@@ -137,6 +140,7 @@ impl Core {
             StateFile::Retention => facts.retention.encode(),
             StateFile::Access => frame::to_postcard(&facts.access),
             StateFile::Crashes => frame::to_postcard(&crashes.open()),
+            StateFile::Protocol => frame::to_postcard(&facts.protocol()),
         };
         self.saving.flush(&mut self.out, bytes);
     }

@@ -6,7 +6,7 @@ use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::stream::{
     Cursor, Place, Publisher, SchemaFile, StreamRequest, StreamResponse, StreamStatus,
 };
-use cortado_protocol::{Edge, EntryKey, JobId};
+use cortado_protocol::{Edge, EntryKey, JobId, Rules};
 use cortado_stream::SchemaSet;
 
 use super::status::{status_of, summaries, waits_for};
@@ -68,8 +68,8 @@ impl Streams {
                     "the stream has no schema set yet: `cortado events reload` puts one in force";
                 return now(newest.map_or_else(
                     || ClientResponse::error(ErrorKind::NotFound, none),
-                    |(set, files)| {
-                        let (set, files) = (*set, files.to_vec());
+                    |(set, stored)| {
+                        let (set, files) = (*set, stored.files.clone());
                         ClientResponse::Stream(StreamResponse::Schemas { set, files })
                     },
                 ));
@@ -110,7 +110,9 @@ impl Streams {
                 // letters.
                 let task = match edge.is_output() {
                     true => StreamTask::Row { located, row: position },
-                    false => StreamTask::Dead { located, position },
+                    false => {
+                        StreamTask::Dead { located, position, sets: log.stream().schemas.clone() }
+                    }
                 };
                 out.run(Task::Stream(task), purpose);
                 return Answer::Later;
@@ -137,8 +139,9 @@ impl Streams {
                 let coverage = facts.coverage((job, edge), from, None);
                 return now(ClientResponse::Coverage(coverage));
             }
-            StreamRequest::PutSchemas { set, files } => {
-                may_put(log, set, &files).map(|()| JobEntry::Schemas { set, files })
+            StreamRequest::PutSchemas { set, files } => put(facts, log, (set, files), Rules::V1),
+            StreamRequest::PutSchemasUnder { rules, set, files } => {
+                put(facts, log, (set, files), rules)
             }
             StreamRequest::Open(publisher) => {
                 let state = self.all.get(&job).map(|stream| &stream.state);
@@ -290,8 +293,14 @@ fn may_open(
     Ok(())
 }
 
-/// Checks whether a schema set can be put in force.
-fn may_put(log: &JobLog, set: u32, files: &[SchemaFile]) -> Result<(), ClientError> {
+/// Checks whether a schema set can be put in force; returns its entry. A set that is put again keeps the rules
+/// that it has.
+fn put(
+    facts: &Facts,
+    log: &JobLog,
+    (set, files): (u32, Vec<SchemaFile>),
+    rules: Rules,
+) -> Result<JobEntry, ClientError> {
     not_ended(log)?;
     let refuse = |kind, message: String| Err(ClientError::new(kind, message));
     let plan = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
@@ -299,8 +308,8 @@ fn may_put(log: &JobLog, set: u32, files: &[SchemaFile]) -> Result<(), ClientErr
         return refuse(ErrorKind::Unavailable, "this node can't read the plan".to_owned());
     };
     if let Some(known) = log.stream().schemas.get(&set) {
-        if known == files {
-            return Ok(());
+        if known.files == files {
+            return Ok(JobEntry::schemas(known.rules, set, files));
         }
         let message = format!("schema set {set} is there already, with other content");
         return refuse(ErrorKind::Conflict, message);
@@ -309,8 +318,9 @@ fn may_put(log: &JobLog, set: u32, files: &[SchemaFile]) -> Result<(), ClientErr
     if set != next {
         return refuse(ErrorKind::Conflict, format!("the next schema set is {next}"));
     }
-    match SchemaSet::compile(stream, files) {
-        Ok(_) => Ok(()),
+    facts.admits(rules)?;
+    match SchemaSet::compile(stream, &files) {
+        Ok(_) => Ok(JobEntry::schemas(rules, set, files)),
         Err(error) => refuse(ErrorKind::BadInput, error.to_string()),
     }
 }

@@ -12,6 +12,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::frame;
 use cortado_protocol::job::JobSpec;
+use cortado_protocol::version::Versions;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -125,8 +126,8 @@ async fn begin(
         files(Question::Files { folder: dataset.path.clone(), plan: text }).await?
     };
     let inside = site.inside()?.of(caller);
-    let slots = match inside.ask(ClientRequest::Cluster).await? {
-        (ClientResponse::Cluster(view), _) => view.slots,
+    let (slots, rules) = match inside.ask(ClientRequest::Cluster).await? {
+        (ClientResponse::Cluster(view), tail) => (view.slots, Versions::decode(&tail).rules()),
         (other, _) => return Err(Refused::unexpected(&other)),
     };
     let spec = JobSpec {
@@ -141,7 +142,7 @@ async fn begin(
     let _turn = datasets.turns.take(&dataset.marker(job)).await;
     let of = dataset.clone();
     let is_new = on_disk(move || of.begin(job)).await?;
-    if let Err(error) = inside.ask(ClientRequest::Submit(spec)).await {
+    if let Err(error) = inside.ask(ClientRequest::submit(rules, spec)).await {
         if is_new {
             on_disk(move || dataset.end(job, None)).await?;
         }

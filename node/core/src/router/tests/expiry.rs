@@ -111,14 +111,14 @@ fn a_job_is_dropped_when_a_majority_has_written_down_that_it_is_over() {
 }
 
 #[test]
-fn tombstones_of_an_earlier_version_count_and_a_new_one_rewrites_few_of_them() {
+fn restored_tombstones_count_and_a_new_one_rewrites_few_of_them() {
     let (mut bench, job) = cancelled_job();
     let (by, reason) = (node("b"), Reason::Deleted);
     let accepted = vec![by, node("c")];
     let proof = Forgotten { by, number: 1, accepted, known: 3, min_copies: 2, reason };
     let old: Vec<_> = (1..5_000).map(|second| (JobId::v7(second * 1_000, 0), &proof)).collect();
     let all = frame::to_postcard(&old);
-    bench.core.restore_state(StateFile::EarlierTombstones, &all).unwrap();
+    bench.core.restore_state(StateFile::Tombstones(0), &all).unwrap();
     assert!(old.iter().all(|(job, _)| bench.core.is_forgotten(*job)));
     bench.saved();
     bench.hear("b", 2, PeerMessage::Forgotten { job, proof });

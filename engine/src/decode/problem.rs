@@ -1,0 +1,76 @@
+//! Why a row is rejected: a code with arguments, and the sentence for it.
+
+use cortado_protocol::Rules;
+use cortado_protocol::limits::RECORD_BYTES;
+use serde::{Deserialize, Serialize};
+
+use super::value::ValueProblem;
+use crate::plan::{Plan, TableSchema};
+use crate::types::Type;
+
+/// Above this many columns the reason does not name the exact number, which limits the number of
+/// different reasons.
+pub(super) const MOST_FIELDS_TOLD: usize = 100;
+
+/// Why a row is rejected. Summaries store it, so variants are only appended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Problem {
+    /// The row has another number of columns than the header.
+    Fields { expected: usize, found: usize },
+    /// A quote that is never closed.
+    Unclosed,
+    /// The row is longer than [`RECORD_BYTES`].
+    TooLong,
+    /// A needed value can't be read.
+    Value { column: usize, problem: ValueProblem },
+    /// An expression of a stage can't be computed.
+    Arithmetic { stage: usize },
+}
+
+impl Problem {
+    /// The reason as it appears in receipts and in `cortado rejects`. A receipt is part of a result, so the
+    /// words belong to the plan's rules.
+    pub(crate) fn reason(self, plan: &Plan, table: &TableSchema) -> String {
+        match self {
+            Self::Fields { .. } if table.files.is_converted() => {
+                "not a JSON object on one line".to_owned()
+            }
+            Self::Fields { expected, found } if found > MOST_FIELDS_TOLD => {
+                format!("expected {expected} columns, found more than {MOST_FIELDS_TOLD}")
+            }
+            Self::Fields { expected, found } => {
+                format!("expected {expected} columns, found {found}")
+            }
+            Self::Unclosed => "a quote is never closed".to_owned(),
+            Self::TooLong => format!("longer than {RECORD_BYTES} bytes"),
+            Self::Value { column, problem } => match table.columns.get(column) {
+                Some(column) => format!("{}: {}", column.name, of_value(problem, column.ty.ty)),
+                // Only a summary of another plan names such a column.
+                None => format!("column {column} can't be read"),
+            },
+            Self::Arithmetic { stage } => {
+                let outputs = plan.queries_of(stage).map(|query| query.output.as_str());
+                let outputs = outputs.collect::<Vec<_>>().join(", ");
+                match plan.rules() {
+                    Rules::V0 => format!("{outputs}: arithmetic error"),
+                    _ => format!("{outputs}: a value can't be computed"),
+                }
+            }
+        }
+    }
+}
+
+fn of_value(problem: ValueProblem, ty: Type) -> String {
+    match (problem, ty) {
+        (ValueProblem::Empty, _) => "empty".to_owned(),
+        (ValueProblem::NotUtf8, _) => "not valid UTF-8".to_owned(),
+        (ValueProblem::OutOfRange, _) => "out of range".to_owned(),
+        (ValueProblem::NotFinite, _) => "not a finite number".to_owned(),
+        (ValueProblem::TooPrecise, Type::Decimal(scale)) => {
+            format!("more than {scale} fractional digits")
+        }
+        (_, Type::Decimal(_)) => "not a decimal".to_owned(),
+        (_, Type::Int) => format!("not an {ty}"),
+        (_, ty) => format!("not a {ty}"),
+    }
+}

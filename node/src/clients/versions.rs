@@ -1,0 +1,75 @@
+//! Reads a request, and answers a client whose version does not fit this node's.
+
+use bytes::Bytes;
+use cortado_protocol::client::{ClientError, ClientRequest, ErrorKind};
+use cortado_protocol::frame::{self, FrameError};
+use cortado_protocol::version::Protocols;
+
+/// The request in a frame, or the error that answers it. Every released client can read that answer.
+///
+/// # Errors
+/// If no version of the protocol allows the frame.
+pub(super) fn read(
+    frame: &Bytes,
+    speaks: Protocols,
+) -> Result<Result<ClientRequest, ClientError>, FrameError> {
+    let refuse = |message: String| Ok(Err(ClientError::new(ErrorKind::BadInput, message)));
+    let (head, tail) = frame::split(frame)?;
+    if tail.is_empty() {
+        return refuse(format!(
+            "this client is older than the cluster, which speaks protocol {speaks}: update `cortado`, or \
+             build the program with the current library"
+        ));
+    }
+    let client: Protocols = frame::first_of_postcard(&tail)?;
+    if !client.overlaps(speaks) {
+        let older = if client.newest < speaks.oldest { "client" } else { "cluster" };
+        return refuse(format!(
+            "this client speaks protocol {client}, and the node {speaks}: update the {older}"
+        ));
+    }
+    match frame::from_postcard::<ClientRequest>(head) {
+        Ok(request) if request.since() <= speaks.newest => Ok(Ok(request)),
+        Ok(_) | Err(FrameError::Unknown) => refuse(format!(
+            "the node speaks protocol {speaks} and does not know this request: update the cluster"
+        )),
+        Err(error) => Err(error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cortado_protocol::{JobId, OLDEST_PROTOCOL, PROTOCOL_VERSION};
+
+    use super::*;
+
+    fn answer(frame: &Bytes, speaks: Protocols) -> Result<ClientRequest, String> {
+        let read = read(&frame.slice(frame::PREFIX_BYTES..), speaks).unwrap();
+        read.map_err(|error| error.message)
+    }
+
+    #[test]
+    fn a_client_without_versions_or_with_others_is_told_which_side_to_update() {
+        let request = ClientRequest::Cluster;
+        assert_eq!(answer(&request.encode(), Protocols::ALL), Ok(request.clone()));
+        let message = answer(&frame::encode(&request, b""), Protocols::ALL).unwrap_err();
+        assert!(message.contains("update `cortado`"), "{message}");
+        for (version, older) in [(OLDEST_PROTOCOL - 1, "client"), (PROTOCOL_VERSION + 1, "cluster")]
+        {
+            let tail = frame::to_postcard(&Protocols { oldest: version, newest: version });
+            let message = answer(&frame::encode(&request, &tail), Protocols::ALL).unwrap_err();
+            let both = format!("protocol {version}, and the node {}", Protocols::ALL);
+            assert!(message.ends_with(&format!("{both}: update the {older}")), "{message}");
+        }
+    }
+
+    #[test]
+    fn an_unknown_request_gets_an_answer() {
+        let unknown = frame::encode(&1_000_u32, &frame::to_postcard(&Protocols::ALL));
+        let newer = ClientRequest::Rules(JobId(1)).encode();
+        for (frame, speaks) in [(unknown, Protocols::ALL), (newer, Protocols::up_to(22))] {
+            let message = answer(&frame, speaks).unwrap_err();
+            assert!(message.contains("does not know this request"), "{message}");
+        }
+    }
+}

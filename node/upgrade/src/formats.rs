@@ -1,0 +1,76 @@
+//! The state file `formats`: the versions of what a data folder holds.
+
+use std::sync::Arc;
+
+use cortado_log::{StateFiles, Storage};
+use cortado_protocol::version::Protocols;
+use cortado_protocol::{PROTOCOL_VERSION, frame};
+use serde::{Deserialize, Serialize};
+
+use crate::error::UpgradeError;
+
+const FILE: &str = "formats";
+
+/// The versions of a data folder. A later release may append fields. A folder without the file has log
+/// format 1 or 9, which implies the other versions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Formats {
+    /// The newest version of the payloads that the log may hold.
+    pub payloads: u32,
+    /// The version of the state files, and of the datasets beside them.
+    pub state: u32,
+    /// The newest protocol that the node has promised its peers to speak.
+    pub protocol: u32,
+}
+
+impl Formats {
+    /// The newest versions that this program knows.
+    pub const NEWEST: Self = Self { payloads: 3, state: 2, protocol: PROTOCOL_VERSION };
+
+    /// The versions of the folder of a node that speaks these protocols. Records travel between nodes, so
+    /// new payloads always come with a new protocol.
+    #[must_use]
+    pub const fn of(speaks: Protocols) -> Self {
+        match speaks.newest {
+            22 => Self { payloads: 2, protocol: 22, ..Self::NEWEST },
+            _ => Self::NEWEST,
+        }
+    }
+
+    /// Reads the file, if the folder has it.
+    ///
+    /// # Errors
+    /// If the disk fails, or the file is damaged.
+    pub fn read(storage: &Arc<dyn Storage>) -> Result<Option<Self>, UpgradeError> {
+        let Some(bytes) = StateFiles::new(Arc::clone(storage)).read(FILE)? else { return Ok(None) };
+        let unreadable = |error| UpgradeError::Disk(format!("state file '{FILE}': {error}"));
+        frame::first_of_postcard(&bytes).map(Some).map_err(unreadable)
+    }
+
+    /// Writes the file durably.
+    ///
+    /// # Errors
+    /// If the disk fails or is full.
+    pub fn write(self, storage: &Arc<dyn Storage>) -> Result<(), UpgradeError> {
+        Ok(StateFiles::new(Arc::clone(storage)).write(FILE, &frame::to_postcard(&self))?)
+    }
+
+    /// Checks that a node which speaks these protocols can use a folder with these versions.
+    pub(crate) fn admits(self, speaks: Protocols) -> Result<(), UpgradeError> {
+        let newest = Self::NEWEST;
+        let versions = [
+            ("payloads of version", self.payloads, newest.payloads),
+            ("state files of version", self.state, newest.state),
+            ("promised protocol", self.protocol, newest.protocol),
+        ];
+        if let Some((what, found, known)) =
+            versions.into_iter().find(|(_, found, known)| found > known)
+        {
+            return Err(UpgradeError::Newer { what, found, known });
+        }
+        match self.protocol > speaks.newest {
+            true => Err(UpgradeError::Held { needed: self.protocol, held: speaks.newest }),
+            false => Ok(()),
+        }
+    }
+}

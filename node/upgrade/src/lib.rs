@@ -1,0 +1,71 @@
+//! Opens the data folders of all releases: checks their versions, and migrates old formats.
+//!
+//! A data folder has three versions, which change independently. Each segment of the log names its *framing*.
+//! The state file `formats` names the version of the *payloads* in the log and that of the *state files*, and
+//! the newest protocol that the node has promised to speak. docs/upgrading.md has the table.
+//!
+//! Invariants:
+//! - [`check`] writes nothing. A folder that it refuses is as it was.
+//! - [`upgrade`] may be stopped at any write, by a crash or a full disk. Then either all old files are
+//!   still there, or all new ones are durable and the next call puts them in place.
+//! - Everything that knows a format which is no longer written is in this crate, in a module named after
+//!   the format. Such a module shares no type with today's code that today's code may change.
+
+mod error;
+mod format_1;
+mod formats;
+mod staging;
+
+use std::sync::Arc;
+
+use cortado_log::{FORMAT_VERSION, READ_VERSIONS, Storage, survey};
+use cortado_protocol::NodeId;
+use cortado_protocol::version::Protocols;
+
+pub use error::UpgradeError;
+pub use formats::Formats;
+
+/// Checks that a node which speaks these protocols can open a folder.
+///
+/// # Errors
+/// If the folder has a newer or an unreleased format, or the disk fails.
+pub fn check(storage: &Arc<dyn Storage>, speaks: Protocols) -> Result<(), UpgradeError> {
+    if let Some(formats) = Formats::read(storage)? {
+        formats.admits(speaks)?;
+    }
+    for found in survey(&**storage)?.iter().filter_map(|segment| segment.version) {
+        if found > FORMAT_VERSION {
+            return Err(UpgradeError::Newer { what: "log format", found, known: FORMAT_VERSION });
+        }
+        if found == format_1::VERSION {
+            format_1::FORMATS.admits(speaks)?;
+        } else if !READ_VERSIONS.contains(&found) {
+            return Err(UpgradeError::Unreleased { found, known: FORMAT_VERSION });
+        }
+    }
+    Ok(())
+}
+
+/// Brings the folder of a node to today's formats, and notes the node's promise to speak these protocols.
+/// Call it before the log is opened, and before any peer is greeted.
+///
+/// # Errors
+/// Like [`check`], or if the disk is full. Calling it again continues.
+pub fn upgrade(
+    storage: &Arc<dyn Storage>,
+    node: NodeId,
+    speaks: Protocols,
+) -> Result<(), UpgradeError> {
+    check(storage, speaks)?;
+    format_1::migrate(storage, node)?;
+    let (found, wanted) = (Formats::read(storage)?, Formats::of(speaks));
+    if let Some(found) = found {
+        // A migration that an earlier process had committed may have brought them.
+        found.admits(speaks)?;
+    }
+    if found != Some(wanted) {
+        tracing::info!(?found, now = ?wanted, "noting the versions of the data folder");
+        wanted.write(storage)?;
+    }
+    Ok(())
+}

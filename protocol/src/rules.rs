@@ -1,0 +1,45 @@
+//! Versions of the rules by which batches are mapped to deltas.
+//!
+//! A batch may be sent again at any time, also after an upgrade, and has to give the bytes that it gave
+//! before: other bytes under the same number are a conflict. So a job keeps the rules that it was submitted
+//! with, and each schema set of a stream keeps those that it was put in force with. A change that maps any
+//! batch differently gets a new version; docs/upgrading.md says how.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// A version of the rules.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Rules(pub u16);
+
+impl Rules {
+    /// The rules of jobs that were migrated from log format 1: those of [`Rules::V1`], with other words for a
+    /// value that can't be computed. No new job gets them.
+    pub const V0: Self = Self(0);
+    /// Reasons for rejected rows and dead letters are stored as sentences. Messages and records that name no
+    /// rules mean these.
+    pub const V1: Self = Self(1);
+    /// Reasons are stored as codes with arguments.
+    pub const V2: Self = Self(2);
+    /// The newest rules that this program knows.
+    pub const NEWEST: Self = Self::V2;
+
+    /// The newest rules that every node knows which speaks this version of the protocol.
+    #[must_use]
+    pub const fn of_protocol(version: u32) -> Self {
+        if version >= 23 { Self::V2 } else { Self::V1 }
+    }
+
+    /// Whether reasons are stored as codes with arguments.
+    #[must_use]
+    pub const fn stores_codes(self) -> bool {
+        self.0 >= Self::V2.0
+    }
+}
+
+impl fmt::Display for Rules {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}

@@ -1,0 +1,161 @@
+//! Dead letters: the events of a batch that are not counted, as summaries store them and as people read them.
+
+use bytes::Bytes;
+use cortado_json::{Document, Invalid};
+use serde::{Deserialize, Serialize};
+
+use crate::defect::Defect;
+use crate::schema::SchemaSet;
+use crate::time::time_text;
+
+/// The start of the reason for a line that is no JSON object.
+pub(crate) const NOT_JSON: &str = "not a JSON object";
+/// The start of the reason for an unusable id.
+pub(crate) const ID: &str = "the id is no text of";
+/// The start of the reason for an unreadable time.
+pub(crate) const TIME: &str = "the time is not RFC 3339";
+/// The start of the reason for a time that is later than the plan allows.
+pub(crate) const FUTURE: &str = "the time is too far in the future";
+
+/// The output for a dead letter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Kind {
+    /// The event is not valid.
+    Validation,
+    /// The event is valid, but a value that the plan needs can't be computed from it.
+    Processing,
+}
+
+/// An event that is not counted, with the reason as a sentence.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeadLetter {
+    /// Its line in the batch, from 0.
+    pub position: u32,
+    /// Its kind.
+    pub kind: Kind,
+    /// The reason why it is not counted.
+    pub reason: String,
+    /// Where in the event the reason is: a JSON Pointer (RFC 6901), or nothing.
+    pub path: String,
+    /// The line as it was sent.
+    pub raw: Bytes,
+}
+
+/// An event that is not counted, with the reason as a code.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CodedLetter {
+    /// Its line in the batch, from 0.
+    pub position: u32,
+    /// What is wrong with it.
+    pub defect: Defect,
+    /// The line as it was sent.
+    pub raw: Bytes,
+}
+
+impl CodedLetter {
+    /// The letter with a sentence for its code. `schemas` is the set that its batch names.
+    #[must_use]
+    pub fn explain(self, schemas: &SchemaSet) -> DeadLetter {
+        let Self { position, defect, raw } = self;
+        let is_valid = matches!(defect, Defect::Field { .. });
+        let kind = if is_valid { Kind::Processing } else { Kind::Validation };
+        let Invalid { reason, path } = explain(&defect, &raw, schemas);
+        DeadLetter { position, kind, reason, path, raw }
+    }
+}
+
+/// The sentence for a defect of a line, and its place. Summaries of rules 1 store both, so for them the words
+/// must stay as they are.
+pub(crate) fn explain(defect: &Defect, line: &[u8], schemas: &SchemaSet) -> Invalid {
+    let at = |field: &str, reason: String| {
+        let path = if field.is_empty() { String::new() } else { format!("/{field}") };
+        Invalid { reason, path }
+    };
+    let below = |field: &Option<String>, Invalid { reason, path }| match field {
+        Some(field) => Invalid { reason, path: format!("/{field}{path}") },
+        None => Invalid { reason, path },
+    };
+    match defect {
+        Defect::TooLarge { limit } => {
+            at("", format!("{} bytes: an event has at most {limit}", line.len()))
+        }
+        Defect::NotJson => match Document::default().read(line) {
+            Err(error) => at("", format!("{NOT_JSON}: {error}")),
+            Ok(_) => at("", NOT_JSON.to_owned()),
+        },
+        Defect::NotObject => at("", NOT_JSON.to_owned()),
+        Defect::NoPayload { field } => at("", format!("the field '{field}' is missing")),
+        Defect::NoText { field } => Invalid {
+            reason: format!("the field '{field}' is missing or no text"),
+            path: format!("/{field}"),
+        },
+        Defect::NoSchema { file, field } => {
+            below(field, at("", format!("there is no schema {file}")))
+        }
+        Defect::Schema { file, field } => {
+            let found = schemas.first_error(file, field.as_deref(), line);
+            below(
+                field,
+                found.unwrap_or_else(|| at("", format!("it does not fit the schema {file}"))),
+            )
+        }
+        Defect::Id { field, limit } => at(field, format!("{ID} 1 to {limit} bytes")),
+        Defect::Time { field } => at(field, format!("{TIME}, such as 2024-01-31T10:06:50Z")),
+        Defect::Future { field, sent_at_ms } => {
+            at(field, format!("{FUTURE}: its batch was sent at {}", time_text(*sent_at_ms)))
+        }
+        Defect::Field { path, limit } => Invalid {
+            reason: format!(
+                "the plan counts by {}, which is no text of up to {limit} bytes, number or boolean",
+                path.join(".")
+            ),
+            path: format!("/{}", path.join("/")),
+        },
+    }
+}
+
+/// The dead letters of a batch, in order, in the form that its rules store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DeadLetters {
+    /// With sentences.
+    Explained(Vec<DeadLetter>),
+    /// With codes.
+    Coded(Vec<CodedLetter>),
+}
+
+impl DeadLetters {
+    /// The letters of a batch that names these schemas, in the form of the schemas' rules.
+    pub(crate) fn new(letters: Vec<CodedLetter>, schemas: &SchemaSet) -> Self {
+        let stores_codes = schemas.rules().stores_codes() && !letters.is_empty();
+        let coded = Self::Coded(letters);
+        if stores_codes { coded } else { Self::Explained(coded.explain(schemas)) }
+    }
+
+    /// Their number.
+    #[must_use]
+    pub fn count(&self) -> usize {
+        match self {
+            Self::Explained(letters) => letters.len(),
+            Self::Coded(letters) => letters.len(),
+        }
+    }
+
+    /// Only the letter of this line, if there is one.
+    #[must_use]
+    pub fn at(mut self, position: u32) -> Self {
+        match &mut self {
+            Self::Explained(letters) => letters.retain(|letter| letter.position == position),
+            Self::Coded(letters) => letters.retain(|letter| letter.position == position),
+        }
+        self
+    }
+
+    /// The letters with sentences. `schemas` is the set that their batch names.
+    #[must_use]
+    pub fn explain(self, schemas: &SchemaSet) -> Vec<DeadLetter> {
+        match self {
+            Self::Explained(letters) => letters,
+            Self::Coded(letters) => letters.into_iter().map(|of| of.explain(schemas)).collect(),
+        }
+    }
+}

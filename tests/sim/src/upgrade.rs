@@ -1,0 +1,114 @@
+//! A rolling upgrade: nodes begin with the oldest protocol, and are restarted one by one with the newest.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::entry::Entry;
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::stream::StreamRequest;
+use cortado_protocol::version::Protocols;
+use cortado_protocol::{Edge, JobId, META_SLOT, OLDEST_PROTOCOL, Rules, frame};
+use cortado_stream::{DeadLetters, Summary};
+
+use crate::event::Event;
+use crate::world::World;
+
+/// The versions of a node before its upgrade.
+pub(crate) const OLD: Protocols = Protocols::up_to(OLDEST_PROTOCOL);
+
+/// What a run has seen of versions.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Upgraded {
+    /// Nodes that were restarted with the newest protocol.
+    pub nodes: usize,
+    /// Batches of jobs that were acknowledged while old and new nodes ran together.
+    pub batches: usize,
+    /// The same of streams.
+    pub event_batches: usize,
+    /// The rules that clients chose, for each job and for each schema set of a stream.
+    pub(crate) chosen: BTreeMap<(JobId, Option<u32>), Rules>,
+}
+
+impl Upgraded {
+    /// The rules that jobs got, and those that schema sets got.
+    #[must_use]
+    pub fn rules(&self) -> (BTreeSet<Rules>, BTreeSet<Rules>) {
+        let of = |sets| self.chosen.iter().filter(move |((_, set), _)| set.is_some() == sets);
+        (of(false).map(|(_, rules)| *rules).collect(), of(true).map(|(_, rules)| *rules).collect())
+    }
+}
+
+impl World {
+    /// The versions of a node that is set up now: the old ones until the upgrade is over.
+    pub(crate) fn protocols_of_new_node(&self) -> Protocols {
+        let is_old = self.nodes.iter().any(|node| node.protocols == OLD);
+        if is_old { OLD } else { Protocols::ALL }
+    }
+
+    /// Restarts the next old node with the new program.
+    pub(crate) fn upgrade_next(&mut self, pause: Duration) {
+        let Some(node) = self.nodes.iter().position(|node| node.protocols == OLD) else { return };
+        self.nodes[node].protocols = Protocols::ALL;
+        self.upgraded.nodes += 1;
+        if self.nodes[node].process.is_some() {
+            self.crash_again(node, 0);
+        }
+        self.plan(pause, Event::Upgrade(pause));
+    }
+
+    /// A batch of this edge was acknowledged.
+    pub(crate) fn count_during_upgrade(&mut self, edge: Edge) {
+        let is_mixed = self.upgraded.nodes > 0 && self.protocols_of_new_node() == OLD;
+        let Upgraded { batches, event_batches, .. } = &mut self.upgraded;
+        *(if edge.is_publisher() { event_batches } else { batches }) += usize::from(is_mixed);
+    }
+
+    /// Names the rules in a request for new work, as the shipped client does: it asks one node which are in
+    /// force, and keeps to them when it repeats the request.
+    pub(crate) fn name_rules(&mut self, node: usize, request: ClientRequest) -> ClientRequest {
+        let Some(process) = &self.nodes[node].process else { return request };
+        let chosen = &mut self.upgraded.chosen;
+        let mut rules = |of| *chosen.entry(of).or_insert_with(|| process.core.versions().rules());
+        match request {
+            ClientRequest::Submit(spec) if !spec.tables.is_empty() => {
+                ClientRequest::submit(rules((spec.job, None)), spec)
+            }
+            ClientRequest::Stream(job, StreamRequest::PutSchemas { set, files }) => {
+                let request = StreamRequest::put_schemas(rules((job, Some(set))), set, files);
+                ClientRequest::Stream(job, request)
+            }
+            other => other,
+        }
+    }
+
+    /// Checks that an old node gets no message and no record that its release could not read. A node that joins
+    /// may, until the members have heard its terms.
+    pub(crate) fn check_readable(&mut self, to: usize, message: &PeerMessage, tail: &Bytes) {
+        let node = &self.nodes[to];
+        if node.protocols != OLD || to >= self.dials.nodes {
+            return;
+        }
+        let is_record = matches!(message, PeerMessage::Store | PeerMessage::Moved);
+        if message.since() > OLD.newest || is_record && is_new_record(tail) {
+            let message = format!("{message:?}");
+            self.violation = Some(format!("{} is old, and was sent {message:.100}", node.id));
+        }
+    }
+}
+
+fn is_new_record(bytes: &Bytes) -> bool {
+    let Ok(entry) = Entry::decode(bytes) else { return false };
+    let Some(meta) = entry.delta(META_SLOT) else { return false };
+    match entry.head.key.edge {
+        Edge::JOB => {
+            frame::from_postcard::<JobEntry>(&meta).is_ok_and(|of| of.since() > OLD.newest)
+        }
+        edge if edge.is_publisher() => {
+            Summary::decode(&meta).is_ok_and(|of| matches!(of.dead, DeadLetters::Coded(_)))
+        }
+        _ => false,
+    }
+}
