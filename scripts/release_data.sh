@@ -1,0 +1,98 @@
+#!/usr/bin/env bash
+# Makes the data folders of a release again: runs a cluster of its programs, stops it, and writes the
+# archives tests/releases/RELEASE/data-*.tar.xz. tests/releases/README.md says what they hold.
+#
+#   scripts/release_data.sh 6ca0030
+#   scripts/release_data.sh 10ae1ea
+#
+#   RELEASE_BIN=DIR    the release's cortado and cortado-node; by default they are built from git
+#   WEBHOOK_BIN=FILE   the program tests/src/bin/webhook.rs; by default it is built
+#
+# Needs git, GNU tar, xz, jq and curl. Stops everything that it has started, also after Ctrl-C.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+repository=$PWD
+parts=$repository/scripts/release_data
+target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+release=${1:-}
+
+# shellcheck source=scripts/release_data/cluster.sh
+. "$parts/cluster.sh"
+# shellcheck source=scripts/release_data/jobs.sh
+. "$parts/jobs.sh"
+# shellcheck source=scripts/release_data/access.sh
+. "$parts/access.sh"
+# shellcheck source=scripts/release_data/streams.sh
+. "$parts/streams.sh"
+
+# use_release PROTOCOL: builds the release from git, unless RELEASE_BIN names its programs, and puts them
+# first in PATH. A debug build does not name its commit, so the version of the protocol identifies it.
+use_release() {
+    local source=$target/releases/$release bin=${RELEASE_BIN:-}
+    if [[ -z $bin ]]; then
+        [[ -d $source ]] || git clone -q --shared --no-checkout . "$source"
+        git -C "$source" checkout -q --detach "$release"
+        (cd "$source" && CARGO_TARGET_DIR=target cargo build --locked -p cortado -p cortado-node)
+        bin=$source/target/debug
+    fi
+    PATH=$(realpath "$bin"):$PATH
+    [[ $(cortado --version) == *"protocol $1)" ]] || fail "$bin/cortado is not of $release"
+}
+
+# folder_of_6ca0030 STOP
+folder_of_6ca0030() {
+    start_cluster
+    write_datasets
+    finish_job coffee coffee coffee
+    configure 'slots = 16' 'max_running_jobs = 6' 'job_ttl_seconds = 604800' 'drain_seconds = 25' \
+        'disk_reserve_mib = 64' 'workers = 2'
+    finish_jobs
+    remove_a_node drain
+    cancel_job
+    interrupt_uploads
+    record_cluster
+    pack "$1"
+}
+
+# folder_of_10ae1ea STOP
+folder_of_10ae1ea() {
+    start_cluster --allow-chaos
+    write_datasets
+    finish_job coffee coffee coffee
+    configure 'slots = 16' 'max_running_jobs = 6' 'job_ttl_seconds = 604800' 'drain_seconds = 25' \
+        'disk_reserve_mib = 64' 'workers = 2' 'memory_mib = 64' 'upload_idle_seconds = 20' \
+        'rereplicate_after_seconds = 90' 'log = "info"' 'log_format = "json"' \
+        'http_bind = "127.0.0.1"' 'http_readers = "local"' 'http_hosts = ["cortado.test"]'
+    grant_access
+    start_events
+    finish_jobs
+    fail_job
+    delete_job
+    remove_a_node forget
+    send_datasets
+    cancel_job
+    continue_events
+    retire_windows
+    end_stream
+    interrupt_uploads
+    begin_import
+    record_streams
+    record_cluster
+    interrupt_import
+    pack "$1"
+}
+
+case $release in
+    6ca0030)
+        use_release 1
+        folder_of_6ca0030 killed
+        ;;
+    10ae1ea)
+        use_release 22
+        use_webhook
+        folder_of_10ae1ea stopped
+        folder_of_10ae1ea killed
+        ;;
+    *) fail 'expected a release: 6ca0030 or 10ae1ea' ;;
+esac
