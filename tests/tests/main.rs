@@ -37,6 +37,7 @@ mod sizes;
 mod slow_node;
 mod storm;
 mod traces;
+mod upgrade;
 mod upload_faults;
 mod validate;
 mod webhooks;

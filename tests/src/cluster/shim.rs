@@ -1,5 +1,6 @@
 //! Faults inside processes, by libraries that are loaded before the system's: syncs that fail on
-//! demand, a log that takes long to read, and a node that kills the process which started it.
+//! demand, a log that takes long to read, a node that kills the process which started it, and a server
+//! that has moved to another port.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -63,8 +64,27 @@ __attribute__((constructor)) static void kill_starter(void)
 }
 "#;
 
+/// Connections to the port `MOVED_FROM` go to the port `MOVED_TO`.
+pub(super) const MOVED_PORT: &str = r#"
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <netinet/in.h>
+#include <stdlib.h>
+
+int connect(int socket, const struct sockaddr *address, socklen_t length)
+{
+    int (*real)(int, const struct sockaddr *, socklen_t) = dlsym(RTLD_NEXT, "connect");
+    if (address->sa_family != AF_INET)
+        return real(socket, address, length);
+    struct sockaddr_in moved = *(const struct sockaddr_in *)address;
+    if (ntohs(moved.sin_port) == atoi(getenv("MOVED_FROM")))
+        moved.sin_port = htons(atoi(getenv("MOVED_TO")));
+    return real(socket, (const struct sockaddr *)&moved, sizeof moved);
+}
+"#;
+
 /// Compiles a library into a folder.
-fn compile(folder: &Path, name: &str, text: &str) -> PathBuf {
+pub(super) fn compile(folder: &Path, name: &str, text: &str) -> PathBuf {
     let (source, library) = (folder.join(format!("{name}.c")), folder.join(format!("{name}.so")));
     std::fs::write(&source, text).expect("a file can be written");
     let compiled = Command::new("cc")

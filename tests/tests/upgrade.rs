@@ -1,0 +1,69 @@
+//! Today's programs open the data folders that released programs wrote (`tests/releases/README.md`).
+//!
+//! The expected values are the answers of the released programs. Each test checks them after the first
+//! start, which may migrate the data, and again after all nodes were killed and started once more.
+#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
+
+mod access;
+mod answers;
+mod datasets;
+mod imports;
+mod jobs;
+mod streams;
+
+/// Makes a module with one test for each check, on a fresh copy of the archive.
+macro_rules! tests_of {
+    ($name:ident, $archive:literal, [$($module:ident::$check:ident),* $(,)?]) => {
+        mod $name {
+            $(
+                #[test]
+                fn $check() {
+                    let cluster = tests::cluster::Released::unpack($archive);
+                    super::$module::$check(&cluster);
+                    super::answers::assert_no_errors(&cluster);
+                }
+            )*
+        }
+    };
+}
+
+tests_of!(
+    of_6ca0030,
+    "6ca0030/data-killed",
+    [
+        jobs::members_and_jobs_are_as_they_were,
+        jobs::finished_jobs_are_computed_again_to_the_same_bytes,
+        jobs::an_upload_goes_on,
+        jobs::rows_that_releases_read_differently_keep_their_rules,
+        access::the_profile_has_all_rights,
+    ]
+);
+
+/// The same for an archive with every kind of state.
+macro_rules! all_tests_of {
+    ($name:ident, $archive:literal) => {
+        tests_of!(
+            $name,
+            $archive,
+            [
+                jobs::members_and_jobs_are_as_they_were,
+                jobs::finished_jobs_are_computed_again_to_the_same_bytes,
+                jobs::an_upload_goes_on,
+                jobs::rows_that_releases_read_differently_keep_their_rules,
+                jobs::a_deleted_job_stays_deleted,
+                access::the_profile_has_all_rights,
+                access::certificates_and_tokens_keep_their_roles_and_revocations,
+                datasets::datasets_run_jobs_and_a_file_goes_on_by_tus,
+                streams::streams_are_as_they_were,
+                streams::a_stream_goes_on_with_its_cursors_schemas_and_audit_file,
+                streams::a_webhook_gets_the_rows_that_it_has_not_taken,
+                streams::retired_windows_stay_retired,
+                imports::an_interrupted_publisher_goes_on,
+                imports::a_batch_that_is_sent_again_agrees_with_its_old_copy,
+            ]
+        );
+    };
+}
+
+all_tests_of!(of_10ae1ea_stopped, "10ae1ea/data-stopped");
+all_tests_of!(of_10ae1ea_killed, "10ae1ea/data-killed");
