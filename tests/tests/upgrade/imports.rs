@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use tests::cluster::{Released, path_text};
+use tests::cluster::{Released, Running, path_text, wait_for};
 
 use super::answers::{self, also_after_a_restart, assert_keeps};
 use super::streams::{ask, assert_as_it_was, await_counted, old_rows, rows};
@@ -15,27 +15,38 @@ const WHOLE: &str = "imported";
 
 pub(super) fn an_interrupted_publisher_goes_on(cluster: &Released) {
     cluster.start_all();
-    let sent = publish(cluster);
+    let sent = publish(cluster).wait().ok().json();
     assert!(sent["batches_known"].as_u64().unwrap() >= 2, "{sent}");
     also_after_a_restart(cluster, || assert_whole(cluster));
 }
 
-/// Without node-3, today's program maps the third batch again. Then node-3 returns with the old copy.
+/// Today's program maps the third batch again, and node-3 compares the outcome with its old copy. The
+/// other disks are full until then: otherwise they would fetch that copy, and the batch would not be sent.
 pub(super) fn a_batch_that_is_sent_again_agrees_with_its_old_copy(cluster: &Released) {
-    cluster.start("node-1");
-    cluster.start("node-2");
+    for node in ["node-1", "node-2"] {
+        cluster.start(node);
+    }
     assert_as_it_was(cluster, STREAM);
-    let sent = publish(cluster);
-    assert_eq!(sent["batches_known"], 2, "{sent}");
-    assert_whole(cluster);
+    for node in ["node-1", "node-2"] {
+        cluster.chaos(&["disk-full", node, "--for", "10m"]);
+    }
     cluster.start_all();
-    cluster.await_moves();
+    let mut publisher = publish(cluster);
+    wait_for("the publisher to wait for the full disks", 30, || {
+        let status = ask(cluster, STREAM, &["status"]);
+        let slowed = status["publishers"][0]["slowed"].as_str().unwrap_or_default();
+        (slowed.contains("disk is full") || !publisher.is_running()).then_some(())
+    });
+    cluster.chaos(&["heal"]);
+    let sent = publisher.wait().ok().json();
+    assert_eq!(sent["batches_known"], 2, "{sent}");
     also_after_a_restart(cluster, || assert_whole(cluster));
 }
 
-fn publish(cluster: &Released) -> Value {
+fn publish(cluster: &Released) -> Running {
     let file = path_text(&cluster.path("inputs/imports.ndjson"));
-    ask(cluster, STREAM, &["publish", "--publisher", "archive", "--from", &file])
+    let publish = cluster.cortado(&["events", "publish", "--stream", STREAM, "--json"]);
+    publish.args(&["--publisher", "archive", "--from", &file]).spawn()
 }
 
 /// Checks that the stream has the counts, the windows and the dead letters of the whole file.

@@ -62,7 +62,7 @@ pub(super) fn assert_as_it_was(cluster: &Released, stream: &str) {
 pub(super) fn streams_are_as_they_were(cluster: &Released) {
     cluster.start_all();
     also_after_a_restart(cluster, || {
-        for stream in ["events", "brief", "over", "imported"] {
+        for stream in ["events", "brief", "over"] {
             assert_as_it_was(cluster, stream);
         }
     });
