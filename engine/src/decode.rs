@@ -6,8 +6,10 @@
 mod columns;
 mod fixed;
 mod problem;
+mod rules_0;
 mod value;
 
+use cortado_protocol::Rules;
 use cortado_protocol::limits::RECORD_BYTES;
 
 use crate::batch::{Batch, Column, Span, Texts, retain};
@@ -31,6 +33,7 @@ pub(crate) struct Decoded<'a> {
 
 /// Decodes a batch. The side buffer starts with `literals`.
 pub(crate) fn decode<'a>(
+    rules: Rules,
     table: &TableSchema,
     literals: &[u8],
     layout: &Layout,
@@ -55,10 +58,17 @@ pub(crate) fn decode<'a>(
     let mut columns: Vec<_> = table.columns.iter().map(|c| Column::new(c.ty)).collect();
     let mut bad = Vec::new();
     for (&(_, index), spans) in layout.wanted.iter().zip(spans) {
-        let reader = ColumnReader { column: &table.columns[index], files: &table.files, dialect };
-        columns[index] = reader.read(spans, texts, valid_utf8, |row, problem| {
+        let column = &table.columns[index];
+        let mut on_problem = |row: usize, problem| {
             bad.push((row as u32, Problem::Value { column: index, problem }));
-        });
+        };
+        if rules == Rules::V0 {
+            let problems = spans.iter().map(|span| rules_0::problem(column.ty.ty, texts.get(*span)));
+            let problems = problems.enumerate().filter_map(|(row, problem)| Some((row, problem?)));
+            problems.for_each(|(row, problem)| on_problem(row, problem));
+        }
+        let reader = ColumnReader { column, files: &table.files, dialect };
+        columns[index] = reader.read(spans, texts, valid_utf8, on_problem);
     }
     if !bad.is_empty() {
         // Only the first problem of a row is reported.

@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 pub struct Rules(pub u16);
 
 impl Rules {
-    /// The rules of jobs that were migrated from log format 1: those of [`Rules::V1`], with other words for a
-    /// value that can't be computed. No new job gets them.
+    /// The rules of jobs that were migrated from log format 1: they accept fewer spellings of numbers and
+    /// times than [`Rules::V1`], and have other words for a value that can't be computed. No new job gets them.
     pub const V0: Self = Self(0);
     /// Reasons for rejected rows and dead letters are stored as sentences. Messages and records that name no
     /// rules mean these.
