@@ -16,6 +16,8 @@ mod counts;
 mod error;
 mod events;
 mod file;
+#[cfg(test)]
+mod golden_tests;
 mod ids;
 mod pruning;
 mod query;

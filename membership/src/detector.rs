@@ -23,6 +23,8 @@
 
 mod announce;
 mod config;
+#[cfg(test)]
+mod golden_tests;
 mod packet;
 mod rumour;
 mod screen;

@@ -10,6 +10,8 @@
 //! `node/core/src/crashes.rs` uses them.
 
 #[cfg(test)]
+mod golden_tests;
+#[cfg(test)]
 mod tests;
 
 use std::cell::Cell;

@@ -220,6 +220,9 @@ impl Disk {
 }
 
 #[cfg(test)]
+mod golden_tests;
+
+#[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
 

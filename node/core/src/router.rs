@@ -45,6 +45,8 @@ mod completing;
 mod copies;
 mod entries;
 mod forgetting;
+#[cfg(test)]
+mod golden_tests;
 mod inspect;
 mod jobs;
 mod members;

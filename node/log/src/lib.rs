@@ -41,6 +41,8 @@ mod error;
 mod file;
 mod footer;
 mod format;
+#[cfg(test)]
+mod golden_tests;
 mod log;
 mod mark;
 mod mem;

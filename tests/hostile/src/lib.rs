@@ -31,7 +31,7 @@ pub mod plan;
 mod sample;
 
 pub use pieces::Pieces;
-pub use sample::only_batch;
+pub use sample::{messages, only_batch, replies, requests, responses};
 
 /// A check and its samples.
 pub struct Check {

@@ -1,4 +1,8 @@
 //! A small job and every message about it.
+//!
+//! The golden files (`tests/golden`) hold the bytes of these messages: add samples, and change none.
+
+mod variants;
 
 use std::sync::LazyLock;
 
@@ -182,7 +186,7 @@ fn publisher() -> Publisher {
         generation: 1,
         opened_ms: 5,
         backfill: true,
-        schema_set: 1,
+        schema_set: 2,
         skip: 3,
     }
 }
@@ -195,10 +199,10 @@ fn stream_requests() -> Vec<ClientRequest> {
     let all = [
         StreamRequest::Status,
         StreamRequest::Schemas,
-        StreamRequest::PutSchemas { set: 0, files: schemas() },
+        StreamRequest::PutSchemas { set: 2, files: schemas() },
         StreamRequest::Open(publisher()),
         StreamRequest::Stop,
-        StreamRequest::Coverage { edge, from: 1, whole: true },
+        StreamRequest::Coverage { edge, from: 2, whole: true },
         StreamRequest::Rows { output, after },
         StreamRequest::Dead(Place { edge, batch: 1, position: 2 }),
         StreamRequest::Events { edge, from: 1, batches: 4 },
@@ -211,7 +215,7 @@ fn stream_requests() -> Vec<ClientRequest> {
 
 fn done() -> Manifest {
     let file = ResultFile { name: "q1.csv".to_owned(), bytes: 10, rows: 1 };
-    let total = TableTotal { batches: 1, rows: 3, bytes: 100, rejects: 1 };
+    let total = TableTotal { batches: 1, rows: 3, bytes: 100, rejects: 2 };
     Manifest::Done { files: vec![file], chunks: 1, hash: 5, tables: vec![total; 5] }
 }
 
@@ -240,7 +244,8 @@ pub(crate) fn error() -> ClientError {
 }
 
 /// Every message between nodes, with its tail.
-pub(crate) fn messages() -> Vec<(PeerMessage, Bytes)> {
+#[must_use]
+pub fn messages() -> Vec<(PeerMessage, Bytes)> {
     let (job, log, slots) = (JOB, LogId(1), SlotSet::first(usize::from(SLOTS)));
     let key = EntryKey { job, edge: Edge::table(0), number: 0 };
     let keys = vec![(Slot(0), vec![vec![0, 2]]), (Slot(1), vec![vec![0, 4], Vec::new()])];
@@ -251,7 +256,7 @@ pub(crate) fn messages() -> Vec<(PeerMessage, Bytes)> {
     let ends = vec![1; 5];
     let (fold, lookup) = (Work::Fold, Work::Lookup { table: 2 });
     let work = |work| PeerMessage::Work { job, attempt: 4, slots, ends: ends.clone(), work };
-    let wish = PlaceWish { job, client: 1, submitted_ms: 1_000, running: false };
+    let wish = PlaceWish { job, client: 6, submitted_ms: 1_000, running: true };
     let message = "no".to_owned();
     let empty = |message| (message, Bytes::new());
     let keep = |fact| empty(PeerMessage::Keep { number: 4, fact: Box::new(fact) });
@@ -264,9 +269,9 @@ pub(crate) fn messages() -> Vec<(PeerMessage, Bytes)> {
     let proof = Forgotten {
         by: node("a"),
         number: 4,
-        accepted: vec![node("a")],
-        known: 1,
-        min_copies: 1,
+        accepted: vec![node("a"), node("c")],
+        known: 3,
+        min_copies: 2,
         reason: Reason::Deleted,
     };
     let mut all: Vec<_> =
@@ -283,8 +288,8 @@ pub(crate) fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::Have { job, round: 5, done: true, log, held: held() }),
         empty(PeerMessage::OfferDone { round: 5, jobs: vec![(job, 7), (JobId(8), 7)] }),
         empty(PeerMessage::HaveDone { round: 5, log, others: vec![job, JobId(8)] }),
-        empty(PeerMessage::Fetch { job, round: 3, wanted: held(), urgent: false }),
-        empty(PeerMessage::Fetched { job, round: 3, idle_ms: Some(4), lost_log: false }),
+        empty(PeerMessage::Fetch { job, round: 3, wanted: held(), urgent: true }),
+        empty(PeerMessage::Fetched { job, round: 3, idle_ms: Some(4), lost_log: true }),
         empty(PeerMessage::Expire { job, number: 4, reason: Reason::Expired }),
         empty(PeerMessage::Expiring {
             job,
@@ -309,7 +314,7 @@ pub(crate) fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::LogLost),
         empty(PeerMessage::Committed {
             job,
-            batches: vec![(Edge::publisher("p", 1), Coverage::range(0, 3))],
+            batches: vec![(Edge::publisher("p", 1), Coverage::range(1, 3))],
         }),
         empty(PeerMessage::Freeze { job, edge: Edge::publisher("p", 1), from: 2, round: 4 }),
         empty(PeerMessage::Frozen { job, edge: Edge::publisher("p", 1), round: 4, held: held() }),
@@ -357,6 +362,7 @@ pub(crate) fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::Ping),
         empty(PeerMessage::Access(access())),
     ]);
+    all.extend(variants::messages(job).into_iter().map(empty));
     let ask = |(id, request)| {
         empty(PeerMessage::Ask { id, caller: caller(), request: Box::new(request) })
     };
@@ -372,7 +378,7 @@ pub(crate) fn caller() -> Caller {
 }
 
 fn token() -> Token {
-    Token { id: 7, hash: [1; 32], name: "ci".to_owned(), role: Role::Reader, made_ms: 1 }
+    Token { id: 7, hash: [1; 32], name: "ci".to_owned(), role: Role::Reader, made_ms: 8 }
 }
 
 fn access() -> Access {
@@ -383,21 +389,23 @@ fn access() -> Access {
 }
 
 /// Every request of a client.
-pub(crate) fn requests() -> Vec<ClientRequest> {
+#[must_use]
+pub fn requests() -> Vec<ClientRequest> {
     let job = JOB;
     vec![
         ClientRequest::Submit(spec()),
         ClientRequest::Cluster,
         ClientRequest::Spec(job),
-        ClientRequest::Coverage { job, table: 1, from: 1 },
+        ClientRequest::Coverage { job, table: 1, from: 2 },
         ClientRequest::Upload(job),
-        ClientRequest::EndTable { job, table: 0, batches: 1 },
+        ClientRequest::EndTable { job, table: 2, batches: 1 },
         ClientRequest::Status { job, wait_ms: 100 },
         ClientRequest::Jobs { after: None },
+        ClientRequest::Jobs { after: Some(job) },
         ClientRequest::JobStates { after: Some(job) },
         ClientRequest::Cancel(job),
-        ClientRequest::Result { job, chunk: 0 },
-        ClientRequest::Rejects { job, table: 0 },
+        ClientRequest::Result { job, chunk: 1 },
+        ClientRequest::Rejects { job, table: 1 },
         ClientRequest::Ring,
         ClientRequest::Drain(node("b")),
         ClientRequest::Forget(node("b")),
@@ -411,10 +419,13 @@ pub(crate) fn requests() -> Vec<ClientRequest> {
     ]
     .into_iter()
     .chain(stream_requests())
+    .chain(variants::orders().map(ClientRequest::Chaos))
     .collect()
 }
 
-pub(crate) fn responses() -> Vec<ClientResponse> {
+/// Every answer to a client.
+#[must_use]
+pub fn responses() -> Vec<ClientResponse> {
     let status = JobStatus {
         job: JOB,
         owner: "alice".to_owned(),
@@ -441,7 +452,7 @@ pub(crate) fn responses() -> Vec<ClientResponse> {
         replicas: 3,
         min_copies: 2,
         slots: SLOTS,
-        expected_nodes: 3,
+        expected_nodes: 5,
         formed: true,
         members: vec![member],
         supervisor: Some((node("c"), 2)),
@@ -460,10 +471,10 @@ pub(crate) fn responses() -> Vec<ClientResponse> {
         ClientResponse::Status(status.clone()),
         ClientResponse::Spec(spec()),
         ClientResponse::Coverage(TableCoverage {
-            batches: vec![(0, 1)],
-            declared: Some(1),
-            next: Some(2),
-            floor: 0,
+            batches: vec![(4, 5)],
+            declared: Some(7),
+            next: Some(6),
+            floor: 3,
         }),
         ClientResponse::Jobs(vec![status]),
         ClientResponse::JobStates(vec![ListedJob {
@@ -520,16 +531,22 @@ pub(crate) fn responses() -> Vec<ClientResponse> {
         ClientResponse::Stream(StreamResponse::Rows {
             ended: true,
             cursor: Cursor::default(),
-            gone: 1,
+            gone: 2,
         }),
+        ClientResponse::Access(vec![token()]),
     ]
+    .into_iter()
+    .chain(variants::responses(JOB))
+    .collect()
 }
 
-pub(crate) fn replies() -> Vec<BatchReply> {
+/// Every answer to a batch.
+#[must_use]
+pub fn replies() -> Vec<BatchReply> {
     let outcomes = [
         BatchOutcome::Durable { copies: 2, replicas: 3, rejected: 1 },
         BatchOutcome::Retry { reason: "later".to_owned() },
         BatchOutcome::Refused(error()),
     ];
-    outcomes.map(|outcome| BatchReply { table: 0, number: 0, outcome }).into()
+    outcomes.map(|outcome| BatchReply { table: 4, number: 5, outcome }).into()
 }

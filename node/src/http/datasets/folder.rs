@@ -354,6 +354,9 @@ impl From<io::Error> for Refused {
 }
 
 #[cfg(test)]
+mod golden_tests;
+
+#[cfg(test)]
 mod tests {
     use super::*;
 

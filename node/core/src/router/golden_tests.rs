@@ -1,0 +1,144 @@
+//! The core's state files have the bytes that the releases wrote (`tests/golden`).
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_protocol::access::{Access, Token};
+use cortado_protocol::crash::{Cause, Crash};
+use cortado_protocol::expiry::{Forgotten, Reason};
+use cortado_protocol::frame::to_postcard;
+use cortado_protocol::rights::Role;
+use cortado_protocol::stream::Floors;
+use cortado_protocol::{Edge, JobId};
+use golden::{Format, Golden};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+use super::Core;
+use super::restoring::{ExpiryFile, IdleJob};
+use crate::config::tests::config;
+use crate::effect::{Effect, StateFile};
+use crate::outbox::Out;
+use crate::peers::Peers;
+use crate::retention::Retention;
+use crate::roster::Roster;
+use crate::testing::{hello, node};
+
+const JOB: JobId = JobId(0x0189_0a5d_ac96_774b_bcce_b302_099a_8057);
+
+#[test]
+fn state_files_have_their_released_bytes() {
+    let mut golden = Golden::new(Format::State, "core");
+    let files = [
+        (StateFile::of_tombstone(JOB), encode(&mut golden, &tombstones())),
+        (StateFile::Expiry, encode(&mut golden, &expiry(Vec::new()))),
+        (StateFile::Members, encode(&mut golden, &roster())),
+        (StateFile::Peers, peers().encode()),
+        (StateFile::Retention, retention().encode()),
+        (StateFile::Access, encode(&mut golden, &access())),
+        (StateFile::Crashes, encode(&mut golden, &crashes())),
+    ];
+    for (file, bytes) in &files {
+        golden.bytes(&file.name(), bytes);
+        assert_eq!(saved(restored(*file, bytes), *file).as_ref(), Some(bytes), "{file:?}");
+    }
+    // A core writes the idle time only of jobs that its log holds.
+    let idle = IdleJob { job: JOB, idle_ms: 5, newest: (6, 7) };
+    let bytes = encode(&mut golden, &expiry(vec![idle]));
+    golden.bytes("expiry with an idle job", &bytes);
+    let idle = restored(StateFile::Expiry, &bytes).restoring.idle_since(JOB, (6, 7));
+    assert_eq!(idle, Duration::from_millis(5));
+    // The parts of the tombstones share one format.
+    for file in StateFile::all().filter(|file| !file.name().starts_with("tombstones")) {
+        assert!(files.iter().any(|(of, _)| *of == file), "add a sample of {file:?} to this test");
+    }
+    let parts = StateFile::all().filter(|file| matches!(file, StateFile::Tombstones(_)));
+    golden.text("parts of the tombstones", parts.count());
+    golden.check();
+}
+
+fn encode<T: Serialize + DeserializeOwned>(golden: &mut Golden, content: &T) -> Bytes {
+    golden.examine(std::any::type_name::<T>(), content);
+    to_postcard(content)
+}
+
+fn restored(file: StateFile, bytes: &[u8]) -> Core {
+    let mut core = Core::new(config("a", 1));
+    core.restore_state(file, bytes).unwrap();
+    core
+}
+
+/// The bytes that the core writes to a file.
+fn saved(mut core: Core, file: StateFile) -> Option<Bytes> {
+    core.saving.save(file, None);
+    core.flush_state();
+    std::iter::from_fn(|| core.out.next()).find_map(|out| match out {
+        Out::Effect(Effect::Save { file: of, bytes, .. }) if of == file => Some(bytes),
+        _ => None,
+    })
+}
+
+fn tombstones() -> Vec<(JobId, Forgotten)> {
+    let proof = |reason| Forgotten {
+        by: node("b"),
+        number: 4,
+        accepted: vec![node("b"), node("c")],
+        known: 3,
+        min_copies: 2,
+        reason,
+    };
+    vec![(JOB, proof(Reason::Expired)), (JobId(JOB.0 + 1), proof(Reason::Deleted))]
+}
+
+fn expiry(idle: Vec<IdleJob>) -> ExpiryFile {
+    ExpiryFile { agreed: vec![(JOB, node("b"), 4)], idle }
+}
+
+/// Its fields are private, so JSON names them.
+fn roster() -> Roster {
+    let fields = json!({
+        "known": { "b": { "generation": 2, "certificates": [3, 4] } },
+        "departed": { "c": 5 },
+        "barred": [6],
+        "settled": { "b": 7 },
+    });
+    serde_json::from_value(fields).unwrap()
+}
+
+fn peers() -> Peers {
+    let mut peers = Peers::default();
+    peers.identify(&hello("b", 2), Duration::ZERO);
+    peers.identify(&hello("c", 3), Duration::ZERO);
+    peers.has_lost_log(node("c"), Duration::ZERO);
+    peers.log_is_empty();
+    peers
+}
+
+fn retention() -> Retention {
+    let (publisher, output) = (Edge::publisher("p", 1), Edge::output(node("b"), 2));
+    let floors = vec![(output, 7), (publisher, 8)];
+    let mut retention = Retention::default();
+    retention.retire(JOB, Floors { before_ms: 5, checkpoint: (output, 9), generation: 2, floors });
+    retention.promise(JOB, 6, 3);
+    retention.freeze(JOB, publisher);
+    retention
+}
+
+fn access() -> Access {
+    let mut access = Access::default();
+    for (id, role) in [(4, Role::Client), (5, Role::Reader), (6, Role::Admin)] {
+        access.add(Token { id, hash: [7; 32], name: "ci".to_owned(), role, made_ms: 8 }).unwrap();
+    }
+    access.revoke(9).unwrap();
+    access
+}
+
+fn crashes() -> Vec<(JobId, Crash)> {
+    let crash =
+        |cause| Crash { node: node("b"), generation: 2, task: "fold".into(), suspects: 3, cause };
+    vec![
+        (JOB, crash(Cause::Memory { taken: 4 })),
+        (JobId(JOB.0 + 1), crash(Cause::Panic("no".into()))),
+    ]
+}

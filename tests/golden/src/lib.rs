@@ -1,0 +1,24 @@
+//! Golden files: the bytes that released programs write and send.
+//!
+//! A test adds samples to a [`Golden`], which compares them with `files/FORMAT-NUMBER/PART.txt`.
+//! A line of such a file is a sample's name, a tab, and its bytes in hex; of a long value, it has
+//! the length and a hash. The tests of public types are in `tests/golden/`. Those of private types
+//! are in the crates of these types, in files named `golden_tests.rs`.
+//!
+//! The files of a released version never change. To add a version:
+//!
+//! 1. Add its row to [`VERSIONS`].
+//! 2. Add samples of what is new. The old samples stay.
+//! 3. Run the tests with `GOLDEN_WRITE=protocol-23` (several versions: with commas), and review
+//!    the new files. They hold the samples that no earlier version has.
+//! 4. When the version is released, name the release in its row.
+
+mod files;
+mod gaps;
+mod samples;
+mod version;
+mod walk;
+
+pub use files::Files;
+pub use samples::Golden;
+pub use version::{Format, VERSIONS, Version};

@@ -1,0 +1,69 @@
+//! The formats, and their versions that have golden files.
+
+use std::fmt;
+
+/// All versions, those of one format in ascending order.
+pub const VERSIONS: &[Version] = &[
+    Version { format: Format::Protocol, number: 22, release: None },
+    Version { format: Format::Payloads, number: 2, release: None },
+    Version { format: Format::Framing, number: 9, release: None },
+    Version { format: Format::State, number: 2, release: None },
+    Version { format: Format::Audit, number: 3, release: None },
+    Version { format: Format::Rules, number: 1, release: None },
+];
+
+/// A group of encodings that share a version number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    /// Messages and datagrams.
+    Protocol,
+    /// What the log's records hold.
+    Payloads,
+    /// What the log writes around the payloads.
+    Framing,
+    /// The files beside the log.
+    State,
+    /// Audit files.
+    Audit,
+    /// The deltas that a batch is mapped to.
+    Rules,
+}
+
+impl Format {
+    /// The numbers of its versions, in ascending order.
+    pub fn numbers(self) -> impl Iterator<Item = u32> {
+        let own = VERSIONS.iter().filter(move |version| version.format == self);
+        own.map(|version| version.number)
+    }
+
+    /// What to do if a released sample has other bytes.
+    pub(crate) fn advice(self) -> &'static str {
+        if self == Self::Rules {
+            "A batch that is sent again must map to the same deltas, and the files of a released \
+             version never change. Undo the change, or give the change new rules, see \
+             docs/upgrading.md."
+        } else {
+            "The files of a released version never change. Undo the change, or keep the old \
+             encoding and its sample, and give the new encoding a new version and a new file, see \
+             docs/upgrading.md."
+        }
+    }
+}
+
+/// One version of a format.
+#[derive(Clone, Copy, Debug)]
+pub struct Version {
+    /// The format.
+    pub format: Format,
+    /// Its number.
+    pub number: u32,
+    /// The first release that has it. Without one, its files may still be written.
+    pub release: Option<&'static str>,
+}
+
+/// The name of its folder, such as `protocol-22`.
+impl fmt::Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}-{}", format!("{:?}", self.format).to_lowercase(), self.number)
+    }
+}

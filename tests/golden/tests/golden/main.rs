@@ -1,0 +1,11 @@
+//! Today's code writes the bytes that the releases wrote, and reads them back.
+
+mod comparison;
+mod corpus;
+mod job;
+mod messages;
+mod names;
+mod payloads;
+mod rules;
+mod tails;
+mod values;
