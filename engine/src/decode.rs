@@ -63,7 +63,8 @@ pub(crate) fn decode<'a>(
             bad.push((row as u32, Problem::Value { column: index, problem }));
         };
         if rules == Rules::V0 {
-            let problems = spans.iter().map(|span| rules_0::problem(column.ty.ty, texts.get(*span)));
+            let problems =
+                spans.iter().map(|span| rules_0::problem(column.ty.ty, texts.get(*span)));
             let problems = problems.enumerate().filter_map(|(row, problem)| Some((row, problem?)));
             problems.for_each(|(row, problem)| on_problem(row, problem));
         }

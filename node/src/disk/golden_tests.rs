@@ -4,6 +4,8 @@ use cortado_core::StateFile;
 use cortado_membership::KnownPeer;
 use cortado_protocol::JobId;
 use cortado_protocol::crash::{Cause, Crash};
+use cortado_protocol::version::Protocols;
+use cortado_upgrade::Formats;
 use golden::{Format, Golden};
 
 use super::{Disk, ENTRY_RECORD, GENERATION, OWNER, Owner, PEERS};
@@ -12,7 +14,8 @@ use super::{Disk, ENTRY_RECORD, GENERATION, OWNER, Owner, PEERS};
 fn state_files_have_their_released_bytes() {
     let mut golden = Golden::new(Format::State, "node");
     let (folder, node) = (tempfile::tempdir().unwrap(), "node-1".parse().unwrap());
-    let Disk { state, .. } = Disk::open(folder.path(), "prod", node, None).unwrap();
+    let Disk { state, .. } =
+        Disk::open(folder.path(), ("prod", node), Protocols::ALL, None).unwrap();
     assert_eq!(state.read(OWNER).unwrap(), Some(Owner { cluster: "prod".to_owned(), node }));
 
     state.save_generation(1_700_000_000_000).unwrap();
@@ -31,7 +34,19 @@ fn state_files_have_their_released_bytes() {
     for name in [OWNER, GENERATION, PEERS, &StateFile::Crashes.name()] {
         golden.bytes(name, &state.0.read(name).unwrap().unwrap());
     }
+    golden.value("formats", &Formats { payloads: 3, state: 4, protocol: 23 });
     golden.check();
+}
+
+#[test]
+fn the_newest_formats_are_recorded() {
+    let Formats { payloads, state, .. } = Formats::NEWEST;
+    let formats = [Format::Framing, Format::Payloads, Format::State];
+    assert_eq!(
+        formats.map(|format| format.numbers().last()),
+        [cortado_log::FORMAT_VERSION, payloads, state].map(Some),
+        "add a row to tests/golden/src/version.rs"
+    );
 }
 
 #[test]

@@ -24,7 +24,7 @@ use segments::OldLog;
 /// The version in the headers of its segments.
 pub(crate) const VERSION: u32 = 1;
 /// The versions of a migrated folder.
-pub(crate) const FORMATS: Formats = Formats { payloads: 3, state: 2, protocol: 23 };
+pub(crate) const FORMATS: Formats = Formats { payloads: 3, state: 3, protocol: 23 };
 
 /// Sizes of the new log. It begins small and keeps no reserve, because the old log may fill the disk.
 const NEW_LOG: LogConfig =

@@ -31,8 +31,8 @@ use cortado_protocol::stream::{
     StreamResponse, StreamStatus, WebhookStatus,
 };
 use cortado_protocol::{
-    Coverage, Edge, EntryKey, JobId, LogId, META_SLOT, NodeId, PROTOCOL_VERSION, Slot, SlotSet,
-    content_hash,
+    Coverage, Edge, EntryKey, JobId, LogId, META_SLOT, NodeId, PROTOCOL_VERSION, Rules, Slot,
+    SlotSet, content_hash,
 };
 use cortado_stream::{IdSpan, Wanted, WantedWindow};
 
@@ -161,6 +161,8 @@ fn log_entries() -> Vec<Entry> {
     let of_stream = [
         JobEntry::Stop,
         JobEntry::Schemas { set: 0, files: schemas() },
+        JobEntry::SchemasUnder { rules: Rules::V2, set: 1, files: schemas() },
+        JobEntry::SpecUnder(Rules::V2, spec()),
         JobEntry::Publisher(publisher()),
         JobEntry::Seal {
             edge: Edge::publisher("p", 1),
@@ -200,6 +202,7 @@ fn stream_requests() -> Vec<ClientRequest> {
         StreamRequest::Status,
         StreamRequest::Schemas,
         StreamRequest::PutSchemas { set: 2, files: schemas() },
+        StreamRequest::PutSchemasUnder { rules: Rules::V2, set: 1, files: schemas() },
         StreamRequest::Open(publisher()),
         StreamRequest::Stop,
         StreamRequest::Coverage { edge, from: 2, whole: true },
@@ -360,6 +363,15 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::Admit { jobs: vec![wish] }),
         empty(PeerMessage::Admitted { jobs: vec![(job, 0), (JobId(8), 1)] }),
         empty(PeerMessage::Ping),
+        empty(PeerMessage::InForce(23)),
+        (PeerMessage::Unknown, Bytes::from_static(&[0, 1, 99])),
+        (
+            PeerMessage::JobIs {
+                job,
+                admission: Admission::RunningUnder { job: Rules::V2, sets: vec![(3, Rules::V1)] },
+            },
+            to_postcard(&(spec(), vec![(3_u32, schemas())])),
+        ),
         empty(PeerMessage::Access(access())),
     ]);
     all.extend(variants::messages(job).into_iter().map(empty));
@@ -394,6 +406,8 @@ pub fn requests() -> Vec<ClientRequest> {
     let job = JOB;
     vec![
         ClientRequest::Submit(spec()),
+        ClientRequest::SubmitUnder(Rules::V2, spec()),
+        ClientRequest::Rules(job),
         ClientRequest::Cluster,
         ClientRequest::Spec(job),
         ClientRequest::Coverage { job, table: 1, from: 2 },
@@ -489,6 +503,7 @@ pub fn responses() -> Vec<ClientResponse> {
         ClientResponse::Rejects(vec![reject]),
         ClientResponse::Ring(RingView { version: 1, slots, moves: vec![(JOB, node("b"), 3)] }),
         ClientResponse::Accepted,
+        ClientResponse::Rules(Rules::V2),
         ClientResponse::Error(error()),
         ClientResponse::Stream(StreamResponse::Status(Box::new(StreamStatus {
             webhooks: vec![WebhookStatus {

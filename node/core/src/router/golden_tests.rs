@@ -38,6 +38,7 @@ fn state_files_have_their_released_bytes() {
         (StateFile::Retention, retention().encode()),
         (StateFile::Access, encode(&mut golden, &access())),
         (StateFile::Crashes, encode(&mut golden, &crashes())),
+        (StateFile::Protocol, encode(&mut golden, &23_u32)),
     ];
     for (file, bytes) in &files {
         golden.bytes(&file.name(), bytes);

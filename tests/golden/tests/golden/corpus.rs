@@ -3,7 +3,7 @@
 use cortado_engine::{MapError, Mapped, Plan, map_batch};
 use cortado_protocol::job::{BatchHeader, FileSpec, JobSpec, TableFiles};
 use cortado_protocol::stream::{SchemaFile, StreamHeader};
-use cortado_protocol::{SlotSet, content_hash};
+use cortado_protocol::{Rules, SlotSet, content_hash};
 use cortado_stream::{DeadLetter, SchemaSet, StreamPlan, dead_letters, map_events};
 use golden::Format;
 
@@ -40,7 +40,8 @@ impl Corpus {
     /// Builds every plan and every set of schemas of these tests.
     pub(crate) fn under(rules: u32) -> Self {
         assert!(Format::Rules.numbers().any(|known| known == rules), "there are no rules {rules}");
-        let plan = Plan::parse(PLAN).expect("the plan of the corpus");
+        let rules = Rules(rules as u16);
+        let plan = Plan::parse(PLAN).expect("the plan of the corpus").under(rules);
         let stream = StreamPlan::parse(STREAM).expect("the stream's plan of the corpus");
         let file = |section: Section| SchemaFile {
             name: format!("{}.json", section.name),
@@ -48,7 +49,7 @@ impl Corpus {
         };
         let files: Vec<_> = Self::schemas().map(file).collect();
         let schemas = SchemaSet::compile(&stream, &files).expect("the schemas of the corpus");
-        Self { plan, stream, schemas }
+        Self { plan, stream, schemas: schemas.under(rules) }
     }
 
     /// Each schema, with the values that it validates.

@@ -6,6 +6,7 @@ use cortado_protocol::job::BatchHeader;
 use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stream::StreamHeader;
+use cortado_protocol::version::{Protocols, Terms, Versions};
 use cortado_protocol::{ALPN_CLIENT, ALPN_GOSSIP, ALPN_PEER, LogId, PROTOCOL_VERSION};
 use golden::{Format, Golden};
 
@@ -39,6 +40,11 @@ fn framing(golden: &mut Golden) {
 fn of_peers(golden: &mut Golden) {
     let (cluster, log) = ("prod".to_owned(), LogId(0x0102_0304_0506_0708_090a_0b0c_0d0e_0f10));
     golden.value("Hello", &Hello { version: 22, cluster, node: node(), boot: 3, log, seq: 4 });
+    let protocols = Protocols { oldest: 22, newest: 23 };
+    let terms = Terms { program: "1.2".to_owned(), protocols, replicas: 3, min_copies: 2 };
+    golden.value("Protocols", &protocols);
+    golden.value("Terms", &terms);
+    golden.value("Versions", &Versions { in_force: Some(23), members: vec![(node(), terms)] });
     golden.value("LinkFrame", &LinkFrame::Message { seq: 300, message: PeerMessage::Ping });
     golden.value("LinkFrame", &LinkFrame::Ack { next: 9 });
     for (message, _) in hostile::messages() {
@@ -61,6 +67,9 @@ fn of_clients(golden: &mut Golden) {
         match request {
             ClientRequest::Submit(_) => {
                 golden.value("ClientRequest", &ClientRequest::Submit(spec()));
+            }
+            ClientRequest::SubmitUnder(rules, _) => {
+                golden.value("ClientRequest", &ClientRequest::SubmitUnder(rules, spec()));
             }
             request => golden.value("ClientRequest", &request),
         }

@@ -7,10 +7,10 @@ use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::job::{JobEntry, Manifest, ResultFile, TableTotal};
 use cortado_protocol::stream::{Cursor, Publisher, Seal, StreamResponse, StreamStatus};
-use cortado_protocol::{Coverage, Edge, EntryKey, META_SLOT, Slot, SlotSet};
+use cortado_protocol::{Coverage, Edge, EntryKey, META_SLOT, Rules, Slot, SlotSet};
 use cortado_stream::{
-    Checkpoint, GoneOutput, GoneSource, GoneSpan, LateBatch, OutputBatch, OutputRow, Over,
-    PublishedWindow,
+    Checkpoint, CodedLetter, Defect, GoneOutput, GoneSource, GoneSpan, LateBatch, OutputBatch,
+    OutputRow, Over, PublishedWindow,
 };
 use golden::{Format, Golden};
 
@@ -44,7 +44,7 @@ fn entries_have_their_released_bytes() {
     golden.check();
 }
 
-fn job_entries() -> [JobEntry; 11] {
+fn job_entries() -> [JobEntry; 13] {
     let files = vec![ResultFile { name: "q.csv".to_owned(), bytes: 10, rows: 2 }];
     let tables = vec![TableTotal { batches: 5, rows: 6, bytes: 7, rejects: 8 }];
     let name = "p".to_owned();
@@ -64,7 +64,32 @@ fn job_entries() -> [JobEntry; 11] {
         JobEntry::Seal { edge: publisher(), seal: Seal { end: 9, void: Coverage::range(7, 8) } },
         JobEntry::Crash(crash(Cause::Memory { taken: 1 << 20 })),
         JobEntry::Crash(crash(Cause::Panic("no".to_owned()))),
+        JobEntry::SpecUnder(Rules::V2, spec()),
+        JobEntry::SchemasUnder { rules: Rules::V2, set: 3, files: schemas() },
     ]
+}
+
+#[test]
+fn the_codes_of_dead_letters_have_their_released_bytes() {
+    let mut golden = Golden::new(Format::Payloads, "letters");
+    let (file, field) = (|| "a.json".to_owned(), || "at".to_owned());
+    let defects = [
+        Defect::TooLarge { limit: 5 },
+        Defect::NotJson,
+        Defect::NotObject,
+        Defect::NoPayload { field: field() },
+        Defect::NoText { field: field() },
+        Defect::NoSchema { file: file(), field: Some(field()) },
+        Defect::Schema { file: file(), field: Some(field()) },
+        Defect::Id { field: field(), limit: 5 },
+        Defect::Time { field: field() },
+        Defect::Future { field: field(), sent_at_ms: -6 },
+        Defect::Field { path: vec![field()], limit: 5 },
+    ];
+    for defect in defects {
+        golden.value("CodedLetter", &CodedLetter { position: 20, defect, raw: "{}".into() });
+    }
+    golden.check();
 }
 
 /// Two coordinators may store the result of one job, so the bytes of its files count, too.

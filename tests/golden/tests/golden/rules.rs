@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 
 use cortado_engine::{MapError, Mapped};
-use cortado_stream::Reason;
+use cortado_protocol::Rules;
+use cortado_stream::{DeadLetters, Reason};
 use golden::{Format, Golden};
 
 use crate::corpus::{Corpus, EVENTS, TABLES, sections, unescape};
@@ -21,6 +22,21 @@ fn check(part: &'static str, add: impl Fn(&mut Golden, &Corpus)) {
         add(&mut golden, &Corpus::under(rules));
         golden.check();
     }
+}
+
+#[test]
+fn the_newest_rules_are_recorded() {
+    let advice = "add a row to tests/golden/src/version.rs";
+    assert_eq!(Format::Rules.numbers().last(), Some(Rules::NEWEST.0.into()), "{advice}");
+}
+
+/// No stream has rules 0.
+fn check_streams(part: &'static str, add: impl Fn(&mut Golden, &Corpus)) {
+    check(part, |golden, corpus| {
+        if corpus.plan.rules() != Rules::V0 {
+            add(golden, corpus);
+        }
+    });
 }
 
 /// The counts of a batch, and the length and hash of each delta.
@@ -64,7 +80,8 @@ fn event(kind: &str, body: &str) -> String {
 
 /// Returns the reasons of the batch's dead letters.
 fn add_events(golden: &mut Golden, corpus: &Corpus, case: &str, events: &[u8]) -> BTreeSet<Reason> {
-    let reasons: BTreeSet<_> = corpus.dead_letters(events).iter().map(Reason::of).collect();
+    let reasons: BTreeSet<_> =
+        Reason::of(&DeadLetters::Explained(corpus.dead_letters(events))).into_iter().collect();
     let names: String = reasons.iter().map(|reason| format!("{}, ", reason.name())).collect();
     golden.text(case, names + &outcome(corpus.map_events(events)));
     reasons
@@ -72,7 +89,7 @@ fn add_events(golden: &mut Golden, corpus: &Corpus, case: &str, events: &[u8]) -
 
 #[test]
 fn events_map_to_their_released_deltas() {
-    check("events", |golden, corpus| {
+    check_streams("events", |golden, corpus| {
         let mut all = Vec::new();
         for section in sections(EVENTS) {
             for line in section.lines {
@@ -115,7 +132,7 @@ fn large_events() -> [(&'static str, String); 11] {
 
 #[test]
 fn schemas_accept_and_refuse_as_they_did_at_their_release() {
-    check("schemas", |golden, corpus| {
+    check_streams("schemas", |golden, corpus| {
         for schema in Corpus::schemas() {
             let add = |body: &&str| {
                 let (case, event) = (format!("{}: {body}", schema.name), event(schema.name, body));
