@@ -130,6 +130,20 @@ if ! command -v cc >/dev/null; then
     fi
 fi
 
+# The tests unpack the data folders of the releases, and shellcheck reads the scripts.
+missing=()
+command -v xz >/dev/null || missing+=(xz-utils)
+command -v shellcheck >/dev/null || missing+=(shellcheck)
+if [[ ${#missing[@]} -gt 0 ]]; then
+    if command -v apt-get >/dev/null && [[ $(id -u) -eq 0 ]]; then
+        apt-get update -q >/dev/null
+        DEBIAN_FRONTEND=noninteractive apt-get install -qy "${missing[@]}" >/dev/null
+    else
+        echo "programs are missing; on Debian: apt-get install ${missing[*]}" >&2
+        exit 1
+    fi
+fi
+
 # Some tests ask programs of others: a browser, Prometheus's tool, a Python package. Without them these tests
 # say that they were skipped.
 if [[ -z $quick ]] && command -v apt-get >/dev/null && [[ $(id -u) -eq 0 ]]; then
@@ -248,6 +262,7 @@ if [[ -n $extras ]]; then
 fi
 step 'lock file' locked
 step 'format' cargo fmt --all --check
+step 'shell scripts' shellcheck --external-sources scripts/release_data.sh scripts/release_data/*.sh
 # With the tests, so that crates have the same features in both and are built once.
 step 'build' cargo build --workspace --bins --tests -q
 step 'structure' scripts/structure.sh

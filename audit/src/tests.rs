@@ -43,6 +43,19 @@ fn all(path: &Path, sql: &str) -> Vec<Vec<Value>> {
 }
 
 #[test]
+fn a_file_of_a_newer_version_is_refused_untouched() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("a.db");
+    drop(AuditFile::open(&path, "job", &plan()).unwrap());
+    let newer = "UPDATE audit SET value = 'job 40' WHERE key = 'stream'";
+    rusqlite::Connection::open(&path).unwrap().execute(newer, []).unwrap();
+    let before = std::fs::read(&path).unwrap();
+    let error = AuditFile::open(&path, "job", &plan()).err().unwrap().to_string();
+    assert!(error.contains("version 40, and this program writes version 3"), "{error}");
+    assert!(std::fs::read(&path).unwrap() == before);
+}
+
+#[test]
 fn each_event_is_there_once_and_the_one_with_the_smallest_origin_counts() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("a.db");

@@ -146,6 +146,7 @@ async fn run_with(
             job_commands::verify(&cluster, job, recompute.as_deref(), output).await
         }
         Command::Explain { job } => job_commands::explain(&cluster, job, output).await,
+        Command::Rules { job } => job_commands::rules(&cluster, job, output).await,
         Command::Rejects { job, table } => {
             job_commands::rejects(&cluster, job, table.as_deref(), output).await
         }

@@ -178,8 +178,8 @@ groups:
         annotations:
           summary: 'nodes of {{ $labels.cluster }} run {{ $value }} versions'
           description: >-
-            An upgrade was not finished, or a node came back with an old program. Nodes with another
-            `protocol` do not work together. Restart those with the old version, one after the other.
+            An upgrade was not finished, or a node came back with an old program. Update the nodes
+            that have the old version, one after the other. `cortado nodes` shows them.
 
   - name: cortado-disk
     rules:

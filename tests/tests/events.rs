@@ -14,6 +14,7 @@ use model::{Model, WINDOW_MS, compare, compare_days, last_revisions, model};
 mod model;
 mod reload;
 mod retention;
+mod rolling;
 mod status;
 
 fn start(cluster: &Cluster) -> String {

@@ -40,4 +40,5 @@ mod traces;
 mod upgrade;
 mod upload_faults;
 mod validate;
+mod versions;
 mod webhooks;

@@ -182,6 +182,11 @@ Examples:
         /// The job's id
         job: JobId,
     },
+    /// Show the rules by which a job's rows are read, or the newest events of a stream
+    Rules {
+        /// The job's id
+        job: JobId,
+    },
     /// Show the rows that were rejected, and why
     Rejects {
         /// The job's id

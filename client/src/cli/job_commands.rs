@@ -1,4 +1,4 @@
-//! `cortado jobs`, `status`, `cancel`, `delete`, `result`, `verify`, `explain` and `rejects`.
+//! `cortado jobs`, `status`, `cancel`, `delete`, `result`, `verify`, `explain`, `rules` and `rejects`.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -39,6 +39,13 @@ pub(super) async fn explain(cluster: &Cluster, id: JobId, output: Output) -> Res
     let status = job::status(cluster, id, Duration::ZERO).await?;
     let sentence = job_text::explain(&status);
     output.show(&json!({ "job": id, "explanation": sentence }), |_| sentence.clone())
+}
+
+pub(super) async fn rules(cluster: &Cluster, id: JobId, output: Output) -> Result<(), Error> {
+    // Fails for a job that does not exist, whichever protocol is in force.
+    job::status(cluster, id, Duration::ZERO).await?;
+    let rules = crate::rules::of(cluster, id).await?;
+    output.show(&json!({ "job": id, "rules": rules }), |_| format!("job {id} has rules {rules}"))
 }
 
 pub(super) async fn cancel(cluster: &Cluster, id: JobId, output: Output) -> Result<(), Error> {

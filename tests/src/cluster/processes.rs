@@ -39,6 +39,16 @@ impl Cluster {
         Self::empty().with(nodes, &[])
     }
 
+    /// Starts a cluster whose nodes speak no newer protocol than this one, until they are started again.
+    #[must_use]
+    pub fn up_held(nodes: usize, protocol: u32) -> Self {
+        let mut cluster = Self::empty();
+        let up = cluster.local("up").args(&["--nodes", &nodes.to_string()]);
+        up.env("CORTADO_MAX_PROTOCOL", protocol.to_string()).run().ok();
+        cluster.claims = cluster.nodes().iter().map(NodeFolder::claim_ports).collect();
+        cluster
+    }
+
     /// Starts a cluster whose nodes restart dead nodes.
     #[must_use]
     pub fn up_reviving(nodes: usize) -> Self {

@@ -1,0 +1,78 @@
+//! A rolling upgrade under an upload and a stream. The older release is today's program, held to protocol 22.
+
+use std::io::Write;
+
+use cortado::generate::events::EventOptions;
+use serde_json::{Value, json};
+use tests::cluster::{Cluster, Coffee, Shape, job_id, plain_events, short_windows, wait_for};
+
+use super::model::{compare, compare_days, model};
+
+/// Events that are published in each step: before the first node, with each node, and with the new rules.
+const PER_STEP: u64 = 500;
+
+fn rules(cluster: &Cluster, job: &str) -> Value {
+    cluster.json(&["rules", job])["rules"].clone()
+}
+
+#[test]
+fn five_nodes_are_upgraded_one_by_one_under_an_upload_and_a_stream() {
+    let coffee = Coffee::new(Shape::MIDDLE);
+    let cluster = Cluster::up_held(5, 22);
+    let stream = cluster.start_stream(&short_windows());
+    let options = EventOptions { duplicates: 0.05, invalid: 0.05, ..plain_events("north", 0) };
+    let publish = ["events", "publish", "--publisher", "north", "--from", "-"];
+    let (publisher, mut pipe) = cluster.cortado(&publish).piped();
+    let mut sent = 0;
+    let mut publish_more = || {
+        for event in (sent..sent + PER_STEP).map(|n| options.event(n)) {
+            writeln!(pipe, "{}", event.line).unwrap();
+        }
+        sent += PER_STEP;
+        sent
+    };
+    let await_events = |sent: u64| {
+        wait_for("the events to arrive", 30, || {
+            let status = cluster.cortado(&["events", "status", "--json"]).run();
+            (status.code == Some(0) && status.json()["events"]["received"] == sent).then_some(())
+        });
+    };
+    await_events(publish_more());
+    let job = job_id(1);
+    let upload = cluster.run_coffee(coffee.dir(), &job, &job).upload_rate(Shape::SLOW / 2).spawn();
+
+    for (step, node) in (1..).zip(cluster.nodes()) {
+        cluster.await_upload(&job, 5 * step);
+        assert_eq!(cluster.json(&["nodes"])["protocol"], 22, "a member has not promised more");
+        assert_eq!(cluster.json(&["events", "upgrade"])["new_schema_set"], Value::Null);
+        let sent = publish_more();
+        cluster.kill(node.name().as_str());
+        cluster.start(node.name().as_str());
+        cluster.await_members();
+        await_events(sent);
+    }
+    wait_for("protocol 23", 30, || (cluster.json(&["nodes"])["protocol"] == 23).then_some(()));
+    let upgraded = cluster.json(&["events", "upgrade"]);
+    assert_eq!(upgraded, json!({ "stream": "events", "rules": 2, "new_schema_set": 1 }));
+    let sent = publish_more();
+    drop(pipe);
+    publisher.wait().ok();
+    // A publisher that starts now names the new set from its first batch on.
+    let last: Vec<_> = (sent..sent + PER_STEP).map(|n| options.event(n).line).collect();
+    cluster.publish_lines("south", &last);
+
+    upload.wait().ok();
+    coffee.check(&cluster, &job, &job);
+    assert_eq!([rules(&cluster, &job), rules(&cluster, &stream)], [1, 2]);
+    cluster.cortado(&["events", "stop"]).run().ok();
+    wait_for("the stream to end", 30, || (super::status(&cluster)["ended"] == true).then_some(()));
+    let events = (0..sent + PER_STEP).map(|n| options.event(n));
+    let (windows, dead) = model(events.map(|event| (event.line, event.is_valid)));
+    let rows = cluster.rows("analytics.window");
+    compare(&rows, &windows);
+    compare_days(&rows, &cluster.rows("metrics.daily"), &windows);
+    let letters = cluster.rows("deadletter.validation");
+    assert_eq!(letters.len(), dead);
+    assert!(letters.iter().all(|letter| letter["reason"].as_str().is_some_and(|of| of.len() > 9)));
+    cluster.cortado(&["events", "check"]).run().ok();
+}

@@ -1,0 +1,64 @@
+//! Nodes whose version, R or W does not fit, and data folders that a node must not use.
+#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
+
+use serde_json::Value;
+use tests::cluster::{Cluster, Coffee, Shape, job_id, wait_for};
+
+/// Waits until node-1 shows a member as ill for this reason, and checks that the member owns no slot.
+fn await_misfit(cluster: &Cluster, name: &str, why: &str) {
+    let first = cluster.address("node-1");
+    let is_named = |member: &Value| {
+        let reason = member["reason"].as_str().unwrap_or_default();
+        member["id"] == name && member["state"] == "ill" && reason.contains(why)
+    };
+    wait_for(&format!("{name} to be named"), 30, || {
+        let nodes = cluster.json(&["nodes", "--connect", &first]);
+        nodes["members"].as_array()?.iter().any(is_named).then_some(())
+    });
+    let text = cluster.cortado(&["nodes", "--connect", &first]).run().ok().stdout;
+    assert!(text.contains(why), "{text}");
+    let ring = cluster.json(&["ring", "--connect", &first]);
+    assert!(!ring["slots"].to_string().contains(name), "{ring}");
+}
+
+fn run_job(cluster: &Cluster, coffee: &Coffee, number: u64) -> String {
+    let job = job_id(number);
+    cluster.run_coffee(coffee.dir(), &job, &job).run().ok();
+    coffee.check(cluster, &job, &job);
+    job
+}
+
+#[test]
+fn a_node_with_another_w_is_named_and_takes_no_roles_until_it_is_mended() {
+    let (coffee, cluster) = (Coffee::new(Shape::TINY), Cluster::up(4));
+    let file = cluster.dir().join("node-4/node.toml");
+    let right = std::fs::read_to_string(&file).unwrap();
+    let others = right.lines().filter(|line| !line.starts_with("min_copies"));
+    std::fs::write(&file, format!("min_copies = 1\n{}", others.collect::<Vec<_>>().join("\n")))
+        .unwrap();
+    cluster.kill("node-4");
+    cluster.start("node-4");
+    await_misfit(&cluster, "node-4", "min_copies = 1, and the cluster 3 and 2");
+    run_job(&cluster, &coffee, 1);
+
+    std::fs::write(&file, right).unwrap();
+    cluster.kill("node-4");
+    cluster.start("node-4");
+    cluster.await_slots("node-1", "node-4");
+}
+
+#[test]
+fn a_node_can_not_fall_behind_the_protocol_in_force() {
+    let (coffee, cluster) = (Coffee::new(Shape::TINY), Cluster::up(4));
+    let job = run_job(&cluster, &coffee, 1);
+    assert_eq!(cluster.json(&["rules", &job])["rules"], 2);
+    let held = || cluster.local("start").args(&["node-4"]).env("CORTADO_MAX_PROTOCOL", "22").run();
+    cluster.kill("node-4");
+    // Its data folder has its promise.
+    held().exits(1, &["needs protocol 23, and max_protocol is 22; nothing was changed"]);
+    // With an empty folder it starts, and the others know better.
+    cluster.local("wipe-disk").args(&["node-4"]).run().ok();
+    held().ok();
+    await_misfit(&cluster, "node-4", "it speaks protocol 22, and the cluster 23");
+    run_job(&cluster, &coffee, 2);
+}
