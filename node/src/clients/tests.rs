@@ -245,7 +245,8 @@ async fn a_request_given_up_is_reported_and_others_go_on() {
 async fn hostile_bytes_cost_the_connection_and_a_counter() {
     let mut port = Port::open();
     let oversized = (CLIENT_FRAME_BYTES as u32 + 1).to_le_bytes();
-    for bytes in [&oversized[..], &[5, 0, 0, 0, 1, 0, 0, 0, 200][..]] {
+    let head_beyond_frame = [5, 0, 0, 0, 2, 0, 0, 0, 200];
+    for bytes in [&oversized[..], &head_beyond_frame[..]] {
         let connection = port.connect().await;
         let (mut send, _recv) = connection.open_bi().await.unwrap();
         send.write_all(bytes).await.unwrap();

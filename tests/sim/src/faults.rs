@@ -278,7 +278,8 @@ impl World {
         let now = self.now;
         let hangs = self.hung.get(&node).is_some_and(|until| *until > now);
         if let Some(process) = &mut self.nodes[node].process {
-            let waits = !process.unsynced.is_empty();
+            // A sync without records, which gives space back, hangs like any other.
+            let waits = process.sync_planned || !process.unsynced.is_empty();
             process.detector.set_ill(now, Illness::Disk, hangs && waits);
         }
         self.carry_detector(node);

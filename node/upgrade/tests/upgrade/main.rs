@@ -13,7 +13,7 @@ use cortado_protocol::version::Protocols;
 use cortado_protocol::{JobId, PROTOCOL_VERSION};
 use cortado_upgrade::{Formats, UpgradeError};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use folder::{Content, files, released, shared, upgrade};
 use watched::Watched;
