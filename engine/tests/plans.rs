@@ -153,10 +153,13 @@ fn deep_and_long_expressions_are_refused() {
         assert_eq!(complaint(&filter(text)).0, 15);
     }
     // Within the limit of bytes, but too deep. A list may have many members, since it is not deep.
-    for chain in ["- ".repeat(1000) + "id > 1", "id+".repeat(1000) + "id > 1"] {
-        let (line, message) = complaint(&filter(chain));
-        assert_eq!(line, 15);
-        assert!(message.contains("operators, at most 256"), "{message}");
+    let (line, message) = complaint(&filter("+".repeat(3000) + "id > 1"));
+    assert_eq!(line, 15);
+    assert!(message.contains("operators, at most 2048"), "{message}");
+    // The longest chains are walked to their end: by the compiler, and by a message that quotes them.
+    Plan::parse(&filter("id+".repeat(1000) + "id > 1")).unwrap();
+    for end in ["1 > id", "1 and id", "1 is true"] {
+        assert_eq!(complaint(&filter("1+".repeat(2040) + end)).0, 15);
     }
     Plan::parse(&filter(format!("id in ({}1)", "1,".repeat(1000)))).unwrap();
 }

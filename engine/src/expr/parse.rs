@@ -12,9 +12,10 @@ use sqlparser::tokenizer::{Token, Tokenizer};
 const EXPRESSION_BYTES: usize = 4_096;
 /// Most operators of an expression. A chain of operators is as deep as it is long, and the
 /// compiler, messages and destructors walk the tree by recursion.
-const OPERATORS: usize = 256;
-/// Enough for every expression: the parser refuses more than 50 levels, and one may take 100 KiB.
-const STACK_BYTES: usize = 16 << 20;
+const OPERATORS: usize = 2_048;
+/// Enough for every expression: the parser refuses more than 50 levels, and one may take 100 KiB; an
+/// operator of a chain takes less than 20 KiB. Only the pages that are used take memory.
+const STACK_BYTES: usize = 64 << 20;
 
 /// Runs `act`, which parses expressions, on a large stack: threads that serve clients have 2 MiB. To make a
 /// stack takes longer than to parse an expression, so all expressions of a plan share one.
