@@ -185,8 +185,8 @@ impl JobId {
         (self.0 >> 80) as u64
     }
 
-    /// Whether it is a UUIDv7. A cluster takes no other ids for new jobs: tombstones are dropped
-    /// oldest first, and the id 0 means "no job" in a log.
+    /// Whether it is a UUIDv7: only these ids sort by time. A job may have any id except 0, which
+    /// means "no job" in a log.
     #[must_use]
     pub fn is_v7(self) -> bool {
         (self.0 >> 76) & 0xf == 7 && (self.0 >> 62) & 0b11 == 0b10

@@ -354,7 +354,7 @@ pub(super) struct RunArguments {
     /// TABLE.KEY=VALUE for one. docs/formats.md has the keys
     #[arg(long, value_name = "KEY=VALUE")]
     pub(super) read: Vec<ReadOption>,
-    /// Id of the job, a UUID of version 7; one that exists is resumed
+    /// Id of the job, a UUID; one that exists is resumed
     #[arg(long, value_name = "ID", value_parser = new_id)]
     pub(super) job: Option<JobId>,
     /// Do not wait for the reports once everything is uploaded
@@ -453,10 +453,10 @@ pub(super) struct CoffeeArguments {
 /// Parses an id for a new job.
 fn new_id(text: &str) -> Result<JobId, String> {
     let id: JobId = text.parse().map_err(|error| format!("{error}"))?;
-    if id.is_v7() {
-        return Ok(id);
+    if id == JobId(0) {
+        return Err("the nil UUID stands for no job; without --job an id is made".to_owned());
     }
-    Err("it must be a UUID of version 7; without --job one is made".to_owned())
+    Ok(id)
 }
 
 #[cfg(test)]

@@ -23,9 +23,12 @@ pub(crate) mod index;
 
 use index::{Comparison, EdgeIndex, JobIndex, Location};
 
-/// Most tombstones kept. Beyond that the lowest job ids are dropped. Ids are UUIDv7, so these jobs
+/// Most tombstones kept of jobs whose id is a UUIDv7. Beyond that the lowest ids are dropped: these jobs
 /// are the oldest, and no node can still have their records.
 const TOMBSTONES: usize = 100_000;
+/// Most tombstones kept of jobs with other ids, which do not show their age. Beyond that, each new one
+/// replaces the one with the next id: a random one if ids are random, the oldest one if they are counted.
+const UNDATED_TOMBSTONES: usize = 20_000;
 /// Pause between two counts of the index's bytes.
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
 /// Time without an offered batch after which a job leaves the room to the next one. Clients offer refused
@@ -39,6 +42,8 @@ pub(crate) struct Ledger {
     defragmenter: Defragmenter,
     /// Jobs that are forgotten for good, and why.
     tombstones: BTreeMap<JobId, Forgotten>,
+    /// Those of them whose id is no UUIDv7.
+    undated: BTreeSet<JobId>,
     /// Appends under way.
     pending: BTreeMap<u64, Appending>,
     /// Number of appends under way of entries that are new in the cluster, by job.
@@ -171,10 +176,25 @@ impl Ledger {
         self.waiting.retain(|key, _| key.job != job);
         self.pressing.retain(|(_, other), _| *other != job);
         let news = self.tombstones.insert(job, proof).is_none();
-        while self.tombstones.len() > TOMBSTONES {
-            self.tombstones.pop_first();
+        if !job.is_v7() {
+            self.undated.insert(job);
+        }
+        if let Some(dropped) = self.surplus_tombstone(job) {
+            self.tombstones.remove(&dropped);
+            self.undated.remove(&dropped);
         }
         news
+    }
+
+    /// The tombstone that gives way to the one of `newest`, if a limit is exceeded.
+    fn surplus_tombstone(&self, newest: JobId) -> Option<JobId> {
+        if self.undated.len() > UNDATED_TOMBSTONES {
+            return self.undated.range(newest..).nth(1).or(self.undated.first()).copied();
+        }
+        if self.tombstones.len() - self.undated.len() > TOMBSTONES {
+            return self.tombstones.keys().copied().find(|job| job.is_v7());
+        }
+        None
     }
 
     /// The groups with records of a forgotten job.

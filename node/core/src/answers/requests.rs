@@ -335,8 +335,8 @@ fn submitted(
         let message = format!("job {job} was submitted before with another plan or file list");
         return refuse(ErrorKind::Conflict, message);
     }
-    if !job.is_v7() {
-        let message = format!("{job} is no UUIDv7, and a job's id must be one");
+    if job == JobId(0) {
+        let message = "the nil UUID stands for no job; choose another id".to_owned();
         return refuse(ErrorKind::BadInput, message);
     }
     let (seen, expected) = (facts.roster.known().len(), facts.expected_members());

@@ -142,12 +142,29 @@ fn a_record_of_a_job_that_was_forgotten_meanwhile_is_not_indexed() {
 #[test]
 fn the_oldest_tombstones_are_dropped() {
     let mut ledger = Ledger::default();
-    for job in 0..TOMBSTONES as u128 + 10 {
-        assert!(ledger.forget(JobId(job), proof()));
+    for ms in 0..TOMBSTONES as u64 + 10 {
+        assert!(ledger.forget(JobId::v7(ms, 0), proof()));
     }
-    assert!(!ledger.is_forgotten(JobId(0)));
-    assert!(ledger.is_forgotten(JobId(TOMBSTONES as u128 + 9)));
+    assert!(!ledger.is_forgotten(JobId::v7(9, 0)));
+    assert!(ledger.is_forgotten(JobId::v7(10, 0)));
     assert_eq!(ledger.tombstones().count(), TOMBSTONES);
+}
+
+#[test]
+fn tombstones_of_ids_without_a_time_have_their_own_limit_and_the_newest_stays() {
+    let mut ledger = Ledger::default();
+    let dated = JobId::v7(1, 0);
+    ledger.forget(dated, proof());
+    let first = u128::MAX / 2 - 100_000;
+    let counted = (first..first + UNDATED_TOMBSTONES as u128 + 10).map(JobId);
+    for job in counted.chain([JobId(1)]) {
+        assert!(ledger.forget(job, proof()));
+        assert!(ledger.is_forgotten(job));
+    }
+    assert!(ledger.is_forgotten(dated));
+    assert!(!ledger.is_forgotten(JobId(first + 10)));
+    assert!(ledger.is_forgotten(JobId(first + 11)));
+    assert_eq!(ledger.tombstones().count(), UNDATED_TOMBSTONES + 1);
 }
 
 #[test]

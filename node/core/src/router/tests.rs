@@ -229,14 +229,13 @@ fn coordinator_of_a_job() -> (Bench, JobId) {
 }
 
 #[test]
-fn a_job_whose_id_is_no_uuid_of_version_7_is_refused() {
-    let mut bench = Bench::new(1);
-    let job = (0..).map(JobId).find(|job| bench.core.facts.coordinator(*job) == node("a")).unwrap();
-    let spec = JobSpec { job, ..spec(&mut bench.core) };
+fn a_job_with_the_nil_id_is_refused() {
+    let mut bench = Bench::alone(1);
+    let spec = JobSpec { job: JobId(0), ..spec(&mut bench.core) };
     bench.input(request_of(1, ClientRequest::Submit(spec)));
     let [(1, ClientResponse::Error(error))] = &bench.replies[..] else { panic!("no answer") };
     assert_eq!(error.kind, ErrorKind::BadInput);
-    assert!(error.message.contains("UUIDv7"), "{}", error.message);
+    assert!(error.message.contains("nil UUID"), "{}", error.message);
     assert!(bench.appends.is_empty());
 }
 

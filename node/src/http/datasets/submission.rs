@@ -35,7 +35,7 @@ pub(in super::super) struct What {
     dataset: String,
     /// `coffee` for the plan that is built in, without a body.
     plan: Option<String>,
-    /// The job's id, a UUIDv7 of the client's choice. A repeated request with it returns the same
+    /// The job's id, a UUID of the client's choice. A repeated request with it returns the same
     /// job.
     #[param(pattern = "^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$")]
     job: Option<String>,
