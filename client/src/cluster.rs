@@ -19,6 +19,7 @@ use cortado_protocol::client::{
     MemberState, MemberView,
 };
 use cortado_protocol::limits::BATCH_TARGET_BYTES;
+use cortado_protocol::listing::JobRow;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::version::Versions;
 use cortado_protocol::{NodeId, limits};
@@ -241,6 +242,30 @@ impl Cluster {
     /// The error that a node answers; [`Error::Unreachable`] if there was no other answer within
     /// the cluster's patience.
     pub async fn request(&self, request: &ClientRequest) -> Result<(ClientResponse, Bytes), Error> {
+        if *request == ClientRequest::Jobs {
+            return Ok((ClientResponse::Jobs(self.all_jobs().await?), Bytes::new()));
+        }
+        self.request_any(request).await
+    }
+
+    /// All jobs, fetched page by page.
+    pub(crate) async fn all_jobs<Row: JobRow>(&self) -> Result<Vec<Row>, Error> {
+        let mut jobs = Vec::new();
+        loop {
+            let after = jobs.last().map(Row::job);
+            let (answer, _) = self.request_any(&Row::request(after)).await?;
+            let page = Row::page(answer).map_err(|other| unexpected(&other))?;
+            // Only larger ids are accepted, so the loop ends whatever the node answers.
+            let news = page.into_iter().filter(|row| after.is_none_or(|after| row.job() > after));
+            let before = jobs.len();
+            jobs.extend(news);
+            if jobs.len() - before < limits::JOBS_PER_ANSWER {
+                return Ok(jobs);
+            }
+        }
+    }
+
+    async fn request_any(&self, request: &ClientRequest) -> Result<(ClientResponse, Bytes), Error> {
         let deadline = Instant::now() + self.patience;
         let timeout = answer_timeout(request);
         let mut silence = Causes::default();

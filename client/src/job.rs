@@ -9,7 +9,7 @@ use cortado_engine::Plan;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobState, JobStatus, TableFiles};
-use cortado_protocol::limits::{JOBS_PER_ANSWER, NUMBERS};
+use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::listing::JobRow;
 use cortado_stream::StreamPlan;
 
@@ -119,19 +119,7 @@ pub async fn cancel(cluster: &Cluster, job: JobId) -> Result<JobStatus, Error> {
 /// # Errors
 /// Like [`Cluster::request`].
 pub async fn list<Row: JobRow>(cluster: &Cluster) -> Result<Vec<Row>, Error> {
-    let mut jobs = Vec::new();
-    loop {
-        let after = jobs.last().map(Row::job);
-        let (answer, _) = cluster.request(&Row::request(after)).await?;
-        let page = Row::page(answer).map_err(|other| unexpected(&other))?;
-        // Only larger ids are accepted, so the loop ends whatever the node answers.
-        let news = page.into_iter().filter(|row| after.is_none_or(|after| row.job() > after));
-        let before = jobs.len();
-        jobs.extend(news);
-        if jobs.len() - before < JOBS_PER_ANSWER {
-            return Ok(jobs);
-        }
-    }
+    cluster.all_jobs().await
 }
 
 /// The specification that was submitted under this id.

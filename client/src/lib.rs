@@ -30,6 +30,7 @@ pub mod verify;
 pub use cortado_dataset as dataset;
 
 pub use cluster::{Cluster, DEFAULT_PATIENCE, Target};
+pub use dataset::TableWork;
 pub use error::Error;
 pub use progress::{Observer, Progress};
 pub use timing::Timing;

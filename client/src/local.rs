@@ -21,4 +21,4 @@ pub use durability::Durability;
 pub use folder::Folder;
 pub use nodes::NodeFolder;
 pub use ports::PortClaim;
-pub use up::{Options, UpReport, add, start, up};
+pub use up::{NodeCount, Options, UpReport, add, start, up};

@@ -27,4 +27,10 @@ impl Error {
     pub fn io(action: &'static str, path: &Path, source: io::Error) -> Self {
         Self::Io { action, path: path.to_owned(), source }
     }
+
+    /// The process exit code: that of bad input.
+    #[must_use]
+    pub const fn exit_code(&self) -> u8 {
+        2
+    }
 }

@@ -18,7 +18,7 @@ mod types;
 
 use std::sync::Arc;
 
-use cortado_protocol::{Rules, content_hash};
+use cortado_protocol::{Rules, Slot, content_hash};
 pub use document::PlanError;
 pub use files::{Compression, FileOptions, Format};
 pub use layout::{HeaderError, Layout};
@@ -239,6 +239,12 @@ impl Plan {
     /// If the plan has no such table.
     pub fn bind_header(&self, table: usize, header: &[String]) -> Result<Layout, HeaderError> {
         self.0.tables[table].bind(header)
+    }
+
+    /// The slot of a group key or a reference key. It is the same for all plans: [`slot_of`].
+    #[must_use]
+    pub fn slot_of_key(&self, key: &[u8], slots: usize) -> Slot {
+        slot_of(key, slots)
     }
 
     pub(crate) fn program(&self, table: usize) -> &Program {

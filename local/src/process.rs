@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 /// A process, identified for good.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessId {
     /// The process id.
     pub pid: i32,
@@ -82,6 +82,20 @@ impl ProcessId {
         let pid = i32::try_from(pid).ok()?;
         let stat = stat(pid)?;
         Some(Self { pid, start: stat.start })
+    }
+
+    /// Reads a file that [`Self::save`] wrote, or the process file in a node's folder.
+    #[must_use]
+    pub fn load(path: &Path) -> Option<Self> {
+        Record::load(path).map(|record| record.process())
+    }
+
+    /// Writes the identity to a file, replacing an earlier one.
+    ///
+    /// # Errors
+    /// If the file can't be written.
+    pub fn save(&self, path: &Path) -> std::io::Result<()> {
+        Record::new(*self, None).save(path)
     }
 
     /// Whether it runs or is stopped by a signal. A process that has ended and was not waited for

@@ -124,6 +124,11 @@ pub enum ClientRequest {
 }
 
 impl ClientRequest {
+    /// The request for all jobs, as programs write it that know no pages. A node answers with the
+    /// first page, since no job has the id 0; the client library fetches the other pages.
+    #[expect(non_upper_case_globals, reason = "it stands for a variant without fields")]
+    pub const Jobs: Self = Self::Jobs { after: Some(JobId(0)) };
+
     /// The request that submits a job, in the oldest form that can name its rules.
     #[must_use]
     pub fn submit(rules: Rules, spec: JobSpec) -> Self {

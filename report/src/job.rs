@@ -24,6 +24,8 @@ pub struct Job {
     pub message: Option<String>,
     /// Its coordinator.
     pub coordinator: String,
+    /// The same as `coordinator`, under its earlier name.
+    pub home: String,
     /// Its tables.
     pub tables: Vec<Table>,
     /// Its stages, once all tables have ended.
@@ -117,6 +119,7 @@ impl From<&JobStatus> for Job {
             queue_position,
             message,
             coordinator: status.coordinator.to_string(),
+            home: status.coordinator.to_string(),
             tables: status.tables.iter().map(Table::from).collect(),
             stages: status.stages.iter().map(stage).collect(),
             waits_for: status.waits_for.clone(),

@@ -25,10 +25,9 @@ const DEFAULT_NODES: u16 = 5;
 
 /// The options of a new cluster.
 #[derive(Clone, Debug)]
-pub struct Options {
-    /// Number of nodes, 5 if nothing is said. An existing cluster is started only if it has the
-    /// number that is said.
-    pub nodes: Option<u16>,
+pub struct Options<N = Option<u16>> {
+    /// Number of nodes, in one of the forms of [`NodeCount`].
+    pub nodes: N,
     /// Copies aimed at.
     pub replicas: u8,
     /// Copies needed before an acknowledgement.
@@ -39,6 +38,38 @@ pub struct Options {
     pub revive: bool,
     /// Whether clients may disturb the nodes (`cortado chaos`).
     pub allow_chaos: bool,
+}
+
+/// A form of [`Options::nodes`].
+pub trait NodeCount: Copy + Send + Sync {
+    /// The number of nodes of a new cluster.
+    fn of_new(self) -> u16;
+
+    /// The number of nodes that an existing cluster must have; `None` for any number.
+    fn of_existing(self) -> Option<u16>;
+}
+
+/// A new cluster gets this number of nodes, or 5. An existing cluster is started only if it has
+/// the number that is given.
+impl NodeCount for Option<u16> {
+    fn of_new(self) -> u16 {
+        self.unwrap_or(DEFAULT_NODES)
+    }
+
+    fn of_existing(self) -> Option<u16> {
+        self
+    }
+}
+
+/// A new cluster gets this number of nodes. An existing cluster keeps its own number.
+impl NodeCount for u16 {
+    fn of_new(self) -> u16 {
+        self
+    }
+
+    fn of_existing(self) -> Option<u16> {
+        None
+    }
 }
 
 /// The outcome of a start.
@@ -60,11 +91,11 @@ pub struct UpReport {
 /// # Errors
 /// [`Error::BadInput`] for options that make no sense or an unsuitable folder;
 /// [`Error::Unreachable`] with the end of the nodes' logs if they do not see each other in time.
-pub async fn up(path: &Path, options: &Options) -> Result<UpReport, Error> {
+pub async fn up(path: &Path, options: &Options<impl NodeCount>) -> Result<UpReport, Error> {
     let folder = if Folder::exists(path) {
         Folder::open_locked(path)?
     } else {
-        let nodes = options.nodes.unwrap_or(DEFAULT_NODES);
+        let nodes = options.nodes.of_new();
         check(nodes, options)?;
         let wanted = Wanted {
             cluster: format!("local-{:08x}", seed() as u32),
@@ -79,7 +110,7 @@ pub async fn up(path: &Path, options: &Options) -> Result<UpReport, Error> {
     };
     let existing = folder.nodes()?.len();
     if let Some(nodes) =
-        options.nodes.filter(|nodes| existing > 0 && usize::from(*nodes) != existing)
+        options.nodes.of_existing().filter(|nodes| existing > 0 && usize::from(*nodes) != existing)
     {
         return Err(Error::BadInput(format!(
             "{} has {existing} nodes already, --nodes says {nodes}; leave it out, or add nodes with \
@@ -136,7 +167,7 @@ fn time_for(nodes: usize) -> Duration {
     UP_TIME.0 + UP_TIME.1 * nodes as u32
 }
 
-fn check(nodes: u16, options: &Options) -> Result<(), Error> {
+fn check(nodes: u16, options: &Options<impl NodeCount>) -> Result<(), Error> {
     let Options { replicas, min_copies, .. } = *options;
     if nodes == 0 || usize::from(nodes) > limits::MEMBERS {
         return Err(Error::BadInput(format!("--nodes {nodes}: expected 1 to {}", limits::MEMBERS)));

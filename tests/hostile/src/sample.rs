@@ -446,6 +446,7 @@ pub fn responses() -> Vec<ClientResponse> {
         plan: "coffee".to_owned(),
         state: JobState::Failed { message: "no".to_owned() },
         coordinator: node("a"),
+        home: node("a"),
         tables: vec![TableStatus { missing: Coverage::range(1, 2), ..TableStatus::default() }],
         stages: vec![StageStatus { name: "fold".to_owned(), complete: 1, total: 4 }],
         waits_for: Some("replicas".to_owned()),

@@ -21,12 +21,14 @@ pub(crate) fn of(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<
     let tables: Vec<_> = tables.collect();
     let manifest = manifest.filter(|_| !is_closing(progress));
     let waits_for = waits_for(facts, job, &state, &tables, progress);
+    let coordinator = facts.coordinator(job);
     Some(JobStatus {
         job,
         owner: brief.owner().to_owned(),
         plan: brief.plan_name().to_owned(),
         state,
-        coordinator: facts.coordinator(job),
+        coordinator,
+        home: coordinator,
         tables,
         stages: progress.map(stages).unwrap_or_default(),
         waits_for,

@@ -118,6 +118,7 @@ fn job_statuses(job: JobId) -> [JobStatus; 6] {
         plan: "rides".to_owned(),
         state,
         coordinator: nodes()[0],
+        home: nodes()[0],
         tables: vec![table.clone()],
         stages: Vec::new(),
         waits_for: None,
