@@ -20,6 +20,7 @@ mod hosts;
 mod http;
 mod image;
 mod input;
+mod interface;
 mod intruders;
 mod jobs;
 mod logs;

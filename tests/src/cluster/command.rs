@@ -60,7 +60,13 @@ impl Cortado {
     /// Prepares `cortado ARGUMENTS`, without Cortado's variables in the environment.
     #[must_use]
     pub fn new(arguments: &[&str]) -> Self {
-        let mut command = Command::new(program());
+        Self::of(&program(), arguments)
+    }
+
+    /// The same for another program: `cortado-node`, or a program of a release.
+    #[must_use]
+    pub fn of(program: &Path, arguments: &[&str]) -> Self {
+        let mut command = Command::new(program);
         for variable in
             ["CLUSTER", "CONNECT", "TIMEOUT", "UPLOAD_RATE", "NODE", "LOG", "CONFIG", "DATA"]
         {

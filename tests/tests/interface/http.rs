@@ -1,0 +1,122 @@
+//! The routes and fields of HTTP, and the metrics. The OpenAPI description is made from the handlers;
+//! the answers that it leaves open are probed by requests.
+
+use serde_json::Value;
+use tests::cluster::{Http, Webhook, wait_for};
+
+use super::build::Build;
+use super::record::{Lines, demand};
+use super::{sample, shape};
+
+/// Labels of metrics whose values are a fixed set of words.
+const FIXED_LABELS: [&str; 5] = ["outcome", "state", "queue", "part", "reason"];
+/// A node has this metric once it has gathered the figures of the stream.
+const OF_THE_STREAM: &str = "cortado_stream_part_events";
+
+pub(super) fn probe(build: &Build) -> Lines {
+    let mut lines = Lines::new();
+    let probed = build.up(1);
+    let Some(address) = probed.cluster.nodes()[0].http_addr() else { return lines };
+    let (http, webhook) = (Http::at(address), Webhook::start());
+    let (plan, data) = sample::rides();
+    probed.json("run", &[&plan, "--data", &data]);
+    sample::stream(&probed, &webhook);
+
+    let description = http.get("/api/v1/openapi.json").json();
+    for (path, methods) in members(&description["paths"]) {
+        for (method, operation) in members(methods) {
+            let route = format!("{} {path}", method.to_uppercase());
+            Description(&description).operation(&mut lines, &route, operation);
+        }
+    }
+    let data = wait_for("a window in /data", 30, || {
+        Some(http.get("/data").json()).filter(|data| data["totals"]["counted"] == 100)
+    });
+    shape::fields(&mut lines, "GET /data answers ", &data);
+    for path in ["/", "/api/v1/openapi.json"] {
+        lines.insert(format!("GET {path} answers {}", http.get(path).status));
+    }
+    let text = wait_for("the figures of the stream", 30, || {
+        Some(http.get("/metrics").body).filter(|text| text.contains(OF_THE_STREAM))
+    });
+    metrics(&mut lines, &text);
+    lines
+}
+
+fn members(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    object.as_object().into_iter().flatten()
+}
+
+fn items(array: &Value) -> impl Iterator<Item = &Value> {
+    array.as_array().into_iter().flatten()
+}
+
+/// An OpenAPI document.
+struct Description<'a>(&'a Value);
+
+impl Description<'_> {
+    fn operation(&self, lines: &mut Lines, route: &str, operation: &Value) {
+        lines.insert(route.to_owned());
+        for parameter in items(&operation["parameters"]) {
+            let [place, name] = ["in", "name"].map(|key| parameter[key].as_str().unwrap());
+            self.schema(lines, &format!("{route} {place} {name}"), &parameter["schema"]);
+            if parameter["required"] == true {
+                demand(lines, route, &format!("{place} {name}"));
+            }
+        }
+        for (media, body) in members(&operation["requestBody"]["content"]) {
+            self.schema(lines, &format!("{route} takes {media} "), &body["schema"]);
+        }
+        for (status, response) in members(&operation["responses"]) {
+            lines.insert(format!("{route} {status}"));
+            // All errors have one form, which is recorded once.
+            let answer =
+                if status.as_str() < "400" { &format!("{route} {status}") } else { "error" };
+            for (media, body) in members(&response["content"]) {
+                self.schema(lines, &format!("{answer} {media} "), &body["schema"]);
+            }
+        }
+    }
+
+    /// Describes a JSON schema. A field that may be null is another type than one that may not.
+    fn schema(&self, lines: &mut Lines, path: &str, schema: &Value) {
+        if let Some(reference) = schema["$ref"].as_str() {
+            let target = self.0.pointer(reference.trim_start_matches('#')).unwrap();
+            return self.schema(lines, path, target);
+        }
+        let kinds = items(&schema["type"]).chain([&schema["type"]]).filter_map(Value::as_str);
+        let kinds = kinds.collect::<Vec<_>>().join(" or ");
+        lines.insert(if kinds.is_empty() { path.to_owned() } else { format!("{path}: {kinds}") });
+        for choice in items(&schema["oneOf"]) {
+            self.schema(lines, path, choice);
+        }
+        for (name, property) in members(&schema["properties"]) {
+            self.schema(lines, &format!("{path}.{name}"), property);
+        }
+        for (at, item) in items(&schema["prefixItems"]).enumerate() {
+            self.schema(lines, &format!("{path}[{at}]"), item);
+        }
+        if schema["items"].is_object() {
+            self.schema(lines, &format!("{path}[]"), &schema["items"]);
+        }
+    }
+}
+
+/// Describes the text format of Prometheus: the type and the labels of each metric.
+fn metrics(lines: &mut Lines, text: &str) {
+    let mut metric = "";
+    for line in text.lines() {
+        if let Some((name, kind)) = line.strip_prefix("# TYPE ").and_then(|it| it.split_once(' ')) {
+            metric = name;
+            lines.insert(format!("metric {metric}: {kind}"));
+        } else if let Some((_, labels)) = line.split_once('{').filter(|_| !line.starts_with('#')) {
+            let labels = labels.rsplit_once("\"}").unwrap().0.split("\",");
+            for (label, value) in labels.filter_map(|label| label.split_once("=\"")) {
+                lines.insert(format!("metric {metric} label {label}"));
+                if FIXED_LABELS.contains(&label) {
+                    lines.insert(format!("metric {metric} label {label}={value}"));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! The JSON fields and the exit codes of the commands, seen in a tour through all of them.
+
+use rustix::process::Signal;
+use serde_json::Value;
+use tests::cluster::{Cortado, Webhook, job_id, path_text, wait_for};
+
+use super::build::{Build, Probed, values};
+use super::record::Lines;
+use super::{sample, shape};
+
+/// The events of `cortado log` that the tour is sure to cause.
+const EVENTS: [&str; 6] =
+    ["started", "member_alive", "elected", "disturbed", "healed", "member_down"];
+
+pub(super) fn probe(build: &Build) -> Lines {
+    let mut tour = Tour { probed: build.up(2), lines: Lines::new() };
+    tour.files();
+    tour.cluster();
+    tour.finished_job();
+    tour.job_with_a_random_id();
+    tour.cancelled_job();
+    if build.has("events") {
+        tour.stream();
+    }
+    if build.has("tokens") {
+        tour.access();
+    }
+    tour.faults();
+    tour.nodes();
+    tour.lines
+}
+
+struct Tour<'a> {
+    probed: Probed<'a>,
+    lines: Lines,
+}
+
+impl Tour<'_> {
+    /// Runs a command, records its fields, and returns the last value that it prints. The words
+    /// before the first flag name the command in the record.
+    fn see(&mut self, words: &str, arguments: &[&str]) -> Value {
+        let printed = self.probed.json(words, arguments);
+        assert!(!printed.is_empty(), "`{words}` prints nothing");
+        let command = words.split(" --").next().unwrap();
+        printed.iter().for_each(|value| self.note(command, value));
+        printed.into_iter().next_back().unwrap()
+    }
+
+    fn note(&mut self, command: &str, value: &Value) {
+        shape::fields(&mut self.lines, &format!("{command} "), value);
+        if let Some(state) = value["state"].as_str() {
+            self.lines.insert(format!("{command} .state can be {state}"));
+        }
+    }
+
+    /// Records the exit code of a command in a situation.
+    fn exit(&mut self, situation: &str, call: Cortado) {
+        let code = call.run().code.unwrap();
+        self.lines.insert(format!("exit code {code}: {situation}"));
+    }
+
+    /// Commands that need no cluster.
+    fn files(&mut self) {
+        let (data, hosts) = (self.probed.path("generated"), self.probed.path("hosts"));
+        self.see("gen coffee --transactions-per-month 10 --users 10 --out", &[&data]);
+        self.see("init --hosts 127.0.0.1,127.0.0.2 --dir", &[&hosts]);
+        self.exit("an unknown flag", self.probed.cortado("jobs --no-such-flag", &[]));
+        self.exit("a missing dataset", self.probed.cortado("run coffee --data", &[&hosts]));
+        let node = |arguments: &[&str]| self.probed.build.call("cortado-node", arguments);
+        let (unconfigured, health) = (node(&[]), node(&["health", "--data", &data]));
+        self.exit("a node without a configuration", unconfigured);
+        self.exit("the health of a node that does not run", health);
+    }
+
+    fn cluster(&mut self) {
+        wait_for("a supervisor at every node", 30, || {
+            let sees_one = |node: &cortado::local::NodeFolder| {
+                let view = self.probed.json("nodes --connect", &[&node.client_addr().to_string()]);
+                view[0]["supervisor"].is_object()
+            };
+            self.probed.cluster.nodes().iter().all(sees_one).then_some(())
+        });
+        self.see("nodes", &[]);
+        self.see("ring", &[]);
+        let config = path_text(&self.probed.cluster.dir().join("node-1/node.toml"));
+        let health = self.probed.build.call("cortado-node", &["health", "--config", &config]);
+        self.exit("the health of a node that runs", health);
+    }
+
+    fn finished_job(&mut self) {
+        let (job, (plan, data), out) = (job_id(1), sample::rides(), self.probed.path("out"));
+        self.exit("an unknown job", self.probed.cortado("status", &[&job]));
+        self.see("run", &[&plan, "--job", &job, "--data", &data, "--out", &out]);
+        self.see("resume", &[&job, "--data", &data, "--out", &out]);
+        self.see("result", &[&job, "--out", &out]);
+        self.see("verify", &[&job, "--recompute", &data]);
+        for command in ["status", "explain", "rejects"] {
+            self.see(command, &[&job]);
+        }
+        self.see("jobs", &[]);
+        if self.probed.build.has("delete") {
+            self.see("delete", &[&job]);
+        }
+    }
+
+    /// A job whose id is a UUID of version 4, as `uuidgen` prints one.
+    fn job_with_a_random_id(&mut self) {
+        let (job, (plan, data)) = ("919108f7-52d1-4320-9bac-f847db4148a8", sample::rides());
+        if self.probed.cortado("run --job", &[job, &plan, "--data", &data]).run().code == Some(0) {
+            self.lines.insert("run --job accepts a random UUID".to_owned());
+        }
+    }
+
+    fn cancelled_job(&mut self) {
+        let (job, (plan, data), out) = (job_id(2), sample::rides(), self.probed.path("out"));
+        let run = self.probed.cortado("run --job", &[&job, &plan, "--data", &data]);
+        let mut run = run.upload_rate(1).spawn();
+        wait_for("the job to be submitted", 30, || {
+            (self.probed.cortado("status", &[&job]).run().code == Some(0)).then_some(())
+        });
+        run.signal(Signal::INT);
+        self.lines.insert(format!("exit code {}: an interrupted run", run.wait().code.unwrap()));
+        let result = |tour: &Self| tour.probed.cortado("result", &[&job, "--out", &out]);
+        self.exit("the result of a job that is not done", result(self));
+        self.see("cancel", &[&job]);
+        self.exit("the result of a cancelled job", result(self));
+    }
+
+    fn stream(&mut self) {
+        let webhook = Webhook::start();
+        let [started, published] = sample::stream(&self.probed, &webhook);
+        self.note("events start", &started);
+        self.note("events publish", &published);
+        for output in
+            ["analytics.window", "metrics.daily", "alerts.anomaly", "deadletter.validation"]
+        {
+            self.see(&format!("events tail {output} --no-follow"), &[]);
+        }
+        self.note("webhook", &webhook.taken()[0].1);
+        self.see("events status", &[]);
+        let metrics = self.see("events metrics", &[]);
+        self.see("events trace", &[metrics[0]["metric_id"].as_str().unwrap()]);
+        self.see("events check", &[]);
+        self.see("events replay --from 2020-01-01T00:00:00Z", &[]);
+        self.see("events audit --out", &[&self.probed.path("audit.db")]);
+        self.see("events audit --jsonl", &[&self.probed.path("audit.jsonl")]);
+        let letter = self.see("events dead", &[]);
+        self.see("events dead show", &[letter["dead_id"].as_str().unwrap()]);
+        self.see("events reload", &[]);
+        self.see("events dead replay", &[]);
+        self.see("events stop", &[]);
+    }
+
+    fn access(&mut self) {
+        let token = self.see("init token --role reader", &["ci"]);
+        let client =
+            self.see("init client --role client --out", &[&self.probed.path("ada"), "ada"]);
+        self.see("tokens", &[]);
+        self.see("revoke", &[token["id"].as_str().unwrap()]);
+        self.see("revoke", &[client["certificate"].as_str().unwrap()]);
+    }
+
+    fn faults(&mut self) {
+        self.see("chaos delay --ms 1 --for 30s", &["node-1"]);
+        self.see("chaos heal", &[]);
+    }
+
+    /// Commands that start and stop nodes. They come last, since they end the cluster.
+    fn nodes(&mut self) {
+        self.see("local up", &[]);
+        self.see("local add", &[]);
+        self.probed.claim_ports();
+        for verb in ["pause", "resume", "stop", "wipe-disk", "start", "kill"] {
+            self.see(&format!("local {verb}"), &["node-3"]);
+        }
+        self.log();
+        if self.probed.build.has("forget") {
+            let forgotten = wait_for("node-3 to be forgotten", 30, || {
+                let answer = self.probed.cortado("forget node-3", &[]).run();
+                (answer.code == Some(0)).then(|| values(&answer.stdout).remove(0))
+            });
+            self.note("forget", &forgotten);
+        }
+        self.see("drain", &["node-2"]);
+        self.see("local down", &[]);
+        self.exit("a cluster that is down", self.probed.cortado("jobs --timeout 1", &[]));
+    }
+
+    fn log(&mut self) {
+        let log = wait_for("each kind of event", 30, || {
+            let log = self.probed.json("log", &[]);
+            EVENTS.iter().all(|kind| log.iter().any(|it| it["event"] == *kind)).then_some(log)
+        });
+        for kind in EVENTS {
+            let event = log.iter().find(|event| event["event"] == kind).unwrap();
+            self.note(&format!("log {kind}"), event);
+        }
+    }
+}
