@@ -1,17 +1,20 @@
 //! The routes and fields of HTTP, and the metrics. The OpenAPI description is made from the handlers;
 //! the answers that it leaves open are probed by requests.
 
+use std::fs;
+use std::path::Path;
+
 use serde_json::Value;
 use tests::cluster::{Http, Webhook, wait_for};
 
 use super::build::Build;
-use super::record::{Lines, demand};
+use super::record::{Lines, demand, entries};
 use super::{sample, shape};
 
 /// Labels of metrics whose values are a fixed set of words.
 const FIXED_LABELS: [&str; 5] = ["outcome", "state", "queue", "part", "reason"];
-/// A node has this metric once it has gathered the figures of the stream.
-const OF_THE_STREAM: &str = "cortado_stream_part_events";
+/// A node has these metrics once it is the supervisor and has gathered the figures of the stream.
+const LAST_METRICS: [&str; 2] = ["cortado_supervisor_term{", "cortado_stream_part_events{"];
 
 pub(super) fn probe(build: &Build) -> Lines {
     let mut lines = Lines::new();
@@ -30,17 +33,33 @@ pub(super) fn probe(build: &Build) -> Lines {
         }
     }
     let data = wait_for("a window in /data", 30, || {
-        Some(http.get("/data").json()).filter(|data| data["totals"]["counted"] == 100)
+        Some(http.get("/data").json())
+            .filter(|data| data["totals"]["counted"] == 100 && data["total"] == 60)
     });
     shape::fields(&mut lines, "GET /data answers ", &data);
     for path in ["/", "/api/v1/openapi.json"] {
         lines.insert(format!("GET {path} answers {}", http.get(path).status));
     }
-    let text = wait_for("the figures of the stream", 30, || {
-        Some(http.get("/metrics").body).filter(|text| text.contains(OF_THE_STREAM))
+    let text = wait_for("all metrics", 30, || {
+        let text = http.get("/metrics").body;
+        LAST_METRICS.iter().all(|metric| text.contains(metric)).then_some(text)
     });
     metrics(&mut lines, &text);
+    metrics_in_sources(&mut lines, &build.sources.join("node/src/http"));
     lines
+}
+
+/// Adds the names of the metrics that the sources in a folder write, without their prefix. A healthy
+/// node lacks some of them, for example those of ill members.
+fn metrics_in_sources(lines: &mut Lines, folder: &Path) {
+    for file in entries(folder).iter().filter(|path| path.is_file()) {
+        let text: String = fs::read_to_string(file).unwrap().split_whitespace().collect();
+        let code = text.split("#[cfg(test)]modtests{").next().unwrap();
+        for (call, suffix) in [("sheet.set(\"", ""), ("sheet.count(\"", "_total")] {
+            let names = code.split(call).skip(1).filter_map(|rest| rest.split('"').next());
+            lines.extend(names.map(|name| format!("metric …_{name}{suffix}")));
+        }
+    }
 }
 
 fn members(object: &Value) -> impl Iterator<Item = (&String, &Value)> {

@@ -73,14 +73,10 @@ impl Tour<'_> {
     }
 
     fn cluster(&mut self) {
-        wait_for("a supervisor at every node", 30, || {
-            let sees_one = |node: &cortado::local::NodeFolder| {
-                let view = self.probed.json("nodes --connect", &[&node.client_addr().to_string()]);
-                view[0]["supervisor"].is_object()
-            };
-            self.probed.cluster.nodes().iter().all(sees_one).then_some(())
+        let nodes = wait_for("a supervisor", 30, || {
+            self.probed.json("nodes", &[]).pop().filter(|view| view["supervisor"].is_object())
         });
-        self.see("nodes", &[]);
+        self.note("nodes", &nodes);
         self.see("ring", &[]);
         let config = path_text(&self.probed.cluster.dir().join("node-1/node.toml"));
         let health = self.probed.build.call("cortado-node", &["health", "--config", &config]);
@@ -167,8 +163,16 @@ impl Tour<'_> {
 
     /// Commands that start and stop nodes. They come last, since they end the cluster.
     fn nodes(&mut self) {
-        self.see("local up", &[]);
-        self.see("local add", &[]);
+        for command in ["local up", "local add"] {
+            let mut report = self.probed.json(command, &[]).remove(0);
+            // An election may be under way, and a new member may still wait for its roles.
+            let cluster = &mut report["cluster"];
+            cluster.get_mut("supervisor").map(Value::take);
+            for member in cluster["members"].as_array_mut().unwrap() {
+                member.get_mut("reason").map(Value::take);
+            }
+            self.note(command, &report);
+        }
         self.probed.claim_ports();
         for verb in ["pause", "resume", "stop", "wipe-disk", "start", "kill"] {
             self.see(&format!("local {verb}"), &["node-3"]);
