@@ -118,11 +118,11 @@ async fn act(
         // A request, and a client that does not wait for the answer.
         4 => {
             let request = request(victims, rng);
-            writer.write(frame::encode(&request, b"")).await.is_ok()
+            writer.write(request.encode()).await.is_ok()
         }
         _ => {
             let request = request(victims, rng);
-            let frame = frame::encode(&request, b"");
+            let frame = request.encode();
             if frame.len() > CLIENT_FRAME_BYTES || writer.write(frame).await.is_err() {
                 return false;
             }

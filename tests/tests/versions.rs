@@ -1,5 +1,4 @@
 //! Nodes whose version, R or W does not fit, and data folders that a node must not use.
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use serde_json::Value;
 use tests::cluster::{Cluster, Coffee, Shape, job_id, wait_for};

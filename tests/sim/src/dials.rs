@@ -10,7 +10,7 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 
-use crate::upgrade::Upgraded;
+use crate::versions::Upgraded;
 
 /// How a stream forgets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

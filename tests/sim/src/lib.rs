@@ -26,10 +26,11 @@ mod requests;
 mod shrink;
 mod stream;
 mod upgrade;
+mod versions;
 mod world;
 
 pub use data::Dataset;
 pub use dials::{Dials, Fault, Outcome, Retention};
 pub use shrink::{Shrunk, shrink};
-pub use upgrade::Upgraded;
+pub use versions::Upgraded;
 pub use world::World;

@@ -1,6 +1,5 @@
 //! A rolling upgrade: nodes begin with the oldest protocol, and are restarted one by one with the newest.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,36 +9,12 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::version::Protocols;
-use cortado_protocol::{Edge, JobId, META_SLOT, OLDEST_PROTOCOL, Rules, frame};
+use cortado_protocol::{Edge, META_SLOT, frame};
 use cortado_stream::{DeadLetters, Summary};
 
 use crate::event::Event;
+use crate::versions::{OLD, Upgraded};
 use crate::world::World;
-
-/// The versions of a node before its upgrade.
-pub(crate) const OLD: Protocols = Protocols::up_to(OLDEST_PROTOCOL);
-
-/// What a run has seen of versions.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub struct Upgraded {
-    /// Nodes that were restarted with the newest protocol.
-    pub nodes: usize,
-    /// Batches of jobs that were acknowledged while old and new nodes ran together.
-    pub batches: usize,
-    /// The same of streams.
-    pub event_batches: usize,
-    /// The rules that clients chose, for each job and for each schema set of a stream.
-    pub(crate) chosen: BTreeMap<(JobId, Option<u32>), Rules>,
-}
-
-impl Upgraded {
-    /// The rules that jobs got, and those that schema sets got.
-    #[must_use]
-    pub fn rules(&self) -> (BTreeSet<Rules>, BTreeSet<Rules>) {
-        let of = |sets| self.chosen.iter().filter(move |((_, set), _)| set.is_some() == sets);
-        (of(false).map(|(_, rules)| *rules).collect(), of(true).map(|(_, rules)| *rules).collect())
-    }
-}
 
 impl World {
     /// The versions of a node that is set up now: the old ones until the upgrade is over.

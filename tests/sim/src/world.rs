@@ -24,7 +24,7 @@ use crate::event::Event;
 use crate::net::Net;
 use crate::node::{SimNode, SimRecords};
 use crate::stream::{Clock, Feed, SimPublisher, StreamOwner, Webhook};
-use crate::upgrade::{OLD, Upgraded};
+use crate::versions::{OLD, Upgraded};
 
 /// A simulated cluster with its clients.
 pub struct World {

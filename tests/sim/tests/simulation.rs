@@ -138,9 +138,9 @@ fn found_at(bug: PlantedBug) -> u64 {
         PlantedBug::DropCancel => 4,
         PlantedBug::ExpireAlone => 59,
         PlantedBug::DropLate => 38,
-        PlantedBug::ReuseNumbers => 286,
+        PlantedBug::ReuseNumbers => 267,
         PlantedBug::IgnoreTouches => 184,
-        PlantedBug::CountLostCopies => 454,
+        PlantedBug::CountLostCopies => 451,
     }
 }
 
