@@ -60,6 +60,7 @@ macro_rules! all_tests_of {
                 streams::retired_windows_stay_retired,
                 imports::an_interrupted_publisher_goes_on,
                 imports::a_batch_that_is_sent_again_agrees_with_its_old_copy,
+                imports::a_stream_gets_newer_rules_while_a_publisher_is_interrupted,
             ]
         );
     };

@@ -12,6 +12,7 @@ use super::streams::{ask, assert_as_it_was, await_counted, old_rows, rows};
 const STREAM: &str = "imports";
 /// The stream in which the old program has published the whole file.
 const WHOLE: &str = "imported";
+const LETTERS: &str = "deadletter.validation";
 
 pub(super) fn an_interrupted_publisher_goes_on(cluster: &Released) {
     cluster.start_all();
@@ -43,6 +44,28 @@ pub(super) fn a_batch_that_is_sent_again_agrees_with_its_old_copy(cluster: &Rele
     also_after_a_restart(cluster, || assert_whole(cluster));
 }
 
+/// The publisher ends its generation under the old rules, so the third batch does not conflict with itself.
+pub(super) fn a_stream_gets_newer_rules_while_a_publisher_is_interrupted(cluster: &Released) {
+    cluster.start_all();
+    ask(cluster, STREAM, &["upgrade"]);
+    publish(cluster).wait().ok();
+    assert_whole(cluster);
+    // A new publisher sends the first line again. The new rules refuse it in the same words.
+    let (file, again) = (cluster.path("inputs/imports.ndjson"), cluster.path("again.ndjson"));
+    std::fs::write(&again, std::fs::read_to_string(file).unwrap().lines().next().unwrap()).unwrap();
+    ask(cluster, STREAM, &["publish", "--publisher", "again", "--from", &path_text(&again)]);
+    let old = &old_rows(cluster, STREAM, LETTERS)[0];
+    also_after_a_restart(cluster, || {
+        let new = wait_for("the new dead letter", 30, || {
+            rows(cluster, STREAM, LETTERS, None).into_iter().find(|row| row["publisher"] == "again")
+        });
+        assert_eq!(ask(cluster, STREAM, &["status"])["schema_set"], 1);
+        for field in ["raw", "reason", "path"] {
+            assert_eq!(new[field], old[field]);
+        }
+    });
+}
+
 fn publish(cluster: &Released) -> Running {
     let file = path_text(&cluster.path("inputs/imports.ndjson"));
     let publish = cluster.cortado(&["events", "publish", "--stream", STREAM, "--json"]);
@@ -55,9 +78,7 @@ fn assert_whole(cluster: &Released) {
     await_counted(cluster, STREAM, old["received"].as_u64().unwrap());
     assert_keeps("check", &old, &ask(cluster, STREAM, &["check"]), &["cut"]);
     let of_the_run = ["cursor", "cut", "revision", "sent_at"];
-    for (output, key) in
-        [("analytics.window", "window_start"), ("deadletter.validation", "dead_id")]
-    {
+    for (output, key) in [("analytics.window", "window_start"), (LETTERS, "dead_id")] {
         // Of the rows with one key, the last one counts.
         let by_key = |rows: Vec<Value>| -> Value {
             let rows: BTreeMap<_, _> =
