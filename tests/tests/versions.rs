@@ -54,7 +54,7 @@ fn a_node_can_not_fall_behind_the_protocol_in_force() {
     let held = || cluster.local("start").args(&["node-4"]).env("CORTADO_MAX_PROTOCOL", "22").run();
     cluster.kill("node-4");
     // Its data folder has its promise.
-    held().exits(1, &["needs protocol 23, and max_protocol is 22; nothing was changed"]);
+    held().exits(5, &["needs protocol 23, and max_protocol is 22; nothing was changed"]);
     // With an empty folder it starts, and the others know better.
     cluster.local("wipe-disk").args(&["node-4"]).run().ok();
     held().ok();
