@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 use crate::cluster::{Causes, NoAnswer};
 use crate::dataset::{Batch, TableWork};
 use crate::status::{ended, of_known_job, status, status_after};
-use crate::{Cluster, Error, Observer, Progress};
+use crate::{Cluster, Error, Observer, Progress, rules};
 use link::LinkEvent;
 use pace::Pace;
 pub(crate) use readers::Read;
@@ -57,7 +57,9 @@ pub async fn upload(
         return Ok(());
     }
     let partial = work.iter().filter(|work| work.only.is_some()).map(|work| work.table).collect();
-    let mut reads = readers::start(root, spec, work, cluster.batch_bytes());
+    let rules = of_known_job(cluster, || rules::to_follow(cluster, spec.job)).await?;
+    let reading = readers::Reading { batch_bytes: cluster.batch_bytes(), rules };
+    let mut reads = readers::start(root, spec, work, reading);
     let batches = Batches::of(&mut reads, InFlight::Many);
     // A job that takes no more has all batches.
     send(cluster, spec.job, batches, partial, observer).await.map(drop)

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cortado_engine::TableSchema;
 use cortado_engine::csv::{Cut, Cutter};
 use cortado_protocol::job::{BatchHeader, FileSpec, TableFiles, trace_id};
-use cortado_protocol::{JobId, content_hash, limits};
+use cortado_protocol::{JobId, Rules, content_hash, limits};
 use cortado_transport::{Buffer, BufferPool};
 
 use super::source::Source;
@@ -92,6 +92,15 @@ impl TableReader {
     #[must_use]
     pub fn with_target(self, target: usize) -> Self {
         Self { target, ..self }
+    }
+
+    /// Reads for a job with these rules. Rules 0 reject the rows whose bytes are not UTF-8, not their file.
+    #[must_use]
+    pub fn under(mut self, rules: Rules) -> Self {
+        if rules == Rules::V0 {
+            self.schema.files.encoding = Some("utf-8".to_owned());
+        }
+        self
     }
 
     /// Batches returned so far; the table's number of batches once there are no more.
@@ -291,6 +300,22 @@ mod tests {
         let table = TableFiles { name: "t".into(), files: specs };
         let schema = schema("");
         TableReader::new(root, JobId(1), 3, &schema, &table).with_target(target)
+    }
+
+    #[test]
+    fn only_rules_0_pass_bytes_on_that_are_not_utf_8() {
+        let root = tempfile::tempdir().unwrap();
+        let text = b"id,v\n1,caf\xe9\n";
+        std::fs::write(root.path().join("a.csv"), text).unwrap();
+        let file = FileSpec { bytes: text.len() as u64, ..spec("a.csv", "id,v\n") };
+        let table = TableFiles { name: "t".into(), files: vec![file] };
+        let first = |rules| {
+            TableReader::new(root.path(), JobId(1), 0, &schema(""), &table)
+                .under(rules)
+                .next_batch()
+        };
+        assert_eq!(first(Rules::V0).unwrap().unwrap().payload, &text[5..]);
+        assert!(first(Rules::V1).unwrap_err().to_string().contains("is not UTF-8"));
     }
 
     #[test]

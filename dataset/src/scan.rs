@@ -7,7 +7,7 @@ use std::path::Path;
 
 use cortado_engine::{Plan, TableSchema};
 use cortado_protocol::job::{FileSpec, TableFiles};
-use cortado_protocol::limits;
+use cortado_protocol::{Rules, limits};
 
 use super::source::Source;
 use super::{encoding, prologue};
@@ -178,7 +178,8 @@ fn read_file_spec(root: &Path, name: &str, table: usize, plan: &Plan) -> Result<
     let schema = &plan.tables()[table];
     let mut source = Source::open(&path, schema)?;
     let (sample, whole) = source.sample();
-    if schema.files.encoding.is_none() {
+    // Rules 0 reject the rows whose bytes are not UTF-8, not their file.
+    if schema.files.encoding.is_none() && plan.rules() != Rules::V0 {
         encoding::check_sample(&path, sample, whole)?;
     }
     let mut start = Vec::new();
@@ -208,6 +209,15 @@ mod tests {
     fn tables(bytes: u64, header: &str) -> Vec<TableFiles> {
         let file = FileSpec { name: "a/x.csv".into(), bytes, header: [header.into()].into() };
         vec![TableFiles { name: "a".into(), files: vec![file] }]
+    }
+
+    #[test]
+    fn only_rules_0_take_a_file_with_bytes_that_are_not_utf_8() {
+        let root = tempfile::tempdir().unwrap();
+        fs::write(root.path().join("a.csv"), b"k\ncaf\xe9\n").unwrap();
+        let plan = plan("*.csv");
+        assert!(scan(root.path(), &plan).unwrap_err().to_string().contains("is not UTF-8"));
+        assert_eq!(scan(root.path(), &plan.under(Rules::V0)).unwrap()[0].files.len(), 1);
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use cortado_engine::Plan;
+use cortado_protocol::Rules;
 use cortado_protocol::job::JobSpec;
 use tokio::sync::mpsc;
 
@@ -31,13 +32,20 @@ pub(crate) enum Read {
     Failed(Error),
 }
 
+/// How the files of a job become batches.
+#[derive(Clone, Copy)]
+pub(super) struct Reading {
+    pub(super) batch_bytes: usize,
+    pub(super) rules: Rules,
+}
+
 /// Starts the readers. The channel closes when everything is read; if it is dropped, the threads
 /// end.
 pub(super) fn start(
     root: &Path,
     spec: &Arc<JobSpec>,
     work: Vec<TableWork>,
-    batch_bytes: usize,
+    reading: Reading,
 ) -> mpsc::Receiver<Read> {
     let (sender, receiver) = mpsc::channel(AHEAD);
     let threads = READERS.min(work.len());
@@ -45,7 +53,7 @@ pub(super) fn start(
     for number in 0..threads {
         let (root, spec) = (root.to_owned(), Arc::clone(spec));
         let (queue, to) = (Arc::clone(&queue), sender.clone());
-        let read = move || read_tables(&root, &spec, &queue, batch_bytes, &to);
+        let read = move || read_tables(&root, &spec, &queue, reading, &to);
         let started = std::thread::Builder::new().spawn(read);
         if let (0, Err(source)) = (number, started) {
             // One reader is enough. The queue is empty, so there is room.
@@ -62,13 +70,13 @@ fn read_tables(
     root: &Path,
     spec: &JobSpec,
     queue: &Queue,
-    batch_bytes: usize,
+    reading: Reading,
     sender: &mpsc::Sender<Read>,
 ) {
     loop {
         let next = queue.lock().unwrap_or_else(PoisonError::into_inner).next();
         let Some(work) = next else { return };
-        let end = match read_table(root, spec, &work, batch_bytes, sender) {
+        let end = match read_table(root, spec, &work, reading, sender) {
             Ok(Some(batches)) => Read::End { table: work.table, batches },
             Ok(None) => return,
             Err(error) => Read::Failed(error),
@@ -84,15 +92,16 @@ fn read_table(
     root: &Path,
     spec: &JobSpec,
     work: &TableWork,
-    batch_bytes: usize,
+    reading: Reading,
     sender: &mpsc::Sender<Read>,
 ) -> Result<Option<u64>, Error> {
     let table = &spec.tables[usize::from(work.table)];
     let plan = Plan::parse(&spec.plan_toml)
         .map_err(|error| Error::BadInput(format!("plan {}: {error}", spec.plan_name)))?;
     let schema = &plan.tables()[usize::from(work.table)];
-    let mut reader =
-        TableReader::new(root, spec.job, work.table, schema, table).with_target(batch_bytes);
+    let mut reader = TableReader::new(root, spec.job, work.table, schema, table)
+        .with_target(reading.batch_bytes)
+        .under(reading.rules);
     while let Some(batch) = reader.next_batch()? {
         let read = match work.need(&batch.header, table)? {
             Need::Send => Read::Batch(batch),
