@@ -110,7 +110,7 @@ pub enum ClientRequest {
     Stream(JobId, StreamRequest),
     /// A request about tokens and revocations.
     Access(AccessRequest),
-    /// Like [`ClientRequest::Jobs`], but without the progress of the jobs, and so several times as fast. Answered by
+    /// Like [`variant@ClientRequest::Jobs`], but without the progress of the jobs, and so several times as fast. Answered by
     /// [`ClientResponse::JobStates`].
     JobStates {
         /// Only jobs with a larger id.
@@ -193,7 +193,7 @@ pub enum ClientResponse {
     /// To [`ClientRequest::Coverage`]: the first [`crate::limits::BATCHES_PER_ANSWER`] batches from
     /// the requested number on.
     Coverage(TableCoverage),
-    /// To [`ClientRequest::Jobs`].
+    /// To [`variant@ClientRequest::Jobs`].
     Jobs(Vec<JobStatus>),
     /// To [`ClientRequest::Result`]; the bytes are the frame's tail.
     Chunk,

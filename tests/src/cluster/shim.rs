@@ -30,22 +30,21 @@ int fsync(int file) { return sync_or_fail("fsync", file); }
 int fdatasync(int file) { return sync_or_fail("fdatasync", file); }
 "#;
 
-/// A process can't list a folder `data`, and so can't open its log, while the file named by `HOLD_LOG` exists.
+/// A process can't read the id of its log, and so can't open the log, while the file named by `HOLD_LOG` exists.
 const SLOW_LOG: &str = r#"
 #define _GNU_SOURCE
-#include <dirent.h>
 #include <dlfcn.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-DIR *opendir(const char *path)
+int open64(const char *path, int flags, unsigned mode)
 {
     const char *flag = getenv("HOLD_LOG");
-    DIR *(*real)(const char *) = (DIR *(*)(const char *))dlsym(RTLD_NEXT, "opendir");
-    while (flag != NULL && strcmp(basename(path), "data") == 0 && access(flag, F_OK) == 0)
+    int (*real)(const char *, int, ...) = dlsym(RTLD_NEXT, "open64");
+    while (flag != NULL && strcmp(basename(path), "state-log-id") == 0 && access(flag, F_OK) == 0)
         usleep(10000);
-    return real(path);
+    return real(path, flags, mode);
 }
 "#;
 

@@ -4,12 +4,20 @@ use std::io::Write;
 
 use cortado::generate::events::EventOptions;
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, Coffee, Shape, job_id, plain_events, short_windows, wait_for};
+use tests::cluster::{
+    Cluster, Coffee, Shape, job_id, path_text, plain_events, short_windows, uploaded_percent,
+    wait_for,
+};
 
 use super::model::{compare, compare_days, model};
 
 /// Events that are published in each step: before the first node, with each node, and with the new rules.
 const PER_STEP: u64 = 500;
+
+/// Bytes a second: the upload outlasts the upgrade on any machine, and the rest is sent at full speed.
+const UPLOAD_RATE: u64 = 120_000;
+/// So that batches are under way all the time.
+const SMALL_BATCHES: [&str; 2] = ["--batch-bytes", "16384"];
 
 fn rules(cluster: &Cluster, job: &str) -> Value {
     cluster.json(&["rules", job])["rules"].clone()
@@ -39,10 +47,13 @@ fn five_nodes_are_upgraded_one_by_one_under_an_upload_and_a_stream() {
     };
     await_events(publish_more());
     let job = job_id(1);
-    let upload = cluster.run_coffee(coffee.dir(), &job, &job).upload_rate(Shape::SLOW / 2).spawn();
+    let upload = cluster.run_coffee(coffee.dir(), &job, &job).args(&SMALL_BATCHES);
+    let upload = upload.upload_rate(UPLOAD_RATE).spawn();
+    let mut percent = 0;
+    let mut await_batches = || percent = uploaded_percent(&cluster.await_upload(&job, percent + 1));
 
-    for (step, node) in (1..).zip(cluster.nodes()) {
-        cluster.await_upload(&job, 5 * step);
+    for node in cluster.nodes() {
+        await_batches();
         assert_eq!(cluster.json(&["nodes"])["protocol"], 22, "a member has not promised more");
         assert_eq!(cluster.json(&["events", "upgrade"])["new_schema_set"], Value::Null);
         let sent = publish_more();
@@ -61,7 +72,14 @@ fn five_nodes_are_upgraded_one_by_one_under_an_upload_and_a_stream() {
     let last: Vec<_> = (sent..sent + PER_STEP).map(|n| options.event(n).line).collect();
     cluster.publish_lines("south", &last);
 
-    upload.wait().ok();
+    await_batches();
+    upload.kill();
+    let (data, out) = (path_text(coffee.dir()), path_text(&cluster.path(&job)));
+    cluster
+        .cortado(&["resume", &job, "--data", &data, "--out", &out])
+        .args(&SMALL_BATCHES)
+        .run()
+        .ok();
     coffee.check(&cluster, &job, &job);
     assert_eq!([rules(&cluster, &job), rules(&cluster, &stream)], [1, 2]);
     cluster.cortado(&["events", "stop"]).run().ok();
