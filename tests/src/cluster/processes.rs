@@ -42,11 +42,7 @@ impl Cluster {
     /// Starts a cluster whose nodes speak no newer protocol than this one, until they are started again.
     #[must_use]
     pub fn up_held(nodes: usize, protocol: u32) -> Self {
-        let mut cluster = Self::empty();
-        let up = cluster.local("up").args(&["--nodes", &nodes.to_string()]);
-        up.env("CORTADO_MAX_PROTOCOL", protocol.to_string()).run().ok();
-        cluster.claims = cluster.nodes().iter().map(NodeFolder::claim_ports).collect();
-        cluster
+        Self::empty().started(nodes, |up| up.env("CORTADO_MAX_PROTOCOL", protocol.to_string()))
     }
 
     /// Starts a cluster whose nodes restart dead nodes.
@@ -74,8 +70,13 @@ impl Cluster {
     }
 
     /// Starts so many nodes with these options of `local up`.
-    fn with(mut self, nodes: usize, options: &[&str]) -> Self {
-        self.local("up").args(&["--nodes", &nodes.to_string()]).args(options).run().ok();
+    fn with(self, nodes: usize, options: &[&str]) -> Self {
+        self.started(nodes, |up| up.args(options))
+    }
+
+    /// Starts so many nodes with the `local up` that `adjust` returns, and claims their ports.
+    fn started(mut self, nodes: usize, adjust: impl FnOnce(Cortado) -> Cortado) -> Self {
+        adjust(self.local("up").args(&["--nodes", &nodes.to_string()])).run().ok();
         self.claims = self.nodes().iter().map(NodeFolder::claim_ports).collect();
         self
     }

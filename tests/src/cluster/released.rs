@@ -53,14 +53,6 @@ impl Released {
         Self { cluster, webhook, _claims: claims }
     }
 
-    /// Unpacks an archive and starts all nodes.
-    #[must_use]
-    pub fn up(name: &str) -> Self {
-        let released = Self::unpack(name);
-        released.start_all();
-        released
-    }
-
     /// Starts the nodes that do not run, with `cortado local up`.
     pub fn start_all(&self) {
         self.starting("up").run().ok();
