@@ -1,8 +1,8 @@
 //! Events: which of them count, and in which metrics.
 
 use cortado_json::{Document, Node};
-use cortado_protocol::Edge;
 use cortado_protocol::stream::{Place, Publisher, StoredEvent};
+use cortado_protocol::{Edge, Rules};
 use cortado_stream::{Counting, Cut, NotValid, StreamPlan, metric_ids, time_text};
 use hashbrown::hash_map::{Entry, HashMap};
 use rusqlite::types::{ToSqlOutput, Value as Sql, ValueRef};
@@ -102,7 +102,7 @@ impl<'t> Adding<'t> {
         Ok(Self {
             plan,
             db,
-            counting: Counting::new(plan),
+            counting: Counting::new(plan, Rules::NEWEST),
             metrics: HashMap::new(),
             payload: Vec::new(),
             repeat: db.prepare("UPDATE events_in SET repeated = 1 WHERE event = ?1 AND NOT repeated")?,
@@ -197,7 +197,7 @@ impl<'t> Adding<'t> {
         let origin = || (at_ms, Place { edge: publisher.edge(), batch, position });
         let kind = if repeated { self.kind(id, origin(), content)? } else { COUNTED };
         self.payload.clear();
-        match self.plan.audit_payload().map(|field| json.get(field)) {
+        match self.plan.audit_payload_field().map(|field| field.find(json, Rules::NEWEST)) {
             Some(Some(payload)) => payload.write(&mut self.payload),
             Some(None) => self.payload.extend_from_slice(b"null"),
             None => self.payload.extend_from_slice(raw),

@@ -6,6 +6,8 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Instant;
 
+use cortado_protocol::Rules;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{Cursor, Publisher, Row, StoredEvent, StreamStatus};
 use cortado_protocol::{Edge, JobId};
 use cortado_stream::{Cut, Recount, Recounted, RowAt, StreamPlan};
@@ -15,7 +17,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use crate::stream::{self, POLL_EVERY};
-use crate::{Cluster, Error, job};
+use crate::{Cluster, Error};
 
 /// Number of batches in the first request.
 const BATCHES: u16 = 8;
@@ -33,8 +35,13 @@ const AT_ONCE: usize = 8;
 /// # Errors
 /// Like [`Cluster::request`].
 pub async fn plan(cluster: &Cluster, job: JobId) -> Result<StreamPlan, Error> {
-    let text = job::spec(cluster, job).await?.plan_toml;
-    StreamPlan::parse(&text).map_err(|error| Error::BadInput(error.to_string()))
+    match cluster.request(&ClientRequest::Spec(job)).await? {
+        (ClientResponse::Spec(spec), tail) => {
+            StreamPlan::parse_under(&spec.plan_toml, Rules::of_tail(&tail))
+                .map_err(|error| Error::BadInput(error.to_string()))
+        }
+        (other, _) => Err(crate::cluster::unexpected(&other)),
+    }
 }
 
 /// Visits the valid events of a publisher in batch order, from the first of `batches` until they or the

@@ -26,7 +26,7 @@ use tokio::task::JoinSet;
 
 use crate::dataset::Batch;
 use crate::upload::{Batches, FEW, InFlight, Sent, send};
-use crate::{Cluster, Error, Observer, job, stream};
+use crate::{Cluster, Error, Observer, stream};
 pub(crate) use batch::now_ms;
 use generation::{Opened, follow, go_on, open};
 use maker::{Again, Maker};
@@ -55,8 +55,7 @@ pub async fn publish(
     observer: &dyn Observer,
 ) -> Result<(), Error> {
     let Opened { publisher, before, set } = open(cluster, job, options, observer).await?;
-    let plan = job::spec(cluster, job).await?.plan_toml;
-    let plan = StreamPlan::parse(&plan).map_err(|error| Error::BadInput(error.to_string()))?;
+    let plan = crate::history::plan(cluster, job).await?;
     cluster.view().await?;
     let set = Arc::new(AtomicU32::new(set));
     let mut tasks = JoinSet::new();

@@ -8,8 +8,8 @@ use cortado_engine::Plan;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobState, ListedJob};
 use cortado_protocol::stream::{
-    Cursor, Place, Publisher, Row, SchemaFile, StoredEvent, StreamRequest, StreamResponse,
-    StreamStatus,
+    Cursor, Place, Publisher, Row, RowPages, SchemaFile, StoredEvent, StreamRequest,
+    StreamResponse, StreamStatus,
 };
 use cortado_protocol::{Edge, JobId, Rules, frame};
 use cortado_report::{newest, object_of};
@@ -55,7 +55,7 @@ impl StreamSource {
             None if name == "events" => (built_in(), ""),
             None => (Vec::new(), "; --schemas DIR names the folder with the schemas"),
         };
-        SchemaSet::compile(&plan, &schemas)
+        SchemaSet::compile(&plan, &schemas, Rules::NEWEST)
             .map_err(|error| Error::BadInput(format!("{error}{hint}")))?;
         Ok(Self { plan, text, schemas })
     }
@@ -189,11 +189,12 @@ pub async fn start(
         put_first_set(cluster, job, source).await?;
         return Ok((job, false));
     }
-    let slots = cluster.view().await?.slots;
+    let (view, rules) = rules::for_new_work(cluster).await?;
+    let slots = view.slots;
     let (job, plan_name, plan_toml) = (new_job_id(), name.to_owned(), source.text.clone());
     let spec =
         JobSpec { job, owner: String::new(), plan_name, plan_toml, slots, tables: Vec::new() };
-    status_after(cluster, &ClientRequest::Submit(spec)).await?;
+    status_after(cluster, &ClientRequest::submit(rules, spec)).await?;
     // Another client may have started one at the same time: all use the oldest.
     let other = running(&job::list(cluster).await?);
     if let Some(other) = other.filter(|other| *other != job && Some(*other) != before) {
@@ -306,6 +307,14 @@ pub async fn stop(cluster: &Cluster, job: JobId) -> Result<(), Error> {
     record(cluster, job, StreamRequest::Stop).await
 }
 
+/// Lets a stream work again that was suspended because its work has crashed nodes.
+///
+/// # Errors
+/// Like [`Cluster::request`].
+pub async fn resume(cluster: &Cluster, job: JobId) -> Result<(), Error> {
+    record(cluster, job, StreamRequest::Resume).await
+}
+
 async fn record(cluster: &Cluster, job: JobId, request: StreamRequest) -> Result<(), Error> {
     status_after(cluster, &ClientRequest::Stream(job, request)).await.map(drop)
 }
@@ -316,7 +325,9 @@ async fn record(cluster: &Cluster, job: JobId, request: StreamRequest) -> Result
 /// Like [`Cluster::request`].
 pub async fn status(cluster: &Cluster, job: JobId) -> Result<StreamStatus, Error> {
     match cluster.request(&ClientRequest::Stream(job, StreamRequest::Status)).await? {
-        (ClientResponse::Stream(StreamResponse::Status(status)), _) => Ok(*status),
+        (ClientResponse::Stream(StreamResponse::Status(status)), tail) => {
+            Ok(status.with_tail(&tail))
+        }
         (other, _) => Err(unexpected(&other)),
     }
 }
@@ -355,14 +366,21 @@ pub async fn rows(
     cluster: &Cluster,
     job: JobId,
     output: &str,
-    after: Cursor,
+    mut after: Cursor,
 ) -> Result<Rows, Error> {
-    let request = StreamRequest::Rows { output: output.to_owned(), after };
-    match cluster.request(&ClientRequest::Stream(job, request)).await? {
-        (ClientResponse::Stream(StreamResponse::Rows { ended, cursor, gone }), tail) => {
-            Ok(Rows { rows: rows_of(&tail)?, cursor, ended, gone })
+    let (mut pages, mut all_gone) = (RowPages::default(), 0);
+    loop {
+        let request = StreamRequest::Rows { output: output.to_owned(), after };
+        let (answer, tail) = cluster.request(&ClientRequest::Stream(job, request)).await?;
+        let ClientResponse::Stream(StreamResponse::Rows { ended, cursor, gone }) = answer else {
+            return Err(unexpected(&answer));
+        };
+        pages.add(rows_of(&tail)?, &cursor);
+        all_gone += gone;
+        if pages.is_whole() {
+            return Ok(Rows { rows: pages.take(), cursor, ended, gone: all_gone });
         }
-        (other, _) => Err(unexpected(&other)),
+        after = cursor;
     }
 }
 

@@ -38,6 +38,7 @@ mod rows;
 mod summary;
 mod tally;
 mod time_format;
+mod time_reader;
 mod types;
 mod wire;
 mod words;
@@ -60,6 +61,7 @@ pub use receipt::{
 pub use recompute::Recompute;
 pub use summary::SummaryFold;
 pub use tally::Tally;
+pub use time_reader::TimeReader;
 pub use types::{ColumnType, Type};
 pub use wire::DeltaError;
 

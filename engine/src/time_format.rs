@@ -54,6 +54,8 @@ const MONTHS: [&[u8]; 12] = [
     b"november",
     b"december",
 ];
+/// Why a zone is refused.
+pub(crate) const ONLY_LOCAL_TIMES: &str = "only a timestamp that is no Unix time has a zone";
 /// Longest pattern, in bytes.
 const PATTERN_BYTES: usize = 100;
 const DIRECTIVES: &str = "%Y %y %m %b %B %d %H %I %p %M %S %f %z %F %T %R %%";
@@ -96,6 +98,16 @@ impl TimeFormat {
             return Err(format!("'{text}' needs both %I and %p, or %H"));
         }
         Ok(Self::Pattern(items))
+    }
+
+    /// The zone with this name, for times of this format.
+    pub(crate) fn zone(&self, name: &str) -> Result<TimeZone, String> {
+        if matches!(self, Self::Unix { .. }) {
+            return Err(ONLY_LOCAL_TIMES.to_owned());
+        }
+        TimeZone::get(name).map_err(|_| {
+            format!("'{name}' is no time zone; expected a name such as 'Europe/Madrid'")
+        })
     }
 
     /// Reads a time; `days` remembers the day of the field before. A time without an offset is one of

@@ -130,6 +130,11 @@ pub struct Settings {
     pub http_key: Option<PathBuf>,
     /// Authorities that vouch for webhooks (PEM); those of the system without it.
     pub webhook_ca: Option<PathBuf>,
+    /// The only hosts and networks that webhooks may go to; without it every public address.
+    #[serde(default)]
+    pub webhook_allow: cortado_stream::Destinations,
+    /// Events that each stream may keep, in MiB as they were sent; no limit without it.
+    pub stream_quota_mib: Option<u64>,
     /// Gossip addresses of other nodes.
     #[serde(default)]
     pub join: Vec<String>,

@@ -289,8 +289,8 @@ impl Driver {
                 self.keeper.write(&file.name(), Some(ticket), bytes);
             }
             Effect::Run(id, task) => self.workers.run(id, *task),
-            Effect::Deliver { ticket, job, url, key, body } => {
-                self.webhooks.deliver((ticket, job), url, key, body);
+            Effect::Deliver { ticket, job, target, key, body } => {
+                self.webhooks.deliver((ticket, job), target, key, body);
             }
             Effect::Reply(ticket, mut response, tail) => {
                 // The core knows the members, and the membership knows the supervisor.

@@ -1,118 +1,145 @@
 //! Sends JSON with POST, to webhooks and collectors of traces, over TLS where their URL says so.
 
+mod gate;
+
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use anyhow::Context;
 use bytes::Bytes;
+use cortado_core::NotTaken;
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::header::CONTENT_TYPE;
-use hyper::{Method, Request};
+use hyper::header::{CONTENT_TYPE, RETRY_AFTER};
+use hyper::{Method, Request, StatusCode};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 use tokio::sync::OnceCell;
 
-/// Time for a connection.
-const CONNECT: Duration = Duration::from_secs(5);
+pub use gate::Gate;
+
 /// Time for an answer.
 const ANSWER: Duration = Duration::from_secs(10);
 /// Most bytes of an answer that are read, so that its connection can be used again.
 const ANSWER_BYTES: usize = 64 << 10;
 
-/// Keeps connections for later requests. Cheap to clone.
+/// The authorities that vouch for servers. Cheap to clone.
 #[derive(Clone)]
-pub struct Post(Arc<OnceCell<Connections>>);
+pub struct Authorities(Arc<OnceCell<Arc<RootCertStore>>>);
+
+impl Authorities {
+    /// Those in the file (PEM), or those of the system. Those are read at the first request: most nodes send
+    /// none.
+    ///
+    /// # Errors
+    /// If the file can't be read, or has no certificate.
+    pub fn new(file: Option<&Path>) -> anyhow::Result<Self> {
+        let Some(file) = file else { return Ok(Self(Arc::default())) };
+        let roots = read(file).with_context(|| format!("webhook_ca in {}", file.display()))?;
+        Ok(Self(Arc::new(Arc::new(roots).into())))
+    }
+
+    async fn roots(&self) -> anyhow::Result<Arc<RootCertStore>> {
+        let read = || tokio::task::spawn_blocking(|| Arc::new(of_the_system()));
+        Ok(Arc::clone(self.0.get_or_try_init(read).await?))
+    }
+}
+
+/// Keeps connections for later requests. They have passed its gate, so no other `Post` shares them. Cheap to
+/// clone.
+#[derive(Clone)]
+pub struct Post {
+    authorities: Authorities,
+    gate: Gate,
+    connections: Arc<OnceCell<Connections>>,
+}
 
 /// The connections to servers.
 struct Connections {
-    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    client: Client<HttpsConnector<Gate>, Full<Bytes>>,
     /// Whether there is any authority for servers.
     trusts: bool,
 }
 
 impl Post {
-    /// Opens no connection yet. The authorities for servers are those in the file (PEM), or those of the
-    /// system. Those are read at the first request: most nodes send none.
-    ///
-    /// # Errors
-    /// If the file can't be read, or has no certificate.
-    pub fn new(authorities: Option<&Path>) -> anyhow::Result<Self> {
-        let Some(file) = authorities else { return Ok(Self(Arc::default())) };
-        let roots = read(file).with_context(|| format!("webhook_ca in {}", file.display()))?;
-        Ok(Self(Arc::new(Connections::new(roots)?.into())))
+    /// Opens no connection yet.
+    #[must_use]
+    pub fn new(authorities: &Authorities, gate: Gate) -> Self {
+        Self { authorities: authorities.clone(), gate, connections: Arc::default() }
     }
 
     /// Sends a body. Every status except 2xx is a failure, and redirects are not followed.
     ///
     /// # Errors
-    /// A sentence that says what failed.
+    /// What failed, without the path of the URL.
     pub async fn json(
         &self,
         url: &str,
-        header: Option<(&'static str, &str)>,
+        headers: &[(String, String)],
         body: Bytes,
-    ) -> Result<(), String> {
-        let connections = self.0.get_or_try_init(Connections::with_system_authorities).await;
+    ) -> Result<(), NotTaken> {
+        let new = async || Connections::new(self.authorities.roots().await?, self.gate.clone());
+        let connections = self.connections.get_or_try_init(new).await;
         let connections = connections.map_err(|error| format!("{error:#}"))?;
-        let sent = tokio::time::timeout(ANSWER, connections.send(url, header, body)).await;
-        sent.unwrap_or_else(|_| Err(format!("no answer within {ANSWER:?}")))
+        let sent = tokio::time::timeout(ANSWER, connections.send(url, headers, body)).await;
+        sent.unwrap_or_else(|_| Err(format!("no answer within {ANSWER:?}").into()))
     }
 }
 
 impl Connections {
-    fn new(roots: RootCertStore) -> anyhow::Result<Self> {
+    fn new(roots: Arc<RootCertStore>, gate: Gate) -> anyhow::Result<Self> {
         let trusts = !roots.is_empty();
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)
             .with_no_client_auth();
-        let mut plain = HttpConnector::new();
-        plain.set_connect_timeout(Some(CONNECT));
-        // Otherwise the connector refuses https.
-        plain.enforce_http(false);
         let connector = HttpsConnectorBuilder::new().with_tls_config(config).https_or_http();
-        let connector = connector.enable_http1().wrap_connector(plain);
+        let connector = connector.enable_http1().wrap_connector(gate);
         let client = Client::builder(TokioExecutor::new()).build(connector);
         Ok(Self { client, trusts })
-    }
-
-    async fn with_system_authorities() -> anyhow::Result<Self> {
-        Self::new(tokio::task::spawn_blocking(of_the_system).await?)
     }
 
     async fn send(
         &self,
         url: &str,
-        header: Option<(&'static str, &str)>,
+        headers: &[(String, String)],
         body: Bytes,
-    ) -> Result<(), String> {
+    ) -> Result<(), NotTaken> {
         if !self.trusts && url.starts_with("https:") {
-            return Err(
-                "this node knows no authority that vouches for servers: set webhook_ca in its \
-                        configuration, or install the system's (ca-certificates)"
-                    .to_owned(),
-            );
+            let why = "this node knows no authority that vouches for servers: set webhook_ca in its \
+                       configuration, or install the system's (ca-certificates)";
+            return Err(why.to_owned().into());
         }
         let mut request = Request::builder()
             .method(Method::POST)
             .uri(url)
             .header(CONTENT_TYPE, "application/json");
-        if let Some((name, value)) = header {
+        for (name, value) in headers {
             request = request.header(name, value);
         }
         let request = request.body(Full::from(body)).map_err(|error| error.to_string())?;
         let answer = self.client.request(request).await.map_err(|error| words(&error))?;
         let status = answer.status();
+        let pause = answer.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok());
+        let pause = pause.and_then(|value| pause_of(value, SystemTime::now()));
         let _ = Limited::new(answer.into_body(), ANSWER_BYTES).collect().await;
-        if status.is_success() { Ok(()) } else { Err(format!("the answer was {status}")) }
+        if status.is_success() {
+            return Ok(());
+        }
+        let is_gone = status == StatusCode::GONE;
+        Err(NotTaken { why: format!("the answer was {status}"), pause, is_gone })
     }
+}
+
+/// The pause that a `Retry-After` asks for: seconds, or a date (RFC 9110, section 10.2.3).
+fn pause_of(value: &str, now: SystemTime) -> Option<Duration> {
+    let until = || httpdate::parse_http_date(value).ok()?.duration_since(now).ok();
+    value.parse().ok().map(Duration::from_secs).or_else(until)
 }
 
 fn read(file: &Path) -> anyhow::Result<RootCertStore> {
@@ -138,4 +165,19 @@ fn of_the_system() -> RootCertStore {
 fn words(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(Some(error), |error| error.source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pause_is_given_in_seconds_or_as_a_date() {
+        let now = httpdate::parse_http_date("Sat, 01 Jun 2024 10:00:00 GMT").unwrap();
+        let pause = |value| pause_of(value, now).map(|pause| pause.as_secs());
+        assert_eq!(pause("120"), Some(120));
+        assert_eq!(pause("Sat, 01 Jun 2024 10:01:30 GMT"), Some(90));
+        assert_eq!(pause("Sat, 01 Jun 2024 09:00:00 GMT"), None);
+        assert_eq!(pause("-1"), None);
+    }
 }

@@ -31,7 +31,7 @@ use crate::http::{self, Certificate, Http, HttpConfig, Known};
 use crate::keeper::Keeper;
 use crate::meters::Meters;
 use crate::peers::{self, Peers, PeersConfig};
-use crate::post::Post;
+use crate::post::{Authorities, Gate, Post};
 use crate::priority::{behind, step_back};
 use crate::refused;
 use crate::scrub::{Pace, Scrub};
@@ -92,12 +92,13 @@ pub async fn run(
     let notes = take_notes(&settings, &disk.state, generation)?;
 
     let history = History::new(generation);
-    let post = Post::new(settings.webhook_ca.as_deref())?;
+    let authorities = Authorities::new(settings.webhook_ca.as_deref())?;
     let (meters, exporter) = match &settings.otlp_endpoint {
         None => (Meters::default(), None),
         Some(url) => {
             let of = (&*settings.cluster, settings.node);
-            let (traces, exporter) = Traces::start((post.clone(), url.clone()), of);
+            let post = Post::new(&authorities, Gate::open());
+            let (traces, exporter) = Traces::start((post, url.clone()), of);
             (Meters::default().traced(traces), Some(exporter))
         }
     };
@@ -155,7 +156,7 @@ pub async fn run(
     let (done, tasks) = mpsc::unbounded_channel();
     let threads = settings.threads();
     let workers = Workers::start(threads, &log.reader(), &done, &meters, &notes.at_work())?;
-    let (webhooks, delivered) = Webhooks::new(post);
+    let (webhooks, delivered) = Webhooks::new(&authorities, &settings.webhook_allow);
     let (found, damaged) = mpsc::unbounded_channel();
     let scrub = Scrub::start(log.reader(), Pace::default(), move |record, head| {
         // Fails only while the process ends.
@@ -398,6 +399,10 @@ fn core_config(settings: &Settings, generation: u64) -> Config {
         rereplicate_after: settings.rereplicate_after(),
         memory: Budget::of(settings.memory(), long_tasks(settings.threads())),
         job_ttl: settings.job_ttl(),
+        streams: cortado_core::StreamLimits {
+            quota: settings.stream_quota_mib.map(|mib| mib.saturating_mul(1 << 20)),
+            webhooks: settings.webhook_allow.clone(),
+        },
         planted: None,
     }
 }

@@ -14,6 +14,8 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::JoinHandle;
 
+use cortado_core::NotTaken;
+
 use crate::post::Post;
 use crate::seldom::Seldom;
 
@@ -145,7 +147,7 @@ async fn export(
             tracing::warn!(url, dropped, "spans came faster than they are sent; they are lost");
         }
         let body = encode(&resource, &batch).to_string();
-        if let Err(error) = post.json(&url, None, body.into()).await
+        if let Err(NotTaken { why: error, .. }) = post.json(&url, &[], body.into()).await
             && let Some(requests) = lost.one_more(Instant::now())
         {
             tracing::warn!(

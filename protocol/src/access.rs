@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::role::Role;
 
+mod stored;
+
 /// A token, as nodes keep it: they can check its secret, but do not know it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {
@@ -26,7 +28,8 @@ pub struct Token {
 /// An admin's request about this list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccessRequest {
-    /// Asks for all tokens. Answered by [`crate::client::ClientResponse::Access`].
+    /// Asks for all tokens. Answered by [`crate::client::ClientResponse::Access`], with the streams of publishers
+    /// as tail (postcard, [`Scopes`]).
     List,
     /// Adds a token. Answered by [`crate::client::ClientResponse::Accepted`] once enough members have it on
     /// disk.
@@ -36,12 +39,19 @@ pub enum AccessRequest {
     Revoke(u64),
     /// Revokes the token with this id. An error if there was never such a token.
     RevokeToken(u64),
+    /// Like [`AccessRequest::Add`], for a token with the role publisher and the names of its streams.
+    AddPublisher(Token, Vec<String>),
 }
+
+/// The names of the streams to which publishers may post, by the ids of their tokens.
+pub type Scopes = BTreeMap<u64, Vec<String>>;
 
 /// See the module's description.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "stored::Access", into = "stored::Access")]
 pub struct Access {
     tokens: BTreeMap<u64, Token>,
+    scopes: Scopes,
     revoked: BTreeSet<u64>,
 }
 
@@ -64,6 +74,33 @@ impl Access {
     pub const TOKENS: usize = 1_000;
     /// Most revoked certificates and tokens.
     pub const REVOKED: usize = 10_000;
+    /// Most streams of one publisher's token.
+    pub const STREAMS: usize = 16;
+
+    /// The first version of the protocol that can carry this list.
+    #[must_use]
+    pub fn since(&self) -> u32 {
+        if self.scopes.is_empty() { 22 } else { 23 }
+    }
+
+    /// The streams of all valid tokens with the role publisher.
+    #[must_use]
+    pub fn scopes(&self) -> &Scopes {
+        &self.scopes
+    }
+
+    /// Adds a token that may post to these streams; returns whether that is new.
+    ///
+    /// # Errors
+    /// If there are too many.
+    pub fn add_publisher(&mut self, token: Token, streams: Vec<String>) -> Result<bool, Full> {
+        let id = token.id;
+        let is_new = self.add(Token { role: Role::Publisher, ..token })?;
+        if is_new {
+            self.scopes.insert(id, streams);
+        }
+        Ok(is_new)
+    }
 
     /// The valid tokens, ordered by id.
     pub fn tokens(&self) -> impl ExactSizeIterator<Item = &Token> {
@@ -120,6 +157,7 @@ impl Access {
             return Err(Full::Revoked);
         }
         self.tokens.remove(&id);
+        self.scopes.remove(&id);
         self.revoked.insert(id);
         Ok(true)
     }
@@ -136,6 +174,8 @@ impl Access {
                 self.tokens.entry(*id).or_insert_with(|| token.clone());
             }
         }
+        self.scopes.extend(other.scopes.clone());
+        self.scopes.retain(|id, _| self.tokens.contains_key(id));
         gone > 0 || before != (self.tokens.len(), self.revoked.len())
     }
 }

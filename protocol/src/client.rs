@@ -30,7 +30,8 @@ pub enum ClientRequest {
     /// Submits a stream, or a job with [`Rules::V1`]. Answered by [`ClientResponse::Status`] once it is
     /// durable.
     Submit(JobSpec),
-    /// Asks for the specification of a job. Answered by [`ClientResponse::Spec`].
+    /// Asks for the specification of a job. Answered by [`ClientResponse::Spec`], with the rules that it was
+    /// submitted with as tail ([`Rules::of_tail`]). Only who may change a stream sees the secrets in its plan.
     Spec(JobId),
     /// Asks which batches of a table have arrived. Answered by [`ClientResponse::Coverage`].
     Coverage {
@@ -147,7 +148,13 @@ impl ClientRequest {
         match self {
             Self::SubmitUnder(..)
             | Self::Rules(_)
-            | Self::Stream(_, StreamRequest::PutSchemasUnder { .. }) => 23,
+            | Self::Access(AccessRequest::AddPublisher(..))
+            | Self::Stream(
+                _,
+                StreamRequest::PutSchemasUnder { .. }
+                | StreamRequest::SchemaSet(_)
+                | StreamRequest::Resume,
+            ) => 23,
             _ => 22,
         }
     }

@@ -198,6 +198,8 @@ pub enum JobEntry {
         /// Its files.
         files: Vec<SchemaFile>,
     },
+    /// The crashes with these numbers ([`Crash::number`]) do not suspend the stream any more.
+    Pardon(Vec<u64>),
 }
 
 impl JobEntry {
@@ -215,6 +217,7 @@ impl JobEntry {
     const SEALS: u64 = 1 << 42;
     /// First number of the crashes, which are numbered by [`Crash::number`].
     const CRASHES: u64 = 1 << 43;
+    const PARDONS: u64 = Self::CRASHES + (1 << 40);
     /// All numbers are below this one.
     pub const NUMBERS: u64 = 1 << 44;
     /// The numbers of the entries that open publishers.
@@ -239,7 +242,7 @@ impl JobEntry {
     #[must_use]
     pub const fn since(&self) -> u32 {
         match self {
-            Self::SpecUnder(..) | Self::SchemasUnder { .. } => 23,
+            Self::SpecUnder(..) | Self::SchemasUnder { .. } | Self::Pardon(_) => 23,
             _ => 22,
         }
     }
@@ -276,6 +279,10 @@ impl JobEntry {
             Self::Publisher(publisher) => Self::numbers_of(publisher.edge())[0],
             Self::Seal { edge, .. } => Self::numbers_of(*edge)[1],
             Self::Crash(crash) => Self::CRASHES + crash.number(),
+            Self::Pardon(crashes) => {
+                let hash = crate::content_hash(&crate::frame::to_postcard(crashes));
+                Self::PARDONS + (hash & ((1 << 40) - 1))
+            }
         }
     }
 }

@@ -297,7 +297,8 @@ pub enum PeerMessage {
         /// From then on, the receiver accepts only publishers with this generation or a later one.
         generation: u32,
     },
-    /// Answer to [`PeerMessage::Retire`].
+    /// Answer to [`PeerMessage::Retire`]. From protocol 23 on, the tail has the requested time if the receiver had
+    /// not promised as much before.
     Retiring {
         /// The stream.
         job: JobId,
@@ -322,7 +323,8 @@ pub enum PeerMessage {
     },
     /// From a stream's coordinator to every known member: a publisher is gone and has to be sealed. The
     /// receiver writes that down, takes no new batch of it from then on, and answers with
-    /// [`PeerMessage::Frozen`].
+    /// [`PeerMessage::Frozen`]. From protocol 23 on, the tail has the coordinator's ballot, and at last the seal
+    /// that it proposes.
     Freeze {
         /// The stream.
         job: JobId,
@@ -333,7 +335,7 @@ pub enum PeerMessage {
         /// The answer repeats it.
         round: u64,
     },
-    /// Answer to [`PeerMessage::Freeze`].
+    /// Answer to [`PeerMessage::Freeze`]. From protocol 23 on, the tail has the receiver's vote.
     Frozen {
         /// The stream.
         job: JobId,
@@ -419,7 +421,7 @@ pub enum PeerMessage {
     /// changed.
     Access(Access),
     /// From a mapper to the job's coordinator: asks for the job's specification and admission,
-    /// because a client has sent batches.
+    /// because a client has sent batches. From protocol 23 on, the tail has the [`StreamNeeds`] of a stream.
     JobWanted {
         /// The job.
         job: JobId,
@@ -461,7 +463,14 @@ impl PeerMessage {
     pub fn since(&self) -> u32 {
         match self {
             Self::Ask { request, .. } => request.since(),
-            Self::JobIs { admission: Admission::RunningUnder { .. }, .. } => 23,
+            Self::JobIs {
+                admission: Admission::RunningUnder(_) | Admission::Stream(_), ..
+            } => 23,
+            Self::Access(access) => access.since(),
+            Self::Keep { fact, .. } => match &**fact {
+                Fact::Access(access) => access.since(),
+                Fact::Forgotten { .. } | Fact::Roster(_) => 22,
+            },
             _ => 22,
         }
     }
@@ -558,12 +567,31 @@ pub enum Admission {
     /// The coordinator does not know the job.
     Unknown,
     /// Yes, and they are mapped by these rules.
-    RunningUnder {
-        /// The rules of a job.
-        job: Rules,
-        /// The rules of each schema set of a stream.
-        sets: Vec<(u32, Rules)>,
-    },
+    RunningUnder(Rules),
+    /// The answer to [`StreamNeeds`]. The tail has only the schema sets that it lists.
+    Stream(StreamAdmission),
+}
+
+/// What a mapper has to know for the batches of a stream that wait there.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StreamNeeds {
+    /// The schema sets that they name.
+    pub sets: Vec<u32>,
+    /// The edges of their publishers.
+    pub publishers: Vec<Edge>,
+}
+
+/// What a stream's coordinator tells a mapper.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StreamAdmission {
+    /// The rules by which its plan is read.
+    pub rules: Rules,
+    /// The rules of the needed schema sets that are in force.
+    pub sets: Vec<(u32, Rules)>,
+    /// The needed publishers that were opened.
+    pub publishers: Vec<Edge>,
+    /// Why the stream takes no events now, if it takes none.
+    pub held: Option<String>,
 }
 
 #[cfg(test)]

@@ -45,6 +45,9 @@ impl Caller {
     /// A sentence that names the necessary role.
     pub fn may(&self, right: Right) -> Result<(), ClientError> {
         match (right, self.role) {
+            (_, Role::Publisher) => {
+                Err(self.refused("this token only posts events to its streams"))
+            }
             (Right::Operate, Role::Client | Role::Reader) => {
                 Err(self.refused("this takes the role admin"))
             }
@@ -81,6 +84,12 @@ impl Caller {
             Role::Client if !name.is_empty() && !name.starts_with(&before) => before + name,
             _ => name.to_owned(),
         }
+    }
+
+    /// Whether a stream with this owner and name was started by an admin: see [`Caller::stream_name`].
+    #[must_use]
+    pub fn is_admins_stream(owner: &str, name: &str) -> bool {
+        Self::new(owner, Role::Client).stream_name(name) != name
     }
 
     /// Whether it may see what belongs to this owner.
@@ -122,6 +131,7 @@ impl ClientRequest {
             Self::Stream(_, request) => match request {
                 StreamRequest::Status
                 | StreamRequest::Schemas
+                | StreamRequest::SchemaSet(_)
                 | StreamRequest::Coverage { .. }
                 | StreamRequest::Rows { .. }
                 | StreamRequest::Dead(_)
@@ -132,6 +142,7 @@ impl ClientRequest {
                 | StreamRequest::PutSchemasUnder { .. }
                 | StreamRequest::Open(_)
                 | StreamRequest::Stop
+                | StreamRequest::Resume
                 | StreamRequest::Deliver(_) => Right::Change,
             },
         }

@@ -15,10 +15,12 @@ pub enum Role {
     Reader,
     /// Does everything.
     Admin,
+    /// Posts events to the streams that its token names, and does nothing else. No certificate has this role.
+    Publisher,
 }
 
 impl Role {
-    /// All roles.
+    /// All roles that a certificate can have.
     pub const ALL: [Self; 3] = [Self::Client, Self::Reader, Self::Admin];
 
     /// The role as one word.
@@ -28,6 +30,7 @@ impl Role {
             Self::Client => "client",
             Self::Reader => "reader",
             Self::Admin => "admin",
+            Self::Publisher => "publisher",
         }
     }
 }
@@ -40,14 +43,14 @@ impl fmt::Display for Role {
 
 /// The text is not the name of a role.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("'{0}' is no role: expected client, reader or admin")]
+#[error("'{0}' is no role: expected client, reader, admin or publisher")]
 pub struct NoRole(String);
 
 impl FromStr for Role {
     type Err = NoRole;
 
     fn from_str(text: &str) -> Result<Self, NoRole> {
-        let role = Self::ALL.into_iter().find(|role| role.name() == text);
+        let role = Self::ALL.into_iter().chain([Self::Publisher]).find(|role| role.name() == text);
         role.ok_or_else(|| NoRole(text.chars().take(64).collect()))
     }
 }

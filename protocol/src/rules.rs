@@ -7,7 +7,10 @@
 
 use std::fmt;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+
+use crate::frame;
 
 /// A version of the rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -20,7 +23,8 @@ impl Rules {
     /// Reasons for rejected rows and dead letters are stored as sentences. Messages and records that name no
     /// rules mean these.
     pub const V1: Self = Self(1);
-    /// Reasons are stored as codes with arguments.
+    /// Reasons are stored as codes with arguments. Events may have any form of id and time that their plan
+    /// names, and any value in a field that it counts by.
     pub const V2: Self = Self(2);
     /// The newest rules that this program knows.
     pub const NEWEST: Self = Self::V2;
@@ -29,6 +33,18 @@ impl Rules {
     #[must_use]
     pub const fn of_protocol(version: u32) -> Self {
         if version >= 23 { Self::V2 } else { Self::V1 }
+    }
+
+    /// The tail of an answer that names these rules.
+    #[must_use]
+    pub fn tail(self) -> Bytes {
+        frame::to_postcard(&self)
+    }
+
+    /// The rules that the tail of an answer names.
+    #[must_use]
+    pub fn of_tail(tail: &[u8]) -> Self {
+        frame::first_of_postcard(tail).unwrap_or(Self::V1)
     }
 
     /// Whether reasons are stored as codes with arguments.

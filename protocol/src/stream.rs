@@ -8,6 +8,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Coverage, Edge, NodeId, Rules};
 
+mod row_pages;
+mod stall;
+
+pub use row_pages::{GOES_ON, RowPages};
+pub use stall::{Stall, StallCause};
+
 /// The part of a batch's head that only batches of events have.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StreamHeader {
@@ -71,7 +77,7 @@ pub struct SchemaFile {
 /// A client's request about a stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StreamRequest {
-    /// Asks for the status of the stream. Answered by [`StreamResponse::Status`].
+    /// Asks for the status of the stream. Answered by [`StreamResponse::Status`], with [`StreamStatus::tail`].
     Status,
     /// Puts a schema set with [`Rules::V1`] in force. Answered by the job's status once it is durable.
     PutSchemas {
@@ -82,7 +88,8 @@ pub enum StreamRequest {
     },
     /// Opens the edge of a publisher. Answered by the job's status once it is durable.
     Open(Publisher),
-    /// Asks for the newest schema set. Answered by [`StreamResponse::Schemas`].
+    /// Asks for the newest schema set. Answered by [`StreamResponse::Schemas`], with the set's rules as tail
+    /// ([`Rules::of_tail`]).
     Schemas,
     /// Ends the stream once all publishers have ended. Answered by the job's status once that is
     /// durable.
@@ -143,6 +150,10 @@ pub enum StreamRequest {
         /// Its files.
         files: Vec<SchemaFile>,
     },
+    /// Like [`StreamRequest::Schemas`], for the set with this number.
+    SchemaSet(u32),
+    /// Lets a suspended stream go on. Answered by the job's status once that is durable.
+    Resume,
 }
 
 impl StreamRequest {
@@ -328,7 +339,7 @@ pub struct Row {
     pub batch: u64,
     /// Its place in the batch, rows of all outputs counted.
     pub row: u32,
-    /// A JSON object.
+    /// A JSON object. In an answer it may be a piece of one; [`RowPages`] joins the pieces.
     pub json: String,
 }
 
@@ -442,6 +453,9 @@ pub struct StreamStatus {
     pub webhooks: Vec<WebhookStatus>,
     /// What the stream waits for now, as a sentence.
     pub waits_for: Option<String>,
+    /// Why the stream does not advance, if it does not. It travels in [`StreamStatus::tail`].
+    #[serde(skip)]
+    pub stall: Option<Stall>,
 }
 
 /// A webhook, as the stream's coordinator sees it. Counts are those since it has been the coordinator.
@@ -449,7 +463,7 @@ pub struct StreamStatus {
 pub struct WebhookStatus {
     /// The output whose rows it receives.
     pub output: String,
-    /// Its URL.
+    /// Its scheme and host. The rest of the URL is a secret.
     pub webhook: String,
     /// Rows that it has accepted.
     pub delivered: u64,
@@ -521,7 +535,7 @@ pub struct PublisherStatus {
     pub dead: u64,
     /// Whether its last batch is in the prefix.
     pub ended: bool,
-    /// Whether it was silent for so long that windows do not wait for it.
+    /// Whether windows do not wait for it, because it has brought nothing new for the plan's `idle`.
     pub idle: bool,
     /// Which of its batches count, if it was sealed.
     pub sealed: Option<Seal>,

@@ -11,13 +11,17 @@
 //! Only additions, multiplications and divisions are made, in one order: all machines get the same
 //! bits.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Map, Value, json};
+use hashbrown::{HashMap, HashSet};
+use serde_json::{Value, json};
 
 use crate::cut::Cut;
+use crate::event::SEPARATOR;
+use crate::outputs::OutputRow;
 use crate::plan::{AlertRule, StreamPlan, WindowKey};
-use crate::rows::window_head;
+use crate::rows::{window_head, with_keys};
+use crate::sums::Tally;
 use crate::time::time_text;
 
 /// The last revision of a window near those of the round.
@@ -27,102 +31,97 @@ pub struct Recent {
     pub key: WindowKey,
     /// The revision of its row.
     pub revision: u64,
-    /// Its counts, by the texts that it is grouped by.
-    pub counts: Vec<(Vec<String>, u64)>,
+    /// Its counts, by [`group_key`].
+    pub counts: Tally,
     /// The groups for which there was an alert: numbers in the plan's order of alerts, and texts.
     pub alerts: Vec<(u16, Vec<String>)>,
 }
 
-/// The counts of a window.
-#[derive(Default)]
-pub(crate) struct Counts {
-    pub(crate) revision: u64,
-    pub(crate) by_group: BTreeMap<Vec<String>, u64>,
+/// The texts of a group as one text.
+#[must_use]
+pub fn group_key(texts: &[String]) -> String {
+    texts.join(SEPARATOR.encode_utf8(&mut [0; 4]))
 }
 
-/// An alert, or one that is withdrawn: its output, its row, its group.
+/// An alert, or one that is withdrawn.
 pub(crate) struct Alert {
-    pub(crate) output: String,
-    pub(crate) row: Map<String, Value>,
-    pub(crate) group: Vec<String>,
-    /// The number of its rule among those of the window.
-    pub(crate) rule: u16,
-    pub(crate) raised: bool,
+    pub(crate) row: OutputRow,
+    /// The number of its rule among those of the window, and its group, unless it is withdrawn.
+    pub(crate) raised: Option<(u16, Vec<String>)>,
 }
 
-/// The alerts of a window. `all` has its counts and those of earlier windows, as far as the rules look back.
-/// `first_ms` is the start of the stream's first window of this kind. `before` contains the alerts of the
-/// last revision.
+/// The alerts of a window. `all` has its counts with the alerts of its last revision, and the counts of earlier
+/// windows as far as the rules look back. `first_ms` is the start of the stream's first window of this kind.
 pub(crate) fn alerts(
     plan: &StreamPlan,
     cut: &Cut,
     (key, first_ms): (WindowKey, i64),
-    all: &BTreeMap<WindowKey, Counts>,
-    before: &[(u16, Vec<String>)],
+    all: &BTreeMap<WindowKey, Recent>,
 ) -> Vec<Alert> {
     let mut found = Vec::new();
     let Some(own) = all.get(&key) else { return found };
+    let groups: HashSet<_> = own.counts.iter().map(|(group, _)| &**group).collect();
     for (number, rule) in (0..).zip(plan.alerts_of(key.0)) {
         let history = History::of(plan, (key, first_ms), rule, all);
-        let was = |group: &Vec<String>| before.contains(&(number, group.clone()));
+        let before = own.alerts.iter().filter(|(of, _)| *of == number);
+        let before: BTreeSet<_> = before.map(|(_, texts)| group_key(texts)).collect();
         let gone =
-            before.iter().filter(|(of, group)| *of == number && !own.by_group.contains_key(group));
-        let gone = gone.map(|(_, group)| (group, 0));
-        for (group, count) in own.by_group.iter().map(|(group, n)| (group, *n)).chain(gone) {
+            before.iter().map(|group| (&**group, 0)).filter(|(group, _)| !groups.contains(group));
+        for (group, count) in own.counts.iter().map(|(group, n)| (&**group, *n)).chain(gone) {
             let sum = history.sums.get(group).copied().unwrap_or(0);
             // At least one window: a rule's least is 1 or more.
             let enough = history.windows >= u64::from(rule.least);
             let probability = if enough { chance_of(count, sum, history.windows) } else { 1.0 };
             let raised = count > 0 && probability <= rule.probability;
-            if !raised && !was(group) {
+            if !raised && !before.contains(group) {
                 continue;
             }
+            let texts: Vec<_> = group.split(SEPARATOR).map(str::to_owned).collect();
             let window = &plan.windows()[usize::from(key.0)];
             let mut row = window_head(window, key.1, cut);
-            let id = format!("{}/{}/{}", rule.output, time_text(key.1), group.join("/"));
+            let id = with_keys(format!("{}/{}/", rule.output, time_text(key.1)), &texts);
             row.insert("alert_id".into(), id.into());
             row.insert("state".into(), if raised { "raised" } else { "withdrawn" }.into());
-            for (field, text) in window.group_by.iter().zip(group) {
-                let name = field.last().cloned().unwrap_or_default();
-                row.insert(name, text.as_str().into());
+            for (field, text) in window.group_by.iter().zip(&texts) {
+                row.insert(field.last().to_owned(), text.as_str().into());
             }
             row.insert("count".into(), count.into());
             row.insert("history".into(), history.json(sum));
             row.insert("probability".into(), json!(probability));
             row.insert("threshold".into(), json!(rule.probability));
-            let (output, group) = (rule.output.clone(), group.clone());
-            found.push(Alert { output, row, group, rule: number, raised });
+            let row = OutputRow::new(&rule.output, row);
+            found.push(Alert { row, raised: raised.then_some((number, texts)) });
         }
     }
     found
 }
 
 /// The windows before one.
-struct History {
+struct History<'w> {
     /// Their number, windows without events among them.
     windows: u64,
-    sums: BTreeMap<Vec<String>, u64>,
+    sums: HashMap<&'w str, u64>,
     /// Start and revision of those with events.
     revisions: Vec<(i64, u64)>,
 }
 
-impl History {
+impl<'w> History<'w> {
     fn of(
         plan: &StreamPlan,
         (key, first_ms): (WindowKey, i64),
         rule: &AlertRule,
-        all: &BTreeMap<WindowKey, Counts>,
+        all: &'w BTreeMap<WindowKey, Recent>,
     ) -> Self {
         let from = plan.before(key, rule.history);
         let every = plan.windows()[usize::from(key.0)].every_ms;
         // A window without events has no counts, and is one of them all the same.
         let windows = (key.1.saturating_sub(first_ms).max(0) / every).unsigned_abs();
         let windows = windows.min(u64::from(rule.history));
-        let mut history = Self { windows, sums: BTreeMap::new(), revisions: Vec::new() };
+        let mut history = Self { windows, sums: HashMap::new(), revisions: Vec::new() };
         for (of, counts) in all.range(from..key) {
             history.revisions.push((of.1, counts.revision));
-            for (group, count) in &counts.by_group {
-                *history.sums.entry(group.clone()).or_default() += count;
+            for (group, count) in counts.counts.iter() {
+                *history.sums.entry(group).or_default() += count;
             }
         }
         history

@@ -5,12 +5,12 @@
 use std::fmt::Write;
 
 use cortado_json::{Node, Plain};
+use cortado_protocol::{Rules, wide_hash};
 use hashbrown::HashMap;
-use serde_json::Value;
 
 use crate::defect::Defect;
 use crate::event::SEPARATOR;
-use crate::plan::StreamPlan;
+use crate::plan::{Field, Json, StreamPlan};
 use crate::texts::Texts;
 
 /// Longest text by which a window groups, in bytes.
@@ -19,6 +19,7 @@ const KEY_BYTES: usize = 1_024;
 /// The texts by which the events of a batch are counted.
 pub struct Counting<'p> {
     plan: &'p StreamPlan,
+    rules: Rules,
     texts: Texts,
     /// The relevant fields of an event, each with a separator behind it, and the place in `all`.
     found: HashMap<String, u32>,
@@ -29,11 +30,11 @@ pub struct Counting<'p> {
 }
 
 impl<'p> Counting<'p> {
-    /// Without any event.
+    /// For a batch with these rules, without any event.
     #[must_use]
-    pub fn new(plan: &'p StreamPlan) -> Self {
+    pub fn new(plan: &'p StreamPlan, rules: Rules) -> Self {
         let (texts, found) = (Texts::default(), HashMap::new());
-        Self { plan, texts, found, all: Vec::new(), fields: String::new() }
+        Self { plan, rules, texts, found, all: Vec::new(), fields: String::new() }
     }
 
     /// The number of the texts by which an event is counted.
@@ -42,11 +43,11 @@ impl<'p> Counting<'p> {
     /// If the event lacks one of them.
     pub fn of(&mut self, event: Node<'_>) -> Result<u32, Defect> {
         self.fields.clear();
-        let is_whole = add_fields(&mut self.fields, self.plan, event).is_some();
-        if let Some(found) = self.found.get(&self.fields).filter(|_| is_whole) {
+        add_fields(&mut self.fields, self.plan, event, self.rules)?;
+        if let Some(found) = self.found.get(&self.fields) {
             return Ok(*found);
         }
-        let (keys, paths) = texts_of(self.plan, |path| plain_at(event, path))?;
+        let (keys, paths) = counted_by(self.plan, event, self.rules)?;
         let mut numbers =
             |texts: &[String]| texts.iter().map(|text| self.texts.number(text)).collect();
         let number = self.all.len() as u32;
@@ -67,20 +68,21 @@ impl<'p> Counting<'p> {
     }
 }
 
-fn plain_at<'e>(event: Node<'e>, path: &[String]) -> Option<Plain<'e>> {
-    path.iter().try_fold(event, |value, field| value.get(field))?.plain()
-}
-
 /// Adds all texts on which [`counted_by`] depends.
-fn add_fields(to: &mut String, plan: &StreamPlan, event: Node<'_>) -> Option<()> {
-    let add = |to: &mut String, path: &[String]| {
+fn add_fields(
+    to: &mut String,
+    plan: &StreamPlan,
+    event: Node<'_>,
+    rules: Rules,
+) -> Result<(), Defect> {
+    let add = |to: &mut String, field: &Field| {
         let start = to.len();
-        add_text(to, plain_at(event, path)?)?;
+        add_text(to, field, event, rules)?;
         to.push(SEPARATOR);
-        Some(start..to.len() - 1)
+        Ok(start..to.len() - 1)
     };
-    for path in plan.windows().iter().flat_map(|window| &window.group_by) {
-        add(to, path)?;
+    for field in plan.windows().iter().flat_map(|window| &window.group_by) {
+        add(to, field)?;
     }
     for rollup in plan.rollups() {
         for field in &rollup.per {
@@ -88,32 +90,27 @@ fn add_fields(to: &mut String, plan: &StreamPlan, event: Node<'_>) -> Option<()>
         }
         let by = add(to, &rollup.by)?;
         for metric in rollup.metrics.get(&to[by]).into_iter().flatten() {
-            add(to, &metric.path)?;
+            add(to, &metric.field)?;
         }
     }
-    Some(())
+    Ok(())
 }
 
 /// The texts by which an event is counted: for each field by which a window groups, window by window;
 /// and the paths of what it adds one to in roll-ups. A path has the number of the roll-up, the texts
 /// of its rows and of the part, and for a metric its name and text.
-pub(crate) fn counted_by(
+///
+/// An event that is valid by any rules has the same texts by the newest ones.
+pub(crate) fn counted_by<'e>(
     plan: &StreamPlan,
-    event: &Value,
+    event: impl Json<'e>,
+    rules: Rules,
 ) -> Result<(Vec<String>, Vec<String>), Defect> {
-    texts_of(plan, |path| Plain::of(path.iter().try_fold(event, |value, field| value.get(field))?))
-}
-
-/// [`counted_by`] for an event in any form: `at` returns its value at a path.
-fn texts_of<'e>(
-    plan: &StreamPlan,
-    at: impl Fn(&[String]) -> Option<Plain<'e>>,
-) -> Result<(Vec<String>, Vec<String>), Defect> {
-    let add = |to: &mut String, path: &[String]| add_wanted(to, at(path), path);
+    let add = |to: &mut String, field: &Field| add_text(to, field, event, rules);
     let mut keys = Vec::new();
-    for path in plan.windows().iter().flat_map(|window| &window.group_by) {
+    for field in plan.windows().iter().flat_map(|window| &window.group_by) {
         let mut key = String::new();
-        add(&mut key, path)?;
+        add(&mut key, field)?;
         keys.push(key);
     }
     let mut paths = Vec::new();
@@ -131,7 +128,7 @@ fn texts_of<'e>(
             path.push_str(&metric.name);
             path.push(SEPARATOR);
             let text = path.len();
-            add(&mut path, &metric.path)?;
+            add(&mut path, &metric.field)?;
             if !metric.is_rate || &path[text..] == "true" {
                 paths.push(path.clone());
             }
@@ -142,34 +139,52 @@ fn texts_of<'e>(
     Ok((keys, paths))
 }
 
-/// Adds the text of the value at a path that the plan counts by.
-fn add_wanted(to: &mut String, value: Option<Plain<'_>>, path: &[String]) -> Result<(), Defect> {
-    let added = value.and_then(|value| add_text(to, value));
-    added.ok_or_else(|| Defect::Field { path: path.to_vec(), limit: KEY_BYTES })
-}
-
-/// Adds a value to a text; `None` if events can't be counted by it.
-fn add_text(to: &mut String, value: Plain<'_>) -> Option<()> {
-    let start = to.len();
-    match value {
-        Plain::Text(text) => to.push_str(text),
-        Plain::Number(number) => write!(to, "{number}").ok()?,
-        Plain::Bool(bool) => write!(to, "{bool}").ok()?,
+/// Adds the text of a field that the plan counts by. From rules 2 on every value has one, so no output takes an
+/// event from the others: a missing field is `null`, and a list or an object is its JSON.
+fn add_text<'e>(
+    to: &mut String,
+    field: &Field,
+    event: impl Json<'e>,
+    rules: Rules,
+) -> Result<(), Defect> {
+    let (start, value) = (to.len(), field.find(event, rules));
+    let plain = value.and_then(Json::as_plain);
+    match plain {
+        Some(Plain::Text(text)) => to.push_str(text),
+        // Writing to memory does not fail.
+        Some(Plain::Number(number)) => drop(write!(to, "{number}")),
+        Some(Plain::Bool(bool)) => drop(write!(to, "{bool}")),
+        None => to.push_str(value.map(Json::to_json).as_deref().unwrap_or("null")),
     }
     let text = &to[start..];
-    (text.len() <= KEY_BYTES && text.bytes().all(|byte| byte != SEPARATOR as u8)).then_some(())
+    let fits = text.len() <= KEY_BYTES && text.bytes().all(|byte| byte != SEPARATOR as u8);
+    if rules == Rules::V1 && !(fits && plain.is_some()) {
+        return Err(Defect::Field { path: field.path().to_vec(), limit: KEY_BYTES });
+    }
+    if !fits {
+        let short = abbreviated(text);
+        to.replace_range(start.., &short);
+    }
+    Ok(())
+}
+
+/// The beginning of a text that can't be a key, and a hash of all of it. So different texts stay different groups.
+fn abbreviated(text: &str) -> String {
+    let start = &text[..text.floor_char_boundary(KEY_BYTES / 2)];
+    format!("{}…{:032x}", start.replace(SEPARATOR, " "), wide_hash(text.as_bytes()))
 }
 
 #[cfg(test)]
 mod tests {
     use cortado_json::Document;
+    use serde_json::Value;
 
     use super::*;
 
     #[test]
     fn events_that_say_the_same_share_their_texts_and_others_do_not() {
         let plan = StreamPlan::parse(crate::EVENTS).unwrap();
-        let mut counting = Counting::new(&plan);
+        let mut counting = Counting::new(&plan, Rules::V1);
         let mut of = |event: &Value| {
             let (text, mut document) = (event.to_string(), Document::default());
             counting.of(document.read(text.as_bytes()).unwrap())
@@ -190,7 +205,7 @@ mod tests {
             (event("norte", "low", 4), 0),
         ] {
             assert_eq!(of(&event).unwrap(), number, "{event}");
-            texts.push((number, counted_by(&plan, &event).unwrap()));
+            texts.push((number, counted_by(&plan, &event, Rules::V1).unwrap()));
         }
         let lacks = serde_json::json!({ "region": "norte" });
         let path = vec!["source".to_owned()];

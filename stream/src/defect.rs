@@ -68,4 +68,23 @@ pub enum Defect {
         /// Most bytes of its text.
         limit: usize,
     },
+    /// A field of the id is missing, empty, too long, or neither a text nor an integer.
+    IdField {
+        /// The field's path.
+        path: Vec<String>,
+        /// Most bytes of its text.
+        limit: usize,
+    },
+    /// The event has no time.
+    NoTime {
+        /// The path of the time's field.
+        path: Vec<String>,
+    },
+    /// The time does not have the plan's format.
+    TimeFormat {
+        /// The path of the time's field.
+        path: Vec<String>,
+        /// The format, if the plan names one.
+        format: Option<String>,
+    },
 }

@@ -6,25 +6,28 @@ use cortado_protocol::stream::{Place, Row};
 use cortado_protocol::wide_hash;
 use serde_json::{Map, Value};
 
-use crate::outputs::{OutputRow, shortened};
-use crate::plan::{DEAD_PROCESSING, Webhook};
+use crate::outputs::OutputRow;
+use crate::plan::{DEAD_PROCESSING, DEAD_VALIDATION, Webhook, without_path};
+use crate::publish::shortened;
 
 /// The idempotency key of a row: equal rows have equal keys, whichever coordinator published them.
 /// `None` if the row is not sent, because it reports a failed delivery.
 #[must_use]
 pub fn key_of(output: &str, row: &str) -> Option<String> {
     let row: Map<String, Value> = serde_json::from_str(row).ok()?;
-    if row.contains_key("webhook") {
-        return None;
+    let field = |name: &str| row.get(name)?.as_str();
+    if [DEAD_VALIDATION, DEAD_PROCESSING].contains(&output) {
+        // A dead letter is the same one in every cut.
+        return field("dead_id").filter(|_| !row.contains_key("webhook")).map(str::to_owned);
     }
-    let field = |name: &str| Some(row.get(name)?.as_str()?.to_owned());
-    // A dead letter is the same one in every cut.
-    if let Some(dead) = field("dead_id") {
-        return Some(dead);
-    }
-    let of_window = || Some(format!("{output}/{}", field("window_start")?));
-    let of = field("alert_id").or_else(|| field("metric_id")).or_else(of_window)?;
-    Some(plain(&format!("{of}/{}", field("cut").unwrap_or_default())))
+    // The plan names further fields of rows. None of them can be `metric_id`, and none of an alert `alert_id`.
+    let cut = field("cut")?;
+    Some(plain(&match (field("metric_id"), field("alert_id")) {
+        // Several rounds may add windows to a sum as of one cut.
+        (Some(metric), _) => format!("{metric}/{cut}/{}", row.get("revision")?),
+        (None, Some(alert)) => format!("{alert}/{cut}"),
+        (None, None) => format!("{output}/{}/{cut}", field("window_start")?),
+    }))
 }
 
 /// Longest key. A longer one is replaced by its hash.
@@ -44,6 +47,16 @@ fn plain(key: &str) -> String {
     if plain.len() > KEY_BYTES { format!("{:032x}", wide_hash(key.as_bytes())) } else { plain }
 }
 
+/// A stored row as readers get it. Dead letters of release 10ae1ea have the whole URL of their webhook.
+#[must_use]
+pub fn for_readers(OutputRow { output, json }: OutputRow) -> String {
+    let letter = (output == DEAD_PROCESSING).then(|| serde_json::from_str::<Map<_, _>>(&json).ok());
+    let Some(mut letter) = letter.flatten() else { return json };
+    let Some(Value::String(url)) = letter.get_mut("webhook") else { return json };
+    *url = without_path(url);
+    Value::Object(letter).to_string()
+}
+
 /// The dead letter of a row that could not be delivered.
 #[must_use]
 pub fn failed_row(webhook: &Webhook, row: &Row, attempts: u32, error: &str) -> OutputRow {
@@ -52,7 +65,7 @@ pub fn failed_row(webhook: &Webhook, row: &Row, attempts: u32, error: &str) -> O
     json.insert("dead_id".into(), place.to_text().into());
     json.insert("reason".into(), format!("not delivered: {error}").into());
     json.insert("attempts".into(), attempts.into());
-    json.insert("webhook".into(), webhook.url.as_str().into());
+    json.insert("webhook".into(), webhook.shown().into());
     json.insert("output".into(), webhook.output.as_str().into());
     json.insert("raw".into(), shortened(row.json.as_bytes()).into());
     json.insert("raw_bytes".into(), row.json.len().into());

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cut::Cut;
 use crate::event::{Facts, SEPARATOR, facts_of};
-use crate::ids::{IdIndex, IdSpan};
+use crate::ids::{IdIndex, IdSpan, hash_of};
 use crate::plan::{StreamPlan, WindowKey, start_of};
 use crate::text_list::TextList;
 use crate::texts::{Interned, Texts};
@@ -29,7 +29,7 @@ use elsewhere::{Elsewhere, Looking};
 use seen::{Events, OfId};
 pub use wanted::{Wanted, WantedWindow};
 
-/// The part of a slot in one window.
+/// The part of a slot in one window. [`crate::totals`] reads it without copying its texts.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct WindowPart {
     /// Events that count, by the texts they are grouped by.
@@ -47,6 +47,18 @@ pub(crate) struct WindowPart {
     /// Later windows that may contain an event with an id that is new in this one, and the batches
     /// with the new events.
     pub(crate) touches: Vec<(WindowKey, Cut)>,
+}
+
+/// The parts of a slot in the windows of a round.
+#[derive(Debug, Default)]
+pub struct SlotParts(Vec<WindowPart>);
+
+impl SlotParts {
+    /// The output of the slot.
+    #[must_use]
+    pub fn encode(&self) -> Bytes {
+        frame::to_postcard(&self.0)
+    }
 }
 
 /// An event with the id of another one, and other content.
@@ -70,17 +82,58 @@ pub struct WindowFold<'a> {
     /// The texts by which events are counted: the numbers of those by which the window groups, then those
     /// of paths.
     counted: Interned<[u32]>,
+    share: Share,
     bytes: usize,
 }
 
+/// A share of the ids of a slot. Events with different ids do not affect each other, so a slot that is too large
+/// for one fold is folded share by share.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Share {
+    /// The hashes of its ids begin with so many bits, which have this value.
+    bits: u32,
+    value: u64,
+}
+
+impl Share {
+    /// Most bits of a share. Beyond that, few ids have most events.
+    const BITS: u32 = 12;
+
+    /// Its two halves, unless it is too small for that.
+    #[must_use]
+    pub fn halves(self) -> Option<[Self; 2]> {
+        let half = |bit| Self { bits: self.bits + 1, value: 2 * self.value + bit };
+        (self.bits < Self::BITS).then(|| [half(0), half(1)])
+    }
+
+    fn has(self, id: &str) -> bool {
+        self.bits == 0 || hash_of(id) >> (u64::BITS - self.bits) == self.value
+    }
+}
+
 impl<'a> WindowFold<'a> {
-    /// A fold without events.
+    /// A fold of all ids, without events.
     #[must_use]
     pub fn new(plan: &'a StreamPlan, wanted: &'a Wanted) -> Self {
+        Self::of_share(plan, wanted, Share::default())
+    }
+
+    /// A fold of some ids, without events.
+    #[must_use]
+    pub fn of_share(plan: &'a StreamPlan, wanted: &'a Wanted, share: Share) -> Self {
         let windows = wanted.windows.iter().enumerate();
         let windows = windows.map(|(at, window)| (window.key, (at, Events::default()))).collect();
         let (elsewhere, texts) = (Elsewhere::default(), Texts::default());
-        Self { plan, wanted, windows, elsewhere, texts, counted: Interned::default(), bytes: 0 }
+        Self {
+            plan,
+            wanted,
+            windows,
+            elsewhere,
+            texts,
+            counted: Interned::default(),
+            share,
+            bytes: 0,
+        }
     }
 
     /// Adds a batch's delta, and its ids to the index.
@@ -98,9 +151,9 @@ impl<'a> WindowFold<'a> {
         for span in self.wanted.near.iter().filter(|span| span.has(edge, batch)) {
             index.add(self.plan, span.start_ms, (edge, batch), &facts);
         }
-        let numbers: Vec<_> = texts.iter().map(|text| self.texts.number(text)).collect();
+        let mut numbers = vec![None; texts.len()];
         let mut counted = Vec::new();
-        for fact in &facts {
+        for fact in facts.iter().filter(|fact| self.share.has(fact.id)) {
             let place = Place { edge, batch, position: fact.position };
             let mut keys = &of_facts[fact.keys.clone()];
             for (number, window) in self.plan.windows().iter().enumerate() {
@@ -114,7 +167,10 @@ impl<'a> WindowFold<'a> {
                 if covered {
                     let paths = if number == 0 { &of_facts[fact.paths.clone()] } else { &[] };
                     counted.clear();
-                    counted.extend(own.iter().chain(paths).map(|text| numbers[*text as usize]));
+                    counted.extend(own.iter().chain(paths).map(|text| {
+                        let (number, text) = (&mut numbers[*text as usize], texts[*text as usize]);
+                        *number.get_or_insert_with(|| self.texts.number(text))
+                    }));
                     let counted = self.counted.number(&counted);
                     self.bytes += seen.add(fact, place, counted);
                 }
@@ -173,13 +229,21 @@ impl<'a> WindowFold<'a> {
     /// Estimated bytes of memory that it takes.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.bytes
+        // The parts that it finishes with have each text again, in maps.
+        self.bytes + 3 * self.texts.bytes() + self.counted.bytes()
     }
 
     /// The slot's part of each window, in the order in which they are wanted.
     #[must_use]
     pub fn finish(self) -> Bytes {
-        let mut parts = vec![WindowPart::default(); self.wanted.windows.len()];
+        let mut parts = SlotParts::default();
+        self.finish_into(&mut parts);
+        parts.encode()
+    }
+
+    /// Adds what it has folded to the parts of other shares of the slot.
+    pub fn finish_into(self, SlotParts(parts): &mut SlotParts) {
+        parts.resize_with(self.wanted.windows.len(), WindowPart::default);
         let text = |number: &u32| self.texts.value(*number).to_owned();
         // The path of a part, without a metric, is the shortest one of its roll-up.
         let is_part: Vec<_> =
@@ -196,12 +260,18 @@ impl<'a> WindowFold<'a> {
             let mut counts: BTreeMap<u32, u64> = BTreeMap::new();
             let mut added: BTreeMap<u32, TextList> = BTreeMap::new();
             for of_id @ OfId { id, first, others } in seen.by_id() {
-                if let Some(counts) = self.elsewhere.first(at, id) {
+                if let Some((counts, content)) = self.elsewhere.first(at, id) {
                     // If one of them is new, the others may have counted before, although the event in
                     // the other window was there.
                     let is_news = !of_id.places().chain([counts]).all(|of| wanted.had(&of));
                     let conflict = |origin| Conflict { origin, id: id.to_owned(), counts, is_news };
-                    part.conflicts.extend(of_id.places().map(conflict));
+                    // Equal events are in different windows only if their time is that of their arrival.
+                    for seen in others.iter().chain([first]) {
+                        match seen.content == content {
+                            true => part.duplicates += 1,
+                            false => part.conflicts.push(conflict(seen.place)),
+                        }
+                    }
                     continue;
                 }
                 *counts.entry(first.counted).or_default() += 1;
@@ -230,10 +300,11 @@ impl<'a> WindowFold<'a> {
                     *part.paths.entry(text(path)).or_default() += count;
                 }
             }
-            part.added = added.into_iter().map(|(path, ids)| (text(&path), ids)).collect();
+            for (path, ids) in added {
+                part.added.entry(text(&path)).or_default().append(ids);
+            }
             part.conflicts.sort_unstable();
         }
-        frame::to_postcard(&parts)
     }
 }
 

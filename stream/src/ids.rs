@@ -1,7 +1,7 @@
 //! An index of ids: finds events in other windows with the id of an event.
 //!
 //! Equal copies of an event have the same time, so they are in the same window. Only an event that
-//! contradicts another one can be elsewhere. An [`IdIndex`] returns the batches that may contain an event
+//! contradicts another one can be elsewhere, or one whose time is that of its arrival. An [`IdIndex`] returns the batches that may contain an event
 //! with some id, and the window. These batches are read to be sure. The index keeps a hash of each id (64
 //! bits), so nearly all its results are right. It is a cache: a search depends only on the batches.
 

@@ -2,22 +2,25 @@
 //! row among the dead letters.
 
 use bytes::Bytes;
-use cortado_protocol::stream::{Place, Publisher, StoredEvent};
-use cortado_protocol::{META_SLOT, Slot, frame};
+use cortado_protocol::stream::{Place, StoredEvent};
+use cortado_protocol::{Edge, META_SLOT, Slot, frame};
 
 use crate::cut::Cut;
-use crate::outputs::{Mismatch, OutputRow, dead_row, shortened};
+use crate::outputs::OutputRow;
 use crate::plan::{DEAD_VALIDATION, StreamPlan};
+use crate::publish::{Mismatch, dead_row, shortened};
 use crate::retirement::LateBatch;
 
 /// Why such an event is not counted.
-const REASON: &str = "retired: the event came after the time of retention of its window";
+pub const TOO_LATE: &str = "retired: the event came after the time of retention of its window";
 
 /// Batches of a publisher with events that came too late.
 #[derive(Clone, Debug)]
 pub struct LateEvents {
-    /// The publisher.
-    pub publisher: Publisher,
+    /// The publisher's edge.
+    pub edge: Edge,
+    /// Its name.
+    pub publisher: String,
     /// The batches.
     pub batches: Vec<LateBatch>,
     /// How many such events they have, if that is known.
@@ -47,13 +50,13 @@ pub fn late_rows(
         return Err(Mismatch::Events { found, valid });
     }
     events.sort_unstable_by_key(|event| (event.batch, event.position));
-    let edge = late.publisher.edge();
+    let edge = late.edge;
     let row = |event: StoredEvent| {
         let StoredEvent { batch, position, id, raw, .. } = event;
-        let mut row = dead_row(cut, Place { edge, batch, position }, REASON);
+        let mut row = dead_row(cut, Place { edge, batch, position }, TOO_LATE);
         row.insert("path".into(), "".into());
-        row.insert("publisher".into(), late.publisher.name.as_str().into());
-        row.insert("generation".into(), late.publisher.generation.into());
+        row.insert("publisher".into(), late.publisher.as_str().into());
+        row.insert("generation".into(), edge.generation().into());
         row.insert("event_id".into(), id.into());
         row.insert("raw".into(), shortened(&raw).into());
         row.insert("raw_bytes".into(), raw.len().into());
@@ -92,9 +95,9 @@ mod tests {
             counts,
         ];
         let batch = |number, start| LateBatch { number, windows: BTreeSet::from([start]) };
-        let publisher = Publisher { name: "p".into(), generation: 2, ..Publisher::default() };
+        let (edge, publisher) = (Edge::publisher("p", 2), "p".to_owned());
         let batches = vec![batch(3, 1_000), batch(4, 2_000)];
-        let late = LateEvents { publisher, batches, events: Some(3) };
+        let late = LateEvents { edge, publisher, batches, events: Some(3) };
         let rows = late_rows(&plan, &Cut::default(), &late, &parts).unwrap();
         let rows = rows.iter().map(|row| serde_json::from_str::<Value>(&row.json).unwrap());
         let places: Vec<_> =

@@ -5,6 +5,7 @@ use cortado_json::{Document, Invalid};
 use serde::{Deserialize, Serialize};
 
 use crate::defect::Defect;
+use crate::plan::{DEAD_PROCESSING, DEAD_VALIDATION};
 use crate::schema::SchemaSet;
 use crate::time::time_text;
 
@@ -24,6 +25,17 @@ pub enum Kind {
     Validation,
     /// The event is valid, but a value that the plan needs can't be computed from it.
     Processing,
+}
+
+impl Kind {
+    /// The name of its output.
+    #[must_use]
+    pub const fn output(self) -> &'static str {
+        match self {
+            Self::Validation => DEAD_VALIDATION,
+            Self::Processing => DEAD_PROCESSING,
+        }
+    }
 }
 
 /// An event that is not counted, with the reason as a sentence.
@@ -111,7 +123,29 @@ pub(crate) fn explain(defect: &Defect, line: &[u8], schemas: &SchemaSet) -> Inva
             ),
             path: format!("/{}", path.join("/")),
         },
+        Defect::IdField { path, limit } => {
+            at(&pointer(path), format!("{ID} 1 to {limit} bytes, and no integer of 64 bits"))
+        }
+        Defect::NoTime { path } => at(
+            &pointer(path),
+            "the time is missing: send it, or say time = { arrival = true } in the plan".to_owned(),
+        ),
+        Defect::TimeFormat { path, format } => at(
+            &pointer(path),
+            match format {
+                Some(format) => format!("the time does not have the plan's format '{format}'"),
+                None => format!(
+                    "{TIME}, such as 2024-01-31T10:06:50Z; for other times the plan names a format"
+                ),
+            },
+        ),
     }
+}
+
+/// A path as a JSON Pointer (RFC 6901), without its first slash.
+pub(crate) fn pointer(path: &[String]) -> String {
+    let keys = path.iter().map(|key| key.replace('~', "~0").replace('/', "~1"));
+    keys.collect::<Vec<_>>().join("/")
 }
 
 /// The dead letters of a batch, in order, in the form that its rules store.

@@ -3,7 +3,7 @@
 //!
 //! The path of an event: [`map_events`] validates the lines of a batch and turns them into deltas,
 //! one per slot; the slot of an event is a hash of its id, so that all copies of an event meet.
-//! [`WindowFold`] folds what a slot's deltas hold of some windows. [`publish`] puts the slots'
+//! [`WindowFold`] folds what a slot's deltas hold of some windows. [`publish()`] puts the slots'
 //! parts together, proves that nothing is missing, and makes the rows that readers get.
 //!
 //! Published rows depend only on the *cut*, the set of included batches. The order in which batches
@@ -14,45 +14,56 @@ mod counting;
 mod cut;
 mod defect;
 mod delivery;
+mod destinations;
 mod event;
 mod fold;
+mod glance;
 mod ids;
 mod late;
 mod letters;
 mod map;
 mod outputs;
+mod parts;
 mod plan;
+mod publish;
 mod reason;
 mod recount;
 mod retirement;
 mod rows;
 mod schema;
 mod summary;
+mod sums;
+mod tag;
 mod text_list;
 mod texts;
 mod time;
+mod totals;
 
-pub use alerts::Recent;
+pub use alerts::{Recent, group_key};
 pub use counting::Counting;
 pub use cut::Cut;
 pub use defect::Defect;
-pub use delivery::{failed_row, key_of};
+pub use delivery::{failed_row, for_readers, key_of};
+pub use destinations::{Destination, Destinations};
 pub use event::stored_events;
-pub use fold::{Wanted, WantedWindow, WindowFold, part_of};
+pub use fold::{Share, SlotParts, Wanted, WantedWindow, WindowFold, part_of};
+pub use glance::{Claimed, glance};
 pub use ids::{IdIndex, IdSpan};
-pub use late::{LateEvents, late_rows};
+pub use late::{LateEvents, TOO_LATE, late_rows};
 pub use letters::{CodedLetter, DeadLetter, DeadLetters, Kind};
-pub use map::{dead_letters, map_events};
-pub use outputs::{
-    Fresh, Known, Made, Mismatch, OutputBatch, OutputRow, PublishedWindow, Span, Touch, publish,
-};
-pub use plan::{PlanError, Retry, StreamPlan, Webhook, WindowKey};
+pub use map::{dead_letters, is_valid, map_events};
+pub use outputs::{OutputBatch, OutputRow, PublishedWindow};
+pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
+pub use plan::{Field, Json, PlanError, Retry, StreamPlan, Webhook, WindowKey, without_secrets};
+pub use publish::{Fresh, Known, Made, Mismatch, Touch, publish};
 pub use reason::Reason;
 pub use recount::{Comparison, Difference, NotValid, Recount, Recounted, RowAt, metric_ids};
-pub use retirement::{Checkpoint, GoneOutput, GoneSource, GoneSpan, LateBatch, Over};
+pub use retirement::{Checkpoint, Fence, GoneOutput, GoneSource, GoneSpan, LateBatch, Over};
 pub use schema::{SchemaError, SchemaSet};
 pub use summary::{Summary, WindowCount};
-pub use texts::{Interned, Texts};
+pub use sums::{Span, Tally};
+pub use tag::tag;
+pub use texts::{Interned, SharedTexts, Texts};
 pub use time::{parse_time, time_text};
 
 /// The plan of the events of public safety.

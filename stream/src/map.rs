@@ -1,30 +1,26 @@
 //! Turns a batch of events into deltas, one for each slot: a pure function of the batch, the plan and
 //! the schema set that the batch names, with its rules. Mappers call it.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_engine::{MapError, Mapped, slot_of};
-use cortado_json::{Document, Node};
+use cortado_json::Document;
 use cortado_protocol::limits::{ENTRY_BYTES, EVENT_BYTES, EVENTS_PER_BATCH, SLOTS};
-use cortado_protocol::stream::StreamHeader;
-use cortado_protocol::{META_SLOT, Slot, content_hash};
+use cortado_protocol::stream::{Place, StreamHeader};
+use cortado_protocol::{Edge, META_SLOT, Rules, Slot, content_hash};
 
 use crate::counting::Counting;
 use crate::defect::Defect;
 use crate::event::{Fact, Facts};
-use crate::letters::{CodedLetter, DeadLetter, DeadLetters};
+use crate::letters::{CodedLetter, DeadLetter, DeadLetters, pointer};
 use crate::plan::{StreamPlan, WindowKey, start_of};
 use crate::schema::SchemaSet;
 use crate::summary::{Summary, WindowCount};
-use crate::time::parse_time;
+use crate::tag::untagged;
 
-/// Longest id of an event, in bytes.
-const ID_BYTES: usize = 256;
-
-/// Turns a batch of events, one JSON object a line, into deltas for `slots` slots.
+/// Turns the batch of events with this number, one JSON object a line, into deltas for `slots` slots.
 ///
 /// # Errors
 /// If the deltas are larger than an entry.
@@ -33,6 +29,7 @@ pub fn map_events(
     schemas: &SchemaSet,
     slots: usize,
     header: &StreamHeader,
+    number: u64,
     payload: &[u8],
 ) -> Result<Mapped, MapError> {
     let lines = memchr::memchr_iter(b'\n', payload).count();
@@ -44,10 +41,11 @@ pub fn map_events(
     let mut windows: BTreeMap<WindowKey, u32> = BTreeMap::new();
     let mut dead = Vec::new();
     let (mut received, mut valid) = (0, 0);
-    let mut reader = Reader::new(plan, schemas, header);
+    let sent = Sent { edge: header.edge(), batch: number, at_ms: header.sent_at_ms };
+    let mut reader = Reader::new(plan, schemas, sent);
     for (position, line) in lines_of(payload) {
         received += 1;
-        match reader.read(line) {
+        match reader.read(position, line) {
             Ok(event) => {
                 valid += 1;
                 for (number, window) in plan.windows().iter().enumerate() {
@@ -57,7 +55,7 @@ pub fn map_events(
                 let slot = slot_of(reader.ids[event.id.clone()].as_bytes(), slots);
                 of_slots[usize::from(slot.0)].push((position, event));
             }
-            Err(defect) => dead.push(dead_letter(position, line, defect)),
+            Err((line, defect)) => dead.push(dead_letter(position, line, defect)),
         }
     }
     let (rejected, dead) = (dead.len() as u32, DeadLetters::new(dead, schemas));
@@ -72,20 +70,27 @@ pub fn map_events(
     Ok(Mapped { deltas, rows: received, rejected })
 }
 
-/// The events of a batch that are not valid: the same that [`map_events`] finds.
+/// The events that are not valid in a batch that is sent at this time: the same that [`map_events`] finds.
 #[must_use]
 pub fn dead_letters(
     plan: &StreamPlan,
     schemas: &SchemaSet,
-    header: &StreamHeader,
+    sent_at_ms: i64,
     payload: &[u8],
 ) -> Vec<DeadLetter> {
-    let mut reader = Reader::new(plan, schemas, header);
+    let mut reader = Reader::new(plan, schemas, Sent::at(sent_at_ms));
     let dead = |(position, line)| {
-        let defect = reader.read(line).err()?;
+        let (line, defect) = reader.read(position, line).err()?;
         Some(dead_letter(position, line, defect).explain(schemas))
     };
     lines_of(payload).filter_map(dead).collect()
+}
+
+/// Whether a line is a valid event of a batch that is sent at this time.
+#[must_use]
+pub fn is_valid(plan: &StreamPlan, schemas: &SchemaSet, sent_at_ms: i64, line: &[u8]) -> bool {
+    let line = line.strip_suffix(b"\r").unwrap_or(line);
+    Reader::new(plan, schemas, Sent::at(sent_at_ms)).read(0, line).is_ok()
 }
 
 /// The lines of a batch that are not blank, with their positions.
@@ -116,11 +121,26 @@ struct Event<'b> {
     counted: u32,
 }
 
+/// Where and when a batch was sent.
+#[derive(Clone, Copy)]
+struct Sent {
+    edge: Edge,
+    batch: u64,
+    at_ms: i64,
+}
+
+impl Sent {
+    /// For checks alone: whether an event is valid does not depend on its place.
+    fn at(at_ms: i64) -> Self {
+        Self { edge: Edge::JOB, batch: 0, at_ms }
+    }
+}
+
 /// Reads and validates the events of a batch.
 struct Reader<'b> {
     plan: &'b StreamPlan,
     schemas: &'b SchemaSet,
-    header: &'b StreamHeader,
+    sent: Sent,
     counting: Counting<'b>,
     event: Document<'b>,
     /// Buffer for the hashed form of an event, kept for the next one.
@@ -130,9 +150,10 @@ struct Reader<'b> {
 }
 
 impl<'b> Reader<'b> {
-    fn new(plan: &'b StreamPlan, schemas: &'b SchemaSet, header: &'b StreamHeader) -> Self {
-        let (counting, event, text) = (Counting::new(plan), Document::default(), Vec::new());
-        Self { plan, schemas, header, counting, event, text, ids: String::new() }
+    fn new(plan: &'b StreamPlan, schemas: &'b SchemaSet, sent: Sent) -> Self {
+        let (counting, event, text) =
+            (Counting::new(plan, schemas.rules()), Document::default(), Vec::new());
+        Self { plan, schemas, sent, counting, event, text, ids: String::new() }
     }
 
     /// The deltas of the slots that have events. Each event comes with its position in the batch.
@@ -172,8 +193,20 @@ impl<'b> Reader<'b> {
         deltas
     }
 
-    fn read(&mut self, line: &'b [u8]) -> Result<Event<'b>, Defect> {
-        let Self { plan, schemas, header, counting, event, text, ids } = self;
+    /// Reads the line at a position of the batch.
+    fn read(&mut self, position: u32, line: &'b [u8]) -> Result<Event<'b>, (&'b [u8], Defect)> {
+        let (tag, line) = untagged(self.plan, line);
+        self.read_untagged(position, tag, line).map_err(|defect| (line, defect))
+    }
+
+    fn read_untagged(
+        &mut self,
+        position: u32,
+        tag: Option<&str>,
+        line: &'b [u8],
+    ) -> Result<Event<'b>, Defect> {
+        let Self { plan, schemas, sent, counting, event, text, ids } = self;
+        let Sent { edge, batch, at_ms: sent_at_ms } = *sent;
         if line.len() > EVENT_BYTES {
             return Err(Defect::TooLarge { limit: EVENT_BYTES });
         }
@@ -182,39 +215,25 @@ impl<'b> Reader<'b> {
             return Err(Defect::NotObject);
         }
         schemas.check(plan, event)?;
-        let id = event.get(plan.id()).and_then(Node::text).unwrap_or_default();
-        if id.is_empty() || id.len() > ID_BYTES {
-            return Err(Defect::Id { field: plan.id().to_owned(), limit: ID_BYTES });
+        let (rules, first) = (schemas.rules(), ids.len());
+        match (plan.id_fields(), tag) {
+            ([], Some(tag)) => ids.push_str(tag),
+            ([], None) => ids.push_str(&Place { edge, batch, position }.to_text()),
+            _ => plan.event_id().write(event, rules, ids)?,
         }
-        let time = event.get(plan.time()).and_then(Node::text);
-        let Some(at_ms) = time.and_then(parse_time) else {
-            return Err(Defect::Time { field: plan.time().to_owned() });
-        };
-        let sent_at_ms = header.sent_at_ms;
+        let at_ms = plan.event_time().of(event, rules, sent_at_ms)?;
         if at_ms > sent_at_ms.saturating_add(plan.future_ms()) {
-            return Err(Defect::Future { field: plan.time().to_owned(), sent_at_ms });
+            let field = match plan.event_time().field() {
+                Some(field) if rules > Rules::V1 => pointer(field.path()),
+                _ => plan.time().to_owned(),
+            };
+            return Err(Defect::Future { field, sent_at_ms });
         }
         let counted = counting.of(event)?;
         text.clear();
         event.write(text);
-        let content = content_hash(text);
-        let first = ids.len();
-        ids.push_str(&canonical(id));
-        Ok(Event { line, id: first..ids.len(), at_ms, content, counted })
+        Ok(Event { line, id: first..ids.len(), at_ms, content: content_hash(text), counted })
     }
-}
-
-/// The same id for all spellings of a UUID (RFC 9562 §4: letters of either case).
-fn canonical(id: &str) -> Cow<'_, str> {
-    let is_uuid = |id: &str| {
-        let fits = |(at, byte): (usize, u8)| match at {
-            8 | 13 | 18 | 23 => byte == b'-',
-            _ => byte.is_ascii_hexdigit(),
-        };
-        id.len() == 36 && id.bytes().enumerate().all(fits)
-    };
-    let has_capitals = id.bytes().any(|byte| byte.is_ascii_uppercase());
-    if has_capitals && is_uuid(id) { id.to_ascii_lowercase().into() } else { id.into() }
 }
 
 #[cfg(test)]
@@ -225,11 +244,15 @@ mod tests {
     use cortado_protocol::Rules;
 
     fn schemas(plan: &StreamPlan) -> SchemaSet {
+        schemas_under(plan, Rules::NEWEST)
+    }
+
+    fn schemas_under(plan: &StreamPlan, rules: Rules) -> SchemaSet {
         let files = EVENTS_SCHEMAS.map(|(name, text)| cortado_protocol::stream::SchemaFile {
             name: name.to_owned(),
             text: text.to_owned(),
         });
-        SchemaSet::compile(plan, &files).unwrap()
+        SchemaSet::compile(plan, &files, rules).unwrap()
     }
 
     /// A plan whose windows group by `g`, and its empty schema set.
@@ -237,7 +260,7 @@ mod tests {
         let text = "name = 's'\n[stream]\nid = 'i'\ntime = 't'\n[[windows]]\noutput = 'w'\n\
                     every = '1s'\ngroup_by = ['g']\n";
         let plan = StreamPlan::parse(text).unwrap();
-        let none = SchemaSet::compile(&plan, &[]).unwrap();
+        let none = SchemaSet::compile(&plan, &[], Rules::NEWEST).unwrap();
         (plan, none)
     }
 
@@ -247,7 +270,7 @@ mod tests {
             generation: 0,
             schema_set: 0,
             low_watermark_ms: 0,
-            sent_at_ms: parse_time("2024-01-01T12:00:00Z").unwrap(),
+            sent_at_ms: crate::parse_time("2024-01-01T12:00:00Z").unwrap(),
             last: false,
         }
     }
@@ -256,7 +279,7 @@ mod tests {
 
     fn summary(payload: &[u8]) -> Summary {
         let plan = StreamPlan::parse(EVENTS).unwrap();
-        let mapped = map_events(&plan, &schemas(&plan), 4, &header(), payload).unwrap();
+        let mapped = map_events(&plan, &schemas(&plan), 4, &header(), 0, payload).unwrap();
         let (slot, bytes) = mapped.deltas.last().unwrap();
         assert_eq!(*slot, META_SLOT);
         Summary::decode(bytes).unwrap()
@@ -267,11 +290,11 @@ mod tests {
         let summary = summary(line);
         assert_eq!((summary.received, summary.valid), (1, 0), "{}", String::from_utf8_lossy(line));
         let plan = StreamPlan::parse(EVENTS).unwrap();
-        let alone = dead_letters(&plan, &schemas(&plan), &header(), line);
+        let alone = dead_letters(&plan, &schemas(&plan), header().sent_at_ms, line);
         assert!(matches!(summary.dead, DeadLetters::Coded(_)));
         assert_eq!(summary.dead.explain(&schemas(&plan)), alone);
         let older =
-            map_events(&plan, &schemas(&plan).under(Rules::V1), 4, &header(), line).unwrap();
+            map_events(&plan, &schemas_under(&plan, Rules::V1), 4, &header(), 0, line).unwrap();
         let older = Summary::decode(&older.deltas.last().unwrap().1).unwrap();
         assert_eq!(older.dead, DeadLetters::Explained(alone.clone()));
         let DeadLetter { reason, path, raw, .. } = alone[0].clone();
@@ -283,7 +306,8 @@ mod tests {
     fn a_valid_event_is_counted_whatever_the_spelling_of_its_id_and_the_order_of_its_fields() {
         let plan = StreamPlan::parse(EVENTS).unwrap();
         let map = |text: &str| {
-            let mapped = map_events(&plan, &schemas(&plan), 4, &header(), text.as_bytes()).unwrap();
+            let mapped =
+                map_events(&plan, &schemas(&plan), 4, &header(), 0, text.as_bytes()).unwrap();
             mapped.deltas[0].1.clone()
         };
         let delta = map(VALID);
@@ -339,7 +363,7 @@ mod tests {
     fn each_dead_letter_has_the_class_of_its_reason() {
         let (plan, none) = without_schemas();
         let classes = |plan: &StreamPlan, schemas: &SchemaSet, lines: &str| {
-            let mapped = map_events(plan, schemas, 4, &header(), lines.as_bytes()).unwrap();
+            let mapped = map_events(plan, schemas, 4, &header(), 0, lines.as_bytes()).unwrap();
             let summary = Summary::decode(&mapped.deltas.last().unwrap().1).unwrap();
             let classes = Reason::of(&summary.dead);
             assert_eq!(Reason::of(&DeadLetters::Explained(summary.dead.explain(schemas))), classes);
@@ -374,7 +398,7 @@ mod tests {
         let (plan, none) = without_schemas();
         let counted = |value: &str| {
             let line = format!(r#"{{"g":"x","i":"a","t":"2024-01-01T11:00:00Z","g":{value}}}"#);
-            let mapped = map_events(&plan, &none, 1, &header(), line.as_bytes()).unwrap();
+            let mapped = map_events(&plan, &none, 1, &header(), 0, line.as_bytes()).unwrap();
             let summary = Summary::decode(&mapped.deltas.last().unwrap().1).unwrap();
             match summary.dead.explain(&none).first() {
                 Some(dead) => dead.reason.clone(),
@@ -388,10 +412,11 @@ mod tests {
     }
 
     #[test]
-    fn what_a_window_groups_by_must_be_there() {
+    fn under_the_first_rules_what_a_window_groups_by_must_be_there() {
         let text = EVENTS.replacen("\"region\", \"source\"", "\"region\", \"payload.severity\"", 1);
         let plan = StreamPlan::parse(&text).unwrap();
-        let mapped = map_events(&plan, &schemas(&plan), 4, &header(), VALID.as_bytes()).unwrap();
+        let first = schemas_under(&plan, Rules::V1);
+        let mapped = map_events(&plan, &first, 4, &header(), 0, VALID.as_bytes()).unwrap();
         let summary = Summary::decode(&mapped.deltas.last().unwrap().1).unwrap();
         let dead = summary.dead.explain(&schemas(&plan));
         assert_eq!((dead[0].kind, &*dead[0].path), (Kind::Processing, "/payload/severity"));
@@ -404,8 +429,8 @@ mod tests {
             let reason = dead(line.as_bytes()).0;
             let words = &reason.as_bytes()[reason.len() - 12..];
             let stores_words = |rules| {
-                let schemas = schemas(&plan).under(rules);
-                let mapped = map_events(&plan, &schemas, 4, &header(), line.as_bytes()).unwrap();
+                let schemas = schemas_under(&plan, rules);
+                let mapped = map_events(&plan, &schemas, 4, &header(), 0, line.as_bytes()).unwrap();
                 memchr::memmem::find(&mapped.deltas.last().unwrap().1, words).is_some()
             };
             assert!(stores_words(Rules::V1) && !stores_words(Rules::V2), "{reason}");

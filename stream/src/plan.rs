@@ -3,21 +3,30 @@
 
 mod check;
 mod document;
+mod field;
+mod identity;
 mod parts;
+mod webhook;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
+
+use cortado_protocol::Rules;
 
 use check::{
     Outputs, WINDOWS, check_alert, check_columns, check_horizon, check_retention, check_rollup,
     check_webhook, check_window, least_retention, pieces, span_ms,
 };
 use document::{AuditTable, Document, SchemasTable};
+use field::Reading;
+pub use field::{Field, Json};
+pub(crate) use identity::{EventId, EventTime};
 pub(crate) use parts::{
     AlertRule, DEAD_PROCESSING, DEAD_VALIDATION, Payload, Piece, Rollup, Window, start_of,
 };
-pub use parts::{Retry, Webhook};
+pub(crate) use webhook::without_path;
+pub use webhook::{Retry, Webhook, without_secrets};
 
 /// Longest plan in bytes.
 const PLAN_BYTES: usize = 256 << 10;
@@ -43,10 +52,12 @@ pub type WindowKey = (u16, i64);
 /// name = "clicks"
 ///
 /// [stream]
-/// id = "click_id"            # field of an event that is its id
-/// time = "at"                # field with its time (RFC 3339)
+/// id = "click_id"            # field of an event that is its id; or ["source", "id"]; or false: it has none
+/// time = "at"                # field with its time; or { field = "at", format = "unix_ms" }, with a pattern
+///                            # and a zone as for columns of files; or { arrival = true }
+/// events_at = "batch"        # where the events are in a body that wraps them; may be left out
 /// lateness = "2s"            # how long after its end a window is closed, in event time; default 0s
-/// idle = "10s"               # windows do not wait for a publisher that was silent so long
+/// idle = "10s"               # windows do not wait for a publisher that has brought nothing new so long
 /// skew = "1m"                # a publisher's clock may be ahead of a node's by so much
 /// future = "1m"              # an event may be later than its batch was sent by so much
 /// seal = "10m"               # a publisher that is silent so long, with a batch missing, is ended
@@ -55,7 +66,7 @@ pub type WindowKey = (u16, i64);
 /// retention_bytes = 50_000_000_000   # the oldest go earlier if events have more bytes than that
 ///
 /// [schemas]                  # may be left out: then every JSON object with id and time is valid
-/// envelope = "click.json"    # JSON Schema (draft 2020-12) of an event
+/// envelope = "click.json"    # JSON Schema of an event
 /// payload = { field = "data", file = "{kind}-{version}.json" }   # of a field, chosen by others
 ///
 /// [[windows]]
@@ -88,6 +99,8 @@ pub type WindowKey = (u16, i64);
 /// [[webhooks]]               # rows of an output that are sent with POST, too, at least once each
 /// output = "clicks.anomaly"
 /// webhook = "http://alarms.example:8080/clicks"
+/// secret = "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="   # signs requests; may be left out
+/// headers = { Authorization = "Bearer 0123" }                     # may be left out
 /// retry = "exponential"      # or "linear", or "fixed": pauses between attempts; default: exponential
 /// first = "1s"               # the first pause
 /// longest = "1m"             # and the longest
@@ -113,8 +126,9 @@ pub struct PlanError {
 #[derive(Debug)]
 struct Checked {
     name: String,
-    id: String,
-    time: String,
+    id: EventId,
+    time: EventTime,
+    events_at: Option<Field>,
     lateness_ms: i64,
     idle_ms: i64,
     skew_ms: i64,
@@ -130,7 +144,8 @@ struct Checked {
     windows: Vec<Window>,
     rollups: Vec<Rollup>,
     alerts: Vec<AlertRule>,
-    audit: AuditTable,
+    audit_columns: Vec<String>,
+    audit_payload: Option<Field>,
     webhooks: Vec<Webhook>,
 }
 
@@ -142,11 +157,20 @@ impl StreamPlan {
         document.is_ok_and(|document| document.contains_key("stream"))
     }
 
-    /// Parses and checks a plan.
+    /// Parses and checks the plan of a new stream.
     ///
     /// # Errors
     /// If the plan has a mistake: the line, what is wrong and what was expected.
     pub fn parse(text: &str) -> Result<Self, PlanError> {
+        Self::parse_under(text, Rules::NEWEST)
+    }
+
+    /// Parses and checks the plan of a stream that was started with these rules. The plan keeps that meaning,
+    /// whatever rules its batches get later.
+    ///
+    /// # Errors
+    /// Like [`StreamPlan::parse`].
+    pub fn parse_under(text: &str, rules: Rules) -> Result<Self, PlanError> {
         let at = |offset: usize, message: String| {
             let line = 1 + text.as_bytes().iter().take(offset).filter(|b| **b == b'\n').count();
             PlanError { line, message }
@@ -162,11 +186,14 @@ impl StreamPlan {
         let place = |span: Range<usize>| move |message: String| at(span.start, message);
         let here = place(stream.span());
         let stream = stream.into_inner();
-        for (key, field) in [("id", &stream.id), ("time", &stream.time)] {
-            if field.is_empty() {
-                return Err(here(format!("'{key}' is empty: expected the name of a field")));
-            }
-        }
+        let id = EventId::new(stream.id.get_ref(), rules).map_err(place(stream.id.span()))?;
+        let time =
+            EventTime::new(stream.time.get_ref(), rules).map_err(place(stream.time.span()))?;
+        let events_at = stream.events_at.as_deref().map(|name| match rules {
+            Rules::V1 => Err(identity::needs_upgrade("'events_at'")),
+            _ => Field::parse(name),
+        });
+        let events_at = events_at.transpose().map_err(here)?;
         let span = |text: &Option<String>, default: i64| {
             text.as_deref().map_or(Ok(default), |text| span_ms(text, 0)).map_err(&here)
         };
@@ -176,8 +203,9 @@ impl StreamPlan {
                 let here = place(schemas.span());
                 let SchemasTable { envelope, payload } = schemas.into_inner();
                 let payload = payload.map(|table| {
-                    let file = pieces(&table.file).map_err(here)?;
-                    Ok(Payload { field: table.field, file })
+                    let file = pieces(&table.file, rules).map_err(here)?;
+                    let field = Field::under(&table.field, rules, Reading::Key).map_err(here)?;
+                    Ok(Payload { field, file })
                 });
                 (envelope, payload.transpose()?)
             }
@@ -191,46 +219,48 @@ impl StreamPlan {
             let here = place(window.span());
             let window = window.into_inner();
             outputs.claim(&window.output).map_err(here)?;
-            checked.push(check_window(window).map_err(here)?);
+            checked.push(check_window(window, rules).map_err(here)?);
         }
         let mut sums: Vec<Rollup> = Vec::with_capacity(rollups.len());
         for rollup in rollups {
             let here = place(rollup.span());
             let rollup = rollup.into_inner();
             outputs.claim(&rollup.output).map_err(here)?;
-            sums.push(check_rollup(rollup, checked[0].every_ms).map_err(here)?);
+            sums.push(check_rollup(rollup, checked[0].every_ms, rules).map_err(here)?);
         }
-        let mut rules: Vec<AlertRule> = Vec::with_capacity(alerts.len());
+        let mut alarms: Vec<AlertRule> = Vec::with_capacity(alerts.len());
         for alert in alerts {
             let here = place(alert.span());
-            let rule = check_alert(alert.into_inner(), &checked).map_err(here)?;
+            let rule = check_alert(alert.into_inner(), &checked, rules).map_err(here)?;
             outputs.claim(&rule.output).map_err(here)?;
-            rules.push(rule);
+            alarms.push(rule);
         }
         let mut hooks: Vec<Webhook> = Vec::with_capacity(webhooks.len());
         for webhook in webhooks {
             let here = place(webhook.span());
-            let hook = check_webhook(webhook.into_inner(), &outputs, &hooks).map_err(here)?;
+            let hook =
+                check_webhook(webhook.into_inner(), (&outputs, &hooks), rules).map_err(here)?;
             hooks.push(hook);
         }
         for (what, count) in
-            [("rollups", sums.len()), ("alerts", rules.len()), ("webhooks", hooks.len())]
+            [("rollups", sums.len()), ("alerts", alarms.len()), ("webhooks", hooks.len())]
         {
             if count > WINDOWS {
                 return Err(at(0, format!("a plan has at most {WINDOWS} [[{what}]]")));
             }
         }
-        let audit = match audit {
-            None => AuditTable::default(),
+        let (audit_columns, audit_payload) = match audit {
+            None => (Vec::new(), None),
             Some(audit) => {
                 let here = place(audit.span());
-                let audit = audit.into_inner();
-                check_columns(&audit.columns).map_err(here)?;
-                audit
+                let AuditTable { columns, payload } = audit.into_inner();
+                check_columns(&columns).map_err(here)?;
+                let payload = payload.map(|name| Field::under(&name, rules, Reading::Key));
+                (columns, payload.transpose().map_err(here)?)
             }
         };
         let lateness_ms = span(&stream.lateness, 0)?;
-        let least_ms = least_retention(lateness_ms, (&checked, &rules));
+        let least_ms = least_retention(lateness_ms, (&checked, &alarms));
         let retention_ms = match &stream.retention {
             None => None,
             Some(_) => {
@@ -249,8 +279,9 @@ impl StreamPlan {
         let horizon_ms = check_horizon(asked_ms, kept_ms, &checked).map_err(&here)?;
         Ok(Self(Arc::new(Checked {
             name,
-            id: stream.id,
-            time: stream.time,
+            id,
+            time,
+            events_at,
             lateness_ms,
             horizon_ms,
             retention_ms,
@@ -264,8 +295,9 @@ impl StreamPlan {
             payload,
             windows: checked,
             rollups: sums,
-            alerts: rules,
-            audit,
+            alerts: alarms,
+            audit_columns,
+            audit_payload,
             webhooks: hooks,
         })))
     }
@@ -276,15 +308,35 @@ impl StreamPlan {
         &self.0.name
     }
 
-    /// The field with an event's id.
+    /// The field with an event's id: the last one of several, and nothing if events have no id.
     #[must_use]
     pub fn id(&self) -> &str {
+        self.id_fields().last().map_or("", Field::name)
+    }
+
+    /// The fields that together are an event's id.
+    #[must_use]
+    pub fn id_fields(&self) -> &[Field] {
+        self.0.id.fields()
+    }
+
+    /// The field with an event's time; nothing if that is the time of its arrival.
+    #[must_use]
+    pub fn time(&self) -> &str {
+        self.0.time.field().map_or("", Field::name)
+    }
+
+    /// Where the events are in a body that wraps them.
+    #[must_use]
+    pub fn events_at(&self) -> Option<&Field> {
+        self.0.events_at.as_ref()
+    }
+
+    pub(crate) fn event_id(&self) -> &EventId {
         &self.0.id
     }
 
-    /// The field with an event's time.
-    #[must_use]
-    pub fn time(&self) -> &str {
+    pub(crate) fn event_time(&self) -> &EventTime {
         &self.0.time
     }
 
@@ -390,6 +442,12 @@ impl StreamPlan {
         start_ms.saturating_add(every)
     }
 
+    /// The last time at which a window ends that is not later than `at_ms`, in milliseconds since the Unix epoch.
+    #[must_use]
+    pub fn last_end_by(&self, at_ms: i64) -> i64 {
+        self.0.windows.iter().map(|window| start_of(at_ms, window.every_ms)).max().unwrap_or(at_ms)
+    }
+
     /// When the span of a roll-up ends, in milliseconds since the Unix epoch.
     #[must_use]
     pub fn span_end(&self, (rollup, start_ms): WindowKey) -> i64 {
@@ -437,13 +495,19 @@ impl StreamPlan {
     /// The fields of an event that have columns of their own in an audit file.
     #[must_use]
     pub fn audit_columns(&self) -> &[String] {
-        &self.0.audit.columns
+        &self.0.audit_columns
     }
 
     /// The field of an event that an audit file keeps as JSON; without one the whole event.
     #[must_use]
     pub fn audit_payload(&self) -> Option<&str> {
-        self.0.audit.payload.as_deref()
+        self.audit_payload_field().map(Field::name)
+    }
+
+    /// The same as a field.
+    #[must_use]
+    pub fn audit_payload_field(&self) -> Option<&Field> {
+        self.0.audit_payload.as_ref()
     }
 
     /// The fields whose texts identify the rows of roll-ups, in the order of the plan.
@@ -451,9 +515,9 @@ impl StreamPlan {
     pub fn rollup_fields(&self) -> Vec<&str> {
         let mut fields = Vec::new();
         let all = self.0.rollups.iter().flat_map(|rollup| &rollup.per);
-        for name in all.filter_map(|path| path.last()) {
-            if !fields.contains(&name.as_str()) {
-                fields.push(name.as_str());
+        for name in all.map(Field::last) {
+            if !fields.contains(&name) {
+                fields.push(name);
             }
         }
         fields

@@ -56,8 +56,8 @@ impl Reason {
             | Defect::NoText { .. }
             | Defect::NoSchema { .. }
             | Defect::Schema { .. } => Self::Schema,
-            Defect::Id { .. } => Self::Id,
-            Defect::Time { .. } => Self::Time,
+            Defect::Id { .. } | Defect::IdField { .. } => Self::Id,
+            Defect::Time { .. } | Defect::NoTime { .. } | Defect::TimeFormat { .. } => Self::Time,
             Defect::Future { .. } => Self::Future,
             Defect::Field { .. } => Self::Field,
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 
 use cortado_protocol::stream::{Place, StoredEvent};
-use cortado_protocol::{Edge, content_hash, wide_hash};
+use cortado_protocol::{Edge, Rules, content_hash, wide_hash};
 use serde_json::{Map, Value};
 
 use crate::counting::counted_by;
@@ -13,7 +13,7 @@ use crate::cut::Cut;
 use crate::event::SEPARATOR;
 use crate::letters::explain;
 use crate::plan::{StreamPlan, WindowKey, start_of};
-use crate::rows::{metric_id, stats_of, tell};
+use crate::rows::{metric_id, stats_of, tell, with_keys};
 use crate::schema::SchemaSet;
 use crate::texts::Interned;
 use crate::time::{parse_time, time_text};
@@ -42,8 +42,8 @@ pub struct NotValid {
     pub why: String,
 }
 
-/// The events with an id that lies in several windows, by time and place.
-type Elsewhere = BTreeMap<u128, Vec<(i64, Place)>>;
+/// The events with an id that lies in several windows: their times, places and contents.
+type Elsewhere = BTreeMap<u128, Vec<(i64, Place, u64)>>;
 
 /// The second count in progress. An event takes about 100 bytes.
 pub struct Recount<'p> {
@@ -53,8 +53,8 @@ pub struct Recount<'p> {
     /// The metric whose events are listed by id.
     traced: Option<String>,
     seen: Vec<Seen>,
-    /// Events before the range that may precede others in it: hash of the id, time and place.
-    before: Vec<(u128, i64, Place)>,
+    /// Events before the range that may precede others in it: hash of the id, time, place and content.
+    before: Vec<(u128, i64, Place, u64)>,
     elsewhere: Elsewhere,
     groups: Interned<[String]>,
     paths: Interned<[String]>,
@@ -92,10 +92,10 @@ impl<'p> Recount<'p> {
         let place = Place { edge, batch: event.batch, position: event.position };
         let wrong = |why: String| NotValid { place: place.to_text(), why };
         let json: Value = serde_json::from_slice(&event.raw).map_err(|e| wrong(e.to_string()))?;
-        let at_ms = json.get(self.plan.time()).and_then(Value::as_str).and_then(parse_time);
-        let at_ms = at_ms.ok_or_else(|| wrong("it has no time".to_owned()))?;
         let why = |defect| wrong(explain(&defect, &event.raw, &SchemaSet::default()).reason);
-        let (keys, paths) = counted_by(self.plan, &json).map_err(why)?;
+        // The time of its arrival is not in the event.
+        let at_ms = self.plan.event_time().of(&json, Rules::NEWEST, event.at_ms).map_err(why)?;
+        let (keys, paths) = counted_by(self.plan, &json, Rules::NEWEST).map_err(why)?;
         let id = wide_hash(event.id.as_bytes());
         if let Some(metric) = &self.traced
             && metrics_of(self.plan, &paths, at_ms).any(|of| of == *metric)
@@ -119,7 +119,7 @@ impl<'p> Recount<'p> {
                 && (self.range.start.saturating_sub(self.plan.reach_ms())..self.range.start)
                     .contains(&start)
             {
-                self.before.push((id, at_ms, place));
+                self.before.push((id, at_ms, place, content));
             }
         }
         Ok(())
@@ -135,18 +135,18 @@ impl<'p> Recount<'p> {
         let every = self.plan.shortest_ms();
         let first = || self.seen.iter().take_while(|seen| seen.window.0 == 0);
         let all = || {
-            let of_range = first().map(|seen| (seen.id, seen.at_ms, seen.place));
+            let of_range = first().map(|seen| (seen.id, seen.at_ms, seen.place, seen.content));
             self.before.iter().copied().chain(of_range)
         };
-        for (id, at_ms, _) in all() {
+        for (id, at_ms, ..) in all() {
             let window = start_of(at_ms, every);
             if *windows.entry(id).or_insert(window) != window {
                 several.insert(id);
             }
         }
         let mut elsewhere = Elsewhere::new();
-        for (id, at_ms, place) in all().filter(|(id, ..)| several.contains(id)) {
-            elsewhere.entry(id).or_default().push((at_ms, place));
+        for (id, at_ms, place, content) in all().filter(|(id, ..)| several.contains(id)) {
+            elsewhere.entry(id).or_default().push((at_ms, place, content));
         }
         self.elsewhere = elsewhere;
         Recounted(self)
@@ -168,7 +168,7 @@ fn metrics_of(plan: &StreamPlan, paths: &[String], at_ms: i64) -> impl Iterator<
 /// The ids of the metrics to which a valid event of a stream adds.
 #[must_use]
 pub fn metric_ids(plan: &StreamPlan, event: &Value, at_ms: i64) -> Vec<String> {
-    let paths = counted_by(plan, event).map(|(_, paths)| paths).unwrap_or_default();
+    let paths = counted_by(plan, event, Rules::NEWEST).map(|(_, paths)| paths).unwrap_or_default();
     metrics_of(plan, &paths, at_ms).collect()
 }
 
@@ -231,7 +231,10 @@ impl Window {
         row.insert("duplicates".into(), self.duplicates.into());
         row.insert("conflicts".into(), self.conflicts.into());
         let stats = &plan.windows()[usize::from(kind)].stats;
-        row.insert(stats.clone(), stats_of(&self.counts));
+        row.insert(
+            stats.clone(),
+            stats_of(self.counts.iter().map(|(texts, count)| (&texts[..], *count))),
+        );
         row
     }
 }
@@ -249,30 +252,32 @@ impl Recounted<'_> {
         of_window.filter(move |seen| cut.has(seen.place.edge, seen.place.batch))
     }
 
-    /// Whether a cut includes an event of another window that precedes an event closely.
+    /// The content of the first event of another window that precedes an event closely, if a cut includes one.
+    fn preceding(&self, seen: &Seen, cut: &Cut) -> Option<u64> {
+        let close = seen.at_ms.saturating_sub(self.0.plan.horizon_ms())..seen.window.1;
+        let others = self.0.elsewhere.get(&seen.id)?.iter();
+        let others =
+            others.filter(|(at_ms, at, _)| close.contains(at_ms) && cut.has(at.edge, at.batch));
+        others.min().map(|(.., content)| *content)
+    }
+
     fn comes_late(&self, seen: &Seen, cut: &Cut) -> bool {
-        let close = seen.at_ms.saturating_sub(self.0.plan.horizon_ms())..seen.at_ms;
-        let others = self.0.elsewhere.get(&seen.id).into_iter().flatten();
-        others.into_iter().any(|(at_ms, place)| {
-            close.contains(at_ms) && *at_ms < seen.window.1 && cut.has(place.edge, place.batch)
-        })
+        self.preceding(seen, cut).is_some()
     }
 
     /// A window as of a cut.
     fn window(&self, key: WindowKey, cut: &Cut) -> Window {
         let mut window = Window::default();
-        // The first event of an id, and whether it counts.
-        let mut first: Option<(&Seen, bool)> = None;
+        // The last id, and the content of its first event.
+        let mut first: Option<(u128, u64)> = None;
         for seen in self.seen(key, cut) {
-            match first.filter(|(first, _)| first.id == seen.id) {
-                Some((first, true)) if first.content == seen.content => window.duplicates += 1,
+            let known = first.filter(|(id, _)| *id == seen.id).map(|(_, content)| content);
+            let before = known.or_else(|| self.preceding(seen, cut));
+            first = Some((seen.id, before.unwrap_or(seen.content)));
+            match before {
+                Some(content) if content == seen.content => window.duplicates += 1,
                 Some(_) => window.conflicts += 1,
-                None if self.comes_late(seen, cut) => {
-                    first = Some((seen, false));
-                    window.conflicts += 1;
-                }
                 None => {
-                    first = Some((seen, true));
                     let group = self.0.groups.value(seen.group).to_vec();
                     *window.counts.entry(group).or_default() += 1;
                     for path in self.0.paths.value(seen.paths) {
@@ -330,7 +335,7 @@ impl Recounted<'_> {
         let plan = self.0.plan;
         for (id, places) in &self.0.elsewhere {
             let starts: BTreeSet<_> =
-                places.iter().map(|(at_ms, _)| plan.window_start(*at_ms)).collect();
+                places.iter().map(|(at_ms, ..)| plan.window_start(*at_ms)).collect();
             let mut before: Option<&Seen> = None;
             for start in starts {
                 let Some(row) = windows.get(&(0, start)) else { continue };
@@ -379,22 +384,23 @@ impl Recounted<'_> {
                 }
             }
         }
-        let mut last: BTreeMap<&str, &RowAt> = BTreeMap::new();
-        for row in rows.iter().filter(|row| row.row.contains_key("metric_id")) {
-            newest(&mut last, text(&row.row, "metric_id"), row);
+        let mut last: BTreeMap<String, &RowAt> = BTreeMap::new();
+        for row in rows {
+            if let Some(id) = metric_of(plan, row) {
+                newest(&mut last, id, row);
+            }
         }
         for (id, row) in last {
             let all = *range == (i64::MIN..i64::MAX);
-            let recounted = expected.remove(id);
-            if partly.contains(id) || (recounted.is_none() && !all) {
+            let recounted = expected.remove(&id);
+            if partly.contains(&id) || (recounted.is_none() && !all) {
                 continue;
             }
             done.metrics += 1;
             let recounted = Value::Object(recounted.unwrap_or_default());
             let published = row.row.get("metrics").cloned().unwrap_or_default();
             if published != recounted {
-                let what = id.to_owned();
-                done.differences.push(Difference { what, published, recounted });
+                done.differences.push(Difference { what: id, published, recounted });
             }
         }
         for (id, recounted) in expected.into_iter().filter(|(id, _)| !partly.contains(id)) {
@@ -439,6 +445,14 @@ impl Recounted<'_> {
             (self.0.plan.windows()[usize::from(key.0)].output.clone(), row)
         })
     }
+}
+
+/// The id of a metric's row by its keys. Rows of release 10ae1ea have ids in which a slash is not escaped.
+fn metric_of(plan: &StreamPlan, RowAt { output, row, .. }: &RowAt) -> Option<String> {
+    let rollup = plan.rollups().iter().find(|rollup| rollup.output == *output)?;
+    let span = row.get("date").or_else(|| row.get("start"))?.as_str()?;
+    let keys: Vec<_> = rollup.per.iter().map(|field| text(row, field.last())).collect();
+    Some(with_keys(format!("{output}/{span}/"), &keys))
 }
 
 /// The last revision of each window.

@@ -1,7 +1,5 @@
 //! Parts of the rows of outputs.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Map, Value, json};
 
 use crate::cut::Cut;
@@ -19,17 +17,19 @@ pub(crate) fn window_head(window: &Window, start_ms: i64, cut: &Cut) -> Map<Stri
 }
 
 /// Counts by texts, as nested objects.
-pub(crate) fn stats_of(counts: &BTreeMap<Vec<String>, u64>) -> Value {
+pub(crate) fn stats_of<'k, K: AsRef<str> + 'k>(
+    counts: impl Iterator<Item = (&'k [K], u64)>,
+) -> Value {
     let mut stats = Map::new();
     for (key, count) in counts {
         let Some((last, outer)) = key.split_last() else { continue };
         let mut level = &mut stats;
         for text in outer {
-            let next = level.entry(text.clone()).or_insert_with(|| Value::Object(Map::new()));
+            let next = level.entry(text.as_ref()).or_insert_with(|| Value::Object(Map::new()));
             let Value::Object(next) = next else { unreachable!("only the last level has counts") };
             level = next;
         }
-        level.insert(last.clone(), (*count).into());
+        level.insert(last.as_ref().to_owned(), count.into());
     }
     Value::Object(stats)
 }
@@ -68,12 +68,33 @@ pub(crate) fn tell<'t>(
 
 /// The id of a metric: the same for all its revisions.
 pub(crate) fn metric_id(rollup: &Rollup, start_ms: i64, texts: &[impl AsRef<str>]) -> String {
-    let mut id = format!("{}/{}", rollup.output, span_text(start_ms, rollup.every_ms));
-    for text in texts {
-        id.push('/');
-        id.push_str(text.as_ref());
+    with_keys(format!("{}/{}/", rollup.output, span_text(start_ms, rollup.every_ms)), texts)
+}
+
+/// The start of an id, and behind it the keys with slashes between them.
+pub(crate) fn with_keys(mut id: String, keys: &[impl AsRef<str>]) -> String {
+    for (number, key) in (1..).zip(keys) {
+        push_segment(&mut id, key.as_ref(), number == keys.len());
     }
     id
+}
+
+/// Appends one of the keys of an id. Different keys give different ids: in all keys but the last one, a slash is
+/// written `%2F`, and a percent sign `%25` where it could be taken for the start of these two.
+pub(crate) fn push_segment(id: &mut String, key: &str, is_last: bool) {
+    if is_last {
+        return id.push_str(key);
+    }
+    for (at, character) in key.char_indices() {
+        match character {
+            '/' => id.push_str("%2F"),
+            '%' if key[at..].starts_with("%2F") || key[at..].starts_with("%25") => {
+                id.push_str("%25")
+            }
+            other => id.push(other),
+        }
+    }
+    id.push('/');
 }
 
 /// A share, rounded to four digits.
@@ -92,4 +113,34 @@ pub(crate) fn span_text(start_ms: i64, every_ms: i64) -> String {
     let text = time_text(start_ms);
     let date = text.split('T').next().unwrap_or_default();
     if is_days(every_ms) { date.to_owned() } else { text }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn id(keys: &[impl AsRef<str>]) -> String {
+        with_keys("m/".to_owned(), keys)
+    }
+
+    #[test]
+    fn only_keys_that_could_collide_are_escaped() {
+        assert_eq!(id(&["/shop", "a/b"]), "m/%2Fshop/a/b");
+        assert_eq!(id(&["/shop/a", "b"]), "m/%2Fshop%2Fa/b");
+        assert_eq!(id(&["5%", "/shop"]), "m/5%//shop");
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn the_keys_can_be_read_back_from_an_id(first in "[/%25F]{0,8}", second in "[/%25F]{0,4}") {
+            let id = id(&[&first, &second]);
+            let (escaped, last) = id["m/".len()..].split_once('/').unwrap();
+            let pieces: Vec<_> = escaped.split("%25").map(|piece| piece.replace("%2F", "/")).collect();
+            prop_assert_eq!((pieces.join("%"), last), (first, second.as_str()));
+        }
+    }
 }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use cortado_json::{Document, Invalid, Node, REASON_CHARS, Schema};
+use cortado_json::{Document, Invalid, Node, REASON_CHARS, Schema, SchemaFiles};
 use cortado_protocol::Rules;
 use cortado_protocol::stream::SchemaFile;
 
 use crate::defect::Defect;
-use crate::plan::{Payload, Piece, StreamPlan};
+use crate::plan::{Field, Payload, Piece, StreamPlan};
 
 /// Most bytes of all files of a set.
 const SET_BYTES: usize = 1 << 20;
@@ -37,12 +37,16 @@ impl Default for SchemaSet {
 }
 
 impl SchemaSet {
-    /// Compiles a schema set for a plan. It has the newest rules.
+    /// Compiles a schema set with these rules for a plan.
     ///
     /// # Errors
     /// Like [`SchemaSet::of`], or if the plan names a file that is missing.
-    pub fn compile(plan: &StreamPlan, files: &[SchemaFile]) -> Result<Self, SchemaError> {
-        let set = Self::of(files)?;
+    pub fn compile(
+        plan: &StreamPlan,
+        files: &[SchemaFile],
+        rules: Rules,
+    ) -> Result<Self, SchemaError> {
+        let set = Self::of(files, rules)?;
         match plan.envelope().filter(|name| !set.schemas.contains_key(*name)) {
             Some(name) => {
                 Err(error(name, "the plan names it as the envelope: it is missing".into()))
@@ -51,29 +55,28 @@ impl SchemaSet {
         }
     }
 
-    /// Compiles the files of a set. Formats are asserted; nothing is fetched from anywhere.
+    /// Compiles the files of a set with these rules. Formats are asserted; nothing is fetched from anywhere.
     ///
     /// # Errors
-    /// If a file is not a JSON Schema of draft 2020-12.
-    pub fn of(files: &[SchemaFile]) -> Result<Self, SchemaError> {
+    /// If a file is not a JSON Schema.
+    pub fn of(files: &[SchemaFile], rules: Rules) -> Result<Self, SchemaError> {
         if files.iter().map(|file| file.text.len()).sum::<usize>() > SET_BYTES {
             let message = format!("all schemas together have at most {SET_BYTES} bytes");
             return Err(error("schemas", message));
         }
-        let mut set = Self::default();
+        let all = SchemaFiles::new(files.iter().map(|file| (&*file.name, &*file.text)));
+        let mut set = Self { schemas: BTreeMap::new(), rules };
         for SchemaFile { name, text } in files {
-            let schema = Schema::compile(text).map_err(|message| error(name, message))?;
+            let schema = match rules {
+                Rules::V1 => Schema::compile(text),
+                _ => Schema::compile_among(text, &all),
+            };
+            let schema = schema.map_err(|message| error(name, message))?;
             if set.schemas.insert(name.clone(), schema).is_some() {
                 return Err(error(name, "there are two files of this name".to_owned()));
             }
         }
         Ok(set)
-    }
-
-    /// The same set with these rules.
-    #[must_use]
-    pub fn under(self, rules: Rules) -> Self {
-        Self { rules, ..self }
     }
 
     /// The rules of the batches that name the set.
@@ -88,22 +91,23 @@ impl SchemaSet {
             self.validate(name, None, event)?;
         }
         if let Some(payload) = plan.payload() {
-            let (file, field) = (file_of(payload, event)?, &payload.field);
-            let part =
-                event.get(field).ok_or_else(|| Defect::NoPayload { field: field.clone() })?;
+            let (file, field) = (file_of(payload, event, self.rules)?, payload.field.name());
+            let part = payload.field.find(event, self.rules);
+            let part = part.ok_or_else(|| Defect::NoPayload { field: field.to_owned() })?;
             self.validate(&file, Some(field), part)?;
         }
         Ok(())
     }
 
-    fn validate(&self, file: &str, field: Option<&String>, part: Node<'_>) -> Result<(), Defect> {
+    fn validate(&self, file: &str, field: Option<&str>, part: Node<'_>) -> Result<(), Defect> {
+        let field = || field.map(str::to_owned);
         match self.schemas.get(file) {
             Some(schema) if schema.is_valid(part) => Ok(()),
-            Some(_) => Err(Defect::Schema { file: file.to_owned(), field: field.cloned() }),
+            Some(_) => Err(Defect::Schema { file: file.to_owned(), field: field() }),
             None => {
                 // The name is made of parts of the event, which may be long.
                 let file = file.chars().take(REASON_CHARS).collect();
-                Err(Defect::NoSchema { file, field: field.cloned() })
+                Err(Defect::NoSchema { file, field: field() })
             }
         }
     }
@@ -117,7 +121,12 @@ impl SchemaSet {
     ) -> Option<Invalid> {
         let mut document = Document::default();
         let event = document.read(line).ok()?;
-        let part = field.map_or(Some(event), |field| event.get(field))?;
+        let part = match field {
+            Some(name) => {
+                event.get(name).or_else(|| Field::parse(name).ok()?.find(event, self.rules))?
+            }
+            None => event,
+        };
         self.schemas.get(file)?.validate(part).err()
     }
 }
@@ -127,14 +136,14 @@ fn error(file: &str, message: String) -> SchemaError {
 }
 
 /// The name of the schema file of an event's payload.
-fn file_of(payload: &Payload, event: Node<'_>) -> Result<String, Defect> {
+fn file_of(payload: &Payload, event: Node<'_>, rules: Rules) -> Result<String, Defect> {
     let mut name = String::with_capacity(64);
     for piece in &payload.file {
         match piece {
             Piece::Text(text) => name.push_str(text),
-            Piece::Field(field) => match event.get(field).and_then(Node::text) {
+            Piece::Field(field) => match field.find(event, rules).and_then(Node::text) {
                 Some(text) => name.push_str(text),
-                None => return Err(Defect::NoText { field: field.clone() }),
+                None => return Err(Defect::NoText { field: field.name().to_owned() }),
             },
         }
     }

@@ -1,67 +1,84 @@
-//! A list of texts that takes two pieces of memory, however many they are.
+//! The ids of events for a row: a list of texts that takes two pieces of memory, however many they are.
 
 use serde::{Deserialize, Serialize};
 
-/// See the module's description.
+/// Most events that a row lists by id. Of further ones a list keeps only that they are there.
+pub(crate) const IDS: usize = 10_000;
+
+/// See the module's description. `T` owns or borrows the texts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct TextList {
+pub(crate) struct TextList<T = String> {
     /// All texts, one behind the other.
-    all: String,
+    all: T,
     /// Their lengths, in bytes.
     lengths: Vec<u32>,
 }
 
 impl TextList {
-    pub(crate) fn len(&self) -> usize {
-        self.lengths.len()
-    }
-
     pub(crate) fn push(&mut self, text: &str) {
+        let text = if self.lengths.len() < IDS { text } else { "" };
         self.all.push_str(text);
         self.lengths.push(text.len() as u32);
     }
 
-    pub(crate) fn append(&mut self, other: &Self) {
-        self.all.push_str(&other.all);
-        self.lengths.extend_from_slice(&other.lengths);
+    pub(crate) fn append(&mut self, other: Self) {
+        if self.lengths.is_empty() {
+            *self = other;
+        } else {
+            TextList { all: other.all.as_str(), lengths: other.lengths }
+                .texts()
+                .for_each(|text| self.push(text));
+        }
     }
+}
 
-    /// The texts in the order of their bytes. Lists come from peers: a text that is not there as a whole is empty.
-    pub(crate) fn sorted(&self) -> Vec<&str> {
-        let mut rest = self.all.as_str();
-        let lengths = self.lengths.iter().map(|length| *length as usize);
-        let mut texts: Vec<_> = lengths
-            .map(|length| {
-                let text;
-                (text, rest) = rest.split_at_checked(length).unwrap_or_default();
-                text
-            })
-            .collect();
-        texts.sort_unstable();
-        texts
+impl<'t> TextList<&'t str> {
+    /// Lists come from peers: a text that is not there as a whole is empty.
+    fn texts(&self) -> impl Iterator<Item = &'t str> {
+        self.lengths.iter().scan(self.all, |rest, length| {
+            let text;
+            (text, *rest) = rest.split_at_checked(*length as usize).unwrap_or_default();
+            Some(text)
+        })
     }
+}
+
+/// The number of ids in some lists, and the ids in the order of their bytes if a row lists so many.
+pub(crate) fn listed<'l, 't: 'l>(
+    lists: impl Iterator<Item = &'l TextList<&'t str>> + Clone,
+) -> (usize, Option<Vec<&'t str>>) {
+    let count = lists.clone().map(|list| list.lengths.len()).sum();
+    let ids = (count <= IDS).then(|| {
+        let mut ids: Vec<_> = lists.flat_map(TextList::texts).collect();
+        ids.sort_unstable();
+        ids
+    });
+    (count, ids)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn of(texts: &[&str]) -> TextList {
-        let mut list = TextList::default();
-        texts.iter().for_each(|text| list.push(text));
-        list
+    fn borrowed(list: &TextList) -> TextList<&str> {
+        TextList { all: &list.all, lengths: list.lengths.clone() }
     }
 
     #[test]
-    fn texts_of_two_lists_come_back_sorted() {
-        let mut list = of(&["é", "", "b"]);
-        list.append(&of(&["a"]));
-        assert_eq!((list.len(), list.sorted()), (4, vec!["", "a", "b", "é"]));
+    fn lists_are_joined_and_sorted_and_a_long_one_is_only_counted() {
+        let (mut first, mut second) = (TextList::default(), TextList::default());
+        ["ü", "b"].into_iter().for_each(|text| first.push(text));
+        ["", "a"].into_iter().for_each(|text| second.push(text));
+        first.append(second);
+        assert_eq!(listed([&borrowed(&first)].into_iter()), (4, Some(vec!["", "a", "b", "ü"])));
+        (0..2 * IDS).for_each(|_| first.push("id"));
+        assert_eq!(listed([&borrowed(&first)].into_iter()), (2 * IDS + 4, None));
+        assert!(first.all.len() <= 2 * IDS);
     }
 
     #[test]
-    fn wrong_lengths_do_no_harm() {
-        let list = TextList { all: "aéb".to_owned(), lengths: vec![1, 1, 9, u32::MAX] };
-        assert_eq!(list.sorted(), ["", "", "", "a"]);
+    fn lengths_that_do_not_fit_the_texts_give_empty_ones() {
+        let list = TextList { all: "aü", lengths: vec![1, 1, 9] };
+        assert_eq!(listed([&list].into_iter()), (3, Some(vec!["", "", "a"])));
     }
 }

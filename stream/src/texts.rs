@@ -1,9 +1,9 @@
-//! A list of different values, for values that occur often.
+//! Lists of different values, for values that occur often.
 
 use std::hash::Hash;
 use std::sync::Arc;
 
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashSet};
 
 /// A list of different texts.
 pub type Texts = Interned<str>;
@@ -13,11 +13,15 @@ pub type Texts = Interned<str>;
 pub struct Interned<T: ?Sized> {
     all: Vec<Arc<T>>,
     numbers: HashMap<Arc<T>, u32>,
+    bytes: usize,
 }
+
+/// About the bytes of memory of a shared value beside its content: counters, its allocation, and its places in lists.
+const OVERHEAD: usize = 72;
 
 impl<T: ?Sized> Default for Interned<T> {
     fn default() -> Self {
-        Self { all: Vec::new(), numbers: HashMap::new() }
+        Self { all: Vec::new(), numbers: HashMap::new(), bytes: 0 }
     }
 }
 
@@ -31,6 +35,7 @@ impl<T: Hash + Eq + ?Sized> Interned<T> {
             return *number;
         }
         let (value, number): (Arc<T>, _) = (value.into(), self.all.len() as u32);
+        self.bytes += size_of_val(&*value) + OVERHEAD;
         self.all.push(Arc::clone(&value));
         self.numbers.insert(value, number);
         number
@@ -45,5 +50,42 @@ impl<T: Hash + Eq + ?Sized> Interned<T> {
     /// All values, in the order of their numbers.
     pub fn all(&self) -> impl Iterator<Item = &T> {
         self.all.iter().map(|value| &**value)
+    }
+
+    /// Estimated bytes of memory that it takes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+}
+
+/// Texts that their users share. A text goes once nobody uses it.
+#[derive(Debug, Default)]
+pub struct SharedTexts {
+    all: HashSet<Arc<str>>,
+    bytes: usize,
+}
+
+impl SharedTexts {
+    /// The shared copy of a text.
+    pub fn share(&mut self, text: &str) -> Arc<str> {
+        let new = |text: &str| {
+            self.bytes += text.len() + OVERHEAD;
+            Arc::from(text)
+        };
+        Arc::clone(self.all.get_or_insert_with(text, new))
+    }
+
+    /// Drops the texts without a user.
+    pub fn drop_unused(&mut self) {
+        self.all.retain(|text| Arc::strong_count(text) > 1);
+        self.all.shrink_to_fit();
+        self.bytes = self.all.iter().map(|text| text.len() + OVERHEAD).sum();
+    }
+
+    /// Estimated bytes of memory that they take.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.bytes
     }
 }

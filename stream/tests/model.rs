@@ -10,7 +10,7 @@ use cortado_protocol::{Coverage, Edge, META_SLOT, Slot};
 use cortado_stream::{
     Cut, Fresh, IdIndex, IdSpan, Known, Made, OutputBatch, Recent, Recount, Recounted, RowAt,
     SchemaSet, Span, StreamPlan, Summary, Touch, Wanted, WantedWindow, WindowFold, WindowKey,
-    map_events, publish, stored_events, time_text,
+    group_key, map_events, publish, stored_events, time_text,
 };
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -98,9 +98,9 @@ impl Bench {
             sent_at_ms: 1_800_000_000_000,
             last: false,
         };
-        let schemas = SchemaSet::compile(&self.plan, &[]).unwrap();
+        let schemas = SchemaSet::compile(&self.plan, &[], cortado_protocol::Rules::NEWEST).unwrap();
         let slots = usize::from(self.slots);
-        let mapped = map_events(&self.plan, &schemas, slots, &header, text.as_bytes()).unwrap();
+        let mapped = map_events(&self.plan, &schemas, slots, &header, 0, text.as_bytes()).unwrap();
         let mut deltas: BTreeMap<_, _> = mapped.deltas.into_iter().collect();
         let summary = Summary::decode(&deltas.remove(&META_SLOT).unwrap()).unwrap();
         self.batches.insert((edge, number), Mapped { deltas, summary });
@@ -220,26 +220,26 @@ impl Bench {
             .map(|window| (window.key, window.paths.clone()))
             .collect();
         for key in windows.keys().flat_map(|key| self.plan.spans_of(*key)) {
-            let (mut others, mut before) = (BTreeMap::new(), Vec::new());
+            let (mut sums, mut before) = (BTreeMap::new(), Vec::new());
             for (window, paths) in &latest {
                 for (path, count) in paths {
-                    if windows.contains_key(window) {
-                        before.push(path.clone());
-                    } else {
-                        *others.entry(path.clone()).or_default() += count;
-                    }
+                    *sums.entry(path.as_str().into()).or_default() += count;
+                }
+                if windows.contains_key(window) {
+                    before.push(paths.iter().map(|(path, n)| (path.as_str().into(), *n)).collect());
                 }
             }
             let of_span = latest.keys().chain(windows.keys());
             let of_span = of_span.filter(|window| self.plan.spans_of(**window).any(|of| of == key));
             let windows = of_span.collect::<BTreeSet<_>>().len() as u64;
-            spans.insert(key, Span { key, others, before, windows });
+            spans.insert(key, Span { key, sums: sums.into(), before, is_whole: false, windows });
         }
         let spans: Vec<_> = spans.into_values().collect();
         let mut near: BTreeMap<WindowKey, Recent> = BTreeMap::new();
         for batch in &self.published {
             for window in &batch.windows {
-                let (counts, alerts) = (window.groups.clone(), window.alerts.clone());
+                let counts = window.groups.iter().map(|(texts, n)| (group_key(texts).into(), *n));
+                let (counts, alerts) = (counts.collect(), window.alerts.clone());
                 let revision = batch.cut.batches();
                 near.insert(window.key, Recent { key: window.key, revision, counts, alerts });
             }

@@ -230,7 +230,7 @@ mod tests {
         let plan = StreamPlan::parse(EVENTS).unwrap();
         let files =
             EVENTS_SCHEMAS.map(|(name, text)| SchemaFile { name: name.into(), text: text.into() });
-        let schemas = SchemaSet::compile(&plan, &files).unwrap();
+        let schemas = SchemaSet::compile(&plan, &files, cortado_protocol::Rules::NEWEST).unwrap();
         let options = options();
         let header = StreamHeader {
             publisher: "p".into(),
@@ -243,7 +243,7 @@ mod tests {
         let (mut valid, mut copies, mut low) = (0, 0, i64::MAX);
         for n in (0..3_000).rev() {
             let event = options.event(n);
-            let mapped = map_events(&plan, &schemas, 1, &header, event.line.as_bytes()).unwrap();
+            let mapped = map_events(&plan, &schemas, 1, &header, 0, event.line.as_bytes()).unwrap();
             let summary = Summary::decode(&mapped.deltas.last().unwrap().1).unwrap();
             assert_eq!(summary.valid == 1, event.is_valid, "{}: {:?}", event.line, summary.dead);
             valid += u32::from(event.is_valid);

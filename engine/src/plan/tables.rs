@@ -10,7 +10,7 @@ use super::types::LIST_LIMIT;
 use crate::decimal::{self, MAX_DIGITS};
 use crate::float;
 use crate::number::Spelling;
-use crate::time_format::TimeFormat;
+use crate::time_format::{ONLY_LOCAL_TIMES, TimeFormat};
 use crate::types::{ColumnType, Type};
 
 /// A table: files of one kind, and their needed columns.
@@ -191,17 +191,8 @@ fn column(name: String, value: &Value<'_>) -> Result<ColumnSchema, PlanError> {
     };
     let zone = match zone {
         None => None,
-        Some(zone) if ty.ty != Type::Timestamp || matches!(time, TimeFormat::Unix { .. }) => {
-            return Err(zone.error("only a timestamp that is no Unix time has a zone"));
-        }
-        Some(zone) => {
-            let name = zone.text()?.text;
-            Some(TimeZone::get(&name).map_err(|_| {
-                zone.error(format!(
-                    "'{name}' is no time zone; expected a name such as 'Europe/Madrid'"
-                ))
-            })?)
-        }
+        Some(zone) if ty.ty != Type::Timestamp => return Err(zone.error(ONLY_LOCAL_TIMES)),
+        Some(zone) => Some(time.zone(&zone.text()?.text).map_err(|message| zone.error(message))?),
     };
     Ok(ColumnSchema { name, ty, digits: digits.unwrap_or(MAX_DIGITS), time, zone })
 }

@@ -3,9 +3,10 @@
 //! A job that needs more memory than a node has, or that meets a bug, ends the process that works on
 //! it, then that of the next worker, and each of them again after its start. Two such ends fail it. Only
 //! ends with evidence are here (see [`cortado_protocol::crash`]), so killed nodes never fail a job. A
-//! process that worked on several jobs counts for each of them in part.
+//! process that worked on several jobs counts for each of them in part. A stream does not fail: it is suspended
+//! until its crashes are pardoned.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_protocol::crash::{Cause, Crash};
 
@@ -14,34 +15,63 @@ const WHOLE: u32 = 1000;
 /// Sum at which the job fails.
 const ENOUGH: u32 = 2 * WHOLE;
 
-/// The ends of processes, by their number in the job's log.
+/// The ends of processes, by their numbers in the job's log.
 #[derive(Clone, Default)]
-pub(crate) struct Blame(BTreeMap<u64, Crash>);
+pub(crate) struct Blame {
+    crashes: BTreeMap<u64, Crash>,
+    /// Those that do not count against a stream any more.
+    pardoned: BTreeSet<u64>,
+}
 
 impl Blame {
     /// Adds the end of a process. Adding it again changes nothing.
     pub(crate) fn add(&mut self, crash: Crash) {
-        self.0.insert(crash.number(), crash);
+        self.crashes.insert(crash.number(), crash);
+    }
+
+    /// The ends with these numbers do not count any more.
+    pub(crate) fn pardon(&mut self, crashes: Vec<u64>) {
+        self.pardoned.extend(crashes);
+    }
+
+    /// The ends that count.
+    pub(crate) fn open(&self) -> impl Iterator<Item = &Crash> {
+        let open = self.crashes.iter().filter(|(number, _)| !self.pardoned.contains(number));
+        open.map(|(_, crash)| crash)
     }
 
     /// Why the job fails, if these are enough.
     pub(crate) fn verdict(&self) -> Option<String> {
-        let share = |crash: &Crash| WHOLE.div_ceil(u32::from(crash.suspects.max(1)));
-        if self.0.values().map(share).sum::<u32>() < ENOUGH {
-            return None;
-        }
-        let ends: Vec<_> = self.0.values().map(Crash::to_string).collect();
-        let panicked = self.0.values().any(|crash| matches!(crash.cause, Cause::Panic(_)));
-        let help = if panicked {
-            "this is a bug: report it with the plan"
-        } else {
-            "let its queries keep fewer rows and groups, or give the nodes more memory; their \
-             memory_mib must leave room for the rest of the process"
-        };
-        let ends = ends.join("; ");
+        let (ends, help) = self.evidence("let its queries keep fewer rows and groups")?;
         Some(format!(
             "the job ended the processes that worked on it: {ends}. It is not tried again: {help}"
         ))
+    }
+
+    /// Why the stream is suspended, if these are enough.
+    pub(crate) fn suspension(&self) -> Option<String> {
+        let (ends, help) = self.evidence("count by fewer keys")?;
+        Some(format!(
+            "it ended the processes that worked on it: {ends}. It keeps its data and takes no events; {help}. \
+             `cortado events resume` lets it go on"
+        ))
+    }
+
+    /// The ends and what to do, if they are enough. `saving` says how to need less memory.
+    fn evidence(&self, saving: &str) -> Option<(String, String)> {
+        let share = |crash: &Crash| WHOLE.div_ceil(u32::from(crash.suspects.max(1)));
+        if self.open().map(share).sum::<u32>() < ENOUGH {
+            return None;
+        }
+        let ends: Vec<_> = self.open().map(Crash::to_string).collect();
+        let help = match self.open().any(|crash| matches!(crash.cause, Cause::Panic(_))) {
+            true => "this is a bug: report it with the plan".to_owned(),
+            false => format!(
+                "{saving}, or give the nodes more memory; their memory_mib must leave room for the rest of \
+                 the process"
+            ),
+        };
+        Some((ends.join("; "), help))
     }
 }
 

@@ -5,6 +5,8 @@ use std::time::Duration;
 use cortado_protocol::version::{Protocols, Terms};
 use cortado_protocol::{LogId, NodeId};
 
+use cortado_stream::Destinations;
+
 use crate::memory::Budget;
 
 /// Settings that do not change while a node runs.
@@ -41,8 +43,19 @@ pub struct Config {
     pub memory: Budget,
     /// How long a job is kept after its last sign of life.
     pub job_ttl: Duration,
+    /// What the operator allows streams.
+    pub streams: StreamLimits,
     /// A planted fault that the simulator has to find. The daemon can't set it.
     pub planted: Option<PlantedBug>,
+}
+
+/// The operator's limits of streams.
+#[derive(Clone, Debug, Default)]
+pub struct StreamLimits {
+    /// Bytes of events that a stream may keep, as they were sent. Beyond it, the stream takes no more.
+    pub quota: Option<u64>,
+    /// Where webhooks may go.
+    pub webhooks: Destinations,
 }
 
 impl Config {
@@ -120,6 +133,7 @@ pub(crate) mod tests {
             program: String::new(),
             protocols: Protocols::ALL,
             job_ttl: Duration::from_secs(3600),
+            streams: StreamLimits::default(),
             planted: None,
         }
     }

@@ -52,10 +52,7 @@ impl Crashes {
     pub(crate) fn retire(&mut self, facts: &Facts) -> bool {
         let before = self.open.len();
         // A verdict needs its evidence on W disks.
-        let over = |log: &JobLog| {
-            let is_stream = log.brief.as_ref().is_some_and(|brief| brief.is_stream());
-            log.has_manifest() || log.cancelled || is_stream
-        };
+        let over = |log: &JobLog| log.has_manifest() || log.cancelled;
         self.open.retain(|key, _| !facts.jobs.get(key.job).is_some_and(over));
         self.open.len() < before
     }

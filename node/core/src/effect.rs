@@ -1,9 +1,13 @@
 //! The actions that the core requests from the shell.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use bytes::Bytes;
 use cortado_protocol::access::Access;
 use cortado_protocol::client::{BatchReply, ClientResponse};
 use cortado_protocol::{JobId, NodeId};
+use cortado_stream::StreamPlan;
 
 use crate::record::Group;
 use crate::task::Task;
@@ -51,8 +55,8 @@ pub enum Effect {
         ticket: u64,
         /// The stream.
         job: JobId,
-        /// The webhook's URL.
-        url: String,
+        /// The webhook.
+        target: Target,
         /// Idempotency key: the same for each attempt at this row.
         key: String,
         /// The row, a JSON object.
@@ -86,6 +90,34 @@ pub enum Effect {
         /// Whether this node is the one that is cut off.
         cut_off: bool,
     },
+}
+
+/// A webhook of a stream.
+#[derive(Clone, Debug)]
+pub struct Target {
+    /// The stream's plan.
+    pub plan: Arc<StreamPlan>,
+    /// The number of the webhook in the plan.
+    pub number: usize,
+    /// Whether an admin has started the stream.
+    pub is_admins: bool,
+}
+
+/// Why a webhook has not taken a row.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NotTaken {
+    /// What happened, as a sentence without the webhook's secrets.
+    pub why: String,
+    /// How long the receiver wants no requests (`Retry-After`).
+    pub pause: Option<Duration>,
+    /// Whether the receiver wants no more requests at all (410 Gone).
+    pub is_gone: bool,
+}
+
+impl From<String> for NotTaken {
+    fn from(why: String) -> Self {
+        Self { why, ..Self::default() }
+    }
 }
 
 /// A file beside the log.

@@ -211,11 +211,11 @@ impl Facts {
     }
 
     /// Time since the last sign of life of a job, as far as this node knows. It is zero while the
-    /// coordinator `works` on the job, however long that takes, and while a new entry of the job is
-    /// being written.
+    /// coordinator `works` on the job, however long that takes, while a new entry of the job is
+    /// being written, and while it is a stream that runs.
     pub(crate) fn idle(&self, job: JobId, works: bool) -> Option<Duration> {
         let log = self.jobs.get(job)?;
-        let is_alive = works || self.ledger.awaits(job);
+        let is_alive = works || self.ledger.awaits(job) || log.is_running_stream();
         Some(if is_alive { Duration::ZERO } else { self.unseen(log) })
     }
 
@@ -384,6 +384,16 @@ impl Facts {
     /// Known members that can't be reached.
     pub(crate) fn unreached(&self) -> impl Iterator<Item = NodeId> {
         self.roster.known().filter(|node| !self.members.is_reachable(*node))
+    }
+
+    /// Whether the job is a stream that has not ended, as far as this node knows.
+    pub(crate) fn is_running_stream(&self, job: JobId) -> bool {
+        self.jobs.get(job).is_some_and(JobLog::is_running_stream)
+    }
+
+    /// Whether all members know rounds in parts, ballots, and pardons.
+    pub(crate) fn has_protocol_23(&self) -> bool {
+        self.protocol() >= 23
     }
 
     /// Whether the job's specification is known.

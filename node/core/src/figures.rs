@@ -25,7 +25,7 @@ pub struct Figures {
     /// Entries that are still to be moved to their owners.
     pub moving: u64,
     /// Bytes of memory that jobs take, by purpose, and their limits.
-    pub memory: [(&'static str, usize, usize); 5],
+    pub memory: [(&'static str, usize, usize); 6],
     /// The streams that this node coordinates.
     pub streams: Vec<StreamFigures>,
 }
@@ -35,6 +35,8 @@ pub struct Figures {
 pub struct StreamFigures {
     /// The stream's name.
     pub name: String,
+    /// The client that has started it.
+    pub owner: String,
     /// Its status.
     pub status: StreamStatus,
     /// Dead letters by class of their reasons.

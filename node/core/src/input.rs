@@ -112,7 +112,7 @@ pub enum Input {
         /// The stream.
         job: JobId,
         /// The error, if the row was refused.
-        result: Result<(), String>,
+        result: Result<(), crate::effect::NotTaken>,
     },
     /// A task has ended.
     TaskDone(u64, TaskOutput),

@@ -38,18 +38,18 @@ pub struct BoundPlan {
 }
 
 impl BoundPlan {
-    /// Compiles and binds a specification.
+    /// Compiles and binds the specification of a job with these rules.
     ///
     /// # Errors
     /// A sentence for the user if the plan is wrong or a header does not fit it.
-    pub fn new(spec: JobSpec) -> Result<Self, ClientError> {
+    pub fn new(spec: JobSpec, rules: Rules) -> Result<Self, ClientError> {
         let bad = |message: String| ClientError::new(ErrorKind::BadInput, message);
         if !has_slots(&spec) {
             return Err(bad(format!("a job has 1 to {} slots, not {}", limits::SLOTS, spec.slots)));
         }
         // A stream has no tables of files.
         if spec.tables.is_empty() && StreamPlan::is_stream(&spec.plan_toml) {
-            return Self::of_stream(spec);
+            return Self::of_stream(spec, rules);
         }
         let plan = Plan::parse(&spec.plan_toml).map_err(|error| bad(format!("plan: {error}")))?;
         if plan.tables().len() != spec.tables.len() {
@@ -70,24 +70,18 @@ impl BoundPlan {
             layouts.push(table.files.iter().map(bind).collect::<Result<_, _>>()?);
         }
         let bytes = spec_bytes(&spec);
-        Ok(Self { spec, plan, stream: None, layouts, bytes })
+        Ok(Self { spec, plan: plan.under(rules), stream: None, layouts, bytes })
     }
 
-    /// The same for a job with these rules.
-    #[must_use]
-    pub fn under(self, rules: Rules) -> Self {
-        Self { plan: self.plan.under(rules), ..self }
-    }
-
-    fn of_stream(spec: JobSpec) -> Result<Self, ClientError> {
+    fn of_stream(spec: JobSpec, rules: Rules) -> Result<Self, ClientError> {
         let bad = |message: String| ClientError::new(ErrorKind::BadInput, message);
-        let stream =
-            StreamPlan::parse(&spec.plan_toml).map_err(|error| bad(format!("plan: {error}")))?;
+        let stream = StreamPlan::parse_under(&spec.plan_toml, rules)
+            .map_err(|error| bad(format!("plan: {error}")))?;
         if spec.plan_name.is_empty() || spec.plan_name.len() > limits::NAME_BYTES {
             let message = format!("the name of a stream has 1 to {} bytes", limits::NAME_BYTES);
             return Err(bad(message));
         }
-        let (plan, layouts, bytes) = (Plan::none(), Vec::new(), spec_bytes(&spec));
+        let (plan, layouts, bytes) = (Plan::none().under(rules), Vec::new(), spec_bytes(&spec));
         Ok(Self { spec, plan, stream: Some(Arc::new(stream)), layouts, bytes })
     }
 }
@@ -278,17 +272,17 @@ impl JobLog {
         self.stream.as_mut().map_or_else(Vec::new, |stream| stream.take_over(floors))
     }
 
-    /// Estimated memory of its specification, in bytes.
+    /// Estimated memory of its specification and its schema sets, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         let brief = || self.brief.as_ref().map_or(0, |brief| brief.bytes());
-        self.plan.as_ref().map_or_else(brief, |plan| plan.bytes)
+        self.plan.as_ref().map_or_else(brief, |plan| plan.bytes) + self.stream().schema_bytes()
     }
 
     /// Compiles the plan, if there is one to compile.
     pub(crate) fn compile(&mut self, job: JobId) {
         let (Some(spec), Some(brief)) = (self.uncompiled.take(), &self.brief) else { return };
-        match BoundPlan::new(*spec) {
-            Ok(bound) => self.plan = Some(Arc::new(bound.under(brief.rules))),
+        match BoundPlan::new(*spec, brief.rules) {
+            Ok(bound) => self.plan = Some(Arc::new(bound)),
             // It was compiled before it was accepted; a node of another version may differ.
             Err(error) => tracing::error!(%job, %error, "can't read an accepted plan"),
         }
@@ -302,6 +296,7 @@ impl JobLog {
             JobEntry::SpecUnder(rules, spec) => self.specify(spec, rules, wall_ms),
             JobEntry::Cancel => self.cancelled = true,
             JobEntry::Crash(crash) => self.blame.get_or_insert_default().add(crash),
+            JobEntry::Pardon(crashes) => self.blame.get_or_insert_default().pardon(crashes),
             JobEntry::Stop => self.stream_mut().stopping = true,
             JobEntry::Schemas { set, files } => self.stream_mut().add_set(set, files, Rules::V1),
             JobEntry::SchemasUnder { rules, set, files } => {
@@ -388,6 +383,17 @@ impl JobLog {
     /// then that applies.
     pub(crate) fn may_end_otherwise(&self) -> bool {
         !self.has_manifest() && self.ended().is_some()
+    }
+
+    /// Whether it is a stream that has not ended.
+    pub(crate) fn is_running_stream(&self) -> bool {
+        let is_stream = self.brief.as_ref().is_some_and(|brief| brief.is_stream());
+        is_stream && !self.cancelled && self.manifest.is_none()
+    }
+
+    /// The ends of processes that it is likely to have caused.
+    pub(crate) fn blame(&self) -> Option<&Blame> {
+        self.blame.as_deref()
     }
 
     /// Why the job has failed without a manifest, if so: it has ended processes of nodes. This follows

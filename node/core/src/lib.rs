@@ -111,9 +111,10 @@ mod tokens;
 mod transfer;
 mod undeliverable;
 mod views;
+mod vote;
 
-pub use config::{Config, PlantedBug};
-pub use effect::{Effect, StateFile};
+pub use config::{Config, PlantedBug, StreamLimits};
+pub use effect::{Effect, NotTaken, StateFile, Target};
 pub use figures::{DURATION_CLASSES_MS, Durations, Figures, StreamFigures};
 pub use input::Input;
 pub use job::BoundPlan;

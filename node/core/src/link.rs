@@ -64,8 +64,11 @@ pub(crate) struct Links {
 pub(crate) enum Beyond {
     /// It is queued all the same: it is short, or something waits for it.
     Queue,
-    /// It waits for room.
+    /// It waits for room, unless too much waits already.
     Wait,
+    /// It waits for room, however much waits: a round of a stream may have any size, and its coordinator asks for
+    /// one at a time.
+    WaitAlways,
     /// It is dropped.
     Drop,
 }
@@ -130,11 +133,12 @@ impl Links {
             Beyond::Queue => {}
             Beyond::Drop if self.room(peer).take(tail.len()) => {}
             Beyond::Drop => return Pushed::Dropped,
-            Beyond::Wait => {
+            Beyond::Wait | Beyond::WaitAlways => {
                 let fits = self.room_of_waiting(peer).take(tail.len());
                 let link = self.outbound.entry(peer).or_default();
                 if !fits || !link.later.is_empty() {
-                    if link.later_bytes + tail.len() <= self.waiting {
+                    if beyond == Beyond::WaitAlways || link.later_bytes + tail.len() <= self.waiting
+                    {
                         link.later_bytes += tail.len();
                         link.later.push_back((message, tail.clone()));
                         return Pushed::Waits;

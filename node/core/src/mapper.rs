@@ -1,7 +1,7 @@
 //! Mapper: turns clients' batches into entries of deltas for replication. It first asks the job's
 //! coordinator for the job. The router calls it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, btree_map};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ use cortado_protocol::client::{BatchOutcome, ClientError, ErrorKind};
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{BatchHeader, JobSpec};
-use cortado_protocol::peer::{Admission, PeerMessage};
+use cortado_protocol::peer::{Admission, PeerMessage, StreamAdmission, StreamNeeds};
 use cortado_protocol::rights::{Caller, Right};
-use cortado_protocol::stream::SchemaFile;
+use cortado_protocol::stream::{SchemaFile, StreamHeader};
 use cortado_protocol::{
     Edge, EntryKey, JobId, META_SLOT, Rules, SlotSet, client_key, frame, limits,
 };
@@ -32,6 +32,8 @@ const PATIENCE: Duration = Duration::from_secs(3);
 const ASK_EVERY: Duration = Duration::from_millis(300);
 /// How long an answer of the coordinator is valid.
 const TRUST_FOR: Duration = Duration::from_secs(2);
+/// Number of compiled schema sets of a stream beyond which they are dropped.
+const COMPILED_SETS: usize = 16;
 
 struct Waiting {
     ticket: u64,
@@ -45,11 +47,14 @@ struct Waiting {
 type Sets = Vec<(u32, Vec<SchemaFile>)>;
 
 /// What a job's batches are mapped with.
-#[derive(Clone)]
 struct Known {
     plan: Arc<BoundPlan>,
     /// The schema sets of a stream.
     schemas: BTreeMap<u32, Arc<SchemaSet>>,
+    /// The publishers that are known to be opened; `None` if the coordinator does not say.
+    publishers: Option<BTreeSet<Edge>>,
+    /// Why the stream takes no events, if it takes none.
+    held: Option<String>,
 }
 
 #[derive(Default)]
@@ -60,7 +65,11 @@ struct MapperJob {
     running: bool,
     queued: Option<u32>,
     ended: Option<ClientError>,
+    /// Whether the last batch had events.
+    has_events: bool,
     asked_at: Option<Duration>,
+    /// The publishers that the last question was about, if it named any.
+    asked: Option<Vec<Edge>>,
     told_at: Duration,
     waiting: Vec<Waiting>,
 }
@@ -101,14 +110,14 @@ impl Mapper {
         }
         let since = facts.now;
         let state = self.jobs.entry(job).or_default();
-        state.client = client_key(&caller.name);
+        (state.client, state.has_events) = (client_key(&caller.name), header.stream.is_some());
         if let Some(error) = state.ended.clone() {
             return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
         }
         let stale = facts.now >= state.told_at + TRUST_FOR;
         let mut lacks = false;
         match &state.known {
-            Some(known) if state.running && known.has(&header) => {
+            Some(known) if state.running && known.lacks(&header).is_none() => {
                 map(facts, out, ticket, known, (&caller, header, payload));
             }
             known => {
@@ -128,9 +137,15 @@ impl Mapper {
             return;
         }
         state.asked_at = Some(now);
-        let client = state.client;
-        let coordinator = facts.coordinator(job);
-        out.send(coordinator, PeerMessage::JobWanted { job, client });
+        let needs =
+            (state.has_events && facts.config.protocols.newest >= 23).then(|| state.needs());
+        let tail = needs.as_ref().map(frame::to_postcard).unwrap_or_default();
+        state.asked = needs.map(|needs| needs.publishers);
+        out.send_with(
+            facts.coordinator(job),
+            PeerMessage::JobWanted { job, client: state.client },
+            tail,
+        );
     }
 
     /// The coordinator's answer.
@@ -157,8 +172,15 @@ impl Mapper {
                 state.running = false;
             }
             Admission::Running => state.runs(job, compiled, tail, (Rules::V1, &[])),
-            Admission::RunningUnder { job: rules, sets } => {
+            Admission::RunningUnder(rules) => state.runs(job, compiled, tail, (rules, &[])),
+            Admission::Stream(StreamAdmission { rules, sets, publishers, held }) => {
                 state.runs(job, compiled, tail, (rules, &sets));
+                if let Some(known) = &mut state.known {
+                    let opened = known.publishers.get_or_insert_default();
+                    opened.retain(|edge| !facts.ledger.is_over(job, *edge));
+                    opened.extend(publishers);
+                    known.held = held;
+                }
             }
         }
         state.told_at = facts.now;
@@ -167,26 +189,37 @@ impl Mapper {
 
     fn drain_waiting(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
         let Some(state) = self.jobs.get_mut(&job) else { return };
-        let (known, running) = (state.known.clone(), state.running);
-        let (ended, queued) = (state.ended.clone(), state.queued);
-        for Waiting { ticket, caller, header, payload, .. } in std::mem::take(&mut state.waiting) {
-            match (&ended, &known, queued) {
-                (Some(error), _, _) => {
-                    let outcome = BatchOutcome::Refused(error.clone());
-                    out.answer_batch(ticket, &header, outcome);
-                }
-                (None, Some(known), _) if running && known.has(&header) => {
-                    map(facts, out, ticket, known, (&caller, header, payload));
-                }
-                (None, Some(_), _) if running => {
-                    let reason = "the batch's schema set is not in force yet".to_owned();
-                    out.answer_batch(ticket, &header, BatchOutcome::Retry { reason });
-                }
-                (None, _, place) => {
-                    let reason = format!("the job is queued: place {}", place.unwrap_or(0));
-                    out.answer_batch(ticket, &header, BatchOutcome::Retry { reason });
-                }
-            }
+        let asked = state.asked.take();
+        let was_asked =
+            |head: &StreamHeader| asked.as_ref().is_none_or(|asked| asked.contains(&head.edge()));
+        for waiting in std::mem::take(&mut state.waiting) {
+            let known = state.known.as_ref().filter(|_| state.running);
+            let outcome =
+                match (&state.ended, known.map(|known| (known, known.lacks(&waiting.header)))) {
+                    (Some(error), _) => BatchOutcome::Refused(error.clone()),
+                    (None, Some((known, None))) => {
+                        let Waiting { ticket, caller, header, payload, .. } = waiting;
+                        map(facts, out, ticket, known, (&caller, header, payload));
+                        continue;
+                    }
+                    // The batch came after the question.
+                    (None, Some(_)) if !waiting.header.stream.as_ref().is_none_or(was_asked) => {
+                        state.waiting.push(waiting);
+                        continue;
+                    }
+                    (None, Some((_, Some(lack)))) => {
+                        BatchOutcome::Retry { reason: lack.to_owned() }
+                    }
+                    (None, None) => {
+                        let reason =
+                            format!("the job is queued: place {}", state.queued.unwrap_or(0));
+                        BatchOutcome::Retry { reason }
+                    }
+                };
+            out.answer_batch(waiting.ticket, &waiting.header, outcome);
+        }
+        if !state.waiting.is_empty() {
+            self.ask_for_job(facts, out, job);
         }
     }
 
@@ -240,49 +273,65 @@ impl MapperJob {
         let Ok((spec, schemas)) = frame::from_postcard::<(JobSpec, Sets)>(tail) else {
             return tracing::warn!(%job, "the coordinator sent no specification");
         };
-        let known = self.known.take();
-        let plan = known.as_ref().map(|known| Arc::clone(&known.plan)).or(compiled);
-        let bind = || BoundPlan::new(spec).map(|plan| Arc::new(plan.under(rules)));
-        match plan.map_or_else(bind, Ok) {
-            Ok(plan) => {
-                let before = known.map(|known| known.schemas).unwrap_or_default();
-                self.known = Some(Known::new(plan, before, (schemas, of_sets)));
+        if self.known.is_none() {
+            match compiled.map_or_else(|| BoundPlan::new(spec, rules).map(Arc::new), Ok) {
+                Ok(plan) => self.known = Some(Known::new(plan)),
+                Err(error) => self.ended = Some(error),
             }
-            Err(error) => self.ended = Some(error),
+        }
+        if let Some(known) = &mut self.known {
+            known.add_sets(schemas, of_sets);
         }
         self.running = true;
         self.queued = None;
     }
+
+    /// What the waiting batches of a stream need and this node lacks.
+    fn needs(&self) -> StreamNeeds {
+        let heads = self.waiting.iter().filter_map(|waiting| waiting.header.stream.as_ref());
+        let known = self.known.as_ref();
+        let sets = heads.clone().map(|head| head.schema_set);
+        let sets = sets.filter(|set| known.is_none_or(|known| !known.schemas.contains_key(set)));
+        let sets: BTreeSet<_> = sets.collect();
+        let publishers: BTreeSet<_> = heads.map(StreamHeader::edge).collect();
+        StreamNeeds {
+            sets: sets.into_iter().collect(),
+            publishers: publishers.into_iter().collect(),
+        }
+    }
 }
 
 impl Known {
-    /// Takes in the coordinator's answer. Schema sets that are compiled already are kept.
-    fn new(
-        plan: Arc<BoundPlan>,
-        mut schemas: BTreeMap<u32, Arc<SchemaSet>>,
-        (told, of_sets): (Sets, &[(u32, Rules)]),
-    ) -> Self {
-        let Some(stream) = &plan.stream else { return Self { plan, schemas } };
+    fn new(plan: Arc<BoundPlan>) -> Self {
+        Self { plan, schemas: BTreeMap::new(), publishers: None, held: None }
+    }
+
+    /// Compiles the sets that are new. Old ones make room; they are fetched again if a batch names them.
+    fn add_sets(&mut self, told: Sets, of_sets: &[(u32, Rules)]) {
+        let Some(stream) = &self.plan.stream else { return };
+        if self.schemas.len() > COMPILED_SETS {
+            self.schemas.retain(|set, _| told.iter().any(|(told, _)| told == set));
+        }
         for (set, files) in told {
-            if schemas.contains_key(&set) {
-                continue;
-            }
+            let btree_map::Entry::Vacant(place) = self.schemas.entry(set) else { continue };
             let rules = of_sets.iter().find(|(of, _)| *of == set).map_or(Rules::V1, |of| of.1);
-            match SchemaSet::compile(stream, &files) {
-                Ok(compiled) => drop(schemas.insert(set, Arc::new(compiled.under(rules)))),
+            match SchemaSet::compile(stream, &files, rules) {
+                Ok(compiled) => drop(place.insert(Arc::new(compiled))),
                 // The schema set was compiled before it was put in force, but a node of another
                 // version may differ.
                 Err(error) => tracing::error!(set, %error, "can't read an accepted schema set"),
             }
         }
-        Self { plan, schemas }
     }
 
-    /// Whether a batch can be mapped: whether the schema set that it names is known.
-    fn has(&self, header: &BatchHeader) -> bool {
-        header.stream.as_ref().is_none_or(|stream| {
-            self.plan.stream.is_none() || self.schemas.contains_key(&stream.schema_set)
-        })
+    /// What has to happen before a batch can be mapped, if anything has.
+    fn lacks(&self, header: &BatchHeader) -> Option<&'static str> {
+        let head = header.stream.as_ref().filter(|_| self.plan.stream.is_some())?;
+        if !self.schemas.contains_key(&head.schema_set) {
+            return Some("the batch's schema set is not in force yet");
+        }
+        let is_opened = self.publishers.as_ref().is_none_or(|opened| opened.contains(&head.edge()));
+        (!is_opened).then_some("the batch's publisher was not opened")
     }
 }
 
@@ -366,10 +415,15 @@ fn map_events(
         let error = ClientError::new(ErrorKind::Ended, SEALED);
         return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
     }
+    // The last batch of a publisher passes, so that the stream can end.
+    if let Some(reason) = known.held.clone().filter(|_| !payload.is_empty()) {
+        return out.answer_batch(ticket, &header, BatchOutcome::Retry { reason });
+    }
     let mapping = mapping(plan, of.edge(), ticket, (&header, &payload));
     let (slots, schemas) = (usize::from(plan.spec.slots), Arc::clone(schemas));
     let plan = Arc::clone(stream);
-    let task = Task::MapEvents { plan, slots, schemas, header: of.clone(), payload };
+    let task =
+        Task::MapEvents { key: mapping.key, plan, slots, schemas, header: of.clone(), payload };
     out.run(task, Purpose::Map(mapping));
 }
 

@@ -3,12 +3,12 @@
 //! configuration holds the limits.
 //!
 //! Folds get half of the node's memory, shared by those that run at once. A quarter is for the
-//! outputs of slots at coordinators and for the results computed from them, an eighth for the plans
+//! coordinators: the outputs of slots and the results computed from them, and what they know of streams. An eighth is for the plans
 //! and file lists of all jobs, a sixteenth for the index of the log. The rest is left to batches in
 //! progress and queues, which have a least size: without it nothing would pass. Batches have a limit of
 //! their own ([`cortado_engine::MAP_BYTES`]), which must be the same on all nodes.
 
-use cortado_protocol::limits::PEER_FRAME_BYTES;
+use cortado_protocol::limits::{CLIENT_FRAME_BYTES, PEER_FRAME_BYTES};
 
 /// Copies of the result that are in memory at the same time: outputs become rows, rows become
 /// files, files become chunks.
@@ -28,6 +28,10 @@ pub struct Budget {
     /// For the outputs of slots at a coordinator, of all its jobs together, and for those that wait to be
     /// sent to one peer.
     pub outputs: usize,
+    /// For what the coordinators of streams know of their windows. Beyond it, the largest streams take no events.
+    pub streams: usize,
+    /// For one entry of a stream's round. A larger round has several.
+    pub round_part: usize,
     /// For the plans and file lists of all jobs.
     pub jobs: usize,
     /// For the index of the log. Beyond it, no new batches are stored.
@@ -50,6 +54,8 @@ impl Budget {
         Self {
             fold: memory / 2 / folds.max(1),
             outputs: memory / 4 / FINISH_COPIES,
+            streams: memory / 4,
+            round_part: CLIENT_FRAME_BYTES / 2,
             jobs: memory / 8,
             index: part,
             link: part.clamp(PEER_FRAME_BYTES, LINK),

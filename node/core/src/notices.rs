@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use cortado_protocol::job::{JobEntry, Manifest};
 use cortado_protocol::peer::{EdgeCoverage, PeerMessage};
-use cortado_protocol::{Coverage, Edge, EntryKey, JobId, NodeId, SlotSet, limits};
+use cortado_protocol::{Coverage, Edge, EntryKey, JobId, NodeId, SlotSet, frame, limits};
 
 use crate::facts::Facts;
 use crate::job::job_log_entry;
@@ -103,7 +103,7 @@ impl Notices<'_> {
 
     /// A promise about windows is on disk: sends the outputs and publishers that are here. A publisher that
     /// this node is opening may be on no disk yet: it is among the entries that are `replicating`.
-    pub(crate) fn retiring(&mut self, replicating: &[EntryKey]) {
+    pub(crate) fn retiring(&mut self, replicating: &[EntryKey], granted_ms: Option<i64>) {
         let Self { facts, job, .. } = *self;
         let Some(before_ms) = facts.retention.promised(job) else { return };
         let generation = facts.retention.generation(job);
@@ -116,7 +116,9 @@ impl Notices<'_> {
         let publishers = publishers.and(&opening);
         let outputs = facts.ledger.edges(job, Edge::is_output);
         let outputs = outputs.map(|(edge, index)| (edge, index.end())).collect();
-        self.send(PeerMessage::Retiring { job, before_ms, generation, outputs, publishers });
+        let tail = granted_ms.as_ref().map(frame::to_postcard).unwrap_or_default();
+        let promise = PeerMessage::Retiring { job, before_ms, generation, outputs, publishers };
+        self.out.send_with(self.to, promise, tail);
     }
 
     /// A promise about a publisher is on disk: sends what is here of its batches, from number `from` on.
@@ -125,7 +127,9 @@ impl Notices<'_> {
         let all = EdgeCoverage { edge, slots: SlotSet::ALL, coverage };
         let index = self.facts.ledger.edge(self.job, edge);
         let held = index.map(|index| index.held_of(&all, false)).unwrap_or_default();
-        self.send(PeerMessage::Frozen { job: self.job, edge, round, held });
+        let vote = self.facts.retention.vote(self.job, edge).map(frame::to_postcard);
+        let answer = PeerMessage::Frozen { job: self.job, edge, round, held };
+        self.out.send_with(self.to, answer, vote.unwrap_or_default());
     }
 }
 

@@ -49,7 +49,7 @@ pub(crate) enum Purpose {
     /// A client wants a part of a result.
     Chunk(Origin),
     /// A client wants the specification of a job that is done.
-    Spec(Origin),
+    Spec { origin: Origin, is_whole: bool },
     /// A client wants rejected rows.
     Rejects(Origin),
     /// The stream's coordinator reads, or makes the rows of a round.

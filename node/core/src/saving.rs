@@ -23,7 +23,7 @@ pub(crate) enum Then {
     /// The log may drop the job's records.
     DropRecords(JobId),
     /// Tell a stream's coordinator what this node has promised.
-    SayRetiring { job: JobId, to: NodeId },
+    SayRetiring { job: JobId, to: NodeId, granted_ms: Option<i64> },
     /// Tell a stream's coordinator that this node takes no new batch of a publisher.
     SayFrozen { job: JobId, to: NodeId, question: Question },
     /// Drop the retired batches of a stream.

@@ -19,7 +19,7 @@ use crate::job::up_to;
 use crate::ledger::index::numbers;
 use crate::outbox::Outbox;
 use crate::purpose::{Purpose, WorkKey};
-use crate::stream_task::SlotIds;
+use crate::stream_task::slots::SlotIds;
 use crate::task::{Task, TaskOutput};
 
 /// Time that a source has to answer before the next one is asked.
@@ -177,6 +177,11 @@ impl SlotTasks {
         let needs = &self.all[&key].needs;
         let task = match (kind, plan) {
             (Kind::Gather, _) => {
+                // Copies that are made after a promise do not commit a batch: only the seal says whether it counts.
+                let closed = needs.iter().filter(|(edge, _)| facts.is_closed(job, *edge));
+                for (edge, _) in closed.filter(|_| key.0 != facts.config.node) {
+                    out.send(key.0, PeerMessage::Freeze { job, edge: *edge, from: 0, round: 0 });
+                }
                 self.all.remove(&key);
                 slots.iter().for_each(|slot| send_output(out, key, job, slot, &Bytes::new()));
                 return;

@@ -19,10 +19,15 @@ pub struct StoredSet {
 }
 
 impl StoredSet {
+    /// Bytes of its files.
+    pub(crate) fn bytes(&self) -> usize {
+        self.files.iter().map(|file| file.name.len() + file.text.len()).sum()
+    }
+
     /// The set that explains dead letters. The first task that needs it compiles it.
     pub(crate) fn compiled(&self) -> &SchemaSet {
         // Without its schemas a letter still says which one the event does not fit.
-        self.compiled.get_or_init(|| SchemaSet::of(&self.files).unwrap_or_default())
+        self.compiled.get_or_init(|| SchemaSet::of(&self.files, self.rules).unwrap_or_default())
     }
 }
 
@@ -44,6 +49,11 @@ impl StreamLog {
     pub(crate) fn add_set(&mut self, set: u32, files: Vec<SchemaFile>, rules: Rules) {
         let stored = || Arc::new(StoredSet { files, rules, compiled: OnceLock::new() });
         self.schemas.entry(set).or_insert_with(stored);
+    }
+
+    /// Bytes of all schema sets.
+    pub(crate) fn schema_bytes(&self) -> usize {
+        self.schemas.values().map(|set| set.bytes()).sum()
     }
 
     /// The newest schema set.

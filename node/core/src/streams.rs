@@ -9,12 +9,12 @@
 //!            └──(stopped, all publishers ended, all published)──▶ ask all members ──▶ close
 //! ```
 //!
-//! A round publishes everything as of one *cut*: the gap-free prefixes of all publishers that were
-//! read. The rows are one batch of an edge that only this coordinator writes, during this tenure,
-//! so two coordinators never write the same number. A round that can't continue starts over from
-//! the ledgers. Only a batch that is already being written is written to the end, byte for byte.
+//! Reading, rounds, seals and retirement take turns ([`duties`]). A round publishes everything as of one *cut*: the
+//! gap-free prefixes of all publishers that were read. Its entries are on an edge that only this coordinator writes,
+//! during this tenure, so two coordinators never write the same number. A round that can't continue starts over
+//! from the ledgers. Only a round that is already being written is written to the end, byte for byte.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,27 +22,26 @@ use bytes::Bytes;
 use cortado_protocol::client::ClientError;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{JobEntry, Manifest};
-use cortado_protocol::peer::{EdgeCoverage, NotStored, PeerMessage};
-use cortado_protocol::{
-    Coverage, Edge, EntryKey, JobId, NodeId, Slot, SlotSet, content_hash, frame,
-};
-use cortado_stream::{Known, OutputBatch, StreamPlan, Touch};
+use cortado_protocol::peer::{EdgeCoverage, NotStored};
+use cortado_protocol::{Coverage, Edge, EntryKey, JobId, NodeId, Slot, SlotSet, content_hash};
+use cortado_stream::{OutputBatch, StreamPlan};
 
+use crate::blame::Blame;
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::job::{JobLog, job_log_entry};
 use crate::outbox::Outbox;
-use crate::purpose::Purpose;
-use crate::slot_round::SlotRound;
 use crate::stream_log::StreamLog;
-use crate::stream_task::{Making, PublishedBatch, StreamOutput, StreamTask};
-use crate::task::{Task, TaskOutput};
+use crate::stream_task::StreamOutput;
+use crate::task::TaskOutput;
 
+mod admission;
 mod age;
 mod closing;
 mod committed;
 mod deliveries;
 mod delivering;
+mod duties;
 mod events;
 mod late;
 mod promises;
@@ -50,23 +49,21 @@ mod reading;
 mod refusals;
 pub(crate) mod requests;
 mod retiring;
+mod rounds;
 mod sealing;
 mod state;
 mod status;
 mod stream;
 
 use events::Reads;
-use state::Round;
-use stream::{Folded, Step, Stream};
+use stream::{Step, Stream};
 
-/// Pause between two rounds.
-const ROUND_EVERY: Duration = Duration::from_millis(100);
 /// Pause after a step that failed.
 const RETRY_AFTER: Duration = Duration::from_millis(300);
+/// Pause after an entry of the job log.
+const RECORDED_WITHIN: Duration = Duration::from_millis(50);
 /// How long a new coordinator waits for what others hold before it publishes.
 const SETTLE: Duration = Duration::from_secs(1);
-/// Time without a new batch after which gaps are fetched from other nodes.
-const QUIET_BEFORE_GATHER: Duration = Duration::from_secs(1);
 
 /// The streams that this node coordinates.
 #[derive(Default)]
@@ -74,6 +71,8 @@ pub(crate) struct Streams {
     all: BTreeMap<JobId, Stream>,
     /// Clients that read events.
     reads: Reads,
+    /// When their memory is counted next.
+    count_at: Duration,
 }
 
 /// What the router has to do next.
@@ -112,10 +111,11 @@ impl Streams {
         self.reads.forget(out, job);
     }
 
-    /// Continues the reads of clients.
+    /// Continues the reads of clients, and counts memory.
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
+        self.count_memory(facts);
         self.reads.tick(facts, out);
-        self.take_checked();
+        self.take_checked(facts);
     }
 
     /// Performs the steps of a stream that are possible now.
@@ -133,44 +133,33 @@ impl Streams {
         });
         let _within = stream.span.clone().entered();
         stream.state.expect(now, log.stream());
+        let suspension =
+            log.blame().and_then(Blame::suspension).filter(|_| facts.has_protocol_23());
+        stream.update_held(facts, suspension);
+        let is_suspended = stream.is_suspended();
         if now < stream.resume_at {
             return Next::Nothing;
         }
         stream.give_up_frozen(facts, out, job);
         stream.deliver(facts, out, job);
         match &mut stream.step {
-            Step::Idle => stream.go_on(facts, out, (job, log), &mut self.reads),
-            Step::Seal { entry, sent: sent @ false } => {
-                *sent = true;
-                Next::Replicate(Box::new(entry.clone()))
-            }
-            Step::Fold { slots, .. } => {
+            Step::Idle => return stream.go_on(facts, out, (job, log), &mut self.reads),
+            Step::Fold { slots, .. } if !is_suspended => {
                 slots.ask(facts, out, job, &[]);
-                stream.folded(facts, out, job)
+                stream.folded(facts, out, job);
             }
-            Step::Write { entry, sent: sent @ false, .. } => {
-                *sent = true;
-                Next::Replicate(Box::new(entry.clone()))
-            }
-            Step::Close { summary, written, sent: sent @ false } => {
-                *sent = true;
-                Next::Replicate(Box::new(if *written { manifest(job) } else { summary.clone() }))
-            }
-            Step::Read
-            | Step::Gather(_)
-            | Step::Ask(_)
-            | Step::Publish
-            | Step::Write { .. }
-            | Step::Seal { .. }
-            | Step::Close { .. } => Next::Nothing,
+            // The next owners would crash, too.
+            Step::Fold { .. } => stream.step = Step::Idle,
+            _ => {}
         }
+        stream.send_unsent(job)
     }
 
     /// Passes the committed batches of publishers to the streams that asked for them.
-    fn take_checked(&mut self) {
+    fn take_checked(&mut self, facts: &Facts) {
         for (job, edge, whole) in self.reads.take_checked() {
             if let Some(stream) = self.all.get_mut(&job) {
-                stream.committed.found(edge, whole);
+                stream.committed.found(edge, whole, facts.is_closed(job, edge));
             }
         }
     }
@@ -255,11 +244,11 @@ impl Streams {
         bytes: &Bytes,
     ) -> Next {
         self.reads.on_output(facts, out, (job, attempt, slot), part, bytes);
-        self.take_checked();
+        self.take_checked(facts);
         let Some(stream) = self.all.get_mut(&job) else { return Next::Nothing };
         match &mut stream.step {
             Step::Gather(of) if *of == attempt => {
-                (stream.step, stream.progress_at) = (Step::Idle, facts.now);
+                (stream.step, stream.gathered_at) = (Step::Idle, facts.now);
             }
             Step::Fold { slots, .. } => slots.take(attempt, slot, part, bytes.clone()),
             _ => return Next::Nothing,
@@ -277,14 +266,14 @@ impl Streams {
         missing: &[EdgeCoverage],
     ) {
         self.reads.on_incomplete(facts, out, attempt, missing);
-        self.take_checked();
+        self.take_checked(facts);
         let Some(stream) = self.all.get_mut(&job) else { return };
         let _within = stream.span.clone().entered();
         match &mut stream.step {
             Step::Gather(of) if *of == attempt => {
                 // Asking all nodes may take long: other steps come first before that is repeated.
-                (stream.step, stream.progress_at) = (Step::Idle, facts.now);
-                stream.ask_again(facts);
+                (stream.step, stream.gathered_at) = (Step::Idle, facts.now);
+                stream.ask_again(facts, job);
             }
             // All nodes were asked, and no node has more entries.
             Step::Ask(of) if *of == attempt => {
@@ -316,7 +305,7 @@ impl Streams {
         why: &str,
     ) {
         self.reads.on_work_failed(out, attempt, why);
-        self.take_checked();
+        self.take_checked(facts);
         let Some(stream) = self.all.get_mut(&job) else { return };
         let _within = stream.span.clone().entered();
         if let Step::Fold { slots, .. } = &mut stream.step
@@ -351,13 +340,14 @@ impl Streams {
                 }
             }
             TaskOutput::Stream(StreamOutput::Published(batches)) => {
-                for batch in &batches {
+                for batch in batches {
                     stream.state.published(facts.now, &stream.plan, batch);
                 }
             }
-            TaskOutput::Stream(StreamOutput::Output(batch)) => {
-                stream.step = stream.write(job, batch);
+            TaskOutput::Stream(StreamOutput::Unfinished(rounds)) => {
+                stream.state.await_parts(&rounds)
             }
+            TaskOutput::Stream(StreamOutput::Output(round)) => stream.write(job, round),
             TaskOutput::Stream(StreamOutput::Touched(touches, making)) => {
                 stream.leave_out(facts, out, job, (&touches, making));
             }
@@ -379,33 +369,17 @@ impl Streams {
         let _within = stream.span.clone().entered();
         let of = |entry: &Entry| entry.head.key == key;
         match &mut stream.step {
-            Step::Write { entry, .. } if of(entry) => {}
-            Step::Seal { entry, .. } if of(entry) => {
+            Step::Write { entry, .. } if of(entry) => stream.written(facts, out),
+            Step::Record { entry, .. } if of(entry) => {
                 (stream.step, stream.sealing, stream.trouble) = (Step::Idle, None, None);
-                return self.drive(facts, out, key.job);
+                // This node may be a moment behind the others with the entry.
+                stream.resume_at = facts.now + RECORDED_WITHIN;
             }
             Step::Close { summary, written, sent } if of(summary) => {
-                (*written, *sent) = (true, false);
-                return self.drive(facts, out, key.job);
+                (*written, *sent) = (true, false)
             }
             _ => return Next::Nothing,
         }
-        let Step::Write { batch, .. } = std::mem::replace(&mut stream.step, Step::Idle) else {
-            return Next::Nothing;
-        };
-        stream.marked = batch.end.is_some();
-        stream.stuck &= batch.windows.is_empty();
-        let batch = PublishedBatch::new((key.edge, key.number), batch);
-        stream.closing.published(facts.now, batch.windows.iter().map(|window| window.key));
-        stream.state.published(facts.now, &stream.plan, &batch);
-        if let Some(left) = &batch.retired {
-            let floors = left.floors((key.edge, key.number));
-            tracing::info!(job = %key.job, before_ms = left.before_ms, "windows are retired");
-            let retired = PeerMessage::Retired { job: key.job, floors };
-            out.send_to_all(facts.roster.known(), &retired);
-        }
-        stream.trouble = None;
-        stream.resume_at = facts.now + ROUND_EVERY;
         self.drive(facts, out, key.job)
     }
 
@@ -413,7 +387,7 @@ impl Streams {
     pub(crate) fn entry_failed(&mut self, facts: &Facts, key: EntryKey, error: &ClientError) {
         let Some(stream) = self.all.get_mut(&key.job) else { return };
         let again = match &mut stream.step {
-            Step::Write { entry, sent, .. } | Step::Seal { entry, sent }
+            Step::Write { entry, sent, .. } | Step::Record { entry, sent }
                 if entry.head.key == key =>
             {
                 sent
@@ -449,60 +423,10 @@ fn manifest(job: JobId) -> Entry {
 }
 
 impl Stream {
-    /// Takes the next step: reads what is new, closes gaps, or begins a round.
-    fn go_on(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        (job, log): (JobId, &JobLog),
-        reads: &mut Reads,
-    ) -> Next {
-        let is_committed = |edge, number| self.committed.has(&self.state, edge, number);
-        if let Some(task) = reading::next(facts, job, &self.state, is_committed) {
-            self.step = Step::Read;
-            out.run(Task::Stream(task), Purpose::Stream(job));
-            return Next::Nothing;
-        }
-        self.committed.look(facts, out, reads, (job, &self.state));
-        let now = facts.now;
-        if now >= self.progress_at + QUIET_BEFORE_GATHER {
-            let mut needs = reading::gaps(facts, job, &self.state);
-            needs.extend(self.missing_outputs(facts, job));
-            needs.extend(self.missing_rows(facts, job));
-            if !needs.is_empty() {
-                let attempt = out.fresh_id();
-                self.progress_at = now;
-                self.step = Step::Gather(attempt);
-                return Next::Gather { job, attempt, needs };
-            }
-        }
-        if !self.is_settled_here(facts, job) {
-            return Next::Nothing;
-        }
-        if let Some(next) = self.seal(facts, out, (job, log), reads) {
-            return next;
-        }
-        let (watermark, frozen) = self.note_closable(facts, job, log.stream());
-        if let Some(round) = self.state.next_round(&self.plan, watermark, frozen) {
-            if round.wanted.windows.is_empty() {
-                return self.publish(facts, out, job, round, Vec::new());
-            }
-            let wanted = frame::to_postcard(&round.wanted);
-            let mut slots = Box::new(SlotRound::windows(self.slots, wanted));
-            slots.ask(facts, out, job, &[]);
-            self.step = Step::Fold { slots, then: Folded::Round(round) };
-            return Next::Nothing;
-        }
-        if let Some(late) = self.state.next_late(log.stream()) {
-            self.read_late(facts, out, job, late);
-            return Next::Nothing;
-        }
-        let is_end = self.may_close(log.stream());
-        if self.save_deliveries(facts, job, is_end) || self.retire(facts, out, (job, log)) {
-            return Next::Nothing;
-        }
-        let is_delivered = self.deliveries.are_over(&self.state.outputs);
-        if !is_end || !is_delivered || facts.misses_too_many() {
+    /// Takes the next step of the end, if the stream is to end and everything is published and delivered.
+    fn end(&mut self, facts: &Facts, out: &mut Outbox, (job, log): (JobId, &JobLog)) -> Next {
+        let is_over = self.may_close(log.stream()) && self.deliveries.are_over(&self.state.outputs);
+        if !is_over || facts.misses_too_many() {
             return Next::Nothing;
         }
         if !self.asked {
@@ -512,27 +436,28 @@ impl Stream {
             let needs = vec![(Edge::JOB, Coverage::range(0, JobEntry::NUMBERS))];
             return Next::Gather { job, attempt, needs };
         }
-        if !self.marked {
-            self.step = self.mark(job);
-            return Next::Nothing;
+        if self.marked {
+            let summary = status::summary(facts, job, (log, self));
+            self.step = Step::Close { summary, written: false, sent: false };
+        } else {
+            self.write_batch(facts, job, self.mark());
         }
-        let summary = status::summary(facts, job, (log, self));
-        self.step = Step::Close { summary: summary.clone(), written: false, sent: true };
-        Next::Replicate(Box::new(summary))
+        self.send_unsent(job)
     }
 
-    /// Notes which windows can be closed now. Returns the watermark, and the time by which windows get no
-    /// more revisions.
-    fn note_closable(
-        &mut self,
-        facts: &Facts,
-        job: JobId,
-        log: &StreamLog,
-    ) -> (Option<i64>, Option<i64>) {
-        let watermark = self.state.watermark(log, &self.plan, facts.now);
-        let frozen = facts.retention.promised(job);
-        self.closing.expect(facts.now, self.state.closable(&self.plan, watermark, frozen));
-        (watermark, frozen)
+    /// The batch that ends the stream: it lists the output batches that count.
+    fn mark(&self) -> OutputBatch {
+        let mut edges: BTreeMap<_, _> = self.state.counted_outputs().into_iter().collect();
+        edges.insert(self.edge, self.state.read_of(self.edge) + 1);
+        let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
+        batch.end = Some(edges.into_iter().collect());
+        batch
+    }
+
+    /// Whether the stream can end now. A window that came too late to be published first waits for
+    /// its checkpoint.
+    fn may_close(&self, log: &StreamLog) -> bool {
+        log.stopping && self.state.have_ended(log) && self.state.is_settled()
     }
 
     /// Whether this node has read everything that was published before. Each revision includes all earlier
@@ -543,103 +468,28 @@ impl Stream {
         facts.now >= self.since + SETTLE && self.state.has_caught_up() && !lacks_checkpoint
     }
 
-    /// The batch that ends the stream: it lists the output batches that count.
-    fn mark(&self, job: JobId) -> Step {
-        let mut edges = self.state.outputs.clone();
-        *edges.entry(self.edge).or_default() += 1;
-        let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
-        batch.end = Some(edges.into_iter().collect());
-        self.write(job, batch)
+    /// Writes an entry of the job log.
+    fn record(&mut self, job: JobId, entry: &JobEntry) -> Next {
+        self.step = Step::Record { entry: job_log_entry(job, entry), sent: false };
+        self.send_unsent(job)
     }
 
-    /// Writes a batch as the next one of this node's edge.
-    fn write(&self, job: JobId, batch: OutputBatch) -> Step {
-        let key = EntryKey { job, edge: self.edge, number: self.state.read_of(self.edge) };
-        let entry = Entry::meta(key, batch.encode());
-        Step::Write { entry, batch, sent: false }
-    }
-
-    /// Whether the stream can end now. A window that came too late to be published first waits for
-    /// its checkpoint.
-    fn may_close(&self, log: &StreamLog) -> bool {
-        log.stopping && self.state.have_ended(log) && self.state.is_settled()
-    }
-
-    /// Publishes when every slot has answered.
-    fn folded(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Next {
-        if !matches!(&self.step, Step::Fold { slots, .. } if slots.open.is_empty()) {
-            return Next::Nothing;
-        }
-        match std::mem::replace(&mut self.step, Step::Idle) {
-            Step::Fold { slots, then } => {
-                let parts = slots.done.into_iter().collect();
-                match then {
-                    Folded::Round(round) => self.publish(facts, out, job, round, parts),
-                    Folded::Late(late) => {
-                        self.tell_late(out, job, late, parts);
-                        Next::Nothing
-                    }
-                }
+    /// The entry of the current step, if it is to be sent.
+    fn send_unsent(&mut self, job: JobId) -> Next {
+        let entry = match &mut self.step {
+            Step::Write { entry, sent: sent @ false, .. }
+            | Step::Record { entry, sent: sent @ false }
+            | Step::Close { summary: entry, written: false, sent: sent @ false } => {
+                *sent = true;
+                entry.clone()
             }
-            _ => Next::Nothing,
-        }
-    }
-
-    fn publish(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        job: JobId,
-        round: Round,
-        parts: Vec<(Slot, Bytes)>,
-    ) -> Next {
-        let fresh = facts.located(job, round.fresh.iter(), SlotSet::META);
-        let batches = round.fresh.iter().map(|(_, coverage)| coverage.count()).sum::<u64>();
-        if fresh.len() as u64 != batches {
-            self.start_over(facts.now, job, "batches with dead letters are missing here");
-            return Next::Nothing;
-        }
-        let Round { cut, wanted, known, .. } = round;
-        let plan = Arc::clone(&self.plan);
-        let sets = facts.jobs.get(job).map(|log| log.stream().schemas.clone()).unwrap_or_default();
-        self.make(out, job, Box::new(Making { plan, cut, wanted, parts, fresh, sets, known }));
-        Next::Nothing
-    }
-
-    /// Some windows of the round affect others that were published without the new events. They wait
-    /// until those are published again; the rest of the round continues.
-    fn leave_out(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        job: JobId,
-        (touches, mut making): (&[Touch], Box<Making>),
-    ) {
-        let windows = making.wanted.windows.iter();
-        let mut keys: Vec<_> = windows.map(|window| window.key).collect();
-        let ignores = facts.config.planted == Some(PlantedBug::IgnoreTouches);
-        let waiting = if ignores { BTreeSet::new() } else { self.state.touch(&keys, touches) };
-        keys.retain(|key| !waiting.contains(key));
-        if keys.is_empty() && making.fresh.is_empty() {
-            self.resume_at = facts.now + ROUND_EVERY;
-            return;
-        }
-        making.known = Known { left_out: Some(waiting), ..self.state.known(&self.plan, &keys) };
-        self.make(out, job, making);
-    }
-
-    /// Makes the rows of a round.
-    fn make(&mut self, out: &mut Outbox, job: JobId, making: Box<Making>) {
-        self.step = Step::Publish;
-        out.run(Task::Stream(StreamTask::Publish(making)), Purpose::Stream(job));
-    }
-
-    /// Starts the round over, after a pause.
-    fn start_over(&mut self, now: Duration, job: JobId, why: &str) {
-        tracing::warn!(%job, why, "a round could not be published; trying again");
-        self.step = Step::Idle;
-        self.trouble = Some(why.to_owned());
-        self.resume_at = now + RETRY_AFTER;
+            Step::Close { written: true, sent: sent @ false, .. } => {
+                *sent = true;
+                manifest(job)
+            }
+            _ => return Next::Nothing,
+        };
+        Next::Replicate(Box::new(entry))
     }
 }
 

@@ -26,7 +26,8 @@ use crate::job::BoundPlan;
 pub use crate::reading::Records;
 use crate::reading::{Stop, for_each, read_whole};
 use crate::record::Located;
-use crate::stream_task::{self, SlotIds, StreamOutput, StreamTask};
+use crate::stream_task::slots::{self, SlotIds};
+use crate::stream_task::{self, StreamOutput, StreamTask};
 
 /// Memory for a batch that is mapped beside others. One that needs more is mapped alone.
 const MAP_BESIDE: usize = 32 << 20;
@@ -47,6 +48,8 @@ pub enum Task {
     },
     /// Turn a batch of events into deltas.
     MapEvents {
+        /// The batch.
+        key: EntryKey,
         /// The stream.
         plan: Arc<StreamPlan>,
         /// Slots of the stream.
@@ -129,7 +132,7 @@ pub enum Task {
         memory: usize,
     },
     /// Other work of a stream.
-    Stream(StreamTask),
+    Stream(JobId, StreamTask),
     /// Read entries, restricted to some slots each.
     Read(Vec<Located>),
     /// Read for a peer only the deltas that it wants.
@@ -156,6 +159,11 @@ pub struct Finishing {
     summary: SummaryFold,
 }
 
+/// The name of the tasks that read the summaries and outputs of a stream.
+pub(crate) const READ_STREAM: &str = "read_stream";
+/// Bytes of the slots' parts from which on a round is a long task.
+const LONG_ROUND_BYTES: usize = 4 << 20;
+
 impl Task {
     /// The name of its kind, in figures.
     #[must_use]
@@ -169,8 +177,8 @@ impl Task {
             Self::Join { .. } => "join",
             Self::Windows { .. } => "fold_windows",
             Self::ReadEvents { .. } => "read_events",
-            Self::Stream(StreamTask::Publish(_)) => "publish",
-            Self::Stream(_) => "read_stream",
+            Self::Stream(_, StreamTask::Publish(_) | StreamTask::Late(_)) => "publish",
+            Self::Stream(..) => READ_STREAM,
             Self::Read(_) | Self::Excerpts(_) => "read",
             Self::KeptRejects(_) | Self::Rejects { .. } => "rejects",
         }
@@ -187,12 +195,12 @@ impl Task {
             | Self::Windows { plan, .. }
             | Self::Rejects { plan, .. } => Some((plan.spec.job, None)),
             Self::Join { state, .. } => Some((state.plan.spec.job, None)),
-            Self::MapEvents { .. }
-            | Self::ReadEvents { .. }
-            | Self::Stream(_)
-            | Self::Read(_)
-            | Self::Excerpts(_)
-            | Self::KeptRejects(_) => None,
+            Self::MapEvents { key: EntryKey { job, .. }, .. } | Self::Stream(job, _) => {
+                Some((*job, None))
+            }
+            Self::ReadEvents { .. } | Self::Read(_) | Self::Excerpts(_) | Self::KeptRejects(_) => {
+                None
+            }
         }
     }
 
@@ -200,10 +208,14 @@ impl Task {
     /// others grow with the uploaded data.
     #[must_use]
     pub fn is_short(&self) -> bool {
+        if let Self::Stream(_, StreamTask::Publish(making)) = self {
+            return making.parts.iter().map(|(_, part)| part.len()).sum::<usize>()
+                < LONG_ROUND_BYTES;
+        }
         let maps = matches!(self, Self::Map { .. } | Self::MapEvents { .. });
         maps || matches!(
             self,
-            Self::Stream(_) | Self::Read(_) | Self::Excerpts(_) | Self::KeptRejects(_)
+            Self::Stream(..) | Self::Read(_) | Self::Excerpts(_) | Self::KeptRejects(_)
         )
     }
 }
@@ -282,16 +294,16 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
         }
         Task::Join { state, rows } => join(state, &rows),
         Task::Windows { plan, slots, wanted, ids, entries, memory } => {
-            stream_task::windows(&plan, slots, (&wanted, &ids), &entries, records, memory)
+            slots::windows(&plan, slots, (&wanted, &ids), &entries, records, memory)
                 .map(TaskOutput::Outputs)
         }
         Task::ReadEvents { slots, entries, memory } => {
-            stream_task::events(slots, &entries, records, memory).map(TaskOutput::Outputs)
+            slots::events(slots, &entries, records, memory).map(TaskOutput::Outputs)
         }
-        Task::MapEvents { plan, slots, schemas, header, payload } => {
-            Ok(TaskOutput::Mapped(map_events(&plan, &schemas, slots, &header, &payload)))
-        }
-        Task::Stream(task) => stream_task::execute(task, records).map(TaskOutput::Stream),
+        Task::MapEvents { key, plan, slots, schemas, header, payload } => Ok(TaskOutput::Mapped(
+            map_events(&plan, &schemas, slots, &header, key.number, &payload),
+        )),
+        Task::Stream(_, task) => stream_task::execute(task, records).map(TaskOutput::Stream),
         Task::Read(wanted) => read_whole(&wanted, records).map(TaskOutput::Entries),
         Task::Excerpts(wanted) => excerpt::read(&wanted, records).map(TaskOutput::Entries),
         Task::KeptRejects(chunks) => kept_rejects(&chunks, records),

@@ -1,25 +1,49 @@
 //! An admin's requests about tokens and revocations. The router calls it.
 
+use bytes::Bytes;
 use cortado_protocol::access::{Access, AccessRequest, Token};
 use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::frame;
+use cortado_protocol::limits::NAME_BYTES;
+use cortado_protocol::rights::Role;
 
 /// What a request has led to.
 pub(crate) enum Applied {
-    /// The client gets this answer at once.
-    Answer(Box<ClientResponse>),
+    /// The client gets this answer at once, with this tail.
+    Answer(Box<ClientResponse>, Bytes),
     /// The client waits until enough members have the list. If nothing has `changed`, it may have repeated
     /// a request whose answer it did not receive.
     Keep { changed: bool },
 }
 
-/// Applies a request to the list.
-pub(crate) fn apply(access: &mut Access, request: AccessRequest) -> Applied {
-    let refuse = |kind, message| Applied::Answer(Box::new(ClientResponse::error(kind, message)));
+/// Applies a request to the list. `protocol` is the version in force.
+pub(crate) fn apply(access: &mut Access, request: AccessRequest, protocol: u32) -> Applied {
+    let refuse = |kind, message| {
+        Applied::Answer(Box::new(ClientResponse::error(kind, message)), Bytes::new())
+    };
     let changed = match request {
         AccessRequest::List => {
             let secret = |token: &Token| Token { hash: [0; 32], ..token.clone() };
             let tokens = access.tokens().map(secret).collect();
-            return Applied::Answer(Box::new(ClientResponse::Access(tokens)));
+            return Applied::Answer(
+                Box::new(ClientResponse::Access(tokens)),
+                frame::to_postcard(access.scopes()),
+            );
+        }
+        AccessRequest::AddPublisher(..) if protocol < 23 => {
+            let message = "the role publisher needs protocol 23 on all nodes: see `cortado nodes`";
+            return refuse(ErrorKind::Unavailable, message.to_owned());
+        }
+        AccessRequest::AddPublisher(token, streams) if are_streams(&streams) => {
+            access.add_publisher(token, streams)
+        }
+        AccessRequest::AddPublisher(..)
+        | AccessRequest::Add(Token { role: Role::Publisher, .. }) => {
+            let most = Access::STREAMS;
+            let message = format!(
+                "a publisher's token names 1 to {most} streams of up to {NAME_BYTES} bytes"
+            );
+            return refuse(ErrorKind::BadInput, message);
         }
         AccessRequest::Add(token) => access.add(token),
         AccessRequest::RevokeToken(id) if !access.knows(id) => {
@@ -32,4 +56,9 @@ pub(crate) fn apply(access: &mut Access, request: AccessRequest) -> Applied {
         Ok(changed) => Applied::Keep { changed },
         Err(full) => refuse(ErrorKind::BadInput, full.to_string()),
     }
+}
+
+fn are_streams(names: &[String]) -> bool {
+    let is_name = |name: &String| (1..=NAME_BYTES).contains(&name.len());
+    (1..=Access::STREAMS).contains(&names.len()) && names.iter().all(is_name)
 }

@@ -53,6 +53,7 @@ fn config() -> Config {
         program: String::new(),
         protocols: Protocols::ALL,
         job_ttl: Duration::from_secs(86_400),
+        streams: cortado_core::StreamLimits::default(),
         planted: None,
     }
 }

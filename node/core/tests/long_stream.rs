@@ -90,6 +90,7 @@ impl Node {
             program: String::new(),
             protocols: Protocols::ALL,
             job_ttl: Duration::from_secs(86_400),
+            streams: cortado_core::StreamLimits::default(),
             planted: None,
         };
         let (caller, job) = (Arc::new(Caller::new("me", Role::Admin)), JobId::v7(START_MS, 1));

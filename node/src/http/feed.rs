@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
-use cortado_protocol::stream::{Cursor, Place, Row, StreamRequest, StreamResponse};
+use cortado_protocol::stream::{Cursor, Place, Row, RowPages, StreamRequest, StreamResponse};
 use cortado_protocol::{JobId, frame};
 use cortado_report::{Line, News, has_lists, strip_lists, text_of};
 use serde_json::{Map, Value};
@@ -78,16 +78,23 @@ pub(super) async fn rows(
     inside: &Inside,
     job: JobId,
     output: &str,
-    after: Cursor,
+    mut after: Cursor,
 ) -> Result<Answered, ClientError> {
-    let request = StreamRequest::Rows { output: output.to_owned(), after };
     let wrong = |message: &str| ClientError::new(ErrorKind::Unavailable, message);
-    match inside.ask(ClientRequest::Stream(job, request)).await? {
-        (ClientResponse::Stream(StreamResponse::Rows { ended, cursor, .. }), tail) => {
-            let rows = frame::from_postcard(&tail).map_err(|_| wrong("rows can't be read"))?;
-            Ok(Answered { rows, cursor, ended })
+    let mut pages = RowPages::default();
+    loop {
+        let request = StreamRequest::Rows { output: output.to_owned(), after };
+        let (ClientResponse::Stream(StreamResponse::Rows { ended, cursor, .. }), tail) =
+            inside.ask(ClientRequest::Stream(job, request)).await?
+        else {
+            return Err(wrong("the node answered something else"));
+        };
+        let rows = frame::from_postcard(&tail).map_err(|_| wrong("rows can't be read"))?;
+        pages.add(rows, &cursor);
+        if pages.is_whole() {
+            return Ok(Answered { rows: pages.take(), cursor, ended });
         }
-        _ => Err(wrong("the node answered something else")),
+        after = cursor;
     }
 }
 

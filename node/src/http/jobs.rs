@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use cortado_protocol::JobId;
+use cortado_protocol::Rules;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobStatus, ListedJob, Manifest, ResultFile};
 use cortado_protocol::limits::{CHUNK_BYTES, JOBS_PER_ANSWER};
@@ -70,9 +71,9 @@ async fn status(site: &Site, job: JobId) -> Result<JobStatus, Refused> {
     }
 }
 
-pub(super) async fn spec(site: &Site, job: JobId) -> Result<JobSpec, Refused> {
+pub(super) async fn spec(site: &Site, job: JobId) -> Result<(JobSpec, Rules), Refused> {
     match site.ask(ClientRequest::Spec(job)).await? {
-        (ClientResponse::Spec(spec), _) => Ok(spec),
+        (ClientResponse::Spec(spec), tail) => Ok((spec, Rules::of_tail(&tail))),
         (other, _) => Err(Refused::unexpected(&other)),
     }
 }
@@ -149,7 +150,7 @@ pub(super) async fn rejects(
     let job = job_id(&id)?;
     look(&site, &caller, job).await?;
     let mut all = Vec::new();
-    for (table, files) in (0u16..).zip(&spec(&site, job).await?.tables) {
+    for (table, files) in (0u16..).zip(&spec(&site, job).await?.0.tables) {
         match site.ask(ClientRequest::Rejects { job, table }).await? {
             (ClientResponse::Rejects(rejects), _) => {
                 all.extend(rejects.into_iter().map(|reject| Rejected::of(&files.name, reject)));

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue};
 use axum::response::Response;
@@ -11,6 +12,7 @@ use cortado_log::SYNC_CLASSES;
 use cortado_membership::MemberState;
 use cortado_protocol::PROTOCOL_VERSION;
 use cortado_protocol::client::MemberState as Shown;
+use cortado_protocol::rights::Caller;
 use prometheus_client::encoding::prometheus_text;
 use tokio::sync::oneshot;
 
@@ -34,14 +36,16 @@ const PATIENCE: Duration = Duration::from_secs(1);
 ))]
 pub(super) async fn metrics(
     State(site): State<Arc<Site>>,
+    Extension(caller): Extension<Caller>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
     let of = Arc::clone(&site);
-    let ask = async move { Ok(Answer::new(TEXT, text(&of).await.into())) };
-    site.answer("metrics", &headers, ask).await
+    let question = site.question("metrics", &caller);
+    let ask = async move { Ok(Answer::new(TEXT, text(&of, &caller).await.into())) };
+    site.answer(&question, &headers, ask).await
 }
 
-async fn text(site: &Site) -> String {
+async fn text(site: &Site, caller: &Caller) -> String {
     let mut sheet = Sheet::default();
     node(site, &mut sheet);
     if let Some(started) = site.parts() {
@@ -59,7 +63,7 @@ async fn text(site: &Site) -> String {
         );
         if let Some(snapshot) = snapshot {
             figures(&snapshot, &mut sheet);
-            for of in &snapshot.figures.streams {
+            for of in snapshot.figures.streams.iter().filter(|of| caller.sees(&of.owner)) {
                 stream(of, &mut sheet);
             }
         }

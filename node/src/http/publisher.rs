@@ -194,9 +194,9 @@ impl Publisher {
             let place = Place { edge: sent.edge, batch: sent.number, position };
             position += lines as u32;
             let (plan, schemas) = (Arc::clone(&self.plan), Arc::clone(&sent.schemas));
-            let header = sent.header.clone();
+            let sent_at_ms = sent.header.sent_at_ms;
             // Repeats the mapper's check, which depends on nothing else.
-            let look = move || dead_letters(&plan, &schemas, &header, &payload);
+            let look = move || dead_letters(&plan, &schemas, sent_at_ms, &payload);
             let publisher = sent.header.publisher.clone();
             tokio::spawn(async move {
                 let dead = tokio::task::spawn_blocking(look).await;
@@ -350,10 +350,16 @@ async fn schemas(
     plan: &StreamPlan,
 ) -> Result<(u32, Arc<SchemaSet>), Refused> {
     match inside.ask(ClientRequest::Stream(job, StreamRequest::Schemas)).await? {
-        (ClientResponse::Stream(StreamResponse::Schemas { set, files }), _) => {
+        (ClientResponse::Stream(StreamResponse::Schemas { set, files }), tail) => {
             let wrong =
                 |_| Refused::new(StatusCode::BAD_GATEWAY, "this node can't read the schemas");
-            Ok((set, Arc::new(SchemaSet::compile(plan, &files).map_err(wrong)?)))
+            Ok((
+                set,
+                Arc::new(
+                    SchemaSet::compile(plan, &files, cortado_protocol::Rules::of_tail(&tail))
+                        .map_err(wrong)?,
+                ),
+            ))
         }
         (other, _) => Err(Refused::unexpected(&other)),
     }

@@ -200,6 +200,7 @@ impl Site {
     pub(super) fn question(&self, question: &str, caller: &Caller) -> String {
         match caller.role {
             Role::Client => format!("{question} of {}", caller.name),
+            Role::Publisher => format!("{question} of a publisher"),
             Role::Reader | Role::Admin => question.to_owned(),
         }
     }

@@ -1,14 +1,14 @@
 //! The figures of streams in `/metrics`. Each node reports the streams that it coordinates.
 
 use cortado_core::{DURATION_CLASSES_MS, Durations, StreamFigures};
-use cortado_protocol::stream::PublisherStatus;
+use cortado_protocol::stream::{PublisherStatus, StallCause};
 
 use super::figures::Sheet;
 use crate::clock::unix_ms;
 
 /// Figures of a stream that this node coordinates.
 pub(super) fn stream(figures: &StreamFigures, sheet: &mut Sheet) {
-    let StreamFigures { name, status, dead, parts, closing, overdue } = figures;
+    let StreamFigures { name, status, dead, parts, closing, overdue, owner: _ } = figures;
     let with =
         |label: &'static str, value: &str| [("stream", name.clone()), (label, value.to_owned())];
     let events = &status.events;
@@ -49,6 +49,12 @@ pub(super) fn stream(figures: &StreamFigures, sheet: &mut Sheet) {
     sheet.histogram("stream_window_close_seconds", help, &stream, (&bounds, classes, *sum));
     let help = "How long a window has waited that could be closed, the longest time";
     sheet.set("stream_window_overdue_seconds", help, &stream, overdue.as_secs_f64());
+    for cause in StallCause::ALL {
+        let stall = status.stall.as_ref().filter(|stall| stall.cause == cause);
+        let seconds = stall.map_or(0.0, |stall| stall.for_ms as f64 / 1e3);
+        let help = "How long a stream has had work to do without doing it, by cause";
+        sheet.set("stream_stalled_seconds", help, &with("cause", cause.name()), seconds);
+    }
     let publishers = &status.publishers;
     let of = |is: fn(&&PublisherStatus) -> bool| publishers.iter().filter(is).count() as u64;
     for (state, count) in [

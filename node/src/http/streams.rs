@@ -47,9 +47,9 @@ pub(super) async fn find(
 pub(super) async fn plan(site: &Arc<Site>, job: JobId) -> Result<Arc<StreamPlan>, Refused> {
     let of = Arc::clone(site);
     let ask = async move {
-        let spec = jobs::spec(&of, job).await?;
+        let (spec, rules) = jobs::spec(&of, job).await?;
         let wrong = |_| Refused::new(StatusCode::BAD_GATEWAY, "this node can't read the plan");
-        Ok(Arc::new(StreamPlan::parse(&spec.plan_toml).map_err(wrong)?))
+        Ok(Arc::new(StreamPlan::parse_under(&spec.plan_toml, rules).map_err(wrong)?))
     };
     site.cache.plans.get(&job.to_string(), cache::FOREVER, ask).await
 }
@@ -57,7 +57,9 @@ pub(super) async fn plan(site: &Arc<Site>, job: JobId) -> Result<Arc<StreamPlan>
 /// The status of a stream, from its coordinator.
 pub(super) async fn status_of(site: &Site, job: JobId) -> Result<StreamStatus, Refused> {
     match site.ask(ClientRequest::Stream(job, StreamRequest::Status)).await? {
-        (ClientResponse::Stream(StreamResponse::Status(status)), _) => Ok(*status),
+        (ClientResponse::Stream(StreamResponse::Status(status)), tail) => {
+            Ok(status.with_tail(&tail))
+        }
         (other, _) => Err(Refused::unexpected(&other)),
     }
 }

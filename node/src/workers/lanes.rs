@@ -139,7 +139,7 @@ fn bytes_read(task: &Task) -> u64 {
         Task::Join { rows, .. } => rows.iter().map(|(.., rows)| rows.len() as u64).sum(),
         Task::Map { .. }
         | Task::MapEvents { .. }
-        | Task::Stream(_)
+        | Task::Stream(..)
         | Task::Read(_)
         | Task::Excerpts(_)
         | Task::KeptRejects(_) => 0,
@@ -174,7 +174,7 @@ mod tests {
         };
         let key = EntryKey { job: spec.job, edge: Edge::JOB, number: 0 };
         Task::Fold {
-            plan: Arc::new(BoundPlan::new(spec).unwrap()),
+            plan: Arc::new(BoundPlan::new(spec, cortado_protocol::Rules::NEWEST).unwrap()),
             slots: SlotSet::first(1),
             entries: vec![(
                 key,

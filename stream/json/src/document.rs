@@ -245,6 +245,12 @@ impl<'a> Node<'a> {
         }
     }
 
+    /// Whether it is `null`.
+    #[must_use]
+    pub fn is_null(self) -> bool {
+        matches!(self.item, Item::Null)
+    }
+
     /// Whether it is an object.
     #[must_use]
     pub fn is_object(self) -> bool {

@@ -7,4 +7,4 @@ mod document;
 mod schema;
 
 pub use document::{Document, Node, Plain};
-pub use schema::{Invalid, REASON_CHARS, Schema};
+pub use schema::{Invalid, REASON_CHARS, Schema, SchemaFiles};

@@ -1,6 +1,9 @@
 //! Validation of documents.
 
-use jsonschema::{Draft, Validator};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use jsonschema::{Draft, Retrieve, Uri, ValidationOptions, Validator};
 use serde_json::Value;
 
 use crate::document::{Documents, Node};
@@ -21,20 +24,80 @@ pub struct Invalid {
     pub path: String,
 }
 
+type Options<'i> = ValidationOptions<'i, Arc<dyn Retrieve>, Documents>;
+
+/// The address of a schema without an `$id`. The other files are in its folder.
+const BASE: &str = "json-schema:///schemas/this";
+
+/// The files that schemas may refer to.
+#[derive(Clone, Debug)]
+pub struct SchemaFiles(Arc<BTreeMap<String, Value>>);
+
+impl SchemaFiles {
+    /// The files with these names and texts.
+    pub fn new<'f>(files: impl Iterator<Item = (&'f str, &'f str)>) -> Self {
+        let parsed = files.filter_map(|(name, text)| Some((name.to_owned(), parse(text).ok()?)));
+        Self(Arc::new(parsed.collect()))
+    }
+
+    /// The file with this `$id`, or with this name in the folder of any file of the set.
+    fn find(&self, address: &str) -> Option<&Value> {
+        fn id_of(schema: &Value) -> Option<&str> {
+            let id = schema.get("$id").or_else(|| schema.get("id"))?.as_str()?;
+            Some(id.trim_end_matches('#'))
+        }
+        let by_name = || {
+            let (folder, name) = address.rsplit_once('/')?;
+            let mut ids = self.0.values().filter_map(id_of).chain([BASE]);
+            let is_ours = ids.any(|id| id.rsplit_once('/').is_some_and(|(of, _)| of == folder));
+            self.0.get(name).filter(|_| is_ours)
+        };
+        self.0.values().find(|schema| id_of(schema) == Some(address)).or_else(by_name)
+    }
+}
+
+impl Retrieve for SchemaFiles {
+    fn retrieve(
+        &self,
+        uri: &Uri<String>,
+    ) -> Result<Value, Box<dyn std::error::Error + Send + Sync>> {
+        let found = self.find(uri.as_str()).cloned();
+        found.ok_or_else(|| "it is no file of this set, and nothing is fetched".into())
+    }
+}
+
+fn parse(text: &str) -> Result<Value, String> {
+    serde_json::from_str(text).map_err(|problem| format!("not JSON: {problem}"))
+}
+
 impl Schema {
-    /// Compiles a schema of draft 2020-12. Formats are asserted; nothing is fetched from anywhere.
+    /// Compiles a schema by itself, as draft 2020-12 whatever it names. Formats are asserted; nothing is fetched
+    /// from anywhere.
     ///
     /// # Errors
     /// If the text is no JSON or no such schema: what is wrong with it.
     pub fn compile(text: &str) -> Result<Self, String> {
-        let schema: Value =
-            serde_json::from_str(text).map_err(|problem| format!("not JSON: {problem}"))?;
-        jsonschema::options_for::<Documents>()
-            .with_draft(Draft::Draft202012)
-            .should_validate_formats(true)
-            .build(&schema)
-            .map(Self)
-            .map_err(|problem| format!("not a JSON Schema: {problem}"))
+        Self::build(jsonschema::options_for().with_draft(Draft::Draft202012), &parse(text)?)
+    }
+
+    /// Compiles one of several files, in the draft that its `$schema` names, and as 2020-12 without one. It may
+    /// refer to the other files by their names or their `$id`.
+    ///
+    /// # Errors
+    /// Like [`Schema::compile`].
+    pub fn compile_among(text: &str, files: &SchemaFiles) -> Result<Self, String> {
+        let schema = parse(text)?;
+        let draft = match Draft::Draft202012.detect(&schema) {
+            Draft::Unknown => Draft::Draft202012,
+            draft => draft,
+        };
+        let options = jsonschema::options_for().with_retriever(files.clone());
+        Self::build(options.with_draft(draft).with_base_uri(BASE), &schema)
+    }
+
+    fn build(options: Options<'_>, schema: &Value) -> Result<Self, String> {
+        let built = options.should_validate_formats(true).build(schema);
+        built.map(Self).map_err(|problem| format!("not a JSON Schema: {problem}"))
     }
 
     /// Whether a value of a document is valid. This is faster than [`Schema::validate`], because it keeps no

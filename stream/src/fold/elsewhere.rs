@@ -18,17 +18,17 @@ use crate::plan::{WindowKey, start_of};
 pub(super) struct Elsewhere {
     /// Places where an event may precede those with an id, until that is known.
     open: BTreeMap<String, BTreeMap<usize, BTreeSet<Sighting>>>,
-    /// The event that comes first, by id and window.
-    first: BTreeMap<String, BTreeMap<usize, (i64, Place)>>,
+    /// The time, place and content of the event that comes first, by id and window.
+    first: BTreeMap<String, BTreeMap<usize, (i64, Place, u64)>>,
     /// For a window: later ones that may contain one of its ids, and the batches with the new
     /// events.
     touched: BTreeMap<(usize, WindowKey), Cut>,
 }
 
 impl Elsewhere {
-    /// The event in another window that comes before all events with an id in this one.
-    pub(super) fn first(&self, window: usize, id: &str) -> Option<Place> {
-        self.first.get(id)?.get(&window).map(|(_, place)| *place)
+    /// The place and content of the event in another window that comes before all events with an id in this one.
+    pub(super) fn first(&self, window: usize, id: &str) -> Option<(Place, u64)> {
+        self.first.get(id)?.get(&window).map(|(_, place, content)| (*place, *content))
     }
 
     /// Later windows that the new events of a window affect.
@@ -81,7 +81,7 @@ impl Elsewhere {
     ) {
         for fact in facts {
             let Some(of_id) = self.open.get(fact.id) else { continue };
-            let at = (fact.at_ms, Place { edge, batch, position: fact.position });
+            let at = (fact.at_ms, Place { edge, batch, position: fact.position }, fact.content);
             for (window, sightings) in of_id {
                 let Some((start, time)) = time_of(*window, fact.id) else { continue };
                 let mut asked = next_of(sightings).map(|of| (of.edge, of.batch));

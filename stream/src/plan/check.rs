@@ -1,11 +1,13 @@
 //! Checks of the parts of a plan.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::document::{AlertTable, RollupTable, WebhookTable, WindowTable};
-use super::parts::{
-    AlertRule, DEAD_PROCESSING, DEAD_VALIDATION, Metric, Piece, Rollup, Webhook, Window,
-};
+use cortado_protocol::Rules;
+
+use super::document::{AlertTable, RollupTable, WindowTable};
+use super::field::{Field, Reading};
+use super::parts::{AlertRule, DEAD_PROCESSING, DEAD_VALIDATION, Metric, Piece, Rollup, Window};
+use super::webhook::{Webhook, WebhookTable};
 
 /// Most windows of a plan.
 pub(super) const WINDOWS: usize = 16;
@@ -111,7 +113,7 @@ pub(super) fn check_horizon(
     Ok(horizon_ms)
 }
 
-pub(super) fn check_window(table: WindowTable) -> Result<Window, String> {
+pub(super) fn check_window(table: WindowTable, rules: Rules) -> Result<Window, String> {
     let WindowTable { output, every, group_by, stats, ids } = table;
     if group_by.is_empty() || group_by.len() > GROUP_BY {
         return Err(format!("'group_by' names 1 to {GROUP_BY} fields"));
@@ -121,47 +123,23 @@ pub(super) fn check_window(table: WindowTable) -> Result<Window, String> {
     if ROW_FIELDS.contains(&stats.as_str()) {
         return Err(format!("'stats' is '{stats}', which rows have already"));
     }
-    let group_by = group_by.iter().map(|path| path_of(path)).collect();
+    let group_by = counted_fields(&group_by, rules)?;
     Ok(Window { output, every_ms, group_by, stats, ids })
 }
 
-/// Longest URL of a webhook, in bytes.
-const URL_BYTES: usize = 2_048;
-/// Most attempts to deliver a row.
-const ATTEMPTS: u32 = 100;
-
 pub(super) fn check_webhook(
     table: WebhookTable,
-    outputs: &Outputs,
-    others: &[Webhook],
+    (outputs, others): (&Outputs, &[Webhook]),
+    rules: Rules,
 ) -> Result<Webhook, String> {
-    let WebhookTable { output, webhook: url, retry, first, longest, attempts } = table;
-    if !outputs.0.contains(&output) {
+    let output = &table.output;
+    if !outputs.0.contains(output) {
         return Err(format!("'output' is '{output}': expected the name of one of the outputs"));
     }
-    if others.iter().any(|of| of.output == output) {
+    if others.iter().any(|of| of.output == *output) {
         return Err(format!("the output '{output}' has a webhook already"));
     }
-    let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
-    let host = rest.map(|rest| rest.split('/').next().unwrap_or_default());
-    let plain = url.len() <= URL_BYTES && url.bytes().all(|byte| byte.is_ascii_graphic());
-    let host = host.filter(|host| plain && !host.is_empty() && !host.contains(['@', '?', '#']));
-    if host.is_none() {
-        return Err(format!(
-            "'webhook' is '{url}': expected http://HOST:PORT/PATH or https://…, without a user name, in up \
-             to {URL_BYTES} bytes"
-        ));
-    }
-    let first_ms = span_ms(first.as_deref().unwrap_or("1s"), 1)?;
-    let longest_ms = span_ms(longest.as_deref().unwrap_or("1m"), 1)?;
-    let attempts = attempts.unwrap_or(8);
-    if longest_ms < first_ms || !(1..=ATTEMPTS).contains(&attempts) {
-        return Err(format!(
-            "'longest' is at least as long as 'first', and 'attempts' is 1 to {ATTEMPTS}"
-        ));
-    }
-    let retry = retry.unwrap_or_default();
-    Ok(Webhook { output, url, attempts, retry, first_ms, longest_ms })
+    Webhook::new(table, rules)
 }
 
 /// Columns that the table of events in an audit file always has.
@@ -200,7 +178,11 @@ pub(super) fn check_columns(columns: &[String]) -> Result<(), String> {
     Ok(())
 }
 
-pub(super) fn check_alert(table: AlertTable, windows: &[Window]) -> Result<AlertRule, String> {
+pub(super) fn check_alert(
+    table: AlertTable,
+    windows: &[Window],
+    rules: Rules,
+) -> Result<AlertRule, String> {
     let AlertTable { output, window, history, least, probability } = table;
     let kind = windows.iter().position(|of| of.output == window).ok_or_else(|| {
         format!("'window' is '{window}': expected the output of one of the [[windows]]")
@@ -213,20 +195,17 @@ pub(super) fn check_alert(table: AlertTable, windows: &[Window]) -> Result<Alert
     if !(probability > 0.0 && probability <= 0.1) {
         return Err("'probability' is above 0, and at most 0.1".to_owned());
     }
-    let names: Vec<_> = windows[kind].group_by.iter().filter_map(|path| path.last()).collect();
-    let unusable = |at: usize| {
-        let name = names[at].as_str();
-        ROW_FIELDS.contains(&name)
-            || ALERT_FIELDS.contains(&name)
-            || names[..at].contains(&names[at])
-    };
-    if let Some(at) = (0..names.len()).find(|at| unusable(*at)) {
-        return Err(format!("the windows group by '{}', which rows have already", names[at]));
+    if let Some(field) = clashing(&windows[kind].group_by, &ALERT_FIELDS, rules) {
+        return Err(format!("the windows group by '{}', which rows have already", field.last()));
     }
     Ok(AlertRule { output, kind: kind as u16, history, least, probability })
 }
 
-pub(super) fn check_rollup(table: RollupTable, window_ms: i64) -> Result<Rollup, String> {
+pub(super) fn check_rollup(
+    table: RollupTable,
+    window_ms: i64,
+    rules: Rules,
+) -> Result<Rollup, String> {
     let RollupTable { output, every, per, by, metrics } = table;
     let every_ms = span_ms(&every, 1)?;
     if every_ms % window_ms != 0 {
@@ -235,29 +214,41 @@ pub(super) fn check_rollup(table: RollupTable, window_ms: i64) -> Result<Rollup,
     if per.is_empty() || per.len() > GROUP_BY {
         return Err(format!("'per' names 1 to {GROUP_BY} fields"));
     }
-    let names: Vec<_> =
-        per.iter().map(|path| path.rsplit('.').next().unwrap_or_default()).collect();
-    let unusable = |at: usize| ROW_FIELDS.contains(&names[at]) || names[..at].contains(&names[at]);
-    if let Some(at) = (0..names.len()).find(|at| unusable(*at)) {
-        return Err(format!("'per' has '{}', which rows have already", per[at]));
+    let per = counted_fields(&per, rules)?;
+    if let Some(field) = clashing(&per, &[], rules) {
+        return Err(format!("'per' has '{}', which rows have already", field.name()));
     }
     if let Some(part) = metrics.iter().find(|(_, metrics)| metrics.contains_key("count")) {
         return Err(format!("the metrics of '{}' have a count already", part.0));
     }
     let metric = |(name, text): (String, String)| {
         let rate = text.strip_prefix("rate(").and_then(|rest| rest.strip_suffix(')'));
-        Metric { name, path: path_of(rate.unwrap_or(&text)), is_rate: rate.is_some() }
+        let field = Field::under(rate.unwrap_or(&text), rules, Reading::Path)?;
+        Ok(Metric { name, field, is_rate: rate.is_some() })
     };
-    let metrics = metrics
-        .into_iter()
-        .map(|(part, metrics)| (part, metrics.into_iter().map(metric).collect()))
-        .collect();
-    let per = per.iter().map(|path| path_of(path)).collect();
-    Ok(Rollup { output, every_ms, per, by: path_of(&by), metrics })
+    let of_part = |(part, metrics): (String, BTreeMap<_, _>)| {
+        Ok((part, metrics.into_iter().map(metric).collect::<Result<_, String>>()?))
+    };
+    let metrics = metrics.into_iter().map(of_part).collect::<Result<_, String>>()?;
+    Ok(Rollup { output, every_ms, per, by: Field::under(&by, rules, Reading::Path)?, metrics })
 }
 
-fn path_of(path: &str) -> Vec<String> {
-    path.split('.').map(str::to_owned).collect()
+/// The fields by which a plan counts.
+fn counted_fields(names: &[String], rules: Rules) -> Result<Vec<Field>, String> {
+    names.iter().map(|name| Field::under(name, rules, Reading::Path)).collect()
+}
+
+/// The first field whose name a row has already. `more` are the names that only this kind of rows has.
+fn clashing<'f>(fields: &'f [Field], more: &[&str], rules: Rules) -> Option<&'f Field> {
+    let clashes = |(at, field): &(usize, &Field)| {
+        let name = field.last();
+        // Readers add the cursor to each row.
+        ROW_FIELDS.contains(&name)
+            || more.contains(&name)
+            || name == "cursor" && rules > Rules::V1
+            || fields[..*at].iter().any(|other| other.last() == name)
+    };
+    fields.iter().enumerate().find(clashes).map(|(_, field)| field)
 }
 
 /// Reads a span such as `5s`.
@@ -278,14 +269,14 @@ pub(super) fn span_ms(text: &str, least: i64) -> Result<i64, String> {
 }
 
 /// Reads a file's name with fields in braces.
-pub(super) fn pieces(text: &str) -> Result<Vec<Piece>, String> {
+pub(super) fn pieces(text: &str, rules: Rules) -> Result<Vec<Piece>, String> {
     let mut pieces = Vec::new();
     let mut rest = text;
     while let Some(open) = rest.find('{') {
         let close = rest[open..].find('}').map(|close| open + close);
         let close = close.ok_or_else(|| format!("'{text}' has a brace that is not closed"))?;
         pieces.push(Piece::Text(rest[..open].to_owned()));
-        pieces.push(Piece::Field(rest[open + 1..close].to_owned()));
+        pieces.push(Piece::Field(Field::under(&rest[open + 1..close], rules, Reading::Key)?));
         rest = &rest[close + 1..];
     }
     pieces.push(Piece::Text(rest.to_owned()));

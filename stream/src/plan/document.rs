@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
+use super::webhook::WebhookTable;
+
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Document {
@@ -22,17 +24,6 @@ pub(super) struct Document {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct WebhookTable {
-    pub(super) output: String,
-    pub(super) webhook: String,
-    pub(super) retry: Option<super::Retry>,
-    pub(super) first: Option<String>,
-    pub(super) longest: Option<String>,
-    pub(super) attempts: Option<u32>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
 pub(super) struct AlertTable {
     pub(super) output: String,
     pub(super) window: String,
@@ -44,8 +35,9 @@ pub(super) struct AlertTable {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct StreamTable {
-    pub(super) id: String,
-    pub(super) time: String,
+    pub(super) id: toml::Spanned<toml::Value>,
+    pub(super) time: toml::Spanned<toml::Value>,
+    pub(super) events_at: Option<String>,
     #[serde(default)]
     pub(super) lateness: Option<String>,
     pub(super) idle: Option<String>,
@@ -94,7 +86,7 @@ pub(super) struct WindowTable {
 }
 
 /// The fields of events in an audit file.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct AuditTable {
     #[serde(default)]

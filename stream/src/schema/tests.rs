@@ -51,7 +51,7 @@ fn validation_agrees_with_the_test_suite_of_json_schema() {
             let tests = group["tests"].as_array().unwrap();
             let file = SchemaFile { name: "s.json".to_owned(), text: text.clone() };
             let named = format!("{}: {}", path.display(), group["description"]);
-            let set = match SchemaSet::compile(&plan, &[file]) {
+            let set = match SchemaSet::compile(&plan, &[file], Rules::V1) {
                 Ok(set) => set,
                 Err(_) if text.contains(REMOTE) => {
                     remote += tests.len();

@@ -62,6 +62,7 @@ fn config(alone: bool) -> Config {
         program: String::new(),
         protocols: Protocols::ALL,
         job_ttl: Duration::from_secs(3600),
+        streams: cortado_core::StreamLimits::default(),
         planted: None,
     }
 }

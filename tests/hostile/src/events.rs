@@ -1,11 +1,11 @@
 //! Events that publishers send, schemas and plans of streams that users write, and what nodes make
 //! of them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use cortado_protocol::stream::{Cursor, Place, SchemaFile, StreamHeader};
-use cortado_protocol::{Coverage, META_SLOT, Slot};
+use cortado_protocol::{Coverage, META_SLOT, Rules, Slot};
 use cortado_stream::{
     Cut, EVENTS, EVENTS_SCHEMAS, IdIndex, IdSpan, Known, Made, OutputBatch, OutputRow, Recount,
     RowAt, SchemaSet, Span, StreamPlan, Summary, Wanted, WantedWindow, WindowCount, WindowFold,
@@ -28,7 +28,7 @@ fn header() -> StreamHeader {
 fn plan() -> (StreamPlan, SchemaSet) {
     let plan = StreamPlan::parse(EVENTS).unwrap();
     let file = |(name, text): (&str, &str)| SchemaFile { name: name.into(), text: text.into() };
-    let schemas = SchemaSet::compile(&plan, &EVENTS_SCHEMAS.map(file)).unwrap();
+    let schemas = SchemaSet::compile(&plan, &EVENTS_SCHEMAS.map(file), Rules::NEWEST).unwrap();
     (plan, schemas)
 }
 
@@ -42,7 +42,7 @@ pub fn check(bytes: &[u8]) {
             assert!(!error.message.is_empty());
         }
         let file = SchemaFile { name: "envelope.json".to_owned(), text: text.to_owned() };
-        let _ = SchemaSet::compile(&plan, &[file]);
+        let _ = SchemaSet::compile(&plan, &[file], Rules::NEWEST);
         if let Some(cursor) = Cursor::from_text(text) {
             assert_eq!(Cursor::from_text(&cursor.to_text()), Some(cursor));
         }
@@ -53,7 +53,7 @@ pub fn check(bytes: &[u8]) {
 }
 
 fn as_events(plan: &StreamPlan, schemas: &SchemaSet, bytes: &[u8]) {
-    let Ok(mapped) = map_events(plan, schemas, SLOTS, &header(), bytes) else { return };
+    let Ok(mapped) = map_events(plan, schemas, SLOTS, &header(), 0, bytes) else { return };
     let of = |slot| mapped.deltas.iter().find(|(other, _)| *other == slot).map(|(_, delta)| delta);
     let summary = Summary::decode(of(META_SLOT).unwrap()).unwrap();
     assert_eq!(u64::from(summary.received), u64::from(summary.valid) + summary.dead.count() as u64);
@@ -84,7 +84,7 @@ fn as_events(plan: &StreamPlan, schemas: &SchemaSet, bytes: &[u8]) {
     let cut: Cut = [(edge, 1)].into_iter().collect();
     let keys = wanted.windows.iter().flat_map(|window| plan.spans_of(window.key));
     let keys: BTreeSet<_> = keys.collect();
-    let span = |key| Span { key, others: BTreeMap::new(), before: Vec::new(), windows: 1 };
+    let span = |key| Span { key, windows: 1, ..Span::default() };
     let known = Known { spans: keys.into_iter().map(span).collect(), ..Known::default() };
     let made = publish(plan, &cut, &wanted, &parts, (&[], &known)).unwrap();
     let Made::Batch(batch) = made else { panic!("all windows are in the round") };
@@ -133,7 +133,7 @@ pub fn samples() -> Vec<Vec<u8>> {
     let (plan, schemas) = plan();
     let later = EVENT.replace("11:59:58", "12:01:58");
     let batch = format!("{later}\n{EVENT}\n{{\n{EVENT}\r\n");
-    let mapped = map_events(&plan, &schemas, 1, &header(), batch.as_bytes()).unwrap();
+    let mapped = map_events(&plan, &schemas, 1, &header(), 0, batch.as_bytes()).unwrap();
     let mut all = vec![batch.into_bytes(), EVENTS.as_bytes().to_vec()];
     all.extend(mapped.deltas.iter().map(|(_, delta)| delta.to_vec()));
     all.extend(EVENTS_SCHEMAS.iter().map(|(_, text)| text.as_bytes().to_vec()));

@@ -23,7 +23,8 @@ use cortado_protocol::job::{
     StageStatus, TableFiles, TableStatus, TableTotal,
 };
 use cortado_protocol::peer::{
-    Admission, EdgeCoverage, Fact, Hello, NotStored, PeerMessage, PlaceWish, RosterNews, Work,
+    Admission, EdgeCoverage, Fact, Hello, NotStored, PeerMessage, PlaceWish, RosterNews,
+    StreamAdmission, Work,
 };
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stream::{
@@ -366,9 +367,18 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::InForce(23)),
         (PeerMessage::Unknown, Bytes::from_static(&[0, 1, 99])),
         (
+            PeerMessage::JobIs { job, admission: Admission::RunningUnder(Rules::V2) },
+            to_postcard(&spec()),
+        ),
+        (
             PeerMessage::JobIs {
                 job,
-                admission: Admission::RunningUnder { job: Rules::V2, sets: vec![(3, Rules::V1)] },
+                admission: Admission::Stream(StreamAdmission {
+                    rules: Rules::V2,
+                    sets: vec![(3, Rules::V1)],
+                    publishers: vec![Edge::publisher("p", 1)],
+                    held: Some("full".to_owned()),
+                }),
             },
             to_postcard(&(spec(), vec![(3_u32, schemas())])),
         ),

@@ -123,6 +123,7 @@ impl World {
             program: String::new(),
             protocols: Protocols::ALL,
             job_ttl: dials.job_ttl.unwrap_or(Duration::from_secs(86_400)),
+            streams: cortado_core::StreamLimits::default(),
             planted: dials.planted,
         };
         let job = |client: usize| JobId::v7(START_MS, client as u32);
@@ -463,7 +464,7 @@ impl World {
             }
             Effect::Deliver { ticket, job, key, body, .. } => {
                 // The webhook may accept a row although the node does not receive the answer.
-                let result = self.webhook.take(&mut self.rng, &key, &body);
+                let result = self.webhook.take(&mut self.rng, &key, &body).map_err(Into::into);
                 let delay = self.delay(100, 200_000);
                 self.plan(delay, Event::Delivered { node, boot, ticket, job, result });
             }

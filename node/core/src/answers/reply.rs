@@ -2,9 +2,10 @@
 
 use bytes::Bytes;
 use cortado_protocol::client::{ClientResponse, ErrorKind};
-use cortado_protocol::job::JobEntry;
+use cortado_protocol::job::{JobEntry, JobSpec};
+use cortado_protocol::limits::BATCH_BYTES;
 use cortado_protocol::stream::{StreamResponse, StreamStatus};
-use cortado_protocol::{META_SLOT, frame};
+use cortado_protocol::{META_SLOT, Rules, frame};
 use cortado_stream::DeadLetter;
 
 use crate::job::job_entry;
@@ -30,17 +31,32 @@ pub(crate) fn on_chunk(out: &mut Outbox, origin: Origin, output: TaskOutput) {
     }
 }
 
+/// Sends a specification with its rules. Unless it `is_whole`, the plan of a stream lacks its secrets.
+pub(super) fn answer_spec(
+    out: &mut Outbox,
+    origin: Origin,
+    (mut spec, rules): (JobSpec, Rules),
+    is_whole: bool,
+) {
+    if spec.tables.is_empty() && !is_whole {
+        spec.plan_toml = cortado_stream::without_secrets(&spec.plan_toml);
+    }
+    out.answer(origin, ClientResponse::Spec(spec), rules.tail());
+}
+
 /// Sends a specification that was read.
-pub(crate) fn on_spec(out: &mut Outbox, origin: Origin, output: TaskOutput) {
-    let response = match output {
+pub(crate) fn on_spec(out: &mut Outbox, origin: Origin, is_whole: bool, output: TaskOutput) {
+    match output {
         TaskOutput::Entries(entries) => match entries.first().and_then(job_entry) {
-            Some(JobEntry::Spec(spec) | JobEntry::SpecUnder(_, spec)) => ClientResponse::Spec(spec),
-            _ => damaged(),
+            Some(JobEntry::Spec(spec)) => answer_spec(out, origin, (spec, Rules::V1), is_whole),
+            Some(JobEntry::SpecUnder(rules, spec)) => {
+                answer_spec(out, origin, (spec, rules), is_whole)
+            }
+            _ => answer(out, origin, damaged()),
         },
-        TaskOutput::Unreadable(_) => damaged(),
-        other => return tracing::error!(?other, "reading a specification gave something else"),
-    };
-    answer(out, origin, response);
+        TaskOutput::Unreadable(_) => answer(out, origin, damaged()),
+        other => tracing::error!(?other, "reading a specification gave something else"),
+    }
 }
 
 /// Sends the rejected rows that were collected.
@@ -89,6 +105,13 @@ pub(crate) fn on_rows(out: &mut Outbox, origin: Origin, output: TaskOutput) {
             let DeadLetter { reason, path, raw, .. } = letter;
             let response = ClientResponse::Stream(StreamResponse::Dead { reason, path });
             out.answer(origin, response, raw);
+        }
+        TaskOutput::Stream(StreamOutput::Row(_, Some(row))) if row.json.len() > BATCH_BYTES => {
+            let message = format!(
+                "the row is too long for this: `cortado events tail {}` prints it",
+                row.output
+            );
+            answer(out, origin, ClientResponse::error(ErrorKind::BadInput, message));
         }
         // A row that was not delivered. Its dead letter contains the reason.
         TaskOutput::Stream(StreamOutput::Row(_, Some(row))) => {

@@ -12,7 +12,7 @@ use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{Edge, JobId, Rules, SlotSet};
 
 use super::catch_up::{finds_all, not_found};
-use super::reply::answer;
+use super::reply::{answer, answer_spec};
 use super::status::{self, coverage};
 use super::{Answers, Next};
 use crate::config::PlantedBug;
@@ -114,13 +114,14 @@ impl Answers {
         }
         match asked.request {
             ClientRequest::Spec(_) => {
+                let is_whole = asked.caller.may_with(Right::Change, brief.owner()).is_ok();
                 if let Some(plan) = &log.plan {
-                    answer(out, origin, ClientResponse::Spec(plan.spec.clone()));
+                    answer_spec(out, origin, (plan.spec.clone(), brief.rules), is_whole);
                     return Next::Nothing;
                 }
                 let read = facts
                     .located_at(job, Edge::JOB, JobEntry::SPEC)
-                    .map(|record| (Task::Read(vec![record]), Purpose::Spec(origin)));
+                    .map(|record| (Task::Read(vec![record]), Purpose::Spec { origin, is_whole }));
                 let missing = "no live node has the job's specification";
                 let asked = (asked, searched);
                 return self.read_or_search(facts, out, (origin, job), asked, read, missing);
@@ -349,11 +350,30 @@ fn submitted(
     }
     facts.admits(rules)?;
     let spec = JobSpec { owner: caller.name.clone(), ..spec };
-    let bound = BoundPlan::new(spec.clone())?;
+    let bound = BoundPlan::new(spec.clone(), rules)?;
+    check_webhooks(facts, &bound)?;
     match room_for_a_job(facts, &caller.name, bound.bytes) {
         Ok(()) => Ok(JobEntry::spec(rules, spec)),
         Err(message) => refuse(ErrorKind::BadInput, message),
     }
+}
+
+/// Refuses a stream whose webhooks this node would not send to.
+fn check_webhooks(
+    facts: &Facts,
+    BoundPlan { spec, stream, .. }: &BoundPlan,
+) -> Result<(), ClientError> {
+    let is_admins = Caller::is_admins_stream(&spec.owner, &spec.plan_name);
+    for webhook in stream.iter().flat_map(|plan| plan.webhooks()) {
+        let (host, port) = webhook.host_and_port();
+        facts.config.streams.webhooks.check_unresolved(host, port, is_admins).map_err(|why| {
+            ClientError::new(
+                ErrorKind::Forbidden,
+                format!("the webhook of '{}': {why}", webhook.output),
+            )
+        })?;
+    }
+    Ok(())
 }
 
 /// Checks whether there is room for one more job of an owner. The jobs of one owner may take at most

@@ -128,12 +128,23 @@ impl Coordination {
     }
 }
 
-/// What a mapper needs of a job that takes batches, in the oldest form that can name its rules.
+/// Most bytes of schema sets for a mapper that does not say which ones it needs.
+const SETS_BYTES: usize = 8 << 20;
+
+/// What a mapper needs of a job that takes batches, in the oldest form that can name its rules. The mapper of a
+/// stream gets this only if it speaks protocol 22, and then all schema sets have rules 1.
 fn running(plan: &BoundPlan, sets: &StoredSets) -> (Admission, Bytes) {
-    let files: Vec<_> = sets.iter().map(|(number, set)| (number, &set.files)).collect();
+    let mut bytes = 0;
+    let newest = sets.iter().rev().take_while(|(_, set)| {
+        bytes += set.bytes();
+        bytes <= SETS_BYTES
+    });
+    let of_rules_1 = newest.filter(|(_, set)| set.rules == Rules::V1);
+    let mut files: Vec<_> = of_rules_1.map(|(number, set)| (number, &set.files)).collect();
+    files.reverse();
     let tail = frame::to_postcard(&(&plan.spec, files));
-    let job = plan.plan.rules();
-    let sets: Vec<_> = sets.iter().map(|(number, set)| (*number, set.rules)).collect();
-    let is_first = job == Rules::V1 && sets.iter().all(|(_, rules)| *rules == Rules::V1);
-    (if is_first { Admission::Running } else { Admission::RunningUnder { job, sets } }, tail)
+    match plan.plan.rules() {
+        Rules::V1 => (Admission::Running, tail),
+        rules => (Admission::RunningUnder(rules), tail),
+    }
 }

@@ -1,6 +1,5 @@
 //! Tokens and revocations: an admin changes the list at any node, and all nodes have it.
 
-use bytes::Bytes;
 use cortado_protocol::access::{Access, AccessRequest};
 use cortado_protocol::peer::Fact;
 
@@ -18,8 +17,9 @@ impl Core {
 
     /// An admin sends a request.
     pub(super) fn on_access_request(&mut self, ticket: u64, request: AccessRequest) {
-        match tokens::apply(&mut self.facts.access, request) {
-            Applied::Answer(response) => self.out.reply(ticket, *response, Bytes::new()),
+        let protocol = self.facts.protocol();
+        match tokens::apply(&mut self.facts.access, request, protocol) {
+            Applied::Answer(response, tail) => self.out.reply(ticket, *response, tail),
             Applied::Keep { changed } => {
                 if changed {
                     self.access_changed();

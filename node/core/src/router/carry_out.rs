@@ -39,7 +39,12 @@ impl Core {
         if !is_linked && !self.facts.members.is_reachable(to) {
             return;
         }
-        let beyond = Beyond::of(&message);
+        let beyond = match message {
+            PeerMessage::Output { job, .. } if self.facts.is_running_stream(job) => {
+                Beyond::WaitAlways
+            }
+            _ => Beyond::of(&message),
+        };
         match self.links.push(to, message, &tail, beyond) {
             Pushed::Write(frame) => self.effects.push(Effect::Send(to, frame)),
             Pushed::Waits => {}

@@ -111,9 +111,9 @@ impl Core {
             Then::Agree { job, by, number } => self.agreement_saved(job, by, number),
             Then::Forget(job) => self.tombstone_saved(job),
             Then::DropRecords(job) => self.drop_records(job),
-            Then::SayRetiring { job, to } => {
+            Then::SayRetiring { job, to, granted_ms } => {
                 let replicating = self.replicator.of_job(job);
-                self.notices(to, job).retiring(&replicating);
+                self.notices(to, job).retiring(&replicating, granted_ms);
             }
             Then::SayFrozen { job, to, question } => {
                 self.notices(to, job).frozen(question.edge, question.from, question.round);

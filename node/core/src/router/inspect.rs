@@ -103,7 +103,7 @@ impl Core {
 
     /// The memory that jobs take here, by part of [`crate::Budget`]: in use, and the limit. Only the folds
     /// themselves know what they take.
-    fn memory(&self) -> [(&'static str, usize, usize); 5] {
+    fn memory(&self) -> [(&'static str, usize, usize); 6] {
         let limits = self.facts.config.memory;
         let plans = self.facts.jobs.iter().map(|(_, log)| log.bytes()).sum();
         let outputs = self.coordination.all_output_bytes();
@@ -112,6 +112,7 @@ impl Core {
         [
             ("plans", plans, limits.jobs),
             ("outputs", outputs, limits.outputs),
+            ("streams", self.streams.bytes(), limits.streams),
             ("index", index, limits.index),
             appends,
             link,

@@ -22,7 +22,14 @@ impl Core {
     }
 
     /// A mapper asks whether a job takes batches.
-    pub(super) fn on_job_wanted(&mut self, from: NodeId, job: JobId, client: u64) {
+    pub(super) fn on_job_wanted(&mut self, from: NodeId, job: JobId, client: u64, tail: &[u8]) {
+        let needs = cortado_protocol::frame::from_postcard(tail).ok();
+        let needs = needs.filter(|_| self.facts.config.protocols.newest >= 23);
+        if needs.is_some_and(|needs| {
+            self.streams.admit(&self.facts, &mut self.out, (from, job), &needs)
+        }) {
+            return;
+        }
         let next = self.coordination.on_job_wanted(&self.facts, &mut self.out, from, job, client);
         self.lead_coordination(next);
     }

@@ -2,8 +2,8 @@
 //! all.
 
 use bytes::Bytes;
-use cortado_protocol::NodeId;
 use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::{NodeId, frame};
 
 use super::Core;
 use crate::handoff::{self, Have};
@@ -46,7 +46,7 @@ impl Core {
             PeerMessage::Answer { id, response } => {
                 self.forwarding.on_answer(&self.facts, &mut self.out, from, (id, *response, tail));
             }
-            PeerMessage::JobWanted { job, client } => self.on_job_wanted(from, job, client),
+            PeerMessage::JobWanted { job, client } => self.on_job_wanted(from, job, client, &tail),
             PeerMessage::JobIs { job, admission } => {
                 self.mapper.on_job_is(&self.facts, &mut self.out, job, admission, &tail);
             }
@@ -90,15 +90,16 @@ impl Core {
                 self.on_retire(from, job, (before_ms, generation));
             }
             PeerMessage::Retiring { job, before_ms, generation, outputs, publishers } => {
-                let promised = Promised { before_ms, generation, outputs, publishers };
+                let granted_ms = frame::from_postcard(&tail).ok();
+                let promised = Promised { before_ms, generation, outputs, publishers, granted_ms };
                 self.on_retiring(from, job, &promised);
             }
             PeerMessage::Retired { job, floors } => self.on_retired(from, job, floors),
             PeerMessage::Freeze { job, edge, from: first, round } => {
-                self.on_freeze(from, job, Question { edge, from: first, round });
+                self.on_freeze(from, job, Question { edge, from: first, round }, &tail);
             }
             PeerMessage::Frozen { job, edge: _, round, held } => {
-                self.on_frozen(from, job, (round, held));
+                self.on_frozen(from, job, (round, held), &tail);
             }
 
             // Members, and what all of them write down.

@@ -3,7 +3,7 @@
 
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::Floors;
-use cortado_protocol::{JobId, NodeId};
+use cortado_protocol::{JobId, NodeId, frame};
 
 use super::Core;
 use crate::effect::StateFile;
@@ -23,13 +23,16 @@ impl Core {
         if self.notices(from, job).forgotten() {
             return;
         }
+        let granted_ms =
+            Some(before_ms).filter(|_| self.facts.retention.promised(job) < Some(before_ms));
         self.facts.retention.promise(job, before_ms, generation);
-        self.saving.save(StateFile::Retention, Some(Then::SayRetiring { job, to: from }));
+        self.saving
+            .save(StateFile::Retention, Some(Then::SayRetiring { job, to: from, granted_ms }));
     }
 
     /// A coordinator wants to seal a publisher. This node takes no new batch of it from now on, and answers
     /// once its promise is on disk.
-    pub(super) fn on_freeze(&mut self, from: NodeId, job: JobId, question: Question) {
+    pub(super) fn on_freeze(&mut self, from: NodeId, job: JobId, question: Question, tail: &[u8]) {
         if self.notices(from, job).forgotten() || !question.edge.is_publisher() {
             return;
         }
@@ -37,6 +40,9 @@ impl Core {
             return self.notices(from, job).retired();
         }
         self.facts.retention.freeze(job, question.edge);
+        if let Ok(proposal) = frame::from_postcard(tail) {
+            self.facts.retention.consider(job, question.edge, proposal);
+        }
         let then = Then::SayFrozen { job, to: from, question };
         self.saving.save(StateFile::Retention, Some(then));
     }
@@ -47,8 +53,9 @@ impl Core {
         from: NodeId,
         job: JobId,
         (round, held): (u64, Vec<EdgeCoverage>),
+        tail: &[u8],
     ) {
-        self.streams.on_frozen(from, job, (round, held));
+        self.streams.on_frozen(from, job, (round, held), frame::from_postcard(tail).ok());
         self.drive_stream(job);
     }
 

@@ -4,7 +4,7 @@ use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{Coverage, Edge, JobId, SlotSet};
 
 use super::Core;
-use crate::answers::answer;
+use crate::effect::NotTaken;
 use crate::purpose::Origin;
 use crate::replicate::Asker;
 use crate::slot_tasks::{Kind, Wanted};
@@ -32,7 +32,7 @@ impl Core {
         request: StreamRequest,
     ) {
         match self.streams.on_request(&self.facts, &mut self.out, (origin, job), request) {
-            Answer::Now(response) => answer(&mut self.out, origin, *response),
+            Answer::Now(response, tail) => self.out.answer(origin, *response, tail),
             Answer::Later => {}
             Answer::Record(entry) => {
                 let next = self.answers.record(origin, job, *entry);
@@ -54,7 +54,7 @@ impl Core {
     }
 
     /// An attempt to deliver a row to a webhook has ended.
-    pub(super) fn on_delivered(&mut self, of: (JobId, u64), result: Result<(), String>) {
+    pub(super) fn on_delivered(&mut self, of: (JobId, u64), result: Result<(), NotTaken>) {
         self.streams.on_delivered(&self.facts, &mut self.out, of, result);
         self.drive_stream(of.0);
     }

@@ -85,7 +85,9 @@ impl Core {
             }
             Purpose::Fetch(fetch) => self.on_read(fetch, output),
             Purpose::Chunk(origin) => answers::on_chunk(&mut self.out, origin, output),
-            Purpose::Spec(origin) => answers::on_spec(&mut self.out, origin, output),
+            Purpose::Spec { origin, is_whole } => {
+                answers::on_spec(&mut self.out, origin, is_whole, output)
+            }
             Purpose::Rejects(origin) => answers::on_rejects(&mut self.out, origin, output),
             Purpose::StreamSummary(origin) => {
                 answers::on_stream_summary(&mut self.out, origin, output);

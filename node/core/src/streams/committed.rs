@@ -24,6 +24,9 @@ const AT_ONCE: usize = 16;
 #[derive(Default)]
 pub(super) struct Committed {
     known: BTreeMap<Edge, Coverage>,
+    /// Batches that were copied to W disks after their publisher was frozen. Its seal may leave them out, so they
+    /// are not read before it.
+    copied: BTreeMap<Edge, Coverage>,
     /// Batches that were here at the last check, and not known to be committed.
     waiting: Option<BTreeMap<Edge, Coverage>>,
     /// Publishers with batches that waited at the last two checks.
@@ -45,8 +48,14 @@ impl Committed {
             || self.known.get(&edge).is_some_and(|known| known.contains(number))
     }
 
+    /// The part of some batches that is not known to be on W disks.
+    pub(super) fn lacks_copies(&self, state: &State, edge: Edge, batches: &Coverage) -> Coverage {
+        let batches = self.lacks(state, edge, batches);
+        self.copied.get(&edge).map_or_else(|| batches.clone(), |copied| batches.minus(copied))
+    }
+
     /// The part of some batches that is not known to be committed.
-    pub(super) fn lacks(&self, state: &State, edge: Edge, batches: &Coverage) -> Coverage {
+    fn lacks(&self, state: &State, edge: Edge, batches: &Coverage) -> Coverage {
         let batches = batches.minus(&Coverage::range(0, state.included().of(edge)));
         self.known.get(&edge).map_or_else(|| batches.clone(), |known| batches.minus(known))
     }
@@ -87,6 +96,7 @@ impl Committed {
         }
         self.look_at = facts.now + LOOK_EVERY;
         self.known.retain(|edge, _| facts.ledger.edge(job, *edge).is_some());
+        self.copied.retain(|edge, _| facts.seal(job, *edge).is_none());
         let waiting = self.unknown(facts, job, state);
         let before = self.waiting.replace(waiting.clone());
         self.overdue.clear();
@@ -105,17 +115,18 @@ impl Committed {
     }
 
     /// The owners have answered which batches are committed; `None` if that could not be found out.
-    pub(super) fn found(&mut self, edge: Edge, found: Option<Coverage>) {
+    pub(super) fn found(&mut self, edge: Edge, found: Option<Coverage>, is_frozen: bool) {
         self.asked.remove(&edge);
         if let Some(found) = found {
-            self.add(edge, &found);
+            let all = if is_frozen { &mut self.copied } else { &mut self.known };
+            all.entry(edge).or_default().union(&found);
         }
     }
 
     /// Batches that are here, were not read, and are not known to be committed.
     fn unknown(&self, facts: &Facts, job: JobId, state: &State) -> BTreeMap<Edge, Coverage> {
         let held = facts.ledger.edges(job, Edge::is_publisher);
-        let open = held.filter(|(edge, _)| facts.seal(job, *edge).is_none());
+        let open = held.filter(|(edge, _)| !facts.is_closed(job, *edge));
         let unknown = open.filter_map(|(edge, index)| {
             let unread = index.meta().minus(&Coverage::range(0, state.read_of(edge)));
             let unknown = self.lacks(state, edge, &unread);

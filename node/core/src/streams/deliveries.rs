@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use cortado_protocol::stream::{Cursor, Row, WebhookStatus};
+use cortado_protocol::stream::{Cursor, Row, RowPages, WebhookStatus};
 use cortado_protocol::{Coverage, Edge};
-use cortado_stream::{OutputRow, StreamPlan, Webhook, key_of};
+use cortado_stream::{OutputRow, StreamPlan, Webhook, failed_row, key_of};
 
 /// Rows beyond which no more are read ahead.
 const AHEAD: usize = 128;
@@ -33,7 +33,13 @@ pub(super) struct Delivery {
     /// The rows that follow, up to `ahead`.
     pub(super) rows: VecDeque<Sending>,
     pub(super) ahead: Cursor,
+    /// The pieces of a long row that were read.
+    pub(super) pieces: RowPages,
     pub(super) is_reading: bool,
+    /// The receiver wants no request before this time.
+    pub(super) paused_until: Duration,
+    /// Whether the receiver wants no more requests: rows become dead letters at once.
+    pub(super) is_gone: bool,
     /// Whether `done` has changed since it was written down.
     pub(super) is_news: bool,
     pub(super) delivered: u64,
@@ -46,7 +52,7 @@ pub(super) struct Delivery {
 pub(super) struct Deliveries {
     /// In the order of the plan; empty until their positions are known.
     pub(super) all: Vec<Delivery>,
-    pub(super) letters: VecDeque<OutputRow>,
+    pub(super) letters: Vec<OutputRow>,
     pub(super) saved_at: Duration,
 }
 
@@ -82,6 +88,14 @@ impl Delivery {
         outputs.iter().filter_map(unread)
     }
 
+    /// A row has failed for good: returns its dead letter.
+    pub(super) fn give_up(&mut self, webhook: &Webhook, at: usize) -> OutputRow {
+        let sending = &mut self.rows[at];
+        sending.is_over = true;
+        self.failed += 1;
+        failed_row(webhook, &sending.row, sending.failed, self.error.as_deref().unwrap_or_default())
+    }
+
     /// Removes finished rows from the front, and moves the position behind them.
     pub(super) fn advance(&mut self) {
         while let Some(first) = self.rows.front().filter(|first| first.is_over) {
@@ -91,7 +105,7 @@ impl Delivery {
             }
             self.rows.pop_front();
         }
-        if self.rows.is_empty() {
+        if self.rows.is_empty() && self.pieces.is_whole() {
             self.done.join(&self.ahead);
         }
     }
@@ -115,7 +129,7 @@ impl Deliveries {
     pub(super) fn status(&self, plan: &StreamPlan) -> Vec<WebhookStatus> {
         let status = |(webhook, of): (&Webhook, &Delivery)| WebhookStatus {
             output: webhook.output.clone(),
-            webhook: webhook.url.clone(),
+            webhook: webhook.shown(),
             delivered: of.delivered,
             failed: of.failed,
             waiting: of.open().count() as u64,

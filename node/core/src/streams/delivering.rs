@@ -2,17 +2,19 @@
 //! positions are written down in output batches, so another coordinator continues from there. Each row is
 //! delivered at least once, or becomes a dead letter.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::{Place, Row, StreamResponse};
-use cortado_protocol::{Coverage, Edge, JobId};
-use cortado_stream::{OutputBatch, failed_row};
+use cortado_protocol::{Coverage, Edge, JobId, content_hash};
+use cortado_stream::OutputBatch;
 
 use super::deliveries::{Deliveries, Delivery, Sending};
 use super::stream::Stream;
 use super::{Streams, reading, requests};
-use crate::effect::Effect;
+use crate::effect::{Effect, NotTaken, Target};
 use crate::facts::Facts;
 use crate::outbox::Outbox;
 use crate::purpose::Purpose;
@@ -25,50 +27,47 @@ const AT_ONCE: usize = 16;
 const SAVE_EVERY: Duration = Duration::from_secs(1);
 /// Time after which an attempt without an answer is given up, whatever the shell reports later.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Most dead letters in one batch.
-const LETTERS: usize = 64;
+/// Most dead letters in one batch. While so many wait, no more rows are read.
+const LETTERS: usize = 1_024;
+/// Longest pause that a receiver can ask for.
+const LONGEST_PAUSE: Duration = Duration::from_secs(3_600);
 
 impl Stream {
     /// Continues all deliveries.
     pub(super) fn deliver(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        let webhooks = self.plan.webhooks();
-        if webhooks.is_empty() || !self.is_settled_here(facts, job) {
+        let plan = Arc::clone(&self.plan);
+        if plan.webhooks().is_empty() || !self.is_settled_here(facts, job) || self.is_suspended() {
             return;
         }
-        let writes = self.writes();
-        let Deliveries { all, saved_at, .. } = &mut self.deliveries;
-        if all.is_empty() {
-            *saved_at = facts.now;
-            all.extend(webhooks.iter().map(|webhook| {
+        if self.deliveries.all.is_empty() {
+            self.deliveries.saved_at = facts.now;
+            self.deliveries.all.extend(plan.webhooks().iter().map(|webhook| {
                 let done = self.state.delivered(&webhook.output);
                 Delivery { ahead: done.clone(), done, ..Delivery::default() }
             }));
         }
-        for (number, (webhook, of)) in webhooks.iter().zip(all).enumerate() {
-            of.advance();
-            if !of.is_reading && of.has_room() {
-                let output = (job, webhook.output.clone());
-                let task = requests::rows(facts, output, of.ahead.clone(), writes);
-                // Missing output batches are fetched first.
-                if matches!(&task, StreamTask::Rows { entries, .. } if !entries.is_empty()) {
-                    of.is_reading = true;
-                    out.run(Task::Stream(task), Purpose::Deliver(job, number));
-                }
+        let brief = facts.jobs.get(job).and_then(|log| log.brief.as_ref());
+        let is_admins =
+            brief.is_some_and(|of| Caller::is_admins_stream(of.owner(), of.plan_name()));
+        for (number, webhook) in plan.webhooks().iter().enumerate() {
+            let Deliveries { all, letters, .. } = &mut self.deliveries;
+            let of = &mut all[number];
+            if of.is_gone {
+                let open: Vec<_> = (0..of.rows.len()).filter(|at| !of.rows[*at].is_over).collect();
+                letters.extend(open.into_iter().map(|at| of.give_up(webhook, at)));
             }
-            for sending in of.rows.iter_mut().filter(|sending| !sending.is_over).take(AT_ONCE) {
-                if sending.attempt.is_some_and(|(_, since)| facts.now >= since + PATIENCE) {
-                    sending.attempt = None;
-                }
-                if sending.attempt.is_none() && facts.now >= sending.due {
-                    let ticket = out.fresh_id();
-                    sending.attempt = Some((ticket, facts.now));
-                    out.effect(Effect::Deliver {
-                        ticket,
-                        job,
-                        url: webhook.url.clone(),
-                        key: sending.key.clone(),
-                        body: sending.row.json.clone(),
-                    });
+            of.advance();
+            let target = Target { plan: Arc::clone(&plan), number, is_admins };
+            send_due(facts.now, out, (job, &target), of);
+            if !of.is_reading && of.has_room() && letters.len() < LETTERS {
+                let after = of.ahead.clone();
+                let wanted =
+                    requests::rows(facts, (job, webhook.output.clone()), after, Some(self));
+                // Missing output batches are fetched first.
+                if wanted.runs.iter().any(|run| !run.entries.is_empty()) {
+                    self.deliveries.all[number].is_reading = true;
+                    let task = Task::Stream(job, StreamTask::Rows(Box::new(wanted)));
+                    out.run(task, Purpose::Deliver(job, number));
                 }
             }
         }
@@ -91,7 +90,7 @@ impl Stream {
             all.iter_mut().for_each(|of| of.is_news = false);
             batch.delivered = self.deliveries.done(&self.plan);
         }
-        self.step = self.write(job, batch);
+        self.write_batch(facts, job, batch);
         true
     }
 
@@ -103,9 +102,11 @@ impl Stream {
     }
 
     /// A checkpoint contains the positions, even if no row was delivered for long: no later batch may
-    /// contain them. All dead letters are written down.
+    /// contain them. A position behind a dead letter waits until that is written down.
     pub(super) fn note_deliveries(&mut self) {
-        self.state.take_delivered(&self.deliveries.done(&self.plan));
+        if self.deliveries.letters.is_empty() {
+            self.state.take_delivered(&self.deliveries.done(&self.plan));
+        }
     }
 }
 
@@ -130,10 +131,15 @@ impl Streams {
                 tracing::warn!(%job, output, gone, "batches of rows were retired before delivery");
                 of.error = Some(format!("{gone} batches of rows were retired before delivery"));
             }
-            of.rows.extend(rows.into_iter().map(|row| Sending::new(&webhook.output, row, false)));
-            of.ahead.join(&cursor);
+            of.pieces.add(rows, &cursor);
+            let rows = of.pieces.take().into_iter();
+            of.rows.extend(rows.map(|row| Sending::new(&webhook.output, row, false)));
+            // Without an advance, the next tick asks again.
+            if !of.ahead.reaches(&cursor) {
+                of.ahead.join(&cursor);
+                stream.deliver(facts, out, job);
+            }
         }
-        stream.deliver(facts, out, job);
     }
 
     /// A row was read that a client wants to have delivered again. Returns the answer.
@@ -166,6 +172,7 @@ impl Streams {
         let at = stream.plan.webhooks().iter().position(|webhook| webhook.output == output);
         let Some(of) = at.and_then(|at| stream.deliveries.all.get_mut(at)) else { return false };
         let Place { edge, batch, position: row } = place;
+        of.is_gone = false;
         of.rows.push_back(Sending::new(output, Row { edge, batch, row, json }, true));
         stream.deliver(facts, out, job);
         true
@@ -177,33 +184,55 @@ impl Streams {
         facts: &Facts,
         out: &mut Outbox,
         (job, ticket): (JobId, u64),
-        result: Result<(), String>,
+        result: Result<(), NotTaken>,
     ) {
         let Some(stream) = self.all.get_mut(&job) else { return };
         let Deliveries { all, letters, .. } = &mut stream.deliveries;
-        let of = |sending: &&mut Sending| sending.attempt.is_some_and(|(of, _)| of == ticket);
+        let of = |sending: &Sending| {
+            !sending.is_over && sending.attempt.is_some_and(|(of, _)| of == ticket)
+        };
         for (webhook, delivery) in stream.plan.webhooks().iter().zip(all) {
-            let Some(sending) = delivery.rows.iter_mut().find(of) else { continue };
+            let Some(at) = delivery.rows.iter().position(of) else { continue };
+            let sending = &mut delivery.rows[at];
             sending.attempt = None;
-            match &result {
-                Ok(()) => {
-                    sending.is_over = true;
-                    delivery.delivered += 1;
-                    delivery.error = None;
-                }
-                Err(error) => {
-                    sending.failed += 1;
-                    let pause = webhook.pause_ms(sending.failed).unsigned_abs();
-                    sending.due = facts.now + Duration::from_millis(pause);
-                    delivery.error = Some(error.clone());
-                    if sending.failed >= webhook.attempts {
-                        sending.is_over = true;
-                        delivery.failed += 1;
-                        letters.push_back(failed_row(webhook, &sending.row, sending.failed, error));
-                    }
-                }
+            let Err(NotTaken { why, pause, is_gone }) = result.clone() else {
+                sending.is_over = true;
+                delivery.delivered += 1;
+                delivery.error.take_if(|_| !delivery.is_gone);
+                continue;
+            };
+            sending.failed += 1;
+            sending.due = facts.now + with_jitter(webhook.pause_ms(sending.failed), ticket);
+            let is_last = sending.failed >= webhook.attempts;
+            let paused_until = facts.now + pause.unwrap_or_default().min(LONGEST_PAUSE);
+            delivery.paused_until = delivery.paused_until.max(paused_until);
+            if !delivery.is_gone {
+                (delivery.error, delivery.is_gone) = (Some(why), is_gone);
+            }
+            if is_last {
+                letters.push(delivery.give_up(webhook, at));
             }
         }
         stream.deliver(facts, out, job);
     }
+}
+
+/// Begins the attempts that are due.
+fn send_due(now: Duration, out: &mut Outbox, (job, target): (JobId, &Target), of: &mut Delivery) {
+    let open = of.rows.iter_mut().filter(|sending| !sending.is_over && now >= of.paused_until);
+    for sending in open.take(AT_ONCE) {
+        sending.attempt.take_if(|(_, since)| now >= *since + PATIENCE);
+        if sending.attempt.is_none() && now >= sending.due {
+            let (ticket, target) = (out.fresh_id(), target.clone());
+            sending.attempt = Some((ticket, now));
+            let (key, body) = (sending.key.clone(), sending.row.json.clone());
+            out.effect(Effect::Deliver { ticket, job, target, key, body });
+        }
+    }
+}
+
+/// A pause that is up to a quarter longer, so that rows that failed together do not return together.
+fn with_jitter(pause_ms: i64, ticket: u64) -> Duration {
+    let pause_ms = pause_ms.unsigned_abs();
+    Duration::from_millis(pause_ms + content_hash(&ticket.to_le_bytes()) % (pause_ms / 4 + 1))
 }

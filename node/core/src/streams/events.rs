@@ -75,7 +75,7 @@ impl Reads {
             let response = StreamResponse::Events { next: from, prefix, lost: 0, gone };
             return Some(ClientResponse::Stream(response));
         }
-        let slots = slots_of(facts, job).or(SlotSet::META);
+        let slots = slots_of(facts, job);
         let batches = facts.not_void(job, edge, Coverage::range(from, next));
         let slots = SlotRound::events(slots, edge, &batches);
         let wanted = Wanted::Events { from, next, prefix, gone, left_out: SlotSet::EMPTY };
@@ -338,7 +338,16 @@ impl Read {
                 let message = "too few nodes have the batches: try again";
                 refuse(out, origin, ErrorKind::Unavailable, message);
             }
-            Wanted::Whole { there, .. } => {
+            Wanted::Whole { mut there, .. } => {
+                match facts.seal(self.job, self.edge) {
+                    Some(seal) => there.batches.retain(|(number, _)| seal.counts(*number)),
+                    None if facts.is_closed(self.job, self.edge) => {
+                        let message =
+                            "the publisher was silent for long, and is being sealed: try again";
+                        return refuse(out, origin, ErrorKind::Unavailable, message);
+                    }
+                    None => {}
+                }
                 out.answer(origin, ClientResponse::Coverage(there), Bytes::new());
             }
         }
@@ -372,10 +381,10 @@ fn lacking(counts: &Bytes, parts: &[Bytes]) -> u64 {
     valid.saturating_sub(parts.iter().map(events).sum())
 }
 
-/// All slots of a stream, without the meta slot.
+/// All slots of a stream, with the meta slot.
 fn slots_of(facts: &Facts, job: JobId) -> SlotSet {
     let slots = facts.jobs.get(job).map_or(0, |log| log.slots(&facts.config));
-    SlotSet::first(usize::from(slots))
+    SlotSet::first(usize::from(slots)).or(SlotSet::META)
 }
 
 fn refuse(out: &mut Outbox, origin: Origin, kind: ErrorKind, message: &str) {

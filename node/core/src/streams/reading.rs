@@ -6,76 +6,81 @@ use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet};
 
 use super::state::State;
 use crate::facts::Facts;
-use crate::record::Located;
-use crate::stream_task::{DEAD_LETTERS, StreamTask};
+use crate::stream_task::{OutputRun, StreamTask};
 
 /// Most entries that one task reads.
 const AT_ONCE: usize = 256;
 
-/// The next task: outputs first, so that nothing is published twice. Of publishers, only committed
-/// batches are read.
-pub(super) fn next(
+/// The task that reads the next rounds that were published, if there are any.
+pub(super) fn published(facts: &Facts, job: JobId, state: &State) -> Option<StreamTask> {
+    let whole_from = |edge, first| {
+        let (end, last) = (run_end(facts, job, edge, first), state.round_end(edge, first));
+        (last < end).then(|| (edge, Coverage::range(first, end.min(last + AT_ONCE as u64))))
+    };
+    let wanted: Vec<_> = match awaited_checkpoint(facts, job, state) {
+        Some((edge, first)) => {
+            let only = |(edge, _)| (edge, Coverage::range(first, state.round_end(edge, first) + 1));
+            whole_from(edge, first).map(only).into_iter().collect()
+        }
+        None => {
+            let edges = facts.ledger.edges(job, Edge::is_output);
+            edges.filter_map(|(edge, _)| whole_from(edge, state.read_of(edge))).collect()
+        }
+    };
+    let entries = facts.located(job, wanted.iter(), SlotSet::META);
+    (!entries.is_empty()).then_some(StreamTask::Published(entries))
+}
+
+/// The place of the newest checkpoint, until it was read. Without it nothing behind the floors can be read.
+fn awaited_checkpoint(facts: &Facts, job: JobId, state: &State) -> Option<(Edge, u64)> {
+    let floors = facts.retention.floors(job)?;
+    (state.gone_before() < Some(floors.before_ms)).then_some(floors.checkpoint)
+}
+
+/// The number behind the durable entries of an edge that follow each other from a number on.
+fn run_end(facts: &Facts, job: JobId, edge: Edge, from: u64) -> u64 {
+    let runs = facts.ledger.edge(job, edge).map_or(&[][..], |index| index.meta().intervals());
+    runs.iter().find(|(start, end)| (*start..*end).contains(&from)).map_or(from, |(_, end)| *end)
+}
+
+/// The entries of an edge of outputs from a number on, for a reader. Those from `hidden` on are left out.
+pub(super) fn run(facts: &Facts, job: JobId, edge: Edge, from: u64, hidden: u64) -> OutputRun {
+    let end = run_end(facts, job, edge, from).min(hidden).max(from);
+    let wanted = (edge, Coverage::range(from, end.min(from.saturating_add(AT_ONCE as u64))));
+    let held = facts.ledger.edge(job, edge).map_or(0, |index| index.meta().end());
+    OutputRun { edge, entries: facts.located(job, [&wanted].into_iter(), SlotSet::META), end, held }
+}
+
+/// The task that reads the summaries of the next committed batches, if there are any. Publishers take turns,
+/// beginning with the one that has waited longest, so that none can keep the others from being read.
+pub(super) fn summaries(
     facts: &Facts,
     job: JobId,
     state: &State,
     is_committed: impl Fn(Edge, u64) -> bool,
 ) -> Option<StreamTask> {
-    // The newest checkpoint comes first: without it nothing behind the floors can be read.
-    let floors = facts.retention.floors(job);
-    let news = floors.filter(|floors| state.gone_before() < Some(floors.before_ms));
-    if let Some(floors) = news {
-        let (edge, number) = floors.checkpoint;
-        let located = facts.located_at(job, edge, number)?;
-        return Some(StreamTask::Published(vec![located]));
-    }
-    let read = |edge| state.read_of(edge);
-    let (outputs, _) = following(facts, job, Edge::is_output, read, |_, _| true);
-    if !outputs.is_empty() {
-        return Some(StreamTask::Published(outputs));
-    }
-    if state.is_full(DEAD_LETTERS) {
+    if state.is_full() || awaited_checkpoint(facts, job, state).is_some() {
         return None;
     }
-    let (summaries, _) = following(facts, job, Edge::is_publisher, read, is_committed);
-    (!summaries.is_empty()).then_some(StreamTask::Summaries(summaries))
-}
-
-/// The durable entries of some edges that follow those that were read, without a gap, as many as one task
-/// reads; and whether this node has no others. `may_read` decides about edges without a seal.
-pub(super) fn following(
-    facts: &Facts,
-    job: JobId,
-    which: fn(Edge) -> bool,
-    read: impl Fn(Edge) -> u64,
-    may_read: impl Fn(Edge, u64) -> bool,
-) -> (Vec<Located>, bool) {
     let mut entries = Vec::new();
-    let mut all = true;
-    for (edge, index) in facts.ledger.edges(job, which) {
-        let from = read(edge);
-        let seal = facts.seal(job, edge);
-        let mut next = from;
-        for (number, record) in index.meta_from(from) {
-            match seal {
-                // Batches behind the end of the seal do not count.
-                Some(seal) if number >= seal.end => break,
-                Some(seal) if !seal.counts(number) => continue,
-                Some(seal) => next = seal.next(next),
-                None if !may_read(edge, number) => {
-                    all = false;
-                    break;
-                }
-                None => {}
-            }
-            if number != next || entries.len() == AT_ONCE {
-                all = false;
+    for (edge, index) in facts.ledger.edges(job, Edge::is_publisher) {
+        let (seal, mut next) = (facts.seal(job, edge), state.read_of(edge));
+        let heard_at = state.sources.get(&edge).map(|source| source.heard_at);
+        let counting =
+            index.meta_from(next).filter(|(number, _)| seal.is_none_or(|of| of.counts(*number)));
+        for (turn, (number, record)) in counting.take(AT_ONCE).enumerate() {
+            next = seal.map_or(next, |seal| seal.next(next));
+            if number != next || seal.is_none() && !is_committed(edge, number) {
                 break;
             }
             next += 1;
-            entries.push((EntryKey { job, edge, number }, record, SlotSet::META));
+            entries
+                .push(((turn, heard_at), (EntryKey { job, edge, number }, record, SlotSet::META)));
         }
     }
-    (entries, all)
+    entries.sort_by_key(|(order, _)| *order);
+    let entries: Vec<_> = entries.into_iter().take(AT_ONCE).map(|(_, located)| located).collect();
+    (!entries.is_empty()).then_some(StreamTask::Summaries(entries))
 }
 
 /// Batches that are missing here, although later ones of their edge are here or some output

@@ -1,34 +1,42 @@
 //! Answers the requests of clients to a stream's coordinator.
 
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cortado_engine::mebi;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::crash::Crash;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::stream::{
-    Cursor, Place, Publisher, SchemaFile, StreamRequest, StreamResponse, StreamStatus,
+    Cursor, Place, Publisher, SchemaFile, StreamRequest, StreamResponse,
 };
-use cortado_protocol::{Edge, EntryKey, JobId, Rules};
+use cortado_protocol::{Coverage, Edge, JobId, Rules, SlotSet};
 use cortado_stream::SchemaSet;
 
-use super::status::{status_of, summaries, waits_for};
+use super::status::{live_status, summaries};
 use super::stream::Stream;
 use super::{Streams, reading};
+use crate::blame::Blame;
 use crate::facts::Facts;
 use crate::figures::StreamFigures;
 use crate::job::JobLog;
-use crate::ledger::index::EdgeIndex;
 use crate::outbox::Outbox;
 use crate::purpose::{Origin, Purpose};
-use crate::stream_task::StreamTask;
+use crate::stream_log::StoredSet;
+use crate::stream_task::{OutputRun, RowsWanted, StreamTask};
 use crate::task::Task;
 
 /// Most publishers of a stream of which anything is kept, in all generations.
 const PUBLISHERS: usize = 10_000;
+/// Most entries that are searched for the pieces of one row.
+const PIECES: u64 = 1_024;
 
 /// The answer to a request.
 #[must_use]
 pub(crate) enum Answer {
-    /// The answer is known now.
-    Now(Box<ClientResponse>),
+    /// The answer is known now, with its tail.
+    Now(Box<ClientResponse>, Bytes),
     /// A task will answer.
     Later,
     /// The job's status, once this entry of the job log is durable.
@@ -36,7 +44,7 @@ pub(crate) enum Answer {
 }
 
 fn now(response: ClientResponse) -> Answer {
-    Answer::Now(Box::new(response))
+    Answer::Now(Box::new(response), Bytes::new())
 }
 
 impl Streams {
@@ -59,21 +67,12 @@ impl Streams {
                 out.run(Task::Read(summaries), Purpose::StreamSummary(origin));
                 return Answer::Later;
             }
-            StreamRequest::Status => {
-                return now(self.status(facts, job));
+            StreamRequest::Status => return self.status(facts, job),
+            StreamRequest::Schemas => return schemas(log.stream().schemas.last_key_value()),
+            StreamRequest::SchemaSet(set) => {
+                return schemas(log.stream().schemas.get_key_value(&set));
             }
-            StreamRequest::Schemas => {
-                let newest = log.stream().schemas.last_key_value();
-                let none =
-                    "the stream has no schema set yet: `cortado events reload` puts one in force";
-                return now(newest.map_or_else(
-                    || ClientResponse::error(ErrorKind::NotFound, none),
-                    |(set, stored)| {
-                        let (set, files) = (*set, stored.files.clone());
-                        ClientResponse::Stream(StreamResponse::Schemas { set, files })
-                    },
-                ));
-            }
+            StreamRequest::Resume => pardon(facts, log),
             StreamRequest::Rows { output, after } => {
                 let known = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
                 if let Some(plan) = known.filter(|plan| plan.outputs().all(|name| name != output)) {
@@ -81,9 +80,11 @@ impl Streams {
                     let message = format!("there is no output '{output}': expected {names}");
                     return now(ClientResponse::error(ErrorKind::NotFound, message));
                 }
-                let writes = self.all.get(&job).and_then(Stream::writes);
-                let task = rows(facts, (job, output), after, writes);
-                out.run(Task::Stream(task), Purpose::Rows(origin));
+                let wanted = rows(facts, (job, output), after, self.all.get(&job));
+                out.run(
+                    Task::Stream(job, StreamTask::Rows(Box::new(wanted))),
+                    Purpose::Rows(origin),
+                );
                 return Answer::Later;
             }
             StreamRequest::Latest { windows } => {
@@ -109,12 +110,17 @@ impl Streams {
                 // An output batch contains rows that were not delivered, and others contain dead
                 // letters.
                 let task = match edge.is_output() {
-                    true => StreamTask::Row { located, row: position },
+                    true => {
+                        let before =
+                            (edge, Coverage::range(batch.saturating_sub(PIECES), batch + 1));
+                        let entries = facts.located(job, [&before].into_iter(), SlotSet::META);
+                        StreamTask::Row { entries, row: position }
+                    }
                     false => {
                         StreamTask::Dead { located, position, sets: log.stream().schemas.clone() }
                     }
                 };
-                out.run(Task::Stream(task), purpose);
+                out.run(Task::Stream(job, task), purpose);
                 return Answer::Later;
             }
             StreamRequest::Events { edge, from, batches } => {
@@ -128,7 +134,7 @@ impl Streams {
                     let message = "nothing was published under this number";
                     return now(ClientResponse::error(ErrorKind::NotFound, message));
                 };
-                out.run(Task::Stream(StreamTask::Cut(located)), Purpose::Rows(origin));
+                out.run(Task::Stream(job, StreamTask::Cut(located)), Purpose::Rows(origin));
                 return Answer::Later;
             }
             StreamRequest::Coverage { edge, from, whole: true } => {
@@ -180,65 +186,91 @@ impl Streams {
     /// Figures of the streams that this node coordinates, except those whose earlier outputs are
     /// still being read.
     pub(crate) fn figures(&self, facts: &Facts) -> Vec<StreamFigures> {
-        let known = self.all.iter().filter(|(_, stream)| stream.state.has_caught_up());
+        let known = self
+            .all
+            .iter()
+            .filter(|(_, stream)| stream.state.has_caught_up() || stream.is_suspended());
         let figures = |(job, stream): (&JobId, &Stream)| {
             let log = facts.jobs.get(*job)?;
-            let name = log.brief.as_ref()?.plan_name().to_owned();
-            let status = status_of(facts, *job, (log, stream));
+            let brief = log.brief.as_ref()?;
+            let (name, owner) = (brief.plan_name().to_owned(), brief.owner().to_owned());
+            let status = live_status(facts, *job, (log, stream));
             let dead = stream.state.dead_by_reason();
             let parts = stream.state.counted_by_part(&stream.plan);
             let (closing, overdue) = (stream.closing.took(), stream.closing.overdue(facts.now));
-            Some(StreamFigures { name, status, dead, parts, closing, overdue })
+            Some(StreamFigures { name, owner, status, dead, parts, closing, overdue })
         };
         known.filter_map(figures).collect()
     }
 
-    fn status(&self, facts: &Facts, job: JobId) -> ClientResponse {
+    fn status(&self, facts: &Facts, job: JobId) -> Answer {
         let log = &facts.jobs[job];
         if let Some(ended) = log.ended() {
-            return ClientResponse::Error(ended);
+            return now(ClientResponse::Error(ended));
         }
         let Some(stream) = self.all.get(&job) else {
             let message = "the stream's coordinator has just begun";
-            return ClientResponse::error(ErrorKind::Unavailable, message);
+            return now(ClientResponse::error(ErrorKind::Unavailable, message));
         };
-        if !stream.state.has_caught_up() {
+        if !stream.state.has_caught_up() && !stream.is_suspended() {
             let message = "the stream's coordinator still reads batches that were published before";
-            return ClientResponse::error(ErrorKind::Unavailable, message);
+            return now(ClientResponse::error(ErrorKind::Unavailable, message));
         }
-        let status = status_of(facts, job, (log, stream));
-        let waits_for = waits_for(facts, (log, stream), &status);
-        let status = StreamStatus { coordinator: Some(facts.config.node), waits_for, ..status };
-        ClientResponse::Stream(StreamResponse::Status(Box::new(status)))
+        let status = live_status(facts, job, (log, stream));
+        let tail = status.tail();
+        Answer::Now(
+            Box::new(ClientResponse::Stream(StreamResponse::Status(Box::new(status)))),
+            tail,
+        )
     }
 }
 
-/// The task that reads the rows behind a reader's position. Leaves out `writes`, the batch that is not on
-/// enough disks yet.
+/// The rows behind a reader's position. `stream` is what this node knows as coordinator. Rounds that are not on
+/// enough disks yet are left out.
 pub(super) fn rows(
     facts: &Facts,
     (job, output): (JobId, String),
     mut after: Cursor,
-    writes: Option<EntryKey>,
-) -> StreamTask {
-    let mut gone = 0;
+    stream: Option<&Stream>,
+) -> RowsWanted {
+    let (mut gone, mut runs) = (0, Vec::new());
     for (edge, index) in facts.ledger.edges(job, Edge::is_output) {
         let (read, floor) = (after.of(edge).0, index.floor());
         gone += floor.saturating_sub(read);
         if read < floor {
             after.advance(edge, floor, 0);
         }
+        let writes = stream.and_then(Stream::writes).filter(|(of, _)| *of == edge);
+        let awaited = stream.and_then(|stream| stream.state.awaited(edge));
+        let hidden = writes.map(|(_, first)| first).or(awaited).unwrap_or(u64::MAX);
+        runs.push(reading::run(facts, job, edge, read.max(floor), hidden));
     }
-    let read = |edge| after.of(edge).0;
-    let is_written = |edge, number| writes != Some(EntryKey { job, edge, number });
-    let (entries, all) = reading::following(facts, job, Edge::is_output, read, is_written);
-    let last = |(edge, index): (Edge, &EdgeIndex)| {
-        facts.located_at(job, edge, index.meta().end().saturating_sub(1))
-    };
+    let last = |run: &OutputRun| facts.located_at(job, run.edge, run.held.saturating_sub(1));
     let has_ended = facts.jobs.get(job).is_some_and(JobLog::is_done);
-    let outputs = facts.ledger.edges(job, Edge::is_output);
-    let ends = has_ended.then(|| outputs.filter_map(last).collect());
-    StreamTask::Rows { output, after, gone, entries, all, ends }
+    let ends = has_ended.then(|| runs.iter().filter_map(last).collect());
+    let fence = stream.and_then(|stream| stream.state.fence());
+    RowsWanted { output, after, gone, runs, ends, fence }
+}
+
+/// The answer with a schema set.
+fn schemas(found: Option<(&u32, &Arc<StoredSet>)>) -> Answer {
+    let Some((set, stored)) = found else {
+        let none =
+            "the stream has no such schema set yet: `cortado events reload` puts one in force";
+        return now(ClientResponse::error(ErrorKind::NotFound, none));
+    };
+    let response = StreamResponse::Schemas { set: *set, files: stored.files.clone() };
+    Answer::Now(Box::new(ClientResponse::Stream(response)), stored.rules.tail())
+}
+
+/// The entry that pardons the crashes of a stream.
+fn pardon(facts: &Facts, log: &JobLog) -> Result<JobEntry, ClientError> {
+    not_ended(log)?;
+    if !facts.has_protocol_23() {
+        let message = "no stream is suspended before all nodes speak protocol 23";
+        return Err(ClientError::new(ErrorKind::BadInput, message));
+    }
+    Ok(JobEntry::Pardon(log.blame().into_iter().flat_map(Blame::open).map(Crash::number).collect()))
 }
 
 /// Checks whether a publisher can be opened with its generation. The publisher's earlier generation must have
@@ -319,7 +351,18 @@ fn put(
         return refuse(ErrorKind::Conflict, format!("the next schema set is {next}"));
     }
     facts.admits(rules)?;
-    match SchemaSet::compile(stream, &files) {
+    // The plan may have keys that earlier rules do not know.
+    let rules = log.brief.as_ref().map_or(rules, |brief| rules.max(brief.rules));
+    let (taken, limit) = (log.stream().schema_bytes(), facts.config.memory.jobs / 4);
+    if taken > limit {
+        let message = format!(
+            "the {next} schema sets of the stream take {}, and {} are allowed: raise memory_mib of the nodes",
+            mebi(taken),
+            mebi(limit)
+        );
+        return refuse(ErrorKind::BadInput, message);
+    }
+    match SchemaSet::compile(stream, &files, rules) {
         Ok(_) => Ok(JobEntry::schemas(rules, set, files)),
         Err(error) => refuse(ErrorKind::BadInput, error.to_string()),
     }

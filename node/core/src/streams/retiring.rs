@@ -2,7 +2,7 @@
 
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{Coverage, Edge, JobId, NodeId};
-use cortado_stream::OutputBatch;
+use cortado_stream::{Fence, OutputBatch};
 
 use super::promises::Retiring;
 use super::stream::{Step, Stream};
@@ -30,63 +30,71 @@ impl Stream {
         out: &mut Outbox,
         (job, log): (JobId, &JobLog),
     ) -> bool {
-        let due = self.due(facts, (job, log));
-        let Some(before_ms) = due else {
-            self.retiring = None;
+        self.choose_retirement(facts, (job, log));
+        let Some(retiring) = &mut self.retiring else { return false };
+        let (before_ms, generation) = (retiring.before_ms, retiring.generation);
+        if !retiring.asked.is_enough(facts)
+            || !retiring.is_ballot && !retiring.asked.is_complete(facts)
+        {
+            let due = retiring.asked.due(facts).into_iter();
+            out.send_to_all(due, &PeerMessage::Retire { job, before_ms, generation });
             return false;
-        };
-        // The promise for an earlier time is requested again for a later one.
-        let retiring = match &mut self.retiring {
-            Some(retiring) if retiring.before_ms == before_ms => retiring,
-            retiring => {
-                let generation = facts.retention.generation(job).max(self.state.next_generation());
-                retiring.insert(Retiring::new(before_ms, generation))
-            }
-        };
-        if retiring.asked.is_complete(facts) {
-            let is_unknown = retiring.unknown(facts, job).is_some();
-            if is_unknown || retiring.unread(&self.state).next().is_some() {
-                return false;
-            }
-            let generation = retiring.generation;
-            // Events that these windows do not include get their rows first.
-            if self.state.settle_late(&self.plan, before_ms) {
-                return false;
-            }
-            self.note_deliveries();
-            let left = self.state.checkpoint((log.stream(), &self.plan), before_ms, generation);
-            let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
-            batch.retired = Some(Box::new(left));
-            self.step = self.write(job, batch);
-            return true;
         }
-        let due = retiring.asked.due(facts).into_iter();
-        let generation = retiring.generation;
-        out.send_to_all(due, &PeerMessage::Retire { job, before_ms, generation });
-        false
+        let lacks =
+            retiring.unknown(facts, job).is_some() || retiring.unread(&self.state).next().is_some();
+        let is_ready = !lacks && facts.retention.promised(job) <= Some(before_ms);
+        // Events that these windows do not include get their rows first.
+        retiring.waits_for_rows = is_ready && self.state.settle_late(&self.plan, before_ms);
+        if !is_ready || retiring.waits_for_rows || self.state.has_letters() {
+            return false;
+        }
+        // A member that has not promised it may still open a publisher of an earlier generation.
+        let generation = retiring.asked.is_complete(facts).then_some(generation);
+        let is_ballot = retiring.is_ballot;
+        self.note_deliveries();
+        let left = self.state.checkpoint((log.stream(), &self.plan), before_ms, generation);
+        let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
+        batch.retired = Some(Box::new(left));
+        if is_ballot {
+            Fence::raise(&mut batch, self.state.counted_outputs());
+        }
+        self.write_batch(facts, job, batch);
+        true
     }
 
-    /// The time by which windows have to end to be retired now. An unfinished retirement is completed
-    /// first, even if another coordinator began it.
-    fn due(&self, facts: &Facts, (job, log): (JobId, &JobLog)) -> Option<i64> {
-        let gone = self.state.gone_before();
-        let promised =
-            facts.retention.promised(job).filter(|at| gone.is_none_or(|gone| *at > gone));
-        if promised.is_some() {
-            return promised;
+    /// Ends an attempt that is done or was beaten, and begins one if windows are due. An unfinished retirement is
+    /// completed first, even if another coordinator began it.
+    fn choose_retirement(&mut self, facts: &Facts, (job, log): (JobId, &JobLog)) {
+        let (gone, mut promised) = (self.state.gone_before(), facts.retention.promised(job));
+        if let Some(retiring) = self.retiring.as_ref().filter(|of| Some(of.before_ms) > gone) {
+            let is_beaten = retiring.beaten_ms.is_some() || promised > Some(retiring.before_ms);
+            if !is_beaten || retiring.is_ballot && !retiring.asked.may_outbid(facts) {
+                return;
+            }
+            promised = promised.max(retiring.beaten_ms);
         }
-        if log.stream().stopping {
-            return None;
+        let is_ballot = facts.has_protocol_23();
+        let due = match promised.filter(|_| promised > gone) {
+            Some(promised) => Some(promised.saturating_add(is_ballot.into())),
+            None if log.stream().stopping => None,
+            None => self.state.next_retirement(log.stream(), &self.plan, facts.now),
+        };
+        let generation = facts.retention.generation(job).max(self.state.next_generation());
+        self.retiring = due.map(|before_ms| Retiring::new(before_ms, generation, is_ballot));
+        if due.is_none() {
+            self.retired_at = facts.now;
         }
-        let due = self.state.retires_before(log.stream(), &self.plan, facts.now)?;
-        (self.state.has_older(&self.plan, due) && gone.is_none_or(|gone| due > gone)).then_some(due)
     }
 
     /// Members hold outputs that can't be read here: asks them again whether they still do.
-    pub(super) fn ask_again(&mut self, facts: &Facts) {
-        let all = |retiring: &&mut Retiring| retiring.asked.open(facts).is_empty();
-        if let Some(retiring) = self.retiring.as_mut().filter(all) {
-            *retiring = Retiring::new(retiring.before_ms, retiring.generation);
+    pub(super) fn ask_again(&mut self, facts: &Facts, job: JobId) {
+        if self.retiring.as_ref().is_some_and(|of| of.asked.is_enough(facts))
+            && self
+                .retiring
+                .iter()
+                .any(|of| of.unknown(facts, job).is_some() || of.unread(&self.state).count() > 0)
+        {
+            self.retiring = None;
         }
     }
 
@@ -94,8 +102,9 @@ impl Stream {
     pub(super) fn missing_outputs(&self, facts: &Facts, job: JobId) -> Vec<(Edge, Coverage)> {
         let unread = self.retiring.iter().flat_map(|retiring| retiring.unread(&self.state));
         let checkpoint = facts.retention.floors(job).map(|floors| floors.checkpoint);
-        let checkpoint =
-            checkpoint.map(|(edge, number)| (edge, Coverage::range(number, number + 1)));
+        let checkpoint = checkpoint.map(|(edge, first)| {
+            (edge, Coverage::range(first, self.state.round_end(edge, first) + 1))
+        });
         let unknown = self.retiring.iter().filter_map(|retiring| retiring.unknown(facts, job));
         let lacking = unread.chain(checkpoint).filter_map(|of| reading::lacks(facts, job, of));
         lacking.chain(unknown).collect()

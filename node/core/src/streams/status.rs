@@ -1,29 +1,79 @@
 //! The status of a stream, for clients.
 
+use std::time::Duration;
+
 use cortado_protocol::entry::Entry;
 use cortado_protocol::limits::RESULT_NUMBERS;
-use cortado_protocol::stream::{Publisher, PublisherStatus, StreamStatus};
+use cortado_protocol::stream::{Publisher, PublisherStatus, Stall, StallCause, StreamStatus};
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet, content_hash};
 
 use super::reading;
-use super::stream::{Step, Stream};
+use super::stream::{Held, Step, Stream};
 use crate::facts::Facts;
 use crate::job::JobLog;
 use crate::record::Located;
 use crate::stream_log::StreamLog;
 
-/// The status of a stream, without its coordinator and without what it waits for.
-pub(super) fn status_of(
+/// Time without an advance after which a stream with work to do is stalled.
+const STALLED_AFTER: Duration = Duration::from_secs(10);
+/// The same for a retirement that was begun.
+const RETIRED_WITHIN: Duration = Duration::from_secs(30);
+
+/// The status of a stream that this node coordinates.
+pub(super) fn live_status(
     facts: &Facts,
     job: JobId,
     (log, stream): (&JobLog, &Stream),
 ) -> StreamStatus {
+    let status = status_of(facts, job, (log, stream));
+    let waits_for = waits_for(facts, (log, stream), &status);
+    let stall = stall(facts, stream, &status, waits_for.as_deref());
+    StreamStatus { coordinator: Some(facts.config.node), waits_for, stall, ..status }
+}
+
+/// Why a stream does not advance, if it does not. `waits_for` is what it waits for now.
+fn stall(
+    facts: &Facts,
+    stream: &Stream,
+    status: &StreamStatus,
+    waits_for: Option<&str>,
+) -> Option<Stall> {
+    let stall = |cause, since: Duration, why: &str| {
+        let for_ms = facts.now.saturating_sub(since).as_millis() as u64;
+        Some(Stall { cause, for_ms, why: why.to_owned() })
+    };
+    if let Some(Held { cause, why, since }) = &stream.held {
+        return stall(*cause, *since, why);
+    }
+    if facts.now >= stream.advanced_at + STALLED_AFTER {
+        return stall(
+            StallCause::Publishing,
+            stream.advanced_at,
+            waits_for.unwrap_or("makes a large round"),
+        );
+    }
+    let limit_ms = stream.plan.idle_ms().unsigned_abs() + STALLED_AFTER.as_millis() as u64;
+    let holds = |of: &&PublisherStatus| !(of.ended || of.idle || of.publisher.backfill);
+    let lowest = status.publishers.iter().filter(holds).min_by_key(|of| of.watermark_ms);
+    if let Some(of) = lowest.filter(|of| of.still_ms >= limit_ms && status.open_windows > 0) {
+        let name = &of.publisher.name;
+        let why =
+            format!("{name} sends events, and none is later than those before: check its clock");
+        return Some(Stall { cause: StallCause::Watermark, for_ms: of.still_ms, why });
+    }
+    let is_overdue = stream.retiring.is_some() && facts.now >= stream.retired_at + RETIRED_WITHIN;
+    let why = waits_for.unwrap_or("waits for outputs that other members hold");
+    stall(StallCause::Retirement, stream.retired_at, why).filter(|_| is_overdue)
+}
+
+/// The status of a stream, without its coordinator and without what it waits for.
+fn status_of(facts: &Facts, job: JobId, (log, stream): (&JobLog, &Stream)) -> StreamStatus {
     let mut publishers: Vec<_> = stream.state.publishers(log.stream()).collect();
     publishers.sort_by_key(|publisher| (&publisher.name, publisher.generation));
-    let waiting = stream.state.waiting();
+    let (waiting, newest_ms) = (stream.state.waiting(), stream.state.newest_ms(log.stream()));
     let of = |publisher: &&Publisher| {
         let read = waiting.get(&publisher.edge()).map_or(0, Coverage::count);
-        publisher_status(facts, job, (log.stream(), stream), (*publisher, read))
+        publisher_status(facts, job, (log.stream(), stream), (*publisher, read), newest_ms)
     };
     let (open_windows, closed_windows) = stream.state.window_counts();
     StreamStatus {
@@ -38,11 +88,12 @@ pub(super) fn status_of(
         closed_windows,
         published: stream.state.rows,
         lag_ms: stream.state.lag_ms(),
-        retired: stream.state.retirement(),
+        retired: stream.state.retirement(&stream.plan),
         generation: facts.retention.generation(job),
-        kept_bytes: stream.state.kept_bytes(),
+        kept_bytes: stream.plan.retention_ms().map_or(0, |_| stream.state.kept_bytes()),
         webhooks: stream.deliveries.status(&stream.plan),
         waits_for: None,
+        stall: None,
     }
 }
 
@@ -79,6 +130,7 @@ fn publisher_status(
     job: JobId,
     (log, stream): (&StreamLog, &Stream),
     (publisher, waiting): (&Publisher, u64),
+    newest_ms: Option<i64>,
 ) -> PublisherStatus {
     let edge = publisher.edge();
     let source = stream.state.sources.get(&edge);
@@ -91,7 +143,7 @@ fn publisher_status(
         events: source.map_or(0, |source| source.received),
         dead: source.map_or(0, |source| source.dead),
         ended: stream.state.has_ended(publisher),
-        idle: source.is_some_and(|source| source.is_idle(&stream.plan, facts.now)),
+        idle: source.is_some_and(|source| source.is_idle(&stream.plan, facts.now, newest_ms)),
         sealed: log.seals.get(&edge).cloned(),
         waiting: waiting + prefix.saturating_sub(stream.state.read_of(edge)),
         still_ms: source.map_or(0, |source| source.still_for(facts.now).as_millis() as u64),
@@ -101,7 +153,7 @@ fn publisher_status(
 }
 
 /// A sentence that says what the stream waits for.
-pub(super) fn waits_for(
+fn waits_for(
     facts: &Facts,
     (log, stream): (&JobLog, &Stream),
     status: &StreamStatus,
@@ -109,13 +161,21 @@ pub(super) fn waits_for(
     if let Err(reason) = facts.replicas_suffice() {
         return Some(reason);
     }
+    if let Some(held) = &stream.held {
+        return Some(held.why.clone());
+    }
     if log.stream().schemas.is_empty() {
         return Some("waits for a schema set: cortado events reload".to_owned());
     }
     if let Some(trouble) = &stream.trouble {
         return Some(format!("a round could not be published: {trouble}"));
     }
-    if let Some(nodes) = stream.sealing.as_ref().and_then(|_| names(facts.unreached())) {
+    if let Some(nodes) = stream
+        .sealing
+        .as_ref()
+        .filter(|of| !of.asked.is_enough(facts))
+        .and_then(|_| names(facts.unreached()))
+    {
         return Some(format!(
             "a publisher is gone, and what counts of it is known once {nodes} are there: start them, or \
              cortado forget"
@@ -151,10 +211,11 @@ pub(super) fn waits_for(
     if log.stream().stopping && facts.misses_too_many() {
         return Some("is to end, and waits: too many members are away".to_owned());
     }
-    let missed = stream.retiring.as_ref().and_then(|retiring| {
-        let open = retiring.asked.open(facts);
-        names(facts.unreached().filter(|node| open.contains(node)))
-    });
+    let missed =
+        stream.retiring.as_ref().filter(|of| !of.asked.is_enough(facts)).and_then(|retiring| {
+            let open = retiring.asked.open(facts);
+            names(facts.unreached().filter(|node| open.contains(node)))
+        });
     if let Some(nodes) = missed {
         return Some(format!(
             "keeps what is older than its time of retention until {nodes} agree: start them, or cortado forget"
@@ -162,7 +223,7 @@ pub(super) fn waits_for(
     }
     match &stream.step {
         Step::Fold { slots, .. } => Some(format!("waits for {} slots", slots.open.len())),
-        Step::Write { .. } | Step::Seal { .. } => {
+        Step::Write { .. } | Step::Record { .. } => {
             Some("writes what it publishes to the replicas".to_owned())
         }
         Step::Idle

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use cortado_protocol::entry::Entry;
-use cortado_protocol::{Edge, EntryKey, SlotSet};
+use cortado_protocol::stream::StallCause;
+use cortado_protocol::{Coverage, Edge, SlotSet};
 use cortado_stream::{LateEvents, OutputBatch, StreamPlan};
 use tracing::Span;
 
@@ -25,6 +27,8 @@ pub(super) struct Stream {
     /// Which batches of publishers may be read.
     pub(super) committed: Committed,
     pub(super) step: Step,
+    /// The duty whose turn is next.
+    pub(super) duty: Duty,
     /// The edge that this node publishes on.
     pub(super) edge: Edge,
     /// When this node began to coordinate it.
@@ -33,6 +37,22 @@ pub(super) struct Stream {
     pub(super) resume_at: Duration,
     /// When a batch was last durable here.
     pub(super) progress_at: Duration,
+    /// When missing entries were last looked for, and which ones were missing.
+    pub(super) gathered_at: Duration,
+    pub(super) missing: Vec<(Edge, Coverage)>,
+    /// No round begins before this time, unless windows wait.
+    pub(super) round_at: Duration,
+    /// When a round was last published, or nothing waited for one.
+    pub(super) advanced_at: Duration,
+    /// When windows were last retired, or none were due.
+    pub(super) retired_at: Duration,
+    /// Bytes of memory that the state took at the last count, and how many it may take.
+    pub(super) bytes: usize,
+    pub(super) share: usize,
+    /// Why it takes no events, if it takes none.
+    pub(super) held: Option<Held>,
+    /// The crashes that count against it, and since when there has been no further one.
+    pub(super) crashes: (Vec<u64>, Duration),
     /// Why the last round could not be published, if so.
     pub(super) trouble: Option<String>,
     /// Whether all members were asked for missing entries of the job log since the last change of
@@ -56,6 +76,49 @@ pub(super) struct Stream {
     pub(super) span: Span,
 }
 
+/// Why a stream takes no events.
+pub(super) struct Held {
+    pub(super) cause: StallCause,
+    /// The details and what to do, as a sentence.
+    pub(super) why: String,
+    pub(super) since: Duration,
+}
+
+/// A duty. They follow each other in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Duty {
+    /// Read the summaries of new batches.
+    Read,
+    /// Fetch entries that are missing here.
+    Gather,
+    Seal,
+    /// Publish closed windows and dead letters.
+    Round,
+    /// Publish the rows of events that came too late.
+    Late,
+    /// Write down how far webhooks are.
+    Deliveries,
+    Retire,
+    Pardon,
+}
+
+impl Duty {
+    pub(super) const ALL: [Self; 8] = [
+        Self::Read,
+        Self::Gather,
+        Self::Seal,
+        Self::Round,
+        Self::Late,
+        Self::Deliveries,
+        Self::Retire,
+        Self::Pardon,
+    ];
+
+    pub(super) fn next(self) -> Self {
+        Self::ALL[(self as usize + 1) % Self::ALL.len()]
+    }
+}
+
 /// The current step.
 pub(super) enum Step {
     Idle,
@@ -73,14 +136,16 @@ pub(super) enum Step {
     },
     /// A task makes rows.
     Publish,
-    /// The rows are replicated.
+    /// An entry of a round is replicated. The round begins with the number `first`, and `rest` follows.
     Write {
         entry: Entry,
+        first: u64,
+        rest: std::vec::IntoIter<Bytes>,
         batch: OutputBatch,
         sent: bool,
     },
-    /// The seal of a publisher is replicated.
-    Seal {
+    /// An entry of the job log is replicated: a seal or a pardon.
+    Record {
         entry: Entry,
         sent: bool,
     },
@@ -113,10 +178,20 @@ impl Stream {
             state: State::default(),
             committed: Committed::default(),
             step: Step::Idle,
+            duty: Duty::Read,
             edge,
             since: now,
             resume_at: now,
             progress_at: now,
+            gathered_at: now,
+            missing: Vec::new(),
+            round_at: now,
+            advanced_at: now,
+            retired_at: now,
+            bytes: 0,
+            share: usize::MAX,
+            held: None,
+            crashes: (Vec::new(), now),
             trouble: None,
             asked: false,
             marked: false,
@@ -130,11 +205,16 @@ impl Stream {
         }
     }
 
-    /// The output batch that is not on enough disks yet.
-    pub(super) fn writes(&self) -> Option<EntryKey> {
+    /// The edge and the first number of the round that is not on enough disks yet.
+    pub(super) fn writes(&self) -> Option<(Edge, u64)> {
         match &self.step {
-            Step::Write { entry, .. } => Some(entry.head.key),
+            Step::Write { entry, first, .. } => Some((entry.head.key.edge, *first)),
             _ => None,
         }
+    }
+
+    /// Whether it folds and publishes nothing, because it has crashed nodes.
+    pub(super) fn is_suspended(&self) -> bool {
+        self.held.as_ref().is_some_and(|held| held.cause == StallCause::Suspended)
     }
 }

@@ -1,12 +1,14 @@
 //! When a stream may end, and how clients read its events.
 
-use cortado_protocol::META_SLOT;
+use std::collections::BTreeSet;
+
 use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::peer::{EdgeCoverage, PeerMessage, Work};
 use cortado_protocol::stream::{
     Cursor, Publisher, Row, Seal, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
 };
+use cortado_protocol::{META_SLOT, frame};
 
 use cortado_stream::{Cut, OutputRow, PublishedWindow, WindowCount};
 
@@ -15,9 +17,11 @@ use crate::effect::Effect;
 use crate::facts::tests::facts_of;
 use crate::job::job_entry;
 use crate::outbox::Out;
+use crate::purpose::Purpose;
 use crate::record::RecordRef;
 use crate::retention::Promised;
-use crate::stream_task::{Brief, Reasons, execute};
+use crate::stream_task::{Brief, PublishedBatch, Reasons, StreamTask, execute};
+use crate::task::Task;
 use crate::testing::{own_jobs, reach, restore};
 
 /// Node `a` of three, the coordinator of a stream that is to end: its only publisher has ended.
@@ -90,6 +94,8 @@ fn brief(number: u64, low_watermark_ms: i64) -> Brief {
         dead,
         reasons,
         bytes,
+        letters_bytes: 0,
+        publisher: "p".into(),
         windows,
     }
 }
@@ -109,7 +115,7 @@ fn only_batches_that_are_committed_are_read() {
     let read = |bench: &mut Bench| {
         std::iter::from_fn(|| bench.out.next()).find_map(|out| match out {
             Out::Run(_, task, _) => match *task {
-                Task::Stream(StreamTask::Summaries(batches)) => Some(batches.len()),
+                Task::Stream(_, StreamTask::Summaries(batches)) => Some(batches.len()),
                 _ => None,
             },
             _ => None,
@@ -160,7 +166,8 @@ fn windows_are_retired_once_all_members_have_promised_it_and_what_they_hold_was_
     let (job, other) = (bench.job, Edge::output("c".parse().unwrap(), 9));
     let promises = |bench: &mut Bench, name: &str, before_ms: i64, outputs: &[(Edge, u64)]| {
         let (generation, outputs, publishers) = (0, outputs.to_vec(), Coverage::default());
-        let promised = Promised { before_ms, generation, outputs, publishers };
+        let promised =
+            Promised { before_ms, generation, outputs, publishers, granted_ms: Some(before_ms) };
         bench.streams.on_retiring(name.parse().unwrap(), job, &promised);
         bench.drive()
     };
@@ -177,7 +184,7 @@ fn windows_are_retired_once_all_members_have_promised_it_and_what_they_hold_was_
     let next = bench.streams.on_output(&bench.facts, &mut bench.out, of, (0, 1), &Bytes::new());
     assert!(matches!(next, Next::Nothing));
     let batch = OutputBatch::new([(Edge::publisher("p", 0), 1)].into_iter().collect(), 0);
-    let batch = PublishedBatch::new((other, 0), batch);
+    let batch = PublishedBatch::new(other, 0..=0, batch);
     let Next::Nothing = bench.done(StreamOutput::Published(vec![batch])) else {
         panic!("a checkpoint is made in a step of its own")
     };
@@ -199,9 +206,10 @@ fn seal_while_a_window_is_retired(step: usize) -> Option<JobEntry> {
     bench.facts.roster.see(Duration::ZERO, &bench.facts.members, 0);
     let (job, edge) = (bench.job, Edge::publisher("p", 0));
     let publish = |bench: &mut Bench, number: u64, batch: OutputBatch| {
-        let batch = PublishedBatch::new((Edge::output("c".parse().unwrap(), 9), number), batch);
+        let batch =
+            PublishedBatch::new(Edge::output("c".parse().unwrap(), 9), number..=number, batch);
         let stream = bench.streams.all.get_mut(&job).unwrap();
-        stream.state.published(bench.facts.now, &Arc::clone(&stream.plan), &batch);
+        stream.state.published(bench.facts.now, &Arc::clone(&stream.plan), batch);
     };
     let batch = || OutputBatch::new([(edge, 1)].into_iter().collect(), 5_500);
     publish(&mut bench, 0, OutputBatch { windows: vec![first_window()], ..batch() });
@@ -225,12 +233,12 @@ fn seal_while_a_window_is_retired(step: usize) -> Option<JobEntry> {
         for (member, from, round) in asked.collect::<Vec<_>>() {
             let coverage = Coverage::range(from, 1);
             let held = vec![EdgeCoverage { edge, slots: SlotSet::ALL, coverage }];
-            bench.streams.on_frozen(member, job, (round, held));
+            bench.streams.on_frozen(member, job, (round, held), None);
         }
         if at == step {
             let stream = &bench.streams.all[&job];
             let log = bench.facts.jobs.get(job).unwrap().stream();
-            let left = stream.state.checkpoint((log, &stream.plan), 1_000, 0);
+            let left = stream.state.checkpoint((log, &stream.plan), 1_000, Some(0));
             publish(&mut bench, 1, OutputBatch { retired: Some(Box::new(left)), ..batch() });
         }
     }
@@ -255,8 +263,9 @@ fn rows_that_are_missing_here_are_fetched_and_delivered_before_a_stream_ends() {
     let (job, edge) = (bench.job, Edge::output("c".parse().unwrap(), 9));
     // This node wrote it to others, and had no room for it.
     let stream = bench.streams.all.get_mut(&job).unwrap();
-    let batch = PublishedBatch::new((edge, 0), OutputBatch::new(cortado_stream::Cut::default(), 0));
-    stream.state.published(bench.facts.now, &Arc::clone(&stream.plan), &batch);
+    let batch =
+        PublishedBatch::new(edge, 0..=0, OutputBatch::new(cortado_stream::Cut::default(), 0));
+    stream.state.published(bench.facts.now, &Arc::clone(&stream.plan), batch);
     let Next::Gather { needs, attempt, .. } = bench.drive() else { panic!("it is fetched") };
     assert_eq!(needs, [(edge, Coverage::range(0, 1))]);
     restore(&mut bench.facts, EntryKey { job, edge, number: 0 });
@@ -306,9 +315,10 @@ fn readers_of_a_stream_that_has_ended_get_only_rows_that_its_coordinator_knew() 
         let batch = OutputBatch { rows: vec![row], ..batch() };
         append(&mut bench, &mut records, of(node), number, batch);
     }
-    let read = |bench: &Bench, records: &Vec<Bytes>, writes: Option<EntryKey>| {
+    let read = |bench: &Bench, records: &Vec<Bytes>, writes: Option<&Stream>| {
         let output = (job, "analytics.window".to_owned());
-        match execute(requests::rows(&bench.facts, output, Cursor::default(), writes), records) {
+        let wanted = requests::rows(&bench.facts, output, Cursor::default(), writes);
+        match execute(StreamTask::Rows(Box::new(wanted)), records) {
             Ok(StreamOutput::Rows { rows, ended, .. }) => {
                 Some((rows.into_iter().map(|row| row.json).collect::<BTreeSet<_>>(), ended))
             }
@@ -317,7 +327,11 @@ fn readers_of_a_stream_that_has_ended_get_only_rows_that_its_coordinator_knew() 
     };
     let some = BTreeSet::from(["b0", "c0"].map(str::to_owned));
     // Its coordinator does not show it either while it is written.
-    let writes = EntryKey { job, edge: of("b"), number: 1 };
+    let stream = bench.streams.all.get_mut(&job).unwrap();
+    stream.write_batch(&bench.facts, job, batch());
+    let Step::Write { entry, first, .. } = &mut stream.step else { panic!("it is written") };
+    (entry.head.key.edge, *first) = (of("b"), 1);
+    let writes = &bench.streams.all[&job];
     assert_eq!(read(&bench, &records, Some(writes)), Some((some.clone(), false)));
     assert_eq!(read(&bench, &records, None).unwrap().0.len(), 3);
     let (files, tables) = (Vec::new(), Vec::new());
@@ -343,7 +357,7 @@ fn the_time_that_windows_wait_to_be_published_is_noted() {
     let (job, cut) = (bench.job, [(Edge::publisher("p", 0), 1)].into_iter().collect());
     let batch = OutputBatch { windows: vec![first_window()], ..OutputBatch::new(cut, 0) };
     let stream = bench.streams.all.get_mut(&job).unwrap();
-    stream.step = stream.write(job, batch);
+    stream.write_batch(&bench.facts, job, batch);
     let Step::Write { entry, .. } = &stream.step else { panic!("it is written") };
     let key = entry.head.key;
     bench.facts.now += Duration::from_secs(2);
@@ -692,7 +706,7 @@ fn a_client_that_waits_for_events_gets_an_error_when_they_do_not_come() {
 fn status(bench: &mut Bench) -> StreamStatus {
     let of = (("a".parse().unwrap(), 1), bench.job);
     let answer = bench.streams.on_request(&bench.facts, &mut bench.out, of, StreamRequest::Status);
-    let requests::Answer::Now(response) = answer else { panic!("it is known") };
+    let requests::Answer::Now(response, _) = answer else { panic!("it is known") };
     match *response {
         ClientResponse::Stream(StreamResponse::Status(status)) => *status,
         other => panic!("the status is expected, not {other:?}"),

@@ -45,7 +45,7 @@ fn plan(queries: &str) -> Arc<BoundPlan> {
         slots: SLOTS,
         tables: vec![TableFiles { name: "x".to_owned(), files: vec![file] }],
     };
-    Arc::new(BoundPlan::new(spec).unwrap())
+    Arc::new(BoundPlan::new(spec, cortado_protocol::Rules::NEWEST).unwrap())
 }
 
 fn map_rows(plan: &Arc<BoundPlan>, number: u64, rows: String, tape: &Tape) -> Mapped {

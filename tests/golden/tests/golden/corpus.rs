@@ -42,14 +42,16 @@ impl Corpus {
         assert!(Format::Rules.numbers().any(|known| known == rules), "there are no rules {rules}");
         let rules = Rules(rules as u16);
         let plan = Plan::parse(PLAN).expect("the plan of the corpus").under(rules);
-        let stream = StreamPlan::parse(STREAM).expect("the stream's plan of the corpus");
+        let stream =
+            StreamPlan::parse_under(STREAM, rules).expect("the stream's plan of the corpus");
         let file = |section: Section| SchemaFile {
             name: format!("{}.json", section.name),
             text: section.argument.to_owned(),
         };
         let files: Vec<_> = Self::schemas().map(file).collect();
-        let schemas = SchemaSet::compile(&stream, &files).expect("the schemas of the corpus");
-        Self { plan, stream, schemas: schemas.under(rules) }
+        let schemas =
+            SchemaSet::compile(&stream, &files, rules).expect("the schemas of the corpus");
+        Self { plan, stream, schemas }
     }
 
     /// Each schema, with the values that it validates.
@@ -89,11 +91,11 @@ impl Corpus {
     }
 
     pub(crate) fn map_events(&self, events: &[u8]) -> Result<Mapped, MapError> {
-        map_events(&self.stream, &self.schemas, SLOTS, &stream_header(), events)
+        map_events(&self.stream, &self.schemas, SLOTS, &stream_header(), 0, events)
     }
 
     pub(crate) fn dead_letters(&self, events: &[u8]) -> Vec<DeadLetter> {
-        dead_letters(&self.stream, &self.schemas, &stream_header(), events)
+        dead_letters(&self.stream, &self.schemas, stream_header().sent_at_ms, events)
     }
 }
 

@@ -81,7 +81,7 @@ pub(crate) fn run(corpus: &Corpus) -> Run {
         let mapped = corpus.map_rows(name, &Corpus::rows(name).concat());
         log.add(Edge::table(table), 0, &mapped.expect("few rows"));
     }
-    let bound = BoundPlan::new(corpus.spec()).expect("the files fit the plan");
+    let bound = BoundPlan::new(corpus.spec(), corpus.plan.rules()).expect("the files fit the plan");
     let plan = Arc::new(BoundPlan { plan: corpus.plan.clone(), ..bound });
     let folds = log.outputs(Task::Fold {
         plan: plan.clone(),

@@ -176,6 +176,7 @@ fn stream_status(flag: bool) -> StreamStatus {
     let retired =
         Retirement { before_ms: 31, counted: 32, publishers: 33, batches: 34, known_below: 35 };
     StreamStatus {
+        stall: None,
         coordinator: Some(nodes()[0]),
         schema_set: Some(41),
         stopping: flag,

@@ -2,24 +2,56 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::{Reason, StreamPlan, WindowKey, part_of};
 
-use super::State;
+use super::{State, Window};
 
 /// Most parts with a figure of their own.
 const PARTS: usize = 20;
 /// The name of all other parts.
 const OTHERS: &str = "(others)";
 
+/// About the bytes of memory of a window, of the batches of one edge in it, of an entry of a tally, of an entry of
+/// a sum, and of a publisher.
+const WINDOW_BYTES: usize = 320;
+const EDGE_BYTES: usize = 96;
+const TALLIED_BYTES: usize = 24;
+const SUM_BYTES: usize = 48;
+const SOURCE_BYTES: usize = 512;
+
+impl Window {
+    fn bytes(&self) -> usize {
+        let batches = self.batches.values().map(|of| EDGE_BYTES + size_of_val(of.intervals()));
+        let published = self.published.as_ref().map_or(0, |of| {
+            // The windows of a round share its cut.
+            let cut =
+                of.cut.edges().count() * size_of::<(Edge, u64)>() / Arc::strong_count(&of.cut);
+            cut + (of.paths.len() + of.groups.len()) * TALLIED_BYTES + of.alerts.len() * EDGE_BYTES
+        });
+        WINDOW_BYTES + batches.sum::<usize>() + published
+    }
+}
+
 impl State {
+    /// Estimated bytes of memory that the state takes.
+    pub(crate) fn bytes(&self) -> usize {
+        let windows = self.windows.values().map(Window::bytes).sum::<usize>();
+        let sums = self.spans.values().map(|span| span.paths.len() * SUM_BYTES).sum::<usize>();
+        let gone = self.gone.iter().flat_map(|gone| &gone.spans).flat_map(|span| &span.paths);
+        let gone = gone.map(|(path, _)| path.len() + SUM_BYTES).sum::<usize>();
+        let late = (self.late_batches.len() + self.told_late.len()) * EDGE_BYTES;
+        windows + sums + gone + late + self.texts.bytes() + self.sources.len() * SOURCE_BYTES
+    }
+
     /// Events that count, by output of a roll-up and part of its rows. Sums whose windows are all retired
     /// are left out.
     pub(crate) fn counted_by_part(&self, plan: &StreamPlan) -> BTreeMap<(String, String), u64> {
         let mut parts: BTreeMap<(&str, &str), u64> = BTreeMap::new();
-        for (path, events) in self.spans.values().flat_map(|span| &span.paths) {
-            if let Some(part) = part_of(plan, self.paths.value(*path)) {
+        for (path, events) in self.spans.values().flat_map(|span| span.paths.iter()) {
+            if let Some(part) = part_of(plan, path) {
                 *parts.entry(part).or_default() += events;
             }
         }

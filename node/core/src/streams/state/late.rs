@@ -4,7 +4,6 @@ use cortado_protocol::{Coverage, Edge};
 use cortado_stream::{LateBatch, LateEvents, StreamPlan};
 
 use super::State;
-use crate::stream_log::StreamLog;
 
 /// Bytes of batches after which a round of rows takes no more.
 const BYTES_PER_ROUND: u64 = 1 << 20;
@@ -43,10 +42,10 @@ impl State {
     }
 
     /// The next batches of a publisher with late events without rows.
-    pub(crate) fn next_late(&self, log: &StreamLog) -> Option<LateEvents> {
-        let known = |(edge, _): &(Edge, u64)| log.publishers.get(edge);
-        let publisher = self.late_batches.keys().find_map(known)?.clone();
-        let edge = publisher.edge();
+    pub(crate) fn next_late(&self) -> Option<LateEvents> {
+        let (edge, _) = *self.late_batches.keys().next()?;
+        let publisher =
+            self.sources.get(&edge).map(|source| source.name.clone()).unwrap_or_default();
         let (mut batches, mut events, mut bytes) = (Vec::new(), Some(0), 0);
         for ((_, number), late) in self.late_batches.range((edge, 0)..=(edge, u64::MAX)) {
             bytes += late.bytes;
@@ -59,7 +58,7 @@ impl State {
             let windows = late.windows.keys().copied().collect();
             batches.push(LateBatch { number: *number, windows });
         }
-        Some(LateEvents { publisher, batches, events })
+        Some(LateEvents { edge, publisher, batches, events })
     }
 
     /// Rows of late events were published.

@@ -86,7 +86,7 @@ impl State {
             let (earlier, later, at) =
                 if *other < key { (of, own, key) } else { (own, of, *other) };
             if !later.cut.contains(&earlier.cut) && !earlier.had_read(later) {
-                touched.push((at, earlier.cut.clone()));
+                touched.push((at, Cut::clone(&earlier.cut)));
             }
         }
         for (at, cut) in touched {

@@ -1,12 +1,14 @@
 //! Windows whose time of retention is over, and their checkpoint.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_protocol::Edge;
 use cortado_protocol::stream::{Publisher, Retirement};
 use cortado_stream::{
-    Checkpoint, Cut, GoneOutput, GoneSource, GoneSpan, StreamPlan, WindowCount, WindowKey,
+    Checkpoint, Cut, Fence, GoneOutput, GoneSource, GoneSpan, Span, StreamPlan, WindowCount,
+    WindowKey,
 };
 
 use super::span::SpanSum;
@@ -25,10 +27,10 @@ impl State {
     }
 
     /// What is retired, for clients.
-    pub(crate) fn retirement(&self) -> Option<Retirement> {
+    pub(crate) fn retirement(&self, plan: &StreamPlan) -> Option<Retirement> {
         let gone = self.gone.as_ref()?;
         Some(Retirement {
-            before_ms: gone.before_ms,
+            before_ms: plan.last_end_by(gone.before_ms),
             counted: gone.counted,
             publishers: gone.over.publishers,
             batches: gone.cut.over(),
@@ -103,29 +105,43 @@ impl State {
         plan.retires_for_size(until_ms, watermark_ms)
     }
 
-    /// Bytes of the kept events, as they were sent. Counted only if the plan has a time of retention.
+    /// Bytes of the kept events, as they were sent.
     pub(crate) fn kept_bytes(&self) -> u64 {
         self.sources.values().map(|source| source.age.bytes()).sum()
     }
 
-    /// Whether a window ends by a time, or a batch contains nothing that is needed after it.
-    pub(crate) fn has_older(&self, plan: &StreamPlan, before_ms: i64) -> bool {
-        let kept_ms = before_ms.saturating_sub(plan.reach_ms());
-        let sources = self.sources.values().map(|source| (&source.age, kept_ms));
-        let ages = sources.chain(self.ages.values().map(|age| (age, before_ms)));
-        let mut batches = ages.map(|(age, at)| age.after(at).0 > age.floor);
-        let first = |kind| Some(*self.windows.range((kind, i64::MIN)..).next()?.0);
-        let mut windows = std::iter::successors(first(0), |(kind, _)| first(kind.checked_add(1)?));
-        batches.any(|gone| gone) || windows.any(|key| plan.end_of(key) <= before_ms)
+    /// The time by which windows are retired now, if any are due. Those that wait for a round when they become due
+    /// are published first.
+    pub(crate) fn next_retirement(
+        &mut self,
+        log: &StreamLog,
+        plan: &StreamPlan,
+        now: Duration,
+    ) -> Option<i64> {
+        let gone = self.gone_before();
+        let Some(latest_ms) = self.retires_before(log, plan, now).filter(|at| Some(*at) > gone)
+        else {
+            self.due = None;
+            return None;
+        };
+        self.due.take_if(|(before_ms, _)| *before_ms > latest_ms || Some(*before_ms) <= gone);
+        let (before_ms, awaited) = self.due.get_or_insert_with(|| {
+            (
+                latest_ms,
+                self.dirty.iter().copied().filter(|key| plan.end_of(*key) <= latest_ms).collect(),
+            )
+        });
+        awaited.retain(|key| self.dirty.contains(key));
+        awaited.is_empty().then_some(*before_ms)
     }
 
     /// The checkpoint of the windows that end by a time. Everything that was published of them was read.
-    /// Members accept only publishers of this generation and later ones.
+    /// `generation` is the lowest one of new publishers, if all members have promised that.
     pub(crate) fn checkpoint(
         &self,
         (log, plan): (&StreamLog, &StreamPlan),
         before_ms: i64,
-        generation: u32,
+        generation: Option<u32>,
     ) -> Checkpoint {
         let mut left = self.gone.as_deref().cloned().unwrap_or_default();
         left.before_ms = before_ms;
@@ -136,12 +152,8 @@ impl State {
         for (key, window) in &self.windows {
             let published = window.published.as_ref();
             if plan.end_of(*key) > before_ms {
-                for span in plan.spans_of(*key).filter(|_| published.is_some()) {
-                    let sum = sums.entry(span).or_default();
-                    sum.windows -= 1;
-                    for (path, count) in published.iter().flat_map(|of| &of.paths) {
-                        *sum.paths.entry(*path).or_default() -= count;
-                    }
+                for (span, of) in plan.spans_of(*key).filter_map(|span| Some((span, published?))) {
+                    sums.entry(span).or_default().remove(span, &of.paths);
                 }
                 continue;
             }
@@ -169,7 +181,8 @@ impl State {
         };
         // All members had promised this before the last checkpoint, so all publishers before that generation
         // are known.
-        let known_below = std::mem::replace(&mut left.generation, generation);
+        let known_below = left.generation;
+        left.generation = generation.unwrap_or(known_below);
         let leaves = |of: &GoneSource| {
             let is_known = of.edge.generation().is_some_and(|of| of < known_below);
             is_known && of.ended && of.floor == self.read_of(of.edge)
@@ -211,17 +224,10 @@ impl State {
             plan.span_end(*span) > before_ms && sum.windows > 0
         };
         let sums = sums.into_iter().filter(kept);
-        let text = |(path, count): (u32, u64)| (self.paths.value(path).to_owned(), count);
-        let paths = |paths: BTreeMap<u32, u64>| {
-            let paths = paths.into_iter().filter(|(_, count)| *count > 0).map(text);
-            let mut paths: Vec<_> = paths.collect();
-            paths.sort_unstable();
-            paths
-        };
-        let span = |(key, sum): (WindowKey, SpanSum)| GoneSpan {
-            key,
-            windows: sum.windows,
-            paths: paths(sum.paths),
+        let span = |(key, sum): (WindowKey, SpanSum)| {
+            let paths = sum.paths.iter().filter(|(_, count)| **count > 0);
+            let paths = paths.map(|(path, count)| (path.to_string(), *count)).collect();
+            GoneSpan { key, windows: sum.windows, paths }
         };
         left.spans = sums.map(span).collect();
         left
@@ -230,17 +236,25 @@ impl State {
     /// Windows are retired. The coordinator that made the checkpoint keeps its knowledge of the other
     /// windows. Every other node reads again from the floors, because another coordinator may have
     /// read other batches.
-    pub(super) fn take_checkpoint(&mut self, now: Duration, plan: &StreamPlan, left: &Checkpoint) {
+    pub(super) fn take_checkpoint(
+        &mut self,
+        now: Duration,
+        plan: &StreamPlan,
+        left: Checkpoint,
+        fence: Option<Arc<Fence>>,
+    ) {
         if self.gone.as_ref().is_some_and(|gone| gone.before_ms >= left.before_ms) {
             return;
         }
         let own = self.cut();
-        if own.batches() != left.cut.batches() || !left.cut.contains(&own) {
-            *self = Self::resumed(now, left);
+        let has_other_rounds =
+            fence.as_ref().is_some_and(|fence| fence.read() != self.counted_outputs());
+        if own.batches() != left.cut.batches() || !left.cut.contains(&own) || has_other_rounds {
+            *self = Self::resumed(now, left, fence);
             return;
         }
         let before_ms = left.before_ms;
-        self.gone = Some(Box::new(left.clone()));
+        (self.gone, self.fence) = (Some(Box::new(left.clone())), fence);
         let kept_ms = before_ms.saturating_sub(plan.reach_ms());
         self.behind.retain(|start, _| plan.end_of((0, *start)) > kept_ms);
         let retired = self.windows.extract_if(.., |key, _| plan.end_of(*key) <= before_ms);
@@ -258,16 +272,18 @@ impl State {
             if let Some(age) = age.filter(|age| *floor > age.floor) {
                 age.retire(before_ms);
             }
+            self.void.retain(|of, first| of != edge || *first >= *floor);
         }
         self.late = 0;
         self.late_batches.clear();
         self.told_late.clear();
+        self.texts.drop_unused();
     }
 
     /// The state that begins with a checkpoint. Reading continues from the floors.
-    pub(super) fn resumed(now: Duration, left: &Checkpoint) -> Self {
+    pub(super) fn resumed(now: Duration, left: Checkpoint, fence: Option<Arc<Fence>>) -> Self {
         let (included, until_ms) = (left.cut.clone(), left.before_ms);
-        let mut state = Self { included, until_ms, ..Self::default() };
+        let mut state = Self { included, until_ms, fence, ..Self::default() };
         state.take_delivered(&left.delivered);
         for of in &left.sources {
             let GoneSource { edge, floor, received, dead, watermark_ms, ended } = *of;
@@ -284,11 +300,12 @@ impl State {
             state.rows += rows;
         }
         for GoneSpan { key, windows, paths } in &left.spans {
-            let paths = paths.iter().map(|(path, count)| (state.paths.number(path), *count));
+            let paths = paths.iter().filter(|(path, _)| Span::has_path(*key, path));
+            let paths = paths.map(|(path, count)| (state.texts.share(path), *count));
             let sum = SpanSum::new(*windows, paths.collect());
             state.spans.insert(*key, sum);
         }
-        state.gone = Some(Box::new(left.clone()));
+        state.gone = Some(Box::new(left));
         state
     }
 }

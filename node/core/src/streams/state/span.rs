@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cortado_protocol::Edge;
+use cortado_stream::{Span, Tally, WindowKey};
 
 /// The sum over the published windows of a span of a roll-up.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SpanSum {
     pub(super) windows: u64,
-    /// By number of the path.
-    pub(super) paths: BTreeMap<u32, u64>,
+    /// By path. The task of a round shares them, and has ended before they change.
+    pub(super) paths: Arc<BTreeMap<Arc<str>, u64>>,
     /// Of each coordinator the last output batch with windows of the span.
     last: BTreeMap<Edge, Last>,
 }
@@ -23,8 +24,26 @@ struct Last {
 }
 
 impl SpanSum {
-    pub(super) fn new(windows: u64, paths: BTreeMap<u32, u64>) -> Self {
-        Self { windows, paths, last: BTreeMap::new() }
+    pub(super) fn new(windows: u64, paths: BTreeMap<Arc<str>, u64>) -> Self {
+        Self { windows, paths: Arc::new(paths), last: BTreeMap::new() }
+    }
+
+    /// Adds a revision of a window. `key` is that of this span.
+    pub(super) fn add(&mut self, key: WindowKey, window: &Tally) {
+        let sums = Arc::make_mut(&mut self.paths);
+        for (path, count) in window.iter().filter(|(path, _)| Span::has_path(key, path)) {
+            *sums.entry(Arc::clone(path)).or_default() += count;
+        }
+        self.windows += 1;
+    }
+
+    /// Takes out a revision that was added.
+    pub(super) fn remove(&mut self, key: WindowKey, window: &Tally) {
+        let sums = Arc::make_mut(&mut self.paths);
+        for (path, count) in window.iter().filter(|(path, _)| Span::has_path(key, path)) {
+            sums.entry(Arc::clone(path)).and_modify(|sum| *sum -= count);
+        }
+        self.windows -= 1;
     }
 
     /// Whether no coordinator had read what all others published of the span.

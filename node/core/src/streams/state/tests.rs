@@ -1,6 +1,7 @@
 use cortado_stream::{GoneSpan, IdSpan, OutputBatch, PublishedWindow, Reason, Touch, WindowCount};
 
 use super::*;
+use crate::stream_task::PublishedBatch;
 
 fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
@@ -32,6 +33,8 @@ fn brief(of: &Publisher, number: u64, start_ms: i64, low_watermark_ms: i64) -> B
         received: 10,
         dead: 0,
         bytes: 100,
+        letters_bytes: 0,
+        publisher: of.name.as_str().into(),
         reasons: Reasons::new(),
         windows,
     }
@@ -43,6 +46,11 @@ fn published(key: WindowKey, counted: u64, paths: Vec<(String, u64)>) -> Publish
     PublishedWindow { key, counted, duplicates: 0, conflicts: 0, paths, groups, alerts }
 }
 
+/// A round of one entry.
+fn one((edge, number): (Edge, u64), batch: OutputBatch) -> PublishedBatch {
+    PublishedBatch::new(edge, number..=number, batch)
+}
+
 fn publish(state: &mut State, batch: u64, round: &Round) {
     let windows = round.wanted.windows.iter().map(|window| PublishedWindow {
         groups: vec![(vec!["norte".to_owned()], window.valid)],
@@ -52,8 +60,8 @@ fn publish(state: &mut State, batch: u64, round: &Round) {
     let windows = windows.collect();
     let outputs = round.known.outputs.clone();
     let made = OutputBatch { windows, outputs, ..OutputBatch::new(cut, round.known.until_ms) };
-    let batch = PublishedBatch::new((edge, batch), made);
-    state.published(seconds(0), &plan(), &batch);
+    let batch = one((edge, batch), made);
+    state.published(seconds(0), &plan(), batch);
 }
 
 #[test]
@@ -209,13 +217,13 @@ fn the_state_from_a_checkpoint_equals_the_state_from_all_entries() {
         let round = state.next_round(plan, state.watermark(&log, plan, seconds(1)), None);
         let round = round.unwrap();
         let windows = round.wanted.windows.iter().map(|window| {
-            published(window.key, window.valid, vec![("0|norte".to_owned(), window.valid)])
+            published(window.key, window.valid, vec![("0\u{1f}norte".to_owned(), window.valid)])
         });
         let (cut, windows) = (round.cut.clone(), windows.collect());
         let (number, until_ms) = (outputs.len() as u64, round.known.until_ms);
         let batch = OutputBatch { windows, ..OutputBatch::new(cut, until_ms) };
-        let batch = PublishedBatch::new((edge, number), batch);
-        state.published(seconds(1), plan, &batch);
+        let batch = one((edge, number), batch);
+        state.published(seconds(1), plan, batch.clone());
         outputs.push(batch);
     };
     for number in 0..20 {
@@ -232,28 +240,27 @@ fn the_state_from_a_checkpoint_equals_the_state_from_all_entries() {
     state.read((seconds(1), false), &plan, briefs[20..].to_vec(), None);
     let before_ms = state.retires_before(&log, &plan, seconds(1)).unwrap();
     assert_eq!(before_ms, 11_000);
-    assert!(state.has_older(&plan, before_ms) && !state.has_older(&plan, 500));
     let frozen = state.next_round(&plan, Some(19_000), Some(before_ms)).unwrap();
     assert!(frozen.wanted.windows.is_empty(), "only a dead letter can be published");
-    let left = state.checkpoint((&log, &plan), before_ms, 0);
+    let left = state.checkpoint((&log, &plan), before_ms, Some(0));
     assert_eq!((left.windows, left.counted, left.late), (11, 110, 10));
-    let paths = vec![("0|norte".to_owned(), 110)];
+    let paths = vec![("0\u{1f}norte".to_owned(), 110)];
     assert_eq!(left.spans, [GoneSpan { key: (0, 0), windows: 11, paths }]);
     let gone = &left.sources[0];
     assert_eq!((gone.floor, gone.received, gone.dead, gone.ended), (8, 80, 0, false));
     let number = outputs.len() as u64;
     let mut batch = OutputBatch::new(left.cut.clone(), state.until_ms());
     batch.retired = Some(Box::new(left.clone()));
-    let batch = PublishedBatch::new((edge, number), batch);
-    state.published(seconds(1), &plan, &batch);
+    let batch = one((edge, number), batch);
+    state.published(seconds(1), &plan, batch.clone());
     outputs.push(batch);
 
     // Another coordinator begins with the checkpoint, and reads what is kept.
     let mut other = State::default();
-    other.published(seconds(1), &plan, &outputs[number as usize]);
+    other.published(seconds(1), &plan, outputs[number as usize].clone());
     let floor = left.outputs[0].floor as usize;
     assert!(floor > 0 && floor < outputs.len());
-    outputs[floor..].iter().for_each(|batch| other.published(seconds(1), &plan, batch));
+    outputs[floor..].iter().for_each(|batch| other.published(seconds(1), &plan, batch.clone()));
     assert!(!other.has_caught_up());
     // Batches of retired windows, because they decide what counts in others.
     other.read((seconds(1), false), &plan, briefs[8..].to_vec(), None);
@@ -281,7 +288,7 @@ fn the_state_from_a_checkpoint_equals_the_state_from_all_entries() {
     let mut left = left;
     left.sources[0].dead = 5;
     left.conflicts = 2;
-    let dead = State::resumed(seconds(1), &left).dead_by_reason();
+    let dead = State::resumed(seconds(1), left, None).dead_by_reason();
     assert_eq!((dead["retired"], dead["conflict"], dead["schema"]), (5, 2, 0));
 }
 
@@ -297,11 +304,11 @@ fn publishers_that_have_ended_leave_two_checkpoints_later_and_their_counts_stay(
     state.read((seconds(1), false), &plan, vec![brief(gone, 0, 0, 0), end], None);
     let mut outputs = 0;
     let mut retire = |state: &mut State, before_ms| {
-        let left = state.checkpoint((&log, &plan), before_ms, state.next_generation());
+        let left = state.checkpoint((&log, &plan), before_ms, Some(state.next_generation()));
         let mut batch = OutputBatch::new(state.cut(), state.until_ms());
         batch.retired = Some(Box::new(left.clone()));
         let place = (Edge::output("n".parse().unwrap(), 1), outputs);
-        state.published(seconds(1), &plan, &PublishedBatch::new(place, batch));
+        state.published(seconds(1), &plan, one(place, batch));
         outputs += 1;
         left
     };
@@ -321,8 +328,8 @@ fn publishers_that_have_ended_leave_two_checkpoints_later_and_their_counts_stay(
     state.read((seconds(2), false), &plan, vec![brief(gone, 0, 0, 0)], None);
     assert!(state.cut().contains(&before) && state.cut().batches() == before.batches());
     assert_eq!((state.counts(), state.publishers(&log).count()), (counts, 2));
-    assert_eq!(state.retirement().map(|of| (of.publishers, of.batches)), Some((1, 2)));
-    let mut other = State::resumed(seconds(2), &second);
+    assert_eq!(state.retirement(&plan).map(|of| (of.publishers, of.batches)), Some((1, 2)));
+    let mut other = State::resumed(seconds(2), second, None);
     other.expect(seconds(2), &log);
     assert_eq!(other.cut().over(), 2);
     assert!(other.is_over(gone.edge()) && other.has_ended(gone) && !other.has_ended(quiet));
@@ -384,8 +391,8 @@ fn what_two_coordinators_published_without_knowing_of_each_other_is_published_ag
         let batches = [(node("m"), first), (node("n"), batch(&b, 5_000))];
         for at in order {
             let (edge, batch) = batches[at].clone();
-            let batch = PublishedBatch::new((edge, 0), batch);
-            state.published(seconds(1), &plan, &batch);
+            let batch = one((edge, 0), batch);
+            state.published(seconds(1), &plan, batch);
         }
         let round = state.next_round(&plan, Some(60_000), None);
         assert_eq!(round.is_none(), has_read, "{order:?}");
@@ -450,7 +457,7 @@ fn events_are_counted_by_part_and_no_more_than_some_parts_are_named() {
     let windows = vec![window(0), window(86_400_000)];
     let made = OutputBatch { windows, ..OutputBatch::new(Cut::default(), 0) };
     let edge = Edge::output("n".parse().unwrap(), 1);
-    state.published(seconds(0), &plan, &PublishedBatch::new((edge, 0), made));
+    state.published(seconds(0), &plan, one((edge, 0), made));
     let parts = state.counted_by_part(&plan);
     let of = |part: &str| parts.get(&("metrics.daily".to_owned(), part.to_owned())).copied();
     assert_eq!((of("p23"), of("p04"), of("p03")), (Some(46), Some(8), None));
@@ -509,7 +516,7 @@ fn sums_that_lack_what_another_coordinator_published_are_published_again() {
                 outputs: outputs.to_vec(),
                 ..OutputBatch::new(cut, 0)
             };
-            state.published(seconds(1), &plan, &PublishedBatch::new((edges[at], number), made));
+            state.published(seconds(1), &plan, one((edges[at], number), made));
         };
     publish(&mut state, (0, 0), 0, &[]);
     publish(&mut state, (0, 1), 1_000, &[(edges[0], 1)]);
@@ -518,7 +525,7 @@ fn sums_that_lack_what_another_coordinator_published_are_published_again() {
     let round = state.next_round(&plan, Some(60_000), None).expect("one window of the span");
     assert_eq!(round.wanted.windows.len(), 1);
     let span = &round.known.spans[0];
-    assert_eq!((span.windows, span.before.len()), (3, 3), "all rows are published again");
+    assert_eq!((span.windows, span.is_whole), (3, true), "all rows are published again");
     let outputs = round.known.outputs.clone();
     publish(&mut state, (1, 1), 2_000, &outputs);
     assert!(state.is_settled());

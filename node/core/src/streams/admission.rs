@@ -1,0 +1,110 @@
+//! Which batches a stream takes. A mapper asks the coordinator before it maps, so what the stream can't process is
+//! refused before it is acknowledged: batches of a publisher that was never opened, and all events while the stream
+//! is suspended or has used up its memory or its quota.
+
+use std::time::Duration;
+
+use cortado_engine::mebi;
+use cortado_protocol::peer::{Admission, PeerMessage, StreamAdmission, StreamNeeds};
+use cortado_protocol::stream::StallCause;
+use cortado_protocol::{Edge, JobId, NodeId, frame};
+
+use super::Streams;
+use super::stream::{Held, Stream};
+use crate::facts::Facts;
+use crate::outbox::Outbox;
+
+/// Pause between two counts of the streams' memory.
+const COUNT_EVERY: Duration = Duration::from_secs(1);
+/// Most schema sets in one answer.
+const SETS: usize = 8;
+
+impl Streams {
+    /// Answers a mapper that has batches of a stream; returns whether this node coordinates the stream.
+    pub(crate) fn admit(
+        &self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (to, job): (NodeId, JobId),
+        needs: &StreamNeeds,
+    ) -> bool {
+        let Some((log, ..)) = super::open_stream(facts, job) else { return false };
+        let Some(plan) = &log.plan else { return false };
+        let sets = needs.sets.iter().filter_map(|set| log.stream().schemas.get_key_value(set));
+        let sets = sets.take(SETS);
+        // The owners refuse the batches of a publisher that is over, and tell it to go on.
+        let is_opened = |edge: &Edge| {
+            log.stream().publishers.contains_key(edge) || facts.ledger.is_over(job, *edge)
+        };
+        let held = self.all.get(&job).and_then(|stream| stream.held.as_ref());
+        let admission = Admission::Stream(StreamAdmission {
+            rules: plan.plan.rules(),
+            sets: sets.clone().map(|(number, set)| (*number, set.rules)).collect(),
+            publishers: needs.publishers.iter().copied().filter(is_opened).collect(),
+            held: held.map(|held| format!("the stream takes no events: {}", held.why)),
+        });
+        let files: Vec<_> = sets.map(|(number, set)| (number, &set.files)).collect();
+        out.send_with(
+            to,
+            PeerMessage::JobIs { job, admission },
+            frame::to_postcard(&(&plan.spec, files)),
+        );
+        true
+    }
+
+    /// Bytes of memory that the streams took when they were last counted.
+    pub(crate) fn bytes(&self) -> usize {
+        self.all.values().map(|stream| stream.bytes).sum()
+    }
+
+    /// Counts the memory of the streams, if that is due.
+    pub(super) fn count_memory(&mut self, facts: &Facts) {
+        if facts.now < self.count_at {
+            return;
+        }
+        self.count_at = facts.now + COUNT_EVERY;
+        self.all.values_mut().for_each(|stream| stream.bytes = stream.state.bytes());
+        let limit = facts.config.memory.streams;
+        // While there is room, any stream may use it. Without room, only those above an equal share are held.
+        let share = if self.bytes() > limit { limit / self.all.len().max(1) } else { limit };
+        self.all.values_mut().for_each(|stream| stream.share = share);
+    }
+}
+
+impl Stream {
+    /// Finds out whether the stream takes events. `suspension` says why it is suspended, if it is.
+    pub(super) fn update_held(&mut self, facts: &Facts, suspension: Option<String>) {
+        let full = || self.lacks_room(facts).map(|why| (StallCause::Full, why));
+        let now = suspension.map(|why| (StallCause::Suspended, why)).or_else(full);
+        let before = self.held.take();
+        self.held = now.map(|(cause, why)| {
+            let since = before.filter(|before| before.cause == cause).map(|before| before.since);
+            let since = since.unwrap_or_else(|| {
+                tracing::warn!(cause = cause.name(), why, "the stream takes no events");
+                facts.now
+            });
+            Held { cause, why, since }
+        });
+    }
+
+    fn lacks_room(&self, facts: &Facts) -> Option<String> {
+        if self.bytes > self.share {
+            return Some(format!(
+                "its windows take {} of memory at {}, and it may have {}: raise memory_mib of the nodes, or \
+                 start a stream with a shorter retention or fewer keys",
+                mebi(self.bytes),
+                facts.config.node,
+                mebi(self.share)
+            ));
+        }
+        let (kept, quota) = (self.state.kept_bytes(), facts.config.streams.quota?);
+        (kept > quota).then(|| {
+            format!(
+                "it keeps {} MiB of events, and stream_quota_mib is {}: raise that on the nodes, or start a \
+                 stream whose retention_bytes is below it",
+                kept >> 20,
+                quota >> 20
+            )
+        })
+    }
+}

@@ -1,0 +1,68 @@
+//! The list as nodes store and send it. The streams of a publisher are a part of its role here, so a list without
+//! publishers has the bytes that every release reads.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::Scopes;
+use crate::role;
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Access {
+    tokens: BTreeMap<u64, Token>,
+    revoked: BTreeSet<u64>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Token {
+    id: u64,
+    hash: [u8; 32],
+    name: String,
+    role: Role,
+    made_ms: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Role {
+    Client,
+    Reader,
+    Admin,
+    Publisher(Vec<String>),
+}
+
+impl From<super::Access> for Access {
+    fn from(super::Access { tokens, mut scopes, revoked }: super::Access) -> Self {
+        let stored = |(key, super::Token { id, hash, name, role, made_ms })| {
+            let role = match role {
+                role::Role::Client => Role::Client,
+                role::Role::Reader => Role::Reader,
+                role::Role::Admin => Role::Admin,
+                role::Role::Publisher => Role::Publisher(scopes.remove(&key).unwrap_or_default()),
+            };
+            (key, Token { id, hash, name, role, made_ms })
+        };
+        Self { tokens: tokens.into_iter().map(stored).collect(), revoked }
+    }
+}
+
+impl From<Access> for super::Access {
+    fn from(Access { tokens, revoked }: Access) -> Self {
+        let mut scopes = Scopes::new();
+        let token = |(key, Token { id, hash, name, role, made_ms })| {
+            let role = match role {
+                Role::Client => role::Role::Client,
+                Role::Reader => role::Role::Reader,
+                Role::Admin => role::Role::Admin,
+                Role::Publisher(streams) => {
+                    scopes.insert(key, streams);
+                    role::Role::Publisher
+                }
+            };
+            (key, super::Token { id, hash, name, role, made_ms })
+        };
+        let tokens = tokens.into_iter().map(token).collect();
+        Self { tokens, scopes, revoked }
+    }
+}

@@ -1,0 +1,177 @@
+//! Where events have their ids and their times.
+
+use std::borrow::Cow;
+use std::fmt::Write;
+
+use cortado_engine::TimeReader;
+use cortado_json::Plain;
+use cortado_protocol::Rules;
+use serde::Deserialize;
+use toml::Value;
+
+use super::field::{Field, Json, Reading};
+use crate::defect::Defect;
+use crate::rows::push_segment;
+use crate::time::parse_time;
+
+/// Longest id of an event, or part of one, in bytes.
+const ID_BYTES: usize = 256;
+/// Most fields of an id.
+const ID_FIELDS: usize = 8;
+
+/// Why a stream of rules 1 can't have a key of a plan.
+pub(super) fn needs_upgrade(what: &str) -> String {
+    format!("{what} needs rules 2 on all nodes: finish the upgrade (see `cortado nodes`)")
+}
+
+/// The fields that together identify an event; none if events have no id.
+#[derive(Debug)]
+pub(crate) struct EventId(Vec<Field>);
+
+impl EventId {
+    /// Reads the key `id`.
+    pub(super) fn new(id: &Value, rules: Rules) -> Result<Self, String> {
+        let expected = || {
+            format!(
+                "'id' names a field, or a list of 1 to {ID_FIELDS} fields; id = false says that events have none"
+            )
+        };
+        let field = |name: &Value| {
+            let name = name.as_str().filter(|name| !name.is_empty()).ok_or_else(expected)?;
+            Field::under(name, rules, Reading::Key)
+        };
+        match id {
+            Value::String(_) => Ok(Self(vec![field(id)?])),
+            _ if rules == Rules::V1 => Err(needs_upgrade("this form of 'id'")),
+            Value::Boolean(false) => Ok(Self(Vec::new())),
+            Value::Array(names) if (1..=ID_FIELDS).contains(&names.len()) => {
+                names.iter().map(field).collect::<Result<_, _>>().map(Self)
+            }
+            _ => Err(expected()),
+        }
+    }
+
+    pub(crate) fn fields(&self) -> &[Field] {
+        &self.0
+    }
+
+    /// Appends the id of an event. The parts of a compound id have slashes between them.
+    pub(crate) fn write<'e>(
+        &self,
+        event: impl Json<'e>,
+        rules: Rules,
+        to: &mut String,
+    ) -> Result<(), Defect> {
+        for (number, field) in (1..).zip(&self.0) {
+            let is_last = number == self.0.len();
+            match field.find(event, rules).and_then(Json::as_plain) {
+                Some(Plain::Text(id)) if (1..=ID_BYTES).contains(&id.len()) => {
+                    push_segment(to, &canonical(id), is_last);
+                }
+                // Other numbers are floats, and different ids could be read as one.
+                Some(Plain::Number(id)) if rules > Rules::V1 && !id.is_f64() => {
+                    // Writing to memory does not fail.
+                    let _ = write!(to, "{id}{}", if is_last { "" } else { "/" });
+                }
+                _ if rules == Rules::V1 => {
+                    return Err(Defect::Id { field: field.name().to_owned(), limit: ID_BYTES });
+                }
+                _ => return Err(Defect::IdField { path: field.path().to_vec(), limit: ID_BYTES }),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The same id for all spellings of a UUID (RFC 9562 §4: letters of either case).
+fn canonical(id: &str) -> Cow<'_, str> {
+    let is_uuid = |id: &str| {
+        let fits = |(at, byte): (usize, u8)| match at {
+            8 | 13 | 18 | 23 => byte == b'-',
+            _ => byte.is_ascii_hexdigit(),
+        };
+        id.len() == 36 && id.bytes().enumerate().all(fits)
+    };
+    let has_capitals = id.bytes().any(|byte| byte.is_ascii_uppercase());
+    if has_capitals && is_uuid(id) { id.to_ascii_lowercase().into() } else { id.into() }
+}
+
+/// Where the time of an event comes from.
+#[derive(Debug)]
+pub(crate) enum EventTime {
+    /// A field, with the plan's `format` if it names one.
+    Field { field: Field, format: Option<String>, reader: TimeReader },
+    /// The time at which its batch was sent.
+    Arrival,
+}
+
+/// The key `time` as a table.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct TimeTable {
+    field: Option<String>,
+    format: Option<String>,
+    zone: Option<String>,
+    #[serde(default)]
+    arrival: bool,
+}
+
+impl EventTime {
+    /// Reads the key `time`.
+    pub(super) fn new(time: &Value, rules: Rules) -> Result<Self, String> {
+        let expected = "'time' names a field, or is { field = \"…\", format = \"…\", zone = \"…\" }, or \
+                        { arrival = true }";
+        let table = match time {
+            Value::String(name) => {
+                TimeTable { field: Some(name.clone()), format: None, zone: None, arrival: false }
+            }
+            _ if rules == Rules::V1 => return Err(needs_upgrade("this form of 'time'")),
+            table => table.clone().try_into().map_err(|_| expected)?,
+        };
+        match table {
+            TimeTable { field: None, format: None, zone: None, arrival: true } => Ok(Self::Arrival),
+            TimeTable { field: Some(name), format, zone, arrival: false } if !name.is_empty() => {
+                let reader = TimeReader::new(format.as_deref(), zone.as_deref())?;
+                Ok(Self::Field { field: Field::under(&name, rules, Reading::Key)?, format, reader })
+            }
+            _ => Err(expected.to_owned()),
+        }
+    }
+
+    pub(crate) fn field(&self) -> Option<&Field> {
+        match self {
+            Self::Field { field, .. } => Some(field),
+            Self::Arrival => None,
+        }
+    }
+
+    /// The time of an event of a batch that was sent at `sent_at_ms`, in milliseconds since the Unix epoch.
+    pub(crate) fn of<'e>(
+        &self,
+        event: impl Json<'e>,
+        rules: Rules,
+        sent_at_ms: i64,
+    ) -> Result<i64, Defect> {
+        let Self::Field { field, format, reader } = self else { return Ok(sent_at_ms) };
+        let value = field.find(event, rules);
+        let at_ms = match value.and_then(Json::as_plain) {
+            Some(Plain::Text(text)) if rules == Rules::V1 => parse_time(text),
+            // RFC 3339 has spellings that a column does not read, such as a second 60 in any minute.
+            Some(Plain::Text(text)) if format.is_none() => {
+                reader.unix_ms(text.as_bytes()).or_else(|| parse_time(text))
+            }
+            Some(Plain::Text(text)) => reader.unix_ms(text.as_bytes()),
+            Some(Plain::Number(number)) if format.is_some() => {
+                reader.unix_ms(number.to_string().as_bytes())
+            }
+            _ => None,
+        };
+        at_ms.ok_or_else(|| match (rules, value) {
+            (Rules::V1, _) => Defect::Time { field: field.name().to_owned() },
+            (_, None) => Defect::NoTime { path: field.path().to_vec() },
+            (_, Some(_)) => {
+                Defect::TimeFormat { path: field.path().to_vec(), format: format.clone() }
+            }
+        })
+    }
+}

@@ -1,0 +1,224 @@
+//! The webhooks of a plan, and their secrets.
+//!
+//! The path of a URL is often all that authorizes a request. So it is a secret, like the key for signatures and the
+//! values of headers: only the scheme and the host are shown.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use cortado_protocol::Rules;
+use data_encoding::BASE64;
+use serde::Deserialize;
+
+use super::check::span_ms;
+use super::identity::needs_upgrade;
+
+/// Longest URL, in bytes.
+const URL_BYTES: usize = 2_048;
+/// Most attempts to deliver a row.
+const ATTEMPTS: u32 = 100;
+/// The start of a key for signatures, and the bytes that the key may have (Standard Webhooks).
+const KEY_PREFIX: &str = "whsec_";
+const KEY_BYTES: std::ops::RangeInclusive<usize> = 24..=64;
+/// Most headers that a plan names for a webhook.
+const HEADERS: usize = 16;
+/// Headers that nodes set.
+const OWN_HEADERS: [&str; 9] = [
+    "connection",
+    "content-length",
+    "content-type",
+    "host",
+    "idempotency-key",
+    "transfer-encoding",
+    "webhook-id",
+    "webhook-signature",
+    "webhook-timestamp",
+];
+/// What stands for a secret.
+const HIDDEN: &str = "...";
+
+/// A webhook as it is written.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct WebhookTable {
+    pub(super) output: String,
+    webhook: String,
+    secret: Option<String>,
+    #[serde(default)]
+    headers: BTreeMap<String, String>,
+    retry: Option<Retry>,
+    first: Option<String>,
+    longest: Option<String>,
+    attempts: Option<u32>,
+}
+
+/// How the pauses between attempts grow.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Retry {
+    /// Each is twice as long as the one before.
+    #[default]
+    Exponential,
+    /// Each is longer by the first one.
+    Linear,
+    /// All are equally long.
+    Fixed,
+}
+
+/// A webhook that receives the rows of an output.
+pub struct Webhook {
+    /// The output's name.
+    pub output: String,
+    /// An `http` or `https` URL. It is a secret: people get [`Webhook::shown`].
+    pub url: String,
+    /// Attempts for each row.
+    pub attempts: u32,
+    key: Option<Vec<u8>>,
+    headers: Vec<(String, String)>,
+    retry: Retry,
+    first_ms: i64,
+    longest_ms: i64,
+}
+
+impl Webhook {
+    /// Checks a webhook of a plan with these rules.
+    pub(super) fn new(table: WebhookTable, rules: Rules) -> Result<Self, String> {
+        let WebhookTable { output, webhook: url, secret, headers, retry, first, longest, attempts } =
+            table;
+        let is_plain = url.len() <= URL_BYTES && url.bytes().all(|byte| byte.is_ascii_graphic());
+        let is_host = |host: &str| !host.is_empty() && !host.contains(['@', '?', '#']);
+        if !is_plain || !split(&url).is_some_and(|(_, authority, _)| is_host(authority)) {
+            return Err(format!(
+                "'webhook' is no URL: expected http://HOST:PORT/PATH or https://…, without a user name, in up \
+                 to {URL_BYTES} bytes"
+            ));
+        }
+        if rules == Rules::V1 && (secret.is_some() || !headers.is_empty()) {
+            return Err(needs_upgrade("a webhook with 'secret' or 'headers'"));
+        }
+        let key = secret.map(|secret| key_of(&secret)).transpose()?;
+        if headers.len() > HEADERS {
+            return Err(format!("'headers' names up to {HEADERS} headers"));
+        }
+        let headers = headers.into_iter().map(|(name, value)| header(name, value));
+        let headers = headers.collect::<Result<_, _>>()?;
+        let first_ms = span_ms(first.as_deref().unwrap_or("1s"), 1)?;
+        let longest_ms = span_ms(longest.as_deref().unwrap_or("1m"), 1)?;
+        let attempts = attempts.unwrap_or(8);
+        if longest_ms < first_ms || !(1..=ATTEMPTS).contains(&attempts) {
+            return Err(format!(
+                "'longest' is at least as long as 'first', and 'attempts' is 1 to {ATTEMPTS}"
+            ));
+        }
+        let retry = retry.unwrap_or_default();
+        Ok(Self { output, url, attempts, key, headers, retry, first_ms, longest_ms })
+    }
+
+    /// The pause before the next attempt, after this number of failed ones, in milliseconds.
+    #[must_use]
+    pub fn pause_ms(&self, failed: u32) -> i64 {
+        let times = match self.retry {
+            Retry::Exponential => 2_i64.saturating_pow(failed.saturating_sub(1)),
+            Retry::Linear => i64::from(failed),
+            Retry::Fixed => 1,
+        };
+        self.first_ms.saturating_mul(times.max(1)).min(self.longest_ms)
+    }
+
+    /// The key with which requests are signed, if there is one.
+    #[must_use]
+    pub fn key(&self) -> Option<&[u8]> {
+        self.key.as_deref()
+    }
+
+    /// The names and values of the headers that the plan adds.
+    #[must_use]
+    pub fn headers(&self) -> &[(String, String)] {
+        &self.headers
+    }
+
+    /// The URL without its path.
+    #[must_use]
+    pub fn shown(&self) -> String {
+        without_path(&self.url)
+    }
+
+    /// The host, without brackets, and the port.
+    #[must_use]
+    pub fn host_and_port(&self) -> (&str, u16) {
+        let (scheme, authority, _) = split(&self.url).unwrap_or_default();
+        let with_port =
+            authority.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
+        let (host, port) =
+            with_port.unwrap_or((authority, if scheme == "https" { 443 } else { 80 }));
+        (host.trim_start_matches('[').trim_end_matches(']'), port)
+    }
+}
+
+impl fmt::Debug for Webhook {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Webhook({} to {})", self.output, self.shown())
+    }
+}
+
+/// The scheme, the authority, and the path without its first slash.
+fn split(url: &str) -> Option<(&str, &str, &str)> {
+    let (scheme, rest) =
+        url.split_once("://").filter(|(scheme, _)| ["http", "https"].contains(scheme))?;
+    let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
+    Some((scheme, authority, path))
+}
+
+/// A URL with [`HIDDEN`] in place of its path.
+pub(crate) fn without_path(url: &str) -> String {
+    match split(url) {
+        Some((_, _, "")) => url.to_owned(),
+        Some((scheme, authority, _)) => format!("{scheme}://{authority}/{HIDDEN}"),
+        None => HIDDEN.to_owned(),
+    }
+}
+
+fn key_of(secret: &str) -> Result<Vec<u8>, String> {
+    let key = secret.strip_prefix(KEY_PREFIX).and_then(|key| BASE64.decode(key.as_bytes()).ok());
+    key.filter(|key| KEY_BYTES.contains(&key.len())).ok_or_else(|| {
+        let (least, most) = (KEY_BYTES.start(), KEY_BYTES.end());
+        format!(
+            "'secret' is {KEY_PREFIX} and {least} to {most} bytes in Base64: \
+             echo {KEY_PREFIX}$(openssl rand -base64 32)"
+        )
+    })
+}
+
+fn header(name: String, value: String) -> Result<(String, String), String> {
+    let is_token = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    if name.is_empty() || name.len() > 100 || !name.bytes().all(is_token) {
+        return Err(format!("'{name}' is no header: expected letters, digits, -, _ and ."));
+    }
+    if OWN_HEADERS.contains(&name.to_ascii_lowercase().as_str()) {
+        return Err(format!("nodes set the header '{name}' themselves"));
+    }
+    if value.len() > URL_BYTES || !value.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic())
+    {
+        return Err(format!(
+            "the header '{name}' has up to {URL_BYTES} printable ASCII characters"
+        ));
+    }
+    Ok((name, value))
+}
+
+/// The text of a stream's plan for those who may not see its secrets. It is a plan with the same outputs. If it has
+/// webhooks, it loses its comments, which may repeat the secrets.
+#[must_use]
+pub fn without_secrets(text: &str) -> String {
+    let Ok(mut plan) = text.parse::<toml::Table>() else { return String::new() };
+    let Some(toml::Value::Array(webhooks)) = plan.get_mut("webhooks") else {
+        return text.to_owned();
+    };
+    for webhook in webhooks.iter_mut().filter_map(toml::Value::as_table_mut) {
+        webhook.retain(|key, _| key != "secret" && key != "headers");
+        if let Some(toml::Value::String(url)) = webhook.get_mut("webhook") {
+            *url = without_path(url);
+        }
+    }
+    plan.to_string()
+}
