@@ -27,13 +27,13 @@ mod run_commands;
 mod second_count;
 mod spool;
 
-use std::io::IsTerminal;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{CommandFactory, Parser};
 use cortado_local::{explain_panics, explained};
+use cortado_report::escaped;
 
 use args::{Arguments, Command, GlobalArguments, InitArguments, InitCommand};
 use destination::Destination;
@@ -50,9 +50,7 @@ pub fn main() -> ExitCode {
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
         Err(error) => {
-            // Help and version are printed to standard output and are not errors; a closed output
-            // is not one either.
-            let _ = error.print();
+            print_usage(&error);
             return if error.use_stderr() { USAGE.into() } else { ExitCode::SUCCESS };
         }
     };
@@ -62,7 +60,7 @@ pub fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             if !matches!(error, Error::BrokenPipe) {
-                report(&error);
+                output::error(&explained(error.to_string()));
             }
             error.exit_code().into()
         }
@@ -170,12 +168,16 @@ async fn run_with(
     }
 }
 
-/// Prints an error to standard error, at the end of the command.
-fn report(error: &Error) {
-    let stderr = std::io::stderr();
-    let colour = stderr.is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|v| v.is_empty());
-    let prefix = if colour { "\u{1b}[1;31merror\u{1b}[0m:" } else { "error:" };
-    output::note(&explained(format!("{prefix} {error}")));
+/// Prints help, the version, or what is wrong with the arguments. The last quotes arguments, so it has
+/// colours only if none of them needs escaping.
+fn print_usage(error: &clap::Error) {
+    let mut arguments = std::env::args_os().map(|text| text.to_string_lossy().into_owned());
+    if error.use_stderr() && arguments.any(|text| escaped(&text) != text) {
+        output::note(error.render().to_string().trim_end());
+    } else {
+        // A closed output is no error.
+        let _ = error.print();
+    }
 }
 
 /// Prints diagnostics of the libraries to standard error, filtered by `CORTADO_LOG`.
@@ -183,7 +185,7 @@ fn log_to_stderr() {
     let filter = std::env::var("CORTADO_LOG").unwrap_or_else(|_| "error".into());
     let _ = tracing_subscriber::fmt()
         .with_env_filter(tracing_subscriber::EnvFilter::new(filter))
-        .with_writer(std::io::stderr)
+        .with_writer(|| output::Notes)
         .with_ansi(false)
         .try_init();
 }

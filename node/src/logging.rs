@@ -3,6 +3,7 @@
 //! its queue are dropped and counted.
 
 mod json;
+mod text;
 
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -10,6 +11,7 @@ use std::sync::{Arc, OnceLock, mpsc};
 use std::time::Duration;
 
 use cortado_local::explained;
+use cortado_report::escaped;
 use tracing_appender::non_blocking::{ErrorCounter, NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::fmt::format::JsonFields;
 use tracing_subscriber::layer::SubscriberExt;
@@ -18,6 +20,7 @@ use tracing_subscriber::{EnvFilter, Layer, Registry, fmt, reload};
 
 use crate::config::LogFormat;
 use json::JsonLines;
+use text::EscapedFields;
 
 /// Lines that may wait to be written.
 const LINES: usize = 8_192;
@@ -46,7 +49,7 @@ pub fn last_words(text: String) {
     decide(LogFormat::Auto, "");
     let line = match JSON.get() {
         Some(Some(json)) => json.last_words(&text),
-        _ => format!("{text}\n"),
+        _ => format!("{}\n", escaped(&text)),
     };
     let line: Arc<str> = line.into();
     let (said, saying) = mpsc::channel();
@@ -99,7 +102,7 @@ impl Log {
                 let json = lines.fmt_fields(JsonFields::new());
                 json.event_format(JsonLines::of(node)).boxed()
             }
-            _ => lines.boxed(),
+            _ => lines.fmt_fields(EscapedFields).boxed(),
         };
         tracing_subscriber::registry().with(filter).with(lines).init();
         Self { filter: handle, dropped, told: AtomicUsize::new(0), _writer: guard }

@@ -14,6 +14,7 @@ use cortado_node::machine;
 use cortado_node::priority::step_back;
 use cortado_node::reading;
 use cortado_node::words::sentence;
+use cortado_report::escaped;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
@@ -73,7 +74,7 @@ fn complain(error: &anyhow::Error) {
 /// Prints the health of the node with this data folder.
 fn health(data: &Path, ready: bool) -> ExitCode {
     let health = health::check(data);
-    println!("{health}");
+    println!("{}", escaped(&health.to_string()));
     match health {
         Health::Ok => ExitCode::SUCCESS,
         Health::Starting if !ready => ExitCode::SUCCESS,

@@ -192,7 +192,7 @@ pub fn answer() -> ExitCode {
     match last.and_then(|last| tell(&last, &[])) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("cortado-node {COMMAND}: {error}");
+            eprintln!("cortado-node {COMMAND}: {}", cortado_report::escaped(&error.to_string()));
             ExitCode::FAILURE
         }
     }

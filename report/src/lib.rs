@@ -7,6 +7,7 @@ mod job;
 mod metrics;
 mod news;
 mod stream;
+mod terminal;
 mod text;
 
 pub use cluster::{Cluster, Member, Move, Overdue, Ring, Slot, Supervisor};
@@ -15,4 +16,5 @@ pub use job::{File, Job, Rejected, Stage, Table};
 pub use metrics::{MetricFilter, latest_metrics};
 pub use news::{Line, News};
 pub use stream::{Events, Publisher, Stream, StreamName, newest, streams};
+pub use terminal::{escaped, escaped_inline};
 pub use text::{has_lists, object_of, rank_of, strip_lists, text_of};

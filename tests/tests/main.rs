@@ -37,6 +37,7 @@ mod security;
 mod sizes;
 mod slow_node;
 mod storm;
+mod terminal;
 mod traces;
 mod upgrade;
 mod upload_faults;

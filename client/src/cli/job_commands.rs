@@ -7,11 +7,12 @@ use std::time::Duration;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobStatus, ListedJob};
+use cortado_report::escaped_inline;
 use serde_json::json;
 
 use super::destination::Destination;
 use super::job_text;
-use super::output::{Output, printable, table};
+use super::output::{Output, table};
 use super::results::finish;
 use crate::cluster::unexpected;
 use crate::{Cluster, Error, job, verify};
@@ -146,12 +147,8 @@ pub(super) async fn rejects(
     if all.is_empty() {
         return output.line("no rejected rows");
     }
-    let lines: String = all
-        .iter()
-        .map(|(_, r)| {
-            let (file, row) = (printable(&r.file), printable(&r.row));
-            format!("{file}:{}: {}\n    {row}\n", r.line, r.reason)
-        })
-        .collect();
-    output.bytes(lines.as_bytes())
+    all.iter().try_for_each(|(_, reject)| {
+        let cause = escaped_inline(&format!("{}:{}: {}", reject.file, reject.line, reject.reason));
+        output.line(&format!("{cause}\n    {}", escaped_inline(reject.row.trim_end())))
+    })
 }

@@ -1,15 +1,19 @@
 //! Output of commands: tables for people, JSON for programs. Data goes to standard output,
-//! everything else to standard error.
+//! everything else to standard error. All that may reach a terminal passes through [`escaped`].
 
 use std::fs::File;
-use std::io::{self, IsTerminal, Read, Write};
+use std::io::{self, BufRead, BufReader, IsTerminal, Read, Write};
 use std::path::Path;
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
+use cortado_report::{escaped, escaped_inline};
 use serde::Serialize;
 use serde_json::{Map, Value};
 
 use crate::Error;
+
+/// Bytes of a file that are read at once.
+const PART_BYTES: u64 = 64 << 10;
 
 /// How a command prints.
 #[derive(Clone, Copy, Debug)]
@@ -19,19 +23,17 @@ pub(super) struct Output {
 }
 
 impl Output {
-    /// Prints bytes to standard output.
+    /// Prints raw data to standard output: byte for byte, except on a terminal.
     pub(super) fn bytes(self, bytes: &[u8]) -> Result<(), Error> {
-        let mut stdout = io::stdout().lock();
-        match stdout.write_all(bytes).and_then(|()| stdout.flush()) {
-            Ok(()) => Ok(()),
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Err(Error::BrokenPipe),
-            Err(error) => Err(Error::io("write", "standard output".as_ref(), error)),
+        if io::stdout().is_terminal() {
+            return write_out(escaped(&String::from_utf8_lossy(bytes)).as_bytes());
         }
+        write_out(bytes)
     }
 
     /// Prints a line to standard output.
     pub(super) fn line(self, text: &str) -> Result<(), Error> {
-        self.bytes(format!("{text}\n").as_bytes())
+        write_out(format!("{}\n", escaped(text)).as_bytes())
     }
 
     /// Prints a line to standard output, or to standard error where the output is only data.
@@ -46,13 +48,17 @@ impl Output {
     /// Prints the content of a file to standard output.
     pub(super) fn file(self, path: &Path) -> Result<(), Error> {
         let failed = |source| Error::io("read", path, source);
-        let mut file = File::open(path).map_err(failed)?;
-        let mut buffer = vec![0; 64 << 10];
+        let mut file = BufReader::new(File::open(path).map_err(failed)?);
+        let mut part = Vec::new();
         loop {
-            match file.read(&mut buffer).map_err(failed)? {
-                0 => return Ok(()),
-                read => self.bytes(&buffer[..read])?,
+            part.clear();
+            (&mut file).take(PART_BYTES).read_to_end(&mut part).map_err(failed)?;
+            // A part that ends with its line cuts no character in two.
+            (&mut file).take(PART_BYTES).read_until(b'\n', &mut part).map_err(failed)?;
+            if part.is_empty() {
+                return Ok(());
             }
+            self.bytes(&part)?;
         }
     }
 
@@ -80,6 +86,15 @@ impl Output {
         } else {
             self.line(text(value).trim_end())
         }
+    }
+}
+
+fn write_out(bytes: &[u8]) -> Result<(), Error> {
+    let mut stdout = io::stdout().lock();
+    match stdout.write_all(bytes).and_then(|()| stdout.flush()) {
+        Ok(()) => Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Err(Error::BrokenPipe),
+        Err(error) => Err(Error::io("write", "standard output".as_ref(), error)),
     }
 }
 
@@ -111,14 +126,31 @@ fn shortened(value: &Value) -> Value {
     }
 }
 
-/// Text from outside, without characters that could control a terminal.
-pub(super) fn printable(text: &str) -> String {
-    text.trim_end().chars().map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
-}
-
 /// Prints a line to standard error; a closed standard error does not stop the command.
 pub(super) fn note(text: &str) {
-    let _ = writeln!(io::stderr().lock(), "{text}");
+    let _ = writeln!(io::stderr().lock(), "{}", escaped(text));
+}
+
+/// Prints the reason for the end of the command to standard error.
+pub(super) fn error(text: &str) {
+    let mut stderr = io::stderr().lock();
+    let colour = stderr.is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|v| v.is_empty());
+    let prefix = if colour { "\u{1b}[1;31merror\u{1b}[0m:" } else { "error:" };
+    let _ = writeln!(stderr, "{prefix} {}", escaped(text));
+}
+
+/// Prints each write as a [`note`]: the libraries' log writes a line at a time.
+pub(super) struct Notes;
+
+impl Write for Notes {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        note(String::from_utf8_lossy(line).trim_end());
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// A path, quoted for a shell.
@@ -141,8 +173,10 @@ pub(super) fn table(header: &[&str], right: &[usize], rows: Vec<Vec<String>>) ->
         table.set_content_arrangement(ContentArrangement::Dynamic);
         table.set_width(width);
     }
-    table.set_header(header.iter().copied());
-    table.add_rows(rows);
+    table.set_header(header.iter().map(|name| escaped_inline(name)));
+    for row in rows {
+        table.add_row(row.iter().map(|cell| escaped_inline(cell)));
+    }
     for (index, column) in table.column_iter_mut().enumerate() {
         column.set_padding((0, 2));
         if right.contains(&index) {
@@ -252,5 +286,11 @@ mod tests {
         let rows = vec![vec!["node-1".into(), "7".into()], vec!["n".into(), "12".into()]];
         let text = table(&["NODE", "JOBS"], &[1], rows);
         assert_eq!(text, "NODE    JOBS\nnode-1     7\nn         12");
+    }
+
+    #[test]
+    fn a_line_feed_in_a_cell_starts_no_line() {
+        let text = table(&["A", "B"], &[], vec![vec!["x\ny".into(), "1".into()]]);
+        assert_eq!(text, "A         B\nx\\u000ay  1");
     }
 }

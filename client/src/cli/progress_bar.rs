@@ -5,6 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use cortado_protocol::job::{JobState, JobStatus};
+use cortado_report::escaped_inline;
 use indicatif::{ProgressBar as Bar, ProgressDrawTarget, ProgressStyle};
 
 use super::output::{self, bytes, grouped};
@@ -71,7 +72,7 @@ impl ProgressBar {
         if let Some(bar) = &self.bar {
             bar.set_length(state.total_bytes.max(state.done_bytes));
             bar.set_position(state.done_bytes);
-            bar.set_message(text);
+            bar.set_message(escaped_inline(&text));
             return;
         }
         let due = state.last_line.is_none_or(|last| last.elapsed() >= LINE_EVERY);

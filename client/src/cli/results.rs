@@ -7,7 +7,7 @@ use cortado_protocol::job::{JobStatus, ResultFile};
 use serde_json::json;
 
 use super::destination::{Destination, Passage};
-use super::output::{self, Output, grouped, printable, table};
+use super::output::{self, Output, grouped, table};
 use super::rejects;
 use crate::job::PlanSource;
 use crate::result::{self, FolderSink, Heads, NoSink, RECEIPT, ResultFormat};
@@ -75,7 +75,7 @@ pub(super) async fn finish(
 
 /// The first rows of a report under its name, with a blank line behind.
 fn shown(file: &ResultFile, rows: &[Vec<String>]) -> String {
-    let mut rows = rows.iter().map(|row| row.iter().map(|field| printable(field)).collect());
+    let mut rows = rows.iter().cloned();
     let header: Vec<String> = rows.next().unwrap_or_default();
     let rows: Vec<Vec<String>> = rows.collect();
     let is_number = |row: &Vec<String>, at: usize| {
@@ -109,7 +109,7 @@ mod tests {
         let file = ResultFile { name: "o.csv".into(), bytes: 0, rows: 1200 };
         let rows = [["k", "n"], ["a\u{1b}b", "1"], ["", "12"]];
         let rows: Vec<_> = rows.iter().map(|row| row.map(str::to_owned).to_vec()).collect();
-        let expected = "o.csv: 2 of 1,200 rows\nk     n\na\u{fffd}b   1\n     12\n";
+        let expected = "o.csv: 2 of 1,200 rows\nk          n\na\\u001bb   1\n          12\n";
         assert_eq!(shown(&file, &rows), expected);
     }
 }

@@ -5,6 +5,7 @@
 
 use std::fmt;
 
+use cortado_report::escaped;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use tracing::field::{Field, Visit};
@@ -51,9 +52,7 @@ impl JsonLines {
         let [job, stream, request] = ["job", "stream", "request"].map(|name| fields.remove(name));
         let node = &*self.node;
         let line = Line { timestamp, level, node, target, message, job, stream, request, fields };
-        let mut text = serde_json::to_string(&line).unwrap_or_default();
-        text.push('\n');
-        text
+        format!("{}\n", escaped(&serde_json::to_string(&line).unwrap_or_default()))
     }
 
     /// A line that is written without the log.
