@@ -44,9 +44,10 @@ use std::thread::JoinHandle;
 
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 
 use datasets::tending::tend;
+use serve::Places;
 use site::Site;
 pub use site::{HttpConfig, Known, Started};
 pub use tls::Certificate;
@@ -70,8 +71,8 @@ impl Http {
         let listener = std::net::TcpListener::bind(config.bind)?;
         listener.set_nonblocking(true)?;
         let addr = listener.local_addr()?;
-        let places = Arc::new(Semaphore::new(serve::CONNECTIONS));
-        let site = Arc::new(Site::new(config, known, Arc::clone(&places)));
+        let places = Places::within(crate::machine::most_files());
+        let site = Arc::new(Site::new(config, known, places.clone()));
         let (stopping, stop) = watch::channel(false);
         let router = routes::router(Arc::clone(&site));
         let connections = (places, site.certificate.clone());

@@ -5,14 +5,14 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use rustix::process::{Resource, getrlimit};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 mod group;
 
 pub use group::MemoryKills;
 
-/// Enough for the segments that the log keeps open, and for the sockets.
-const RESERVED_FILES: i32 = 512;
+/// Enough for the segments that the log keeps open, and for all sockets but HTTP connections.
+pub(crate) const RESERVED_FILES: u16 = 512;
 
 /// Memory that this process may use, in bytes: the machine's, or its control group's if that is
 /// less. `None` if neither can be read.
@@ -35,13 +35,23 @@ pub fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
-/// Makes room for some hundred open files. Call it before the process has a second thread.
+/// How many files this process may have open.
+pub(crate) fn most_files() -> u64 {
+    // Without a limit: as many as there are numbers.
+    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
+}
+
+/// Raises the soft limit of open files to the hard one, and makes room for some hundred of them. Call it
+/// before the process has a second thread.
 ///
 /// Linux doubles a process's table of files when it is full. With several threads, each doubling waits for an RCU
 /// grace period (`expand_fdtable` in fs/file.c): about 7 ms in which no file or socket can be opened.
 pub fn reserve_files() {
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    // If this fails, HTTP takes fewer connections.
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
     // The table never shrinks. If this fails, it grows later.
-    let _ = rustix::io::fcntl_dupfd_cloexec(io::stderr(), RESERVED_FILES - 1);
+    let _ = rustix::io::fcntl_dupfd_cloexec(io::stderr(), i32::from(RESERVED_FILES) - 1);
 }
 
 /// The space of the disk where a folder is, in bytes.
@@ -106,8 +116,7 @@ impl Process {
             cpu: Duration::from_millis(ticks.saturating_mul(1000) / per_second),
             resident: fields.get(20)?.saturating_mul(page),
             files: std::fs::read_dir("/proc/self/fd").ok()?.count() as u64,
-            // Without a limit: as many as there are numbers.
-            most_files: getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX),
+            most_files: most_files(),
             threads: *fields.get(16)?,
             // Computed once: the kernel corrects the time of the boot with its clock, and the process
             // must not appear to have been started again.
@@ -165,7 +174,7 @@ mod tests {
         reserve_files();
         let status = std::fs::read_to_string("/proc/self/status").unwrap();
         let size = status.lines().find_map(|line| line.strip_prefix("FDSize:")).unwrap();
-        assert!(size.trim().parse::<i32>().unwrap() >= RESERVED_FILES, "{size}");
+        assert!(size.trim().parse::<u32>().unwrap() >= u32::from(RESERVED_FILES), "{size}");
     }
 
     #[test]

@@ -27,6 +27,7 @@ mod logs;
 mod membership;
 mod memory;
 mod netem;
+mod open_files;
 mod operation;
 mod page;
 mod plans;

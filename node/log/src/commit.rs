@@ -212,12 +212,20 @@ fn run<T>(
         if let Err(error) = result {
             // The queue is closed first, so that a reader of the report finds it closed.
             drop(queued);
-            on_done(Committed::Poisoned(error));
+            on_done(Committed::Poisoned(failed_append(group).unwrap_or(error)));
             return log;
         }
         busy.set(None);
     }
     log
+}
+
+/// The failure of the append that has poisoned the log, if one has. The sync behind it does not know the cause.
+fn failed_append<T>(group: Vec<Committed<T>>) -> Option<SyncError> {
+    group.into_iter().find_map(|done| match done {
+        Committed::Refused { error: AppendError::Io(cause), .. } => Some(SyncError::Append(cause)),
+        _ => None,
+    })
 }
 
 /// The next request; `Some(None)` when it is time to reclaim space, and `None` when all senders are

@@ -59,6 +59,9 @@ pub enum SyncError {
     /// The disk failed; the log is poisoned from now on.
     #[error("log sync failed: {0}")]
     Io(io::Error),
+    /// The disk failed when a record of the group was appended; the log is poisoned from then on.
+    #[error("log write failed: {0}")]
+    Append(io::Error),
 }
 
 /// Why a record could not be read.

@@ -18,9 +18,14 @@ use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt;
 
 use super::tls::Certificate;
+use crate::machine::RESERVED_FILES;
 
-/// Open connections.
+/// Open connections, if the process may open enough files.
 pub(super) const CONNECTIONS: usize = 1_500;
+/// Open connections under any limit of files, so that probes of the node's health get answers.
+const FEWEST_CONNECTIONS: usize = 8;
+/// The socket of a connection, and the file that it uploads.
+const FILES_PER_CONNECTION: u64 = 2;
 /// How long a request's head may take, and how long a connection may be idle.
 const HEAD: Duration = Duration::from_secs(10);
 /// Buffer for a head, and for the part of an answer that was not written yet.
@@ -29,22 +34,49 @@ const BUFFER: usize = 16 << 10;
 const UNACKNOWLEDGED: Duration = Duration::from_secs(30);
 /// Pause after a connection could not be accepted.
 const PAUSE: Duration = Duration::from_millis(100);
-/// The answer to a connection too many.
-const BUSY: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\n\
-Content-Length: 43\r\nRetry-After: 1\r\nConnection: close\r\n\r\n{\"error\":\"this node has 1500 connections\"}\n";
+
+/// The places for open connections. Clones share them.
+#[derive(Clone)]
+pub(super) struct Places {
+    free: Arc<Semaphore>,
+    /// How many connections may be open.
+    pub(super) limit: usize,
+}
+
+impl Places {
+    /// As many as leave the log its files, in a process that may open `most_files`.
+    pub(super) fn within(most_files: u64) -> Self {
+        let room = most_files.saturating_sub(RESERVED_FILES.into()) / FILES_PER_CONNECTION;
+        let limit =
+            usize::try_from(room).unwrap_or(usize::MAX).clamp(FEWEST_CONNECTIONS, CONNECTIONS);
+        if limit < CONNECTIONS {
+            tracing::warn!(
+                most_files,
+                connections = limit,
+                "HTTP takes few connections: raise the hard limit of open files (ulimit -Hn, LimitNOFILE=)"
+            );
+        }
+        Self { free: Arc::new(Semaphore::new(limit)), limit }
+    }
+
+    /// How many connections are open.
+    pub(super) fn taken(&self) -> usize {
+        self.limit - self.free.available_permits()
+    }
+}
 
 /// Serves connections until it is asked to stop.
 pub(super) async fn run(
     listener: TcpListener,
     router: Router,
-    (places, certificate): (Arc<Semaphore>, Option<Arc<Certificate>>),
+    (places, certificate): (Places, Option<Arc<Certificate>>),
     mut stop: watch::Receiver<bool>,
 ) {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
             accepted = listener.accept() => match accepted {
-                Ok((stream, from)) => match Arc::clone(&places).try_acquire_owned() {
+                Ok((stream, from)) => match Arc::clone(&places.free).try_acquire_owned() {
                     Ok(place) => {
                         let router = router.clone();
                         let config = certificate.as_ref().map(|certificate| certificate.config());
@@ -66,7 +98,7 @@ pub(super) async fn run(
                             drop(place);
                         });
                     }
-                    Err(_) => refuse(stream),
+                    Err(_) => refuse(stream, places.limit),
                 },
                 Err(error) => {
                     tracing::warn!(%error, "a connection could not be accepted");
@@ -85,9 +117,15 @@ pub(super) async fn run(
 }
 
 /// Answers that there are too many connections, if that does not block.
-fn refuse(stream: TcpStream) {
+fn refuse(stream: TcpStream, limit: usize) {
+    let body = format!("{{\"error\":\"this node has {limit} connections\"}}\n");
+    let answer = format!(
+        "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\
+         Retry-After: 1\r\nConnection: close\r\n\r\n{body}",
+        body.len()
+    );
     if let Ok(mut stream) = stream.into_std() {
-        let _ = stream.write(BUSY);
+        let _ = stream.write(answer.as_bytes());
     }
 }
 

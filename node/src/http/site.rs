@@ -15,7 +15,7 @@ use cortado_protocol::access::Access;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::rights::{Caller, Role};
 use ring::digest::{SHA256, digest};
-use tokio::sync::{Semaphore, SetOnce, mpsc, oneshot, watch};
+use tokio::sync::{SetOnce, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::answer::{Answer, Refused};
@@ -24,7 +24,7 @@ use super::datasets::store::Datasets;
 use super::feeds::Feeds;
 use super::publishers::Publishers;
 use super::rollups::Rollups;
-use super::serve::CONNECTIONS;
+use super::serve::Places;
 use super::tls::Certificate;
 use crate::clients::Inside;
 use crate::config::{Readers, Settings};
@@ -126,12 +126,12 @@ pub(super) struct Site {
     pub(super) feeds: Feeds,
     pub(super) rollups: Rollups,
     pub(super) publishers: Publishers,
-    places: Arc<Semaphore>,
+    pub(super) places: Places,
     started: SetOnce<Start>,
 }
 
 impl Site {
-    pub(super) fn new(config: HttpConfig, known: Known, places: Arc<Semaphore>) -> Self {
+    pub(super) fn new(config: HttpConfig, known: Known, places: Places) -> Self {
         let HttpConfig { node, readers, hosts, certificate, .. } = config;
         let Known { doctor, history, meters } = known;
         Self {
@@ -169,7 +169,7 @@ impl Site {
 
     /// Open connections.
     pub(super) fn connections(&self) -> u64 {
-        (CONNECTIONS - self.places.available_permits()) as u64
+        self.places.taken() as u64
     }
 
     /// Sends requests to this node, once it has read its log.

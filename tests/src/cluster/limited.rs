@@ -1,4 +1,4 @@
-//! Clusters whose nodes run in control groups.
+//! Clusters whose nodes run in control groups, or with few open files.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -38,13 +38,25 @@ impl Cluster {
                 return false;
             }
         };
+        self.wrap_daemon(&DAEMON.replace("GROUPS", &path_text(&groups.0)));
+        self.groups = Some(groups);
+        true
+    }
+
+    /// Lets nodes start with these limits of open files from now on.
+    pub fn limit_files(&mut self, soft: u64, hard: u64) {
+        self.wrap_daemon(&format!(
+            "#!/bin/sh\nulimit -Sn {soft} && ulimit -Hn {hard} && exec DAEMON \"$@\"\n"
+        ));
+    }
+
+    /// Lets a script start in place of the daemon, which it calls as `DAEMON`.
+    fn wrap_daemon(&mut self, script: &str) {
         let daemon = path_text(&program().with_file_name("cortado-node"));
-        let text = DAEMON.replace("GROUPS", &path_text(&groups.0));
-        let wrapper = self.path("node-in-a-group");
-        fs::write(&wrapper, text.replace("DAEMON", &format!("'{daemon}'")))
+        let wrapper = self.path("limited-node");
+        fs::write(&wrapper, script.replace("DAEMON", &format!("'{daemon}'")))
             .and_then(|()| fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755)))
             .expect("a script can be written");
-        (self.daemon, self.groups) = (Some(wrapper), Some(groups));
-        true
+        self.daemon = Some(wrapper);
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::{open, payload, prefix};
-use crate::{Append, Committed, Committer, MemStorage};
+use crate::{Append, Committed, Committer, MemStorage, SyncError};
 
 fn request(number: u64) -> Append<u64> {
     let payload = vec![Bytes::from(payload(number))];
@@ -77,6 +77,20 @@ fn a_failed_sync_is_the_last_report() {
     // The thread is gone: the queue says so and gives the request back.
     let returned = queue.append(request(2)).unwrap_err();
     assert_eq!((returned.request.tag, returned.full), (2, false));
+}
+
+#[test]
+fn the_last_report_has_the_cause_of_a_failed_append() {
+    let storage = Arc::new(MemStorage::new());
+    let (log, ..) = open(&storage);
+    let (done, reports) = mpsc::channel();
+    let committer = Committer::spawn(log, 4, move |report| done.send(report).unwrap()).unwrap();
+    storage.fail_syncs(1);
+    // The record needs a new segment, which can't be made.
+    let payload = vec![Bytes::from(vec![1; 1 << 20])];
+    committer.queue().append(Append { payload, ..request(1) }).unwrap();
+    let reports: Vec<_> = reports.iter().collect();
+    assert!(matches!(reports[..], [Committed::Poisoned(SyncError::Append(_))]), "{reports:?}");
 }
 
 #[test]
