@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
+use std::io::Write;
+use std::net::{Shutdown, TcpStream};
 use std::path::Path;
 use std::process::Command;
 
@@ -32,7 +34,7 @@ fn files(folder: &Path) -> Vec<(String, Vec<u8>)> {
             let path = entry.unwrap().path();
             if path.is_dir() {
                 folders.push(path);
-            } else {
+            } else if path.is_file() {
                 let name = path_text(path.strip_prefix(folder).unwrap());
                 files.push((name, std::fs::read(path).unwrap()));
             }
@@ -204,7 +206,7 @@ fn unreadable_files_are_reported_and_harm_no_node() {
     // An archive that is cut off behind its first rows: the job is cancelled, and the dataset says why.
     let rows: String = (0..400_000_u64).map(|n| format!("k{},{n}\n", n * 7919 % 1000)).collect();
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-    std::io::Write::write_all(&mut gzip, format!("k,v\n{rows}").as_bytes()).unwrap();
+    gzip.write_all(format!("k,v\n{rows}").as_bytes()).unwrap();
     let archive = gzip.finish().unwrap();
     alice.put("cut/a.csv.gz", &archive[..archive.len() - 1_000]);
     let cut = job(&alice.submit("dataset=cut", PLAN));
@@ -258,4 +260,111 @@ fn clients_that_others_have_written_upload_files() {
     wait_for("the job to be done", 60, || (client.job(job)?["state"] == "done").then_some(()));
     let sums = client.send("GET", &format!("/api/v1/jobs/{job}/results/sums.csv"), &[], b"");
     assert_eq!(sums.body, format!("k,v\nx,{expected}\n"));
+}
+
+const BYTES: (&str, &str) = ("Content-Type", "application/offset+octet-stream");
+
+#[test]
+fn a_replaced_upload_can_not_touch_the_newer_file() {
+    let cluster = Cluster::up(1);
+    let token = token(&cluster, "alice", "client");
+    let alice = Client { http: cluster.http("node-1"), token: &token };
+    let (plain, metadata) = ("/api/v1/datasets/d/a.csv", "filename YS5jc3Y=,kind Y3N2");
+    let create = || {
+        let headers = [("Upload-Length", "4"), ("Upload-Metadata", metadata)];
+        let created = alice.send("POST", "/api/v1/datasets/d", &headers, b"");
+        created.header("location").unwrap().to_owned()
+    };
+    let patch = |url: &str, offset: &str, bytes: &[u8]| {
+        alice.send("PATCH", url, &[BYTES, ("Upload-Offset", offset)], bytes).status
+    };
+    let ask = |method: &str, url: &str| alice.send(method, url, &[], b"");
+    let older = create();
+    assert_eq!(patch(&older, "0", b"aa"), 204);
+    let newer = create();
+    assert_eq!(patch(&newer, "0", b"bb"), 204);
+    let refused =
+        [ask("HEAD", &older).status, patch(&older, "2", b"aa"), ask("DELETE", &older).status];
+    assert_eq!(refused, [404; 3]);
+    // The plain URL leads to the newest upload, which is found also when it is complete.
+    assert_eq!(ask("HEAD", plain).header("upload-offset"), Some("2"));
+    assert_eq!(patch(plain, "2", b"bb"), 204);
+    let done = ask("HEAD", &newer);
+    assert_eq!(
+        (done.header("upload-offset"), done.header("upload-metadata")),
+        (Some("4"), Some(metadata))
+    );
+    let files = ask("GET", "/api/v1/datasets/d").json()["files"].clone();
+    assert_eq!(files, json!([{ "name": "a.csv", "bytes": 4, "received": 4 }]));
+    alice.put("d/a.csv", b"cccc");
+    assert_eq!(ask("HEAD", &newer).status, 404);
+
+    // A PUT that breaks off has only the plain URL, as have the uploads of releases.
+    let mut broken = TcpStream::connect(alice.http.addr()).unwrap();
+    let head = format!("PUT {plain} HTTP/1.1\r\nHost: localhost\r\nAuthorization: {token}\r\n");
+    broken.write_all(format!("{head}Content-Length: 4\r\n\r\ndd").as_bytes()).unwrap();
+    broken.shutdown(Shutdown::Write).unwrap();
+    wait_for("the bytes of the PUT", 20, || {
+        let files = ask("GET", "/api/v1/datasets/d").json()["files"].clone();
+        files.as_array()?.iter().any(|file| file["received"] == 2).then_some(())
+    });
+    assert_eq!(ask("HEAD", plain).header("upload-metadata"), Some("filename YS5jc3Y="));
+    let newest = create();
+    assert_eq!((patch(&newest, "0", b"ee"), patch(plain, "2", b"dd")), (204, 404));
+    assert_eq!((ask("DELETE", &newest).status, ask("HEAD", &newest).status), (204, 404));
+}
+
+#[test]
+fn refusals_name_the_version_of_tus() {
+    let cluster = Cluster::up(1);
+    let token = token(&cluster, "alice", "client");
+    let alice = Client { http: cluster.http("node-1"), token: &token };
+    let (dataset, file) = ("/api/v1/datasets/d", "/api/v1/datasets/d/a.csv");
+    let refusals = [
+        (400, alice.send("POST", dataset, &[], b"")),
+        (401, alice.http.send("HEAD", file, &[("Authorization", "Bearer wrong")], b"")),
+        (404, alice.send("HEAD", file, &[], b"")),
+        (415, alice.send("PATCH", file, &[], b"")),
+    ];
+    for (status, answer) in refusals {
+        assert_eq!((answer.status, answer.header("tus-resumable")), (status, Some("1.0.0")));
+    }
+    for (method, path) in [("POST", dataset), ("HEAD", file), ("PATCH", file), ("DELETE", file)] {
+        let answer = alice.send(method, path, &[("Tus-Resumable", "0.2.2")], b"");
+        assert_eq!((answer.status, answer.header("tus-version")), (412, Some("1.0.0")), "{method}");
+    }
+}
+
+#[test]
+fn tuspy_resumes_its_own_upload_and_no_other() {
+    let Some(python) = Python::with(&["tuspy==1.1.0"]) else { return };
+    let cluster = Cluster::up(1);
+    let token = token(&cluster, "alice", "client");
+    let address = cluster.http("node-1").addr();
+    let printed = python.run(&format!(
+        r"
+import io
+from tusclient.client import TusClient
+from tusclient.exceptions import TusCommunicationError
+client = TusClient('http://{address}/api/v1/datasets/d', headers={{'Authorization': '{token}'}})
+def uploader(text, url=None):
+    return client.uploader(file_stream=io.BytesIO(text), url=url, chunk_size=8, metadata={{'filename': 'a.csv'}})
+texts = [b'k,v\nx,1\nx,2\n', b'k,v\ny,3\ny,4\n']
+begun = [uploader(text) for text in texts]
+for upload in begun:
+    upload.upload_chunk()
+for text, upload in zip(texts, begun):
+    try:
+        resumed = uploader(text, upload.url)
+        print('from', resumed.offset)
+        resumed.upload()
+    except TusCommunicationError as error:
+        print(error.status_code)
+"
+    ));
+    assert_eq!(printed, "404\nfrom 8\n");
+    cluster.kill("node-1");
+    let files = files(&cluster.dir().join("node-1"));
+    let stored = files.iter().find(|(name, _)| name.ends_with("/d/a.csv")).unwrap();
+    assert_eq!(stored.1, b"k,v\ny,3\ny,4\n");
 }

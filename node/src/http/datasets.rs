@@ -17,3 +17,4 @@ pub(super) mod submission;
 pub(super) mod tending;
 mod turns;
 pub(super) mod tus;
+mod upload;

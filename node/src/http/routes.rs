@@ -59,6 +59,7 @@ pub(super) fn router(site: Arc<Site>) -> Router {
         .layer(DefaultBodyLimit::max(0))
         .layer(CompressionLayer::new())
         .layer(from_fn_with_state(Arc::clone(&site), guard))
+        .layer(from_fn(tus::add_version))
         .layer(from_fn(identify))
         .with_state(site)
 }

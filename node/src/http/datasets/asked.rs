@@ -3,7 +3,9 @@
 
 use std::sync::Arc;
 
+use axum::extract::{FromRequestParts, Query};
 use axum::http::StatusCode;
+use axum::http::request::Parts;
 use cortado_protocol::rights::Right;
 use serde::Deserialize;
 use utoipa::{IntoParams, IntoResponses};
@@ -95,6 +97,24 @@ pub(in super::super) enum Refusals {
 pub(in super::super) struct Named {
     /// The name that its client gave it.
     pub(super) name: String,
+}
+
+/// Which upload of a file is meant.
+#[derive(Clone, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(in super::super) struct UploadNamed {
+    /// The id in the `Location` of a created upload; without it, the file's newest version.
+    pub(super) upload: Option<String>,
+}
+
+impl<S: Sync> FromRequestParts<S> for UploadNamed {
+    type Rejection = Refused;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Refused> {
+        let Query(named) =
+            Query::try_from_uri(&parts.uri).map_err(|error| Refused::bad(error.body_text()))?;
+        Ok(named)
+    }
 }
 
 /// Which file is meant.

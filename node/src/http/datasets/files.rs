@@ -13,7 +13,7 @@ use cortado_protocol::rights::Right;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::asked::{Asked, FileNamed, Named, Refusals};
+use super::asked::{Asked, FileNamed, Named, Refusals, UploadNamed};
 use super::disk::on_disk;
 use super::folder::{self, Dataset, FileReport, KEPT, Reader};
 use super::{receiving, tus};
@@ -170,24 +170,36 @@ async fn take(
 
 /// Deletes a file.
 #[utoipa::path(delete, path = "/api/v1/datasets/{name}/{path}", tag = "datasets",
-    params(FileNamed),
+    params(FileNamed, UploadNamed),
     security(("token" = [])),
     responses(
         Refusals,
         (status = 204, description = "it is gone"),
-        (status = 404, body = Problem, description = "there is no such file on this node"),
+        (status = 404, body = Problem, description = "there is no such file or upload on this node"),
         (status = 409, body = Problem, description = "a job reads the dataset"),
+        (status = 412, body = Problem, description = "another version of tus"),
     )
 )]
 pub(in super::super) async fn remove(
     State(site): State<Arc<Site>>,
     holder: Result<Holder, Refused>,
-    Path(FileNamed { name, path }): Path<FileNamed>,
-) -> Result<Response, Refused> {
-    let asked = Asked::new(&site, holder, &name)?;
-    let (place, _turn) = asked.change(&path).await?;
-    if on_disk(move || place.remove()).await? {
-        return Ok(tus::answer(StatusCode::NO_CONTENT, &[]));
+    Path(file): Path<FileNamed>,
+    named: UploadNamed,
+    headers: HeaderMap,
+) -> Result<StatusCode, Refused> {
+    let asked = Asked::new(&site, holder, &file.name)?;
+    tus::check_version(&headers)?;
+    // The plain URL deletes the file, whatever upload it belongs to.
+    let is_upload = named.upload.is_some();
+    if is_upload {
+        tus::check_upload(&asked.dataset.place(&file.path)?, &named, &file).await?;
     }
-    Err(Refused::not_found(format!("'{name}' has no file '{path}' on this node")))
+    let (place, _turn) = asked.change(&file.path).await?;
+    if is_upload {
+        tus::check_upload(&place, &named, &file).await?;
+    }
+    if on_disk(move || place.remove()).await? {
+        return Ok(StatusCode::NO_CONTENT);
+    }
+    Err(tus::missing(&file))
 }

@@ -4,6 +4,7 @@
 //! datasets/OWNER/NAME/                 one dataset of one client
 //!   stores/stores.csv                  a file that is there as a whole
 //!   stores/.items.csv.1048576.part     one of which this many bytes are to come
+//!   stores/.uploads/items.csv          the upload that it belongs to, if tus has created it
 //!   .jobs/ID                           a job that reads it; with a text: why it could not
 //! ```
 
@@ -18,6 +19,7 @@ use cortado_protocol::JobId;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::upload::{Upload, is_missing};
 use crate::http::answer::Refused;
 
 /// A dataset is deleted after this time without a change, unless a job reads it.
@@ -27,6 +29,7 @@ const PART_BYTES: usize = 200;
 /// Most folders in each other.
 const LEVELS: usize = 8;
 const JOBS: &str = ".jobs";
+const UPLOADS: &str = ".uploads";
 
 /// The folder of a client's dataset.
 #[derive(Clone, Debug)]
@@ -289,17 +292,39 @@ impl DatasetFile {
                 Ok(Some(Stored { path: self.path(), offset, length }))
             }
             Ok(_) => Ok(None),
-            Err(error)
-                if [ErrorKind::NotFound, ErrorKind::NotADirectory].contains(&error.kind()) =>
-            {
-                Ok(None)
-            }
+            Err(error) if is_missing(&error) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
+    fn upload_path(&self) -> PathBuf {
+        self.folder.join(UPLOADS).join(&self.name)
+    }
+
+    /// The upload that the newest version belongs to, if that has an id.
+    pub(super) fn upload(&self) -> io::Result<Option<Upload>> {
+        Upload::read(&self.upload_path())
+    }
+
+    /// Begins a new version of this length as an upload with an id of its own, which is returned.
+    pub(super) fn create_upload(&self, length: u64, metadata: String) -> io::Result<String> {
+        let hides_plain_url = match self.upload()? {
+            Some(replaced) => replaced.hides_plain_url,
+            None => self.stored()?.is_some_and(|stored| stored.offset < stored.length),
+        };
+        self.create(length)?;
+        // After a crash, the record must not stand for the version before.
+        File::open(&self.folder)?.sync_all()?;
+        let id = uuid::Uuid::new_v4().simple().to_string();
+        let upload = Upload { id, metadata, hides_plain_url };
+        upload.write(&self.upload_path())?;
+        File::open(&self.folder)?.sync_all()?;
+        Ok(upload.id)
+    }
+
     /// Begins a new version of this length.
     pub(super) fn create(&self, length: u64) -> io::Result<Stored> {
+        Upload::remove(&self.upload_path())?;
         self.remove_part()?;
         fs::create_dir_all(&self.folder)?;
         let path = self.folder.join(format!(".{}.{length}.part", self.name));
@@ -325,6 +350,7 @@ impl DatasetFile {
     /// Removes it. Returns false if it does not exist.
     pub(super) fn remove(&self) -> io::Result<bool> {
         let Some(stored) = self.stored()? else { return Ok(false) };
+        Upload::remove(&self.upload_path())?;
         fs::remove_file(stored.path)?;
         self.stored()?.map_or(Ok(()), |whole| fs::remove_file(whole.path))?;
         Ok(true)
