@@ -184,3 +184,21 @@ fn a_page_asks_for_a_token_and_shows_all_with_it() {
         browser.console().into_iter().filter(|line| line.contains("Content Security")).collect();
     assert!(policy.is_empty(), "{policy:?}");
 }
+
+#[test]
+fn an_event_source_gets_the_end_of_a_stream_and_stops_reconnecting() {
+    let cluster = Cluster::up(1);
+    let Some(browser) = Browser::start(&cluster) else { return };
+    cluster.start_stream(&short_windows());
+    cluster.publish_plain("a", 0, 1);
+    let _ = cluster.json(&["events", "stop"]);
+    browser.open(&format!("http://{}/", cluster.http("node-1").addr()));
+    let _ = browser.run(
+        "window.seen = [];
+         window.source = new EventSource('/api/v1/streams/events/analytics.window');
+         source.onmessage = (event) => seen.push(JSON.parse(event.data).total);
+         source.addEventListener('ended', () => seen.push('ended'));",
+    );
+    browser.wait_until("the source to close", 40, "source.readyState === EventSource.CLOSED");
+    assert_eq!(browser.run("return seen"), serde_json::json!([50, 50, "ended"]));
+}

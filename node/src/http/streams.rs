@@ -29,6 +29,9 @@ use super::reader::Reader;
 use super::site::{Shown, Site};
 use super::{cache, jobs};
 
+/// The name and the id of the last server-sent event.
+const ENDED: &str = "ended";
+
 /// The job of a stream, if the caller has this right to it.
 pub(super) async fn find(
     site: &Arc<Site>,
@@ -249,6 +252,7 @@ pub(super) struct From {
     ),
     responses(
         (status = 200, content((String = "application/x-ndjson"), (String = "text/event-stream"))),
+        (status = 204, description = "`Last-Event-ID` is `ended`: the reader has all rows"),
         (status = 400, body = Problem, description = "a parameter is wrong"),
         (status = 404, body = Problem, description = "there is no such stream or output"),
         (status = 409, body = Problem, description = "the stream was cancelled"),
@@ -271,6 +275,10 @@ pub(super) async fn output(
         return Err(Refused::not_found(format!("there is no output '{output}': expected {names}")));
     }
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());
+    if last == Some(ENDED) {
+        // An EventSource reconnects after each body, until it gets this status (WHATWG HTML §9.2).
+        return Ok((StatusCode::NO_CONTENT, [(CACHE_CONTROL, "no-store")]).into_response());
+    }
     let after = match last.or(from.after.as_deref()) {
         None => Some(Cursor::default()),
         Some("latest") => None,
@@ -311,7 +319,8 @@ fn live(
             }
             // The client reconnects with its cursor after the given pause.
             Some(Err(error)) => (Event::default().comment(error.message.replace('\n', " ")), None),
-            None => (Event::default().event("ended").data(""), None),
+            // An EventSource drops an event without data.
+            None => (Event::default().event(ENDED).id(ENDED).data("{}"), None),
         };
         Some((Ok::<_, Infallible>(event), next))
     });

@@ -135,7 +135,7 @@ impl Http {
         self.try_get(path, &[]).expect("the node answers")
     }
 
-    /// Server-sent events of a path, until the answer ends.
+    /// The rows among the server-sent events of a path, until the stream or the answer ends.
     ///
     /// # Panics
     /// If the node does not answer with events.
@@ -166,7 +166,9 @@ impl Http {
         std::iter::from_fn(move || {
             loop {
                 let line = lines.next()?.ok()?;
-                if let Some(id) = line.strip_prefix("id: ") {
+                if line == "event: ended" {
+                    return None;
+                } else if let Some(id) = line.strip_prefix("id: ") {
                     id.clone_into(&mut sent.0);
                 } else if let Some(data) = line.strip_prefix("data: ") {
                     data.clone_into(&mut sent.1);
