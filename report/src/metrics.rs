@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
-use crate::text::{rank_of, text_of};
+use crate::text::{metric_key, rank_of, text_of};
 
 /// Which metrics are wanted.
 #[derive(Clone, Debug, Default)]
@@ -27,12 +27,14 @@ pub fn latest_metrics(
         wanted.fields.iter().all(|(field, text)| row.get(field) == Some(&json!(text)))
     };
     for row in rows.into_iter().filter(fits) {
-        let id = text_of(&row, "metric_id").to_owned();
-        if last.get(&id).is_none_or(|known| rank_of(known) < rank_of(&row)) {
-            last.insert(id, row);
+        let key = metric_key(&row);
+        if last.get(&key).is_none_or(|known| rank_of(known) < rank_of(&row)) {
+            last.insert(key, row);
         }
     }
-    for row in last.values_mut() {
+    let mut last: Vec<_> = last.into_values().collect();
+    last.sort_by(|one, other| text_of(one, "metric_id").cmp(text_of(other, "metric_id")));
+    for row in &mut last {
         row.remove("input_event_ids");
         row.remove("input_event_count");
         if let (Some(source), Some(Value::Object(parts))) = (&wanted.source, row.get_mut("metrics"))
@@ -40,7 +42,7 @@ pub fn latest_metrics(
             parts.retain(|part, _| part == source);
         }
     }
-    last.into_values().collect()
+    last
 }
 
 #[cfg(test)]
@@ -76,5 +78,20 @@ mod tests {
         };
         let found = latest_metrics(rows(), &norte);
         assert_eq!((found.len(), &found[0]["metrics"]), (1, &json!({ "b": { "count": 1 } })));
+    }
+
+    #[test]
+    fn keys_identify_a_metric_and_ids_order_them() {
+        let row = |id: &str, site: &str, page: &str, revision: u64| {
+            let row = json!({ "metric_id": id, "site": site, "page": page, "revision": revision });
+            row.as_object().unwrap().clone()
+        };
+        let (replaced, renamed) = (row("2/a/b/c", "a/b", "c", 1), row("1/a%2Fb/c", "a/b", "c", 2));
+        let other = row("2/a/b/c", "a", "b/c", 1);
+        let latest = |rows: &[&Map<_, _>]| {
+            latest_metrics(rows.iter().copied().cloned(), &MetricFilter::default())
+        };
+        assert_eq!(latest(&[&replaced, &other]).len(), 2);
+        assert_eq!(latest(&[&replaced, &other, &renamed]), [renamed, other]);
     }
 }

@@ -1,5 +1,7 @@
 //! Rows and their fields.
 
+use std::collections::BTreeMap;
+
 use cortado_protocol::stream::Row;
 use serde_json::{Map, Value};
 
@@ -24,6 +26,17 @@ pub fn text_of<'r>(row: &'r Map<String, Value>, field: &str) -> &'r str {
 pub fn rank_of(row: &Map<String, Value>) -> (u64, &str) {
     let revision = row.get("revision").and_then(Value::as_u64);
     (revision.unwrap_or_default(), text_of(row, "cut"))
+}
+
+/// The fields of a metric's row that may differ between its revisions.
+const NO_KEYS: [&str; 7] =
+    ["metric_id", "revision", "cut", "metrics", "input_event_ids", "input_event_count", "cursor"];
+
+/// A text that only the revisions of one metric share: its span and its keys. `metric_id` is no such text,
+/// because stored rows may have joined keys that contain `/`.
+pub(crate) fn metric_key(row: &Map<String, Value>) -> String {
+    let keys = row.iter().filter(|(field, _)| !NO_KEYS.contains(&field.as_str()));
+    serde_json::to_string(&keys.collect::<BTreeMap<_, _>>()).expect("rows serialize to memory")
 }
 
 /// Lists of events in a row, which may be long.
