@@ -66,11 +66,51 @@ impl Sent {
     }
 }
 
+/// Output batches that were retired before they were read.
+#[derive(Clone, Debug)]
+pub(super) struct Gap {
+    pub(super) batches: u64,
+    /// A position behind them.
+    pub(super) end: Cursor,
+}
+
+impl Gap {
+    /// Whether a reader at this position misses the batches. One without a position has asked for what is there.
+    pub(super) fn concerns(&self, reader: &Cursor) -> bool {
+        *reader != Cursor::default() && !reader.reaches(&self.end)
+    }
+}
+
+/// What a reader of an output gets.
+#[derive(Clone, Debug)]
+pub(super) enum Item {
+    Row(Arc<Sent>),
+    Gone(Gap),
+}
+
+impl Item {
+    fn bytes(&self) -> usize {
+        match self {
+            Self::Row(row) => row.bytes(),
+            Self::Gone(_) => 0,
+        }
+    }
+}
+
 /// Rows of an answer.
 pub(super) struct Answered {
     pub(super) rows: Vec<Row>,
     pub(super) cursor: Cursor,
     pub(super) ended: bool,
+    /// Output batches between the requested cursor and these rows that are retired.
+    pub(super) gone: u64,
+}
+
+impl Answered {
+    /// The gap before these rows, if there is one.
+    pub(super) fn gap(&self) -> Option<Gap> {
+        (self.gone > 0).then(|| Gap { batches: self.gone, end: self.cursor.clone() })
+    }
 }
 
 /// The rows of an output after a cursor.
@@ -83,9 +123,9 @@ pub(super) async fn rows(
     let request = StreamRequest::Rows { output: output.to_owned(), after };
     let wrong = |message: &str| ClientError::new(ErrorKind::Unavailable, message);
     match inside.ask(ClientRequest::Stream(job, request)).await? {
-        (ClientResponse::Stream(StreamResponse::Rows { ended, cursor, .. }), tail) => {
+        (ClientResponse::Stream(StreamResponse::Rows { ended, cursor, gone }), tail) => {
             let rows = frame::from_postcard(&tail).map_err(|_| wrong("rows can't be read"))?;
-            Ok(Answered { rows, cursor, ended })
+            Ok(Answered { rows, cursor, ended, gone })
         }
         _ => Err(wrong("the node answered something else")),
     }
@@ -105,7 +145,8 @@ pub(super) async fn latest(inside: &Inside, job: JobId) -> Result<Cursor, Client
 struct Kept {
     /// The number of the first row.
     first: u64,
-    rows: VecDeque<Arc<Sent>>,
+    /// The rows, and the gaps between them, which are numbered like rows.
+    rows: VecDeque<Item>,
     bytes: usize,
     /// The last revision of the newest windows, without the ids of their events, by their starts.
     windows: BTreeMap<String, Map<String, Value>>,
@@ -125,7 +166,7 @@ pub(super) struct Feed {
 
 /// A row of a feed, or the reason why there is none.
 pub(super) enum Next {
-    Row(Arc<Sent>),
+    Item(Item),
     /// The row has not arrived yet.
     Later,
     /// The row is not kept any more.
@@ -176,7 +217,7 @@ impl Feed {
         let kept = lock(&self.kept);
         let Some(at) = number.checked_sub(kept.first) else { return Next::Dropped };
         match usize::try_from(at).ok().and_then(|at| kept.rows.get(at)) {
-            Some(row) => Next::Row(Arc::clone(row)),
+            Some(item) => Next::Item(item.clone()),
             None if kept.ended => Next::Ended,
             None => Next::Later,
         }
@@ -194,9 +235,10 @@ impl Feed {
         }
     }
 
-    /// Adds rows. `ended` says whether no more will come.
-    pub(super) fn take(&self, lines: Vec<Line>, ended: bool) {
+    /// Adds rows, behind the gap that precedes them. `ended` says whether no more will come.
+    pub(super) fn take(&self, gap: Option<Gap>, lines: Vec<Line>, ended: bool) {
         let mut kept = lock(&self.kept);
+        kept.rows.extend(gap.map(Item::Gone));
         for line in lines {
             let (row, mut window) = Sent::split(line);
             let start = text_of(&window, "window_start").to_owned();
@@ -208,7 +250,7 @@ impl Feed {
                 }
             }
             kept.bytes += row.bytes();
-            kept.rows.push_back(Arc::new(row));
+            kept.rows.push_back(Item::Row(Arc::new(row)));
         }
         while kept.rows.len() > 1 && (kept.rows.len() > ROWS || kept.bytes > BYTES) {
             let gone = kept.rows.pop_front();
@@ -260,6 +302,7 @@ async fn step(
     state: &mut Option<(Cursor, News)>,
     feed: &Feed,
 ) -> Result<(bool, bool), ClientError> {
+    let begins = state.is_none();
     let (cursor, news) = match state {
         Some(state) => state,
         None => {
@@ -267,12 +310,15 @@ async fn step(
             state.insert((cursor.clone(), News::after(cursor)))
         }
     };
-    let Answered { rows, cursor: next, ended } = rows(inside, job, output, cursor.clone()).await?;
+    let answer = rows(inside, job, output, cursor.clone()).await?;
+    // A feed begins with what is there.
+    let gap = answer.gap().filter(|_| !begins);
+    let Answered { rows, cursor: next, ended, .. } = answer;
     let lines = news.take(rows, &next);
     let more = next != *cursor;
     // The first answer counts only when all present rows were read.
-    if !lines.is_empty() || ended || (!more && *feed.news.borrow() == 0) {
-        feed.take(lines, ended);
+    if gap.is_some() || !lines.is_empty() || ended || (!more && *feed.news.borrow() == 0) {
+        feed.take(gap, lines, ended);
     }
     *cursor = next;
     Ok((more, ended))

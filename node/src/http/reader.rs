@@ -10,7 +10,7 @@ use cortado_protocol::stream::{Cursor, Place};
 use cortado_report::News;
 use tokio::sync::watch;
 
-use super::feed::{Feed, Next, Sent, rows};
+use super::feed::{Feed, Item, Next, Sent, rows};
 use crate::clients::Inside;
 
 /// See the module's description.
@@ -23,7 +23,7 @@ pub(super) struct Reader {
     /// Its position, and the rows that it has read but not returned yet.
     cursor: Cursor,
     own: News,
-    waiting: VecDeque<Arc<Sent>>,
+    waiting: VecDeque<Item>,
     /// The number of the next row of the feed, once the reader is up to date.
     at: Option<u64>,
     ended: bool,
@@ -45,11 +45,11 @@ impl Reader {
         Self { inside, job, output, feed, news, cursor, own, waiting, at, ended: false }
     }
 
-    /// The next row, as soon as there is one; `None` at the end of the stream.
-    pub(super) async fn next(&mut self) -> Option<Result<Arc<Sent>, ClientError>> {
+    /// The next row or gap, as soon as there is one; `None` at the end of the stream.
+    pub(super) async fn next(&mut self) -> Option<Result<Item, ClientError>> {
         loop {
-            if let Some(row) = self.waiting.pop_front() {
-                return Some(Ok(row));
+            if let Some(item) = self.waiting.pop_front() {
+                return Some(Ok(item));
             }
             if self.ended {
                 return None;
@@ -63,7 +63,7 @@ impl Reader {
             // Marks the changes as seen before reading them, so that none is missed.
             self.news.borrow_and_update();
             match self.feed.next(at) {
-                Next::Row(row) => {
+                Next::Item(Item::Row(row)) => {
                     self.at = Some(at + 1);
                     let Place { edge, batch, position } = row.place;
                     let is_known = self.cursor.of(edge) > (batch, position);
@@ -71,7 +71,13 @@ impl Reader {
                         self.cursor.join(&cursor);
                     }
                     if !is_known {
-                        return Some(Ok(row));
+                        return Some(Ok(Item::Row(row)));
+                    }
+                }
+                Next::Item(Item::Gone(gap)) => {
+                    self.at = Some(at + 1);
+                    if gap.concerns(&self.cursor) {
+                        return Some(Ok(Item::Gone(gap)));
                     }
                 }
                 Next::Later => {
@@ -92,8 +98,10 @@ impl Reader {
         let end = self.feed.range().1;
         let after = self.cursor.clone();
         let answer = rows(&self.inside, self.job, &self.output, after).await?;
+        let gap = answer.gap().filter(|gap| gap.concerns(&self.cursor));
+        self.waiting.extend(gap.map(Item::Gone));
         let lines = self.own.take(answer.rows, &answer.cursor);
-        self.waiting.extend(lines.into_iter().map(|line| Arc::new(Sent::new(line))));
+        self.waiting.extend(lines.into_iter().map(|line| Item::Row(Arc::new(Sent::new(line)))));
         if answer.ended {
             self.ended = true;
         } else if answer.cursor == self.cursor {

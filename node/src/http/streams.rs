@@ -7,7 +7,7 @@ use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Extension, Path, Query, State};
 use axum::http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE};
-use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use cortado_protocol::JobId;
@@ -20,17 +20,19 @@ use cortado_report::{
 use cortado_stream::StreamPlan;
 use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use utoipa::{IntoParams, ToSchema};
 
 use super::answer::{Answer, Problem, Refused};
-use super::feed::{latest, rows};
+use super::feed::{Item, latest, rows};
 use super::reader::Reader;
 use super::site::{Shown, Site};
 use super::{cache, jobs};
 
 /// The name and the id of the last server-sent event.
 const ENDED: &str = "ended";
+/// The number of output batches behind a reader's cursor that were retired before it has read them.
+const GONE_BATCHES: HeaderName = HeaderName::from_static("cortado-gone-batches");
 
 /// The job of a stream, if the caller has this right to it.
 pub(super) async fn find(
@@ -243,7 +245,8 @@ pub(super) struct From {
 }
 
 /// The rows of an output, each with its cursor: those that there are as lines of JSON, or, with `Accept:
-/// text/event-stream`, also those that come, until the event `ended`.
+/// text/event-stream`, also those that come, until the event `ended`. If rows behind the cursor are
+/// retired, the header `Cortado-Gone-Batches` or an event `gone` says so.
 #[utoipa::path(get, path = "/api/v1/streams/{name}/{output}", tag = "streams",
     params(
         ("name" = String, Path, description = "the stream's name"),
@@ -292,11 +295,12 @@ pub(super) async fn output(
     if headers.get_all(ACCEPT).iter().any(accepts) {
         return live((site, token), (job, output), after, from.brief);
     }
+    let has_cursor = after.as_ref().is_some_and(|after| *after != Cursor::default());
     let after = match after {
         Some(cursor) => cursor,
         None => latest(site.inside()?, job).await?,
     };
-    lines(site, (job, output), after, from.brief).await
+    lines(site, (job, output), (after, has_cursor), from.brief).await
 }
 
 /// Rows as they are published, until the client's token is revoked.
@@ -313,9 +317,13 @@ fn live(
     let events = stream::unfold(Some(reader), move |reader| async move {
         let mut reader = reader?;
         let (event, next) = match reader.next().await {
-            Some(Ok(row)) => {
+            Some(Ok(Item::Row(row))) => {
                 let event = Event::default().id(row.cursor.as_str()).data(row.text(is_brief));
                 (event, Some(reader))
+            }
+            Some(Ok(Item::Gone(gap))) => {
+                let data = json!({ "batches": gap.batches }).to_string();
+                (Event::default().event("gone").data(data), Some(reader))
             }
             // The client reconnects with its cursor after the given pause.
             Some(Err(error)) => (Event::default().comment(error.message.replace('\n', " ")), None),
@@ -331,14 +339,15 @@ fn live(
     Ok(response)
 }
 
-/// The present rows.
+/// The present rows. They have no gap: the body ends before one, and the reader's next request is told of it.
 async fn lines(
     site: Arc<Site>,
     (job, output): (JobId, String),
-    after: Cursor,
+    (after, has_cursor): (Cursor, bool),
     is_brief: bool,
 ) -> Result<Response, Refused> {
     let first = rows(site.inside()?, job, &output, after.clone()).await?;
+    let gone = first.gap().filter(|_| has_cursor).map(|gap| [(GONE_BATCHES, gap.batches)]);
     let state = (News::after(after.clone()), after, Some(first));
     let parts = stream::try_unfold(state, move |(mut news, at, answer)| {
         let (site, output) = (Arc::clone(&site), output.clone());
@@ -346,12 +355,16 @@ async fn lines(
             let answer = match answer {
                 Some(answer) => answer,
                 None => {
-                    let gone = |_| std::io::Error::other("the node stops");
-                    let inside = site.inside().map_err(gone)?;
+                    let stops = |_| std::io::Error::other("the node stops");
+                    let inside = site.inside().map_err(stops)?;
                     let failed = |error: cortado_protocol::client::ClientError| {
                         std::io::Error::other(error.message)
                     };
-                    rows(inside, job, &output, at.clone()).await.map_err(failed)?
+                    let answer = rows(inside, job, &output, at.clone()).await.map_err(failed)?;
+                    if answer.gone > 0 {
+                        return Ok(None);
+                    }
+                    answer
                 }
             };
             if answer.cursor == at {
@@ -372,5 +385,5 @@ async fn lines(
         (CONTENT_TYPE, HeaderValue::from_static("application/x-ndjson")),
         (CACHE_CONTROL, HeaderValue::from_static("no-store")),
     ];
-    Ok((headers, Body::from_stream(parts)).into_response())
+    Ok((headers, gone, Body::from_stream(parts)).into_response())
 }

@@ -5,7 +5,7 @@ use cortado_protocol::stream::{Cursor, Place};
 use cortado_report::Line;
 use serde_json::{Map, json};
 
-use super::feed::{Feed, Next};
+use super::feed::{Feed, Gap, Item, Next};
 
 fn line(batch: u64, start: &str, revision: u64, ids: usize) -> Line {
     let edge = Edge::output("node-1".parse().unwrap(), 1);
@@ -21,9 +21,9 @@ fn line(batch: u64, start: &str, revision: u64, ids: usize) -> Line {
 #[tokio::test]
 async fn a_feed_keeps_the_newest_rows_and_the_last_revision_of_windows() {
     let feed = Feed::empty();
-    feed.take(vec![line(0, "t0", 1, 1), line(1, "t1", 1, 1), line(2, "t0", 2, 1)], false);
+    feed.take(None, vec![line(0, "t0", 1, 1), line(1, "t1", 1, 1), line(2, "t0", 2, 1)], false);
     assert_eq!(feed.range(), (0, 3));
-    let Next::Row(row) = feed.next(2) else { panic!("it is there") };
+    let Next::Item(Item::Row(row)) = feed.next(2) else { panic!("it is there") };
     assert!(row.text(false).contains("event_ids") && !row.text(true).contains("event_ids"));
     assert!(matches!(feed.next(3), Next::Later));
     let windows = feed.windows().await.unwrap();
@@ -33,11 +33,23 @@ async fn a_feed_keeps_the_newest_rows_and_the_last_revision_of_windows() {
 
     // Rows with long lists push the oldest ones out; a reader that was there has to read for
     // itself.
-    feed.take((3..20).map(|batch| line(batch, "t2", batch, 5_000)).collect(), true);
+    feed.take(None, (3..20).map(|batch| line(batch, "t2", batch, 5_000)).collect(), true);
     let (first, end) = feed.range();
     assert!(first > 3 && end == 20, "{first}..{end}");
     assert!(matches!(feed.next(0), Next::Dropped));
     assert!(matches!(feed.next(20), Next::Ended));
+}
+
+#[test]
+fn a_feed_keeps_a_gap_between_its_rows_for_the_readers_before_it() {
+    let (before, behind) = (line(0, "t0", 1, 1), line(7, "t7", 8, 1));
+    let [slow, fast] = [&before, &behind].map(|line| Cursor::from_text(&line.cursor).unwrap());
+    let feed = Feed::empty();
+    feed.take(None, vec![before], false);
+    feed.take(Some(Gap { batches: 6, end: fast.clone() }), vec![behind], false);
+    let Next::Item(Item::Gone(gap)) = feed.next(1) else { panic!("the gap is between the rows") };
+    assert!(matches!(feed.next(2), Next::Item(Item::Row(_))));
+    assert_eq!([slow, fast, Cursor::default()].map(|at| gap.concerns(&at)), [true, false, false]);
 }
 
 #[test]

@@ -39,7 +39,7 @@ export class Source {
         text = blocks.pop();
         for (const { event, data, id } of blocks.map(fieldsOf)) {
           if (event === 'ended') return true;
-          if (data !== undefined) row(data, id);
+          if (event === undefined && data !== undefined) row(data, id);
         }
       }
     } catch {
