@@ -1,16 +1,25 @@
 //! The file and its tables.
+//!
+//! While it is written, the file has a write-ahead log (<https://sqlite.org/wal.html>), so readers do not block
+//! the writer. Closing makes it one plain file again, unless a reader still has it open.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use cortado_protocol::stream::Cursor;
 use cortado_stream::StreamPlan;
-use rusqlite::{Connection, OptionalExtension, params};
+use rusqlite::{Connection, OptionalExtension, TransactionBehavior, params};
 
 use crate::error::AuditError;
 use crate::ids::Ids;
 
 /// Version of the tables.
 const FORMAT: u32 = 3;
+/// Pause between two attempts to lock the file.
+const LOCK_PAUSE: Duration = Duration::from_millis(20);
+/// The log grows while a reader is slow, and shrinks to `journal_size_limit` afterwards.
+const WRITING: &str = "PRAGMA journal_mode = WAL; PRAGMA journal_size_limit = 67108864;
+                       PRAGMA synchronous = NORMAL; PRAGMA cache_size = -65536;";
 
 /// An audit file that is open for writing.
 pub struct AuditFile {
@@ -21,22 +30,25 @@ pub struct AuditFile {
 }
 
 impl AuditFile {
-    /// Opens the audit file of a stream, or makes it. `stream` is the stream's job id.
+    /// Opens the audit file of a stream, or makes it. `stream` is the stream's job id. This and all
+    /// changes wait for as long as another program has locked the file.
     ///
     /// # Errors
     /// If the file is that of another stream, or none at all.
     pub fn open(path: &Path, stream: &str, plan: &StreamPlan) -> Result<Self, AuditError> {
         let failed = |source| AuditError::Sqlite { path: path.to_owned(), source };
-        let db = Connection::open(path).map_err(failed)?;
-        let file = Self { db, path: path.to_owned(), plan: plan.clone(), ids: Ids::new(plan) };
+        let mut db = Connection::open(path).map_err(failed)?;
+        db.busy_handler(Some(wait_for_lock)).map_err(failed)?;
+        // SQLite does not wait for a lock in a transaction that has read already.
+        db.set_transaction_behavior(TransactionBehavior::Immediate);
         // A file that does not exist, or is empty, has no tables.
         let tables = "SELECT count(*) FROM sqlite_schema";
-        let tables: i64 = file.sql(file.db.query_row(tables, [], |row| row.get(0)))?;
+        let tables: i64 = db.query_row(tables, [], |row| row.get(0)).map_err(failed)?;
         if tables == 0 {
-            file.sql(file.db.execute_batch(&file.schema(stream)))?;
+            db.execute_batch(&Self::schema(stream, plan)).map_err(failed)?;
         }
         let get = "SELECT value FROM audit WHERE key = 'stream'";
-        let of = file.db.query_row(get, [], |row| row.get::<_, String>(0)).optional();
+        let of = db.query_row(get, [], |row| row.get::<_, String>(0)).optional();
         match of {
             Ok(Some(of)) if of == format!("{stream} {FORMAT}") => {}
             Ok(Some(of)) if of.starts_with(&format!("{stream} ")) => {
@@ -62,15 +74,12 @@ impl AuditFile {
                 return Err(AuditError::Other(message));
             }
         }
-        file.sql(
-            file.db.execute_batch("PRAGMA synchronous = NORMAL; PRAGMA cache_size = -65536;"),
-        )?;
-        Ok(file)
+        db.execute_batch(WRITING).map_err(failed)?;
+        Ok(Self { db, path: path.to_owned(), plan: plan.clone(), ids: Ids::new(plan) })
     }
 
-    fn schema(&self, stream: &str) -> String {
-        let (events, metrics) =
-            (columns(self.plan.audit_columns()), columns(&self.plan.rollup_fields()));
+    fn schema(stream: &str, plan: &StreamPlan) -> String {
+        let (events, metrics) = (columns(plan.audit_columns()), columns(&plan.rollup_fields()));
         format!(
             "PRAGMA page_size = 16384;
              BEGIN;
@@ -115,6 +124,21 @@ impl AuditFile {
     pub(crate) fn sql<T>(&self, result: rusqlite::Result<T>) -> Result<T, AuditError> {
         result.map_err(|source| AuditError::Sqlite { path: self.path.clone(), source })
     }
+}
+
+impl Drop for AuditFile {
+    fn drop(&mut self) {
+        // If a reader has the file open, this fails at once, and the log stays as a valid part of the file.
+        let _ = self.db.busy_timeout(Duration::ZERO);
+        let _ =
+            self.db.execute_batch("PRAGMA wal_checkpoint(PASSIVE); PRAGMA journal_mode = DELETE;");
+    }
+}
+
+/// SQLite calls this when the file is locked, and tries again.
+fn wait_for_lock(_attempts: i32) -> bool {
+    std::thread::sleep(LOCK_PAUSE);
+    true
 }
 
 /// Names of columns, quoted, with a comma behind each one.

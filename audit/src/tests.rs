@@ -228,3 +228,21 @@ fn pruning_drops_retired_events_and_their_metrics_but_keeps_the_horizon() {
     assert_eq!(all(&path, "SELECT count(*) FROM event_metrics"), [[json!(1)]]);
     assert_eq!(AuditFile::open(&path, "job", &plan()).unwrap().counts().unwrap().pruned, 4);
 }
+
+#[test]
+fn a_slow_reader_does_not_block_the_writer_and_one_plain_file_remains() {
+    let folder = tempfile::tempdir().unwrap();
+    let (path, of) = (folder.path().join("a.db"), publisher("a"));
+    let mut file = AuditFile::open(&path, "job", &plan()).unwrap();
+    let reader = rusqlite::Connection::open(&path).unwrap();
+    reader.execute_batch("BEGIN; SELECT count(*) FROM events_in").unwrap();
+    file.add_events(&of, &[event(0, 0, "x", "pending")], 1).unwrap();
+    // The reader delays neither the end of a writer nor the start of the next one.
+    drop(file);
+    let mut file = AuditFile::open(&path, "job", &plan()).unwrap();
+    file.add_events(&of, &[event(1, 0, "y", "pending")], 2).unwrap();
+    drop(reader);
+    drop(file);
+    assert_eq!(all(&path, "SELECT count(*) FROM events_in"), [[json!(2)]]);
+    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
+}

@@ -11,6 +11,7 @@ use tests::cluster::{Cluster, case_line, path_text, short_windows, wait_for};
 
 use model::{Model, WINDOW_MS, compare, compare_days, last_revisions, model};
 
+mod audit;
 mod model;
 mod reload;
 mod retention;

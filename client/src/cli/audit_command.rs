@@ -14,6 +14,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::stream::{Cursor, Publisher, StoredEvent};
 use cortado_stream::{Cut, StreamPlan};
 use serde_json::{Map, Value, json};
+use tokio::signal::unix::{SignalKind, signal};
 
 use super::lag_file::LagFile;
 use super::output::{self, Output, grouped, table};
@@ -63,11 +64,11 @@ pub(super) async fn run(
     let path = out.or(temporary.as_ref().map(|of| of.0.as_path())).unwrap_or_else(|| Path::new(""));
     let plan = history::plan(cluster, job).await?;
     let mut file = AuditFile::open(path, &job.to_string(), &plan).map_err(wrong)?;
-    let moment = now(cluster, job, &plan, &file).await?;
     let before = file.counts().map_err(wrong)?;
     let written =
         AtomicU64::new(before.counted + before.duplicates + before.conflicts + before.pruned);
     let writing = async {
+        let moment = now(cluster, job, &plan, &file).await?;
         loop {
             let step = advance(cluster, job, &plan, (&mut file, &written)).await?;
             if let Some(retired_ms) = step.retired_ms.filter(|_| prune) {
@@ -85,6 +86,7 @@ pub(super) async fn run(
     let lag = tokio::select! {
         lag = writing => lag?,
         Err(error) = tell_lag(cluster, job, &written, lag_file) => return Err(error),
+        Err(error) = until_signal() => return Err(error),
     };
     if let Some(file) = lag_file {
         file.write(lag)?;
@@ -114,6 +116,19 @@ pub(super) async fn run(
             grouped(lag),
         )
     })
+}
+
+/// Fails at SIGINT or SIGTERM, so that the command closes its file before it ends.
+async fn until_signal() -> Result<Infallible, Error> {
+    let handler =
+        |kind| signal(kind).map_err(|source| Error::io("handle", "signals".as_ref(), source));
+    let mut interrupt = handler(SignalKind::interrupt())?;
+    let mut terminate = handler(SignalKind::terminate())?;
+    tokio::select! {
+        _ = interrupt.recv() => {}
+        _ = terminate.recv() => {}
+    }
+    Err(Error::Stopped)
 }
 
 /// The number of valid events that the file lacks.
