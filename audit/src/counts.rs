@@ -13,10 +13,20 @@ pub struct AuditCounts {
     pub duplicates: u64,
     /// Events that contradict one of them.
     pub conflicts: u64,
+    /// Events that came after their window was retired.
+    pub too_late: u64,
     /// Rows of metrics.
     pub metrics: u64,
     /// Events that [`AuditFile::prune`] has dropped. They are in none of the other numbers.
     pub pruned: u64,
+}
+
+impl AuditCounts {
+    /// All events that were ever added to the file.
+    #[must_use]
+    pub fn events(&self) -> u64 {
+        self.counted + self.duplicates + self.conflicts + self.too_late + self.pruned
+    }
 }
 
 impl AuditFile {
@@ -34,6 +44,7 @@ impl AuditFile {
             match kind.as_str() {
                 events::COUNTED => counts.counted = count,
                 events::DUPLICATE => counts.duplicates = count,
+                events::TOO_LATE => counts.too_late = count,
                 _ => counts.conflicts = count,
             }
         }

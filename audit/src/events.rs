@@ -19,6 +19,13 @@ pub(crate) const COUNTED: &str = "counted";
 pub(crate) const DUPLICATE: &str = "duplicate";
 /// An event with the same id and other content counts.
 const CONFLICT: &str = "conflict";
+/// The event came after its window was retired.
+pub(crate) const TOO_LATE: &str = "too_late";
+
+/// Labels the events of a window with an id by the content of the one that counts.
+pub(crate) const DEMOTE: &str =
+    "UPDATE events_in SET contribution_type = iif(content = ?3, 'duplicate', 'conflict')
+     WHERE repeated AND event_id = ?1 AND window_ms = ?2 AND contribution_type != 'too_late'";
 
 impl AuditFile {
     /// The number of batches of each publisher's edge whose events are in the file.
@@ -45,12 +52,12 @@ impl AuditFile {
         events: &[StoredEvent],
         next: u64,
     ) -> Result<(), AuditError> {
-        let Self { db, path, plan, ids } = self;
+        let Self { db, path, plan, ids, keeps_whole_events } = self;
         let failed = |source| AuditError::Sqlite { path: path.clone(), source };
         // A transaction that fails has changed the ids in memory, but not those in the file.
         let mut known = std::mem::replace(ids, Ids::new(plan));
         let transaction = db.transaction().map_err(failed)?;
-        let mut adding = Adding::new(&transaction, plan).map_err(failed)?;
+        let mut adding = Adding::new(&transaction, plan, *keeps_whole_events).map_err(failed)?;
         let mut document = Document::default();
         for event in events {
             let json = document.read(&event.raw).map_err(|error| {
@@ -75,6 +82,7 @@ impl AuditFile {
 struct Adding<'t> {
     plan: &'t StreamPlan,
     db: &'t Connection,
+    keeps_whole_events: bool,
     counting: Counting<'t>,
     /// Numbers of the metrics of events, by their number in `counting` and their window.
     metrics: HashMap<(u32, i64), Vec<i64>>,
@@ -96,12 +104,17 @@ struct Adding<'t> {
 type Origin = (i64, Place);
 
 impl<'t> Adding<'t> {
-    fn new(db: &'t Connection, plan: &'t StreamPlan) -> rusqlite::Result<Self> {
+    fn new(
+        db: &'t Connection,
+        plan: &'t StreamPlan,
+        keeps_whole_events: bool,
+    ) -> rusqlite::Result<Self> {
         let columns = columns(plan.audit_columns());
         let values = ", ?".repeat(plan.audit_columns().len());
         Ok(Self {
             plan,
             db,
+            keeps_whole_events,
             counting: Counting::new(plan),
             metrics: HashMap::new(),
             payload: Vec::new(),
@@ -116,17 +129,15 @@ impl<'t> Adding<'t> {
             before: db.prepare(
                 "SELECT 1 FROM events_in WHERE repeated AND event_id = ?1 AND at_ms >= ?2 AND at_ms < ?3 LIMIT 1",
             )?,
-            demote: db.prepare(
-                "UPDATE events_in SET contribution_type = iif(content = ?3, 'duplicate', 'conflict')
-                 WHERE repeated AND event_id = ?1 AND window_ms = ?2",
-            )?,
+            demote: db.prepare(DEMOTE)?,
             contradict: db.prepare(
                 "UPDATE events_in SET contribution_type = 'conflict'
-                 WHERE repeated AND event_id = ?1 AND window_ms = ?2",
+                 WHERE repeated AND event_id = ?1 AND window_ms = ?2 AND contribution_type != 'too_late'",
             )?,
             contradict_later: db.prepare(
                 "UPDATE events_in SET contribution_type = 'conflict'
-                 WHERE repeated AND event_id = ?1 AND window_ms IN (SELECT window_ms FROM events_in
+                 WHERE repeated AND event_id = ?1 AND contribution_type != 'too_late'
+                 AND window_ms IN (SELECT window_ms FROM events_in
                      WHERE repeated AND event_id = ?1 AND at_ms >= ?2 AND at_ms <= ?3
                      AND contribution_type = 'counted')",
             )?,
@@ -151,10 +162,7 @@ impl<'t> Adding<'t> {
         let latest = at_ms.saturating_add(horizon);
         self.contradict_later.execute(params![id, window.end, latest])?;
         let counts = self.counts.query_row(params![id, window.start], |row| {
-            let (name, generation): (String, u32) = (row.get(0)?, row.get(1)?);
-            let (batch, position) = (row.get(2)?, row.get(3)?);
-            let place = Place { edge: Edge::publisher(&name, generation), batch, position };
-            Ok(((row.get::<_, i64>(4)?, place), row.get::<_, i64>(5)?))
+            Ok(((row.get::<_, i64>(4)?, place_of(row)?), row.get::<_, i64>(5)?))
         });
         let counts = counts.optional()?;
         let earliest =
@@ -197,7 +205,8 @@ impl<'t> Adding<'t> {
         let origin = || (at_ms, Place { edge: publisher.edge(), batch, position });
         let kind = if repeated { self.kind(id, origin(), content)? } else { COUNTED };
         self.payload.clear();
-        match self.plan.audit_payload().map(|field| json.get(field)) {
+        let field = self.plan.audit_payload().filter(|_| !self.keeps_whole_events);
+        match field.map(|field| json.get(field)) {
             Some(Some(payload)) => payload.write(&mut self.payload),
             Some(None) => self.payload.extend_from_slice(b"null"),
             None => self.payload.extend_from_slice(raw),
@@ -240,6 +249,12 @@ impl<'t> Adding<'t> {
         };
         metrics.iter().try_for_each(|metric| self.contribute.execute([*metric, event]).map(drop))
     }
+}
+
+/// The place of an event whose first columns are `publisher, generation, batch, position`.
+pub(crate) fn place_of(row: &rusqlite::Row<'_>) -> rusqlite::Result<Place> {
+    let edge = Edge::publisher(row.get_ref(0)?.as_str()?, row.get(1)?);
+    Ok(Place { edge, batch: row.get(2)?, position: row.get(3)? })
 }
 
 /// The value of a column.

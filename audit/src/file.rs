@@ -27,6 +27,8 @@ pub struct AuditFile {
     pub(crate) path: PathBuf,
     pub(crate) plan: StreamPlan,
     pub(crate) ids: Ids,
+    /// Whether `payload_json` is the whole event, whatever the plan says.
+    pub(crate) keeps_whole_events: bool,
 }
 
 impl AuditFile {
@@ -75,7 +77,13 @@ impl AuditFile {
             }
         }
         db.execute_batch(WRITING).map_err(failed)?;
-        Ok(Self { db, path: path.to_owned(), plan: plan.clone(), ids: Ids::new(plan) })
+        Ok(Self {
+            db,
+            path: path.to_owned(),
+            plan: plan.clone(),
+            ids: Ids::new(plan),
+            keeps_whole_events: false,
+        })
     }
 
     fn schema(stream: &str, plan: &StreamPlan) -> String {
@@ -139,6 +147,12 @@ impl Drop for AuditFile {
 fn wait_for_lock(_attempts: i32) -> bool {
     std::thread::sleep(LOCK_PAUSE);
     true
+}
+
+/// Notes the position up to which the rows of an output were read.
+pub(crate) fn put_cursor(db: &Connection, output: &str, cursor: &Cursor) -> rusqlite::Result<()> {
+    let put = "INSERT OR REPLACE INTO audit VALUES (?1, ?2)";
+    db.execute(put, (format!("cursor {output}"), cursor.to_text())).map(drop)
 }
 
 /// Names of columns, quoted, with a comma behind each one.

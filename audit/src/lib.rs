@@ -3,7 +3,7 @@
 //!
 //! | table | has |
 //! |---|---|
-//! | `events_in` | every valid event, copies and contradictions too: `event_id`, `timestamp` (UTC), the columns that the plan names, `payload_json`, `publisher`, `batch`, `position` (line in the batch), `generation` of the publisher, `contribution_type` (`counted`, `duplicate` or `conflict`) |
+//! | `events_in` | every valid event, copies and contradictions too: `event_id`, `timestamp` (UTC), the columns that the plan names, `payload_json`, `publisher`, `batch`, `position` (line in the batch), `generation` of the publisher, `contribution_type` (`counted`, `duplicate`, `conflict` or `too_late`) |
 //! | `metrics_out` | every row of the plan's roll-ups, all revisions: `metric_id`, `date`, the fields that a row is for, `revision`, `cut`, `metrics_json` |
 //! | `trace` | `event_id`, `metric_id`, `contribution_type`: a metric's events are those with `counted` |
 //! | `publishers` | how far each publisher was read: `next_batch` |
@@ -15,10 +15,12 @@
 mod counts;
 mod error;
 mod events;
+mod export;
 mod file;
 #[cfg(test)]
 mod golden_tests;
 mod ids;
+mod late;
 mod pruning;
 mod query;
 mod rows;
@@ -28,4 +30,5 @@ mod tests;
 pub use counts::AuditCounts;
 pub use error::AuditError;
 pub use file::AuditFile;
+pub use late::LateLetters;
 pub use query::{Table, query};

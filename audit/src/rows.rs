@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use crate::error::AuditError;
 use crate::events::sql_of;
-use crate::file::{AuditFile, columns};
+use crate::file::{AuditFile, columns, put_cursor};
 
 impl AuditFile {
     /// Adds rows of a roll-up. `cursor` is the reader's position after them.
@@ -41,9 +41,7 @@ impl AuditFile {
             insert.execute(params_from_iter(values.chain(last))).map_err(failed)?;
         }
         drop(insert);
-        let put = "INSERT OR REPLACE INTO audit VALUES (?1, ?2)";
-        let state = (format!("cursor {output}"), cursor.to_text());
-        transaction.execute(put, state).map_err(failed)?;
+        put_cursor(&transaction, output, cursor).map_err(failed)?;
         transaction.commit().map_err(failed)
     }
 }

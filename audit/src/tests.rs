@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use cortado_protocol::stream::{Cursor, Publisher, Row, StoredEvent};
+use cortado_protocol::stream::{Cursor, Place, Publisher, Row, StoredEvent};
 use cortado_protocol::{Edge, content_hash};
 use cortado_stream::{EVENTS, StreamPlan};
 use serde_json::{Value, json};
@@ -86,7 +86,8 @@ fn each_event_is_there_once_and_the_one_with_the_smallest_origin_counts() {
     let read = file.read_so_far().unwrap();
     assert_eq!((read.of(second.edge()), read.of(first.edge())), (2, 0));
     file.add_events(&first, &[event(7, 0, "y", "lost")], 8).unwrap();
-    let expected = AuditCounts { counted: 2, duplicates: 2, conflicts: 1, metrics: 0, pruned: 0 };
+    let expected =
+        AuditCounts { counted: 2, duplicates: 2, conflicts: 1, ..AuditCounts::default() };
     assert_eq!(file.counts().unwrap(), expected);
     let counted = "SELECT publisher, batch FROM events_in WHERE event_id = 'y'
                    AND contribution_type = 'counted'";
@@ -218,7 +219,8 @@ fn pruning_drops_retired_events_and_their_metrics_but_keeps_the_horizon() {
     assert_eq!(all(&path, "SELECT event_id FROM trace"), [[json!("near")]]);
     assert_eq!(all(&path, "SELECT date FROM metrics_out"), [[json!("2024-01-01")]]);
     file.add_events(&of, &[at(3, "near", 0)], 4).unwrap();
-    let expected = AuditCounts { counted: 1, duplicates: 0, conflicts: 1, metrics: 1, pruned: 2 };
+    let expected =
+        AuditCounts { counted: 1, duplicates: 0, conflicts: 1, too_late: 0, metrics: 1, pruned: 2 };
     assert_eq!(file.counts().unwrap(), expected);
 
     // SQLite gives the numbers of dropped events and metrics to new ones.
@@ -245,4 +247,38 @@ fn a_slow_reader_does_not_block_the_writer_and_one_plain_file_remains() {
     drop(file);
     assert_eq!(all(&path, "SELECT count(*) FROM events_in"), [[json!(2)]]);
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
+}
+
+#[test]
+fn a_late_event_neither_counts_nor_displaces_the_one_that_came_in_time() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("a.db");
+    let mut names = ["a", "b"];
+    names.sort_by_key(|name| Edge::publisher(name, 0));
+    let [late, in_time] = names.map(publisher);
+    let mut file = AuditFile::open(&path, "job", &plan()).unwrap();
+    file.add_events(&in_time, &[event(0, 0, "x", "pending"), event(0, 1, "x", "pending")], 1)
+        .unwrap();
+    file.add_events(&late, &[event(0, 0, "x", "lost"), event(0, 1, "y", "lost")], 1).unwrap();
+    let letter = |of: &Publisher, position, reason: &str| {
+        let id = Place { edge: of.edge(), batch: 0, position }.to_text();
+        let json = json!({ "dead_id": id, "reason": reason }).to_string();
+        Row { edge: Edge(1 << 62), batch: 0, row: 0, json }
+    };
+    // The file lacks the third event.
+    let rows = [0, 1, 2].map(|position| letter(&late, position, "retired: too late"));
+    let (mut letters, mut cursor) = (LateLetters::default(), Cursor::default());
+    cursor.advance(Edge(1 << 62), 1, 0);
+    letters.take(&rows, Cursor::default());
+    letters.take(&[letter(&in_time, 0, "conflict: retired")], cursor.clone());
+    file.add_late(&letters).unwrap();
+    let kinds = || all(&path, "SELECT contribution_type FROM events_in ORDER BY event").concat();
+    assert_eq!(kinds(), ["counted", "duplicate", "too_late", "too_late"]);
+    assert_eq!(
+        (file.counts().unwrap().too_late, file.cursor(LateLetters::OUTPUT).unwrap()),
+        (2, cursor)
+    );
+    // An earlier event with the id changes the other labels only.
+    file.add_events(&in_time, &[later(event(1, 0, "x", "pending"), -60_000)], 2).unwrap();
+    assert_eq!(kinds(), ["conflict", "conflict", "too_late", "too_late", "counted"]);
 }

@@ -4,6 +4,7 @@
 mod access_command;
 mod args;
 mod audit_command;
+mod audit_export;
 mod chaos_command;
 mod cluster_commands;
 mod dead_letters;

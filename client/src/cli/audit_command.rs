@@ -2,14 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-use cortado_audit::{AuditError, AuditFile, Table, query};
+use cortado_audit::{AuditError, AuditFile, LateLetters, Table, query};
 use cortado_protocol::JobId;
 use cortado_protocol::stream::{Cursor, Publisher, StoredEvent};
 use cortado_stream::{Cut, StreamPlan};
@@ -19,13 +18,14 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::lag_file::LagFile;
 use super::output::{self, Output, grouped, table};
 use super::publish_command::new_name;
+use crate::history::Stood;
 use crate::stream::{self, POLL_EVERY};
 use crate::{Cluster, Error, history};
 
 /// Pause between two lines about the file's lag.
 const LINE_EVERY: Duration = Duration::from_secs(5);
 
-fn wrong(error: AuditError) -> Error {
+pub(super) fn wrong(error: AuditError) -> Error {
     match error {
         AuditError::Event(_) => Error::Incomplete(error.to_string()),
         error => Error::BadInput(error.to_string()),
@@ -33,7 +33,13 @@ fn wrong(error: AuditError) -> Error {
 }
 
 /// A file that is deleted in the end.
-struct Temporary(PathBuf);
+pub(super) struct Temporary(pub(super) PathBuf);
+
+impl Temporary {
+    pub(super) fn new() -> Self {
+        Self(std::env::temp_dir().join(new_name("cortado-audit-")))
+    }
+}
 
 impl Drop for Temporary {
     fn drop(&mut self) {
@@ -57,16 +63,11 @@ pub(super) async fn run(
     Options { follow, prune, lag_file }: Options<'_>,
     output: Output,
 ) -> Result<(), Error> {
-    let temporary = match out {
-        Some(_) => None,
-        None => Some(Temporary(std::env::temp_dir().join(new_name("cortado-audit-")))),
-    };
+    let temporary = out.is_none().then(Temporary::new);
     let path = out.or(temporary.as_ref().map(|of| of.0.as_path())).unwrap_or_else(|| Path::new(""));
     let plan = history::plan(cluster, job).await?;
     let mut file = AuditFile::open(path, &job.to_string(), &plan).map_err(wrong)?;
-    let before = file.counts().map_err(wrong)?;
-    let written =
-        AtomicU64::new(before.counted + before.duplicates + before.conflicts + before.pruned);
+    let written = AtomicU64::new(file.counts().map_err(wrong)?.events());
     let writing = async {
         let moment = now(cluster, job, &plan, &file).await?;
         loop {
@@ -99,15 +100,16 @@ pub(super) async fn run(
     let value = json!({
         "file": path, "counted": counts.counted, "duplicates": counts.duplicates,
         "conflicts": counts.conflicts, "metrics": counts.metrics, "pruned": counts.pruned,
-        "lag": lag,
+        "too_late": counts.too_late, "lag": lag,
     });
     output.show(&value, |_| {
-        let pruned = match counts.pruned {
+        let if_any = |count, what| match count {
             0 => String::new(),
-            pruned => format!("{} pruned, ", grouped(pruned)),
+            count => format!("{} {what}, ", grouped(count)),
         };
+        let (late, pruned) = (if_any(counts.too_late, "too late"), if_any(counts.pruned, "pruned"));
         format!(
-            "{}: {} events that count, {} duplicates, {} conflicts, {pruned}{} rows of metrics, {} events behind",
+            "{}: {} events that count, {} duplicates, {} conflicts, {late}{pruned}{} rows of metrics, {} events behind",
             path.display(),
             grouped(counts.counted),
             grouped(counts.duplicates),
@@ -225,13 +227,37 @@ async fn advance(
         Some(rows) => rows,
         None => now(cluster, job, plan, file).await?,
     };
+    let (stood, added) = add_events(cluster, job, (file, written), cut).await?;
+    for (output, answer) in wanted {
+        file.add_rows(output, &answer.rows, &answer.cursor).map_err(wrong)?;
+    }
+    let retired_ms = stood.status.retired.map(|retired| retired.before_ms);
+    Ok(Step { news: news || added, rows, ended: stood.status.ended, retired_ms })
+}
+
+/// Adds the new events, at least those of a cut, and labels those that came too late. Also returns whether
+/// anything was added.
+pub(super) async fn add_events(
+    cluster: &Arc<Cluster>,
+    job: JobId,
+    (file, written): (&mut AuditFile, &AtomicU64),
+    mut cut: Cut,
+) -> Result<(Stood, bool), Error> {
+    let known = file.cursor(LateLetters::OUTPUT).map_err(wrong)?;
+    let late = late_letters(cluster, job, known.clone()).await?;
+    late.places.iter().for_each(|place| cut.include(place.edge, place.batch.saturating_add(1)));
     let before = file.read_so_far().map_err(wrong)?;
-    let add = |publisher: &Publisher, events: Vec<StoredEvent>, next| {
+    let mut added = !late.places.is_empty();
+    let add = |publisher: &Publisher, mut events: Vec<StoredEvent>, next| {
+        events.sort_by_key(|event| (event.batch, event.position));
         written.fetch_add(events.len() as u64, Relaxed);
-        news = true;
+        added = true;
         file.add_events(publisher, &events, next).map_err(wrong)
     };
     let stood = history::all_events(cluster, job, (before, &cut), add).await?;
+    if late.cursor != known {
+        file.add_late(&late).map_err(wrong)?;
+    }
     if stood.lost > 0 {
         let lost = grouped(stood.lost);
         output::note(&format!(
@@ -244,41 +270,19 @@ async fn advance(
             "{gone} batches of events are missing: their time of retention is over"
         ));
     }
-    for (output, answer) in wanted {
-        file.add_rows(output, &answer.rows, &answer.cursor).map_err(wrong)?;
-    }
-    let retired_ms = stood.status.retired.map(|retired| retired.before_ms);
-    Ok(Step { news, rows, ended: stood.status.ended, retired_ms })
+    Ok((stood, added))
 }
 
-/// Writes the valid events of a stream, one JSON object a line.
-pub(super) async fn lines(
-    cluster: &Arc<Cluster>,
-    job: JobId,
-    path: &Path,
-    output: Output,
-) -> Result<(), Error> {
-    let failed = |source| Error::io("write", path, source);
-    let mut file = BufWriter::new(std::fs::File::create(path).map_err(failed)?);
-    let mut written = 0_u64;
-    let write = |publisher: &Publisher, mut events: Vec<StoredEvent>, _| {
-        events.sort_by_key(|event| (event.batch, event.position));
-        for StoredEvent { batch, position, raw, .. } in events {
-            let event: Value = serde_json::from_slice(&raw)
-                .map_err(|error| Error::Incomplete(format!("an event can't be read: {error}")))?;
-            let (name, generation) = (&publisher.name, publisher.generation);
-            let line = json!({ "publisher": name, "generation": generation, "batch": batch,
-                               "position": position, "event": event });
-            writeln!(file, "{line}").map_err(failed)?;
-            written += 1;
+/// Reads the present dead letters behind a cursor.
+async fn late_letters(cluster: &Cluster, job: JobId, cursor: Cursor) -> Result<LateLetters, Error> {
+    let mut late = LateLetters { cursor, ..LateLetters::default() };
+    loop {
+        let answer = stream::rows(cluster, job, LateLetters::OUTPUT, late.cursor.clone()).await?;
+        if answer.cursor == late.cursor {
+            return Ok(late);
         }
-        Ok(())
-    };
-    history::all_events(cluster, job, (Cut::default(), &Cut::default()), write).await?;
-    file.flush().map_err(failed)?;
-    output.show(&json!({ "file": path, "events": written }), |_| {
-        format!("{}: {} events", path.display(), grouped(written))
-    })
+        late.take(&answer.rows, answer.cursor);
+    }
 }
 
 /// Prints the result of a query.

@@ -13,7 +13,7 @@ use super::events_text;
 use super::lag_file::LagFile;
 use super::output::{self, Output, grouped, table};
 use super::second_count::{self, Wanted};
-use super::{audit_command, dead_letters, publish_command};
+use super::{audit_command, audit_export, dead_letters, publish_command};
 use crate::publish::now_ms;
 use crate::stream::{self, POLL_EVERY, StreamSource};
 use crate::{Cluster, Error};
@@ -132,7 +132,7 @@ pub(super) async fn run(
         EventsCommand::Audit { out, sql, follow, prune, lag_file, jsonl, stream } => {
             let job = stream::find(&cluster, &stream.stream).await?;
             match jsonl {
-                Some(path) => audit_command::lines(&cluster, job, &path, output).await,
+                Some(path) => audit_export::run(&cluster, job, &path, output).await,
                 None => {
                     let files = (out.as_deref(), sql.as_deref());
                     let name = &stream.stream;

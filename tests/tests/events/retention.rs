@@ -8,7 +8,7 @@ use tests::cluster::{Cluster, path_text, plain_events, short_windows, wait_for};
 use super::{start, status, valid_events};
 
 /// The plan of the built-in stream, with short windows, without alerts, and with another retention.
-fn forgetful(retention: &str) -> String {
+pub(super) fn forgetful(retention: &str) -> String {
     let mut text = short_windows();
     let alerts = text.find("[[alerts]]").unwrap()..text.find("[audit]").unwrap();
     text.replace_range(alerts, "");
@@ -205,7 +205,7 @@ fn a_silent_publisher_leaves_a_stream_that_forgets_and_goes_on_by_itself() {
 }
 
 /// Waits until the windows of the first so many seconds of [`plain_events`] are retired, and their rows.
-fn await_retired(cluster: &Cluster, seconds: i64) {
+pub(super) fn await_retired(cluster: &Cluster, seconds: i64) {
     let before_ms = plain_events("", seconds).start_ms;
     wait_for("windows to be retired", 30, || {
         let retired = cortado_stream::parse_time(status(cluster)["retired_before"].as_str()?)?;

@@ -140,10 +140,11 @@ Examples:
     /// A file that is there already is continued: each event is in it once.
     #[command(after_help = "\
 Tables: events_in, metrics_out, trace (event_id, metric_id, contribution_type)
+contribution_type: counted, duplicate, conflict or too_late. Only counted events are in the results.
 Examples:
   cortado events audit --out audit.db
   cortado events audit --out audit.db --follow --prune
-  cortado events audit --sql \"SELECT region, count(*) FROM events_in GROUP BY region\"")]
+  cortado events audit --sql \"SELECT region, count(*) FROM events_in WHERE contribution_type = 'counted' GROUP BY region\"")]
     Audit {
         /// The file
         #[arg(long, value_name = "FILE", required_unless_present_any = ["sql", "jsonl"])]
@@ -160,7 +161,8 @@ Examples:
         /// Keep how many events the file is behind in this one, for Prometheus (textfile collector)
         #[arg(long, value_name = "FILE.prom", requires = "follow")]
         lag_file: Option<PathBuf>,
-        /// Write the valid events to this file instead, one JSON object a line
+        /// Write the valid events to this file instead, one JSON object a line, each with its
+        /// `contribution_type`
         #[arg(long, value_name = "FILE", conflicts_with_all = ["out", "sql", "follow", "prune"])]
         jsonl: Option<PathBuf>,
         #[command(flatten)]
