@@ -1,5 +1,6 @@
 # A node as one static file in an empty image: no shell, no libraries, not root. The image also has
-# the client, which makes certificates and configurations at the first start of a cluster.
+# the client, which makes certificates and configurations at the first start of a cluster, and the
+# certificate authorities that webhooks with https need.
 #
 #   docker build -t cortado .
 #
@@ -15,6 +16,7 @@ RUN target="$(rustc -vV | sed -n 's/^host: //p')" \
        cargo build --release --locked --bin cortado-node --bin cortado --target "$target" \
     && mkdir -p /image/data \
     && cp "target/$target/release/cortado-node" "target/$target/release/cortado" /image/ \
+    && install -D -m 644 /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ca-certificates.crt \
     && chmod 1777 /image/data
 
 FROM scratch

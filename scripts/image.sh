@@ -12,6 +12,13 @@ tag=${1:-cortado}
 missing() { echo "image: $1 is missing" >&2; exit 1; }
 command -v docker >/dev/null || missing docker
 
+# Webhooks with https need certificate authorities: where Debian, Fedora, openSUSE and Alpine keep them.
+for authorities in /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt /etc/ssl/ca-bundle.pem \
+    /etc/ssl/cert.pem; do
+    [[ -s $authorities ]] && break
+done
+[[ -s $authorities ]] || missing "a bundle of certificate authorities (the package ca-certificates)"
+
 context=$(mktemp -d)
 trap 'rm -rf "$context"' EXIT
 mkdir "$context/image"
@@ -35,6 +42,7 @@ else
         cargo build --release --locked "${programs[@]/#/--bin=}" --target "$target"
     cp "${programs[@]/#/${CARGO_TARGET_DIR:-target}/$target/release/}" "$context/image/"
 fi
+install -D -m 644 "$authorities" "$context/image/etc/ssl/certs/ca-certificates.crt"
 # The container may run as any user, so all may write here; a volume takes the mode from the image.
 mkdir -m 1777 "$context/image/data"
 

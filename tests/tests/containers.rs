@@ -50,6 +50,8 @@ fn compose_alone_makes_a_cluster_and_says_where_it_is() {
     let key = |node: &str| std::fs::read(cluster.dir().join(node).join("node.key")).unwrap();
     let (keys, nodes) = (["node-1", "node-2"].map(key), cluster.states());
     assert!(nodes.values().all(|node| node.confined), "{nodes:?}");
+    let authorities = cluster.read_file("node-1", "/etc/ssl/certs/ca-certificates.crt");
+    assert!(authorities.contains("-----BEGIN CERTIFICATE-----"));
     during_upload(&cluster, &Coffee::new(Shape::MIDDLE), 1, |_| ());
     // The live page of each node is where members say that it is: at a port of this host.
     let members = cluster.json(&["nodes"])["members"].clone();

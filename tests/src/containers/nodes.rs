@@ -230,6 +230,17 @@ impl Containers {
         self.states().remove(name).unwrap_or_else(|| panic!("{name} has no container"))
     }
 
+    /// The text of a file in a node's container.
+    ///
+    /// # Panics
+    /// If there is no such file.
+    #[must_use]
+    pub fn read_file(&self, name: &str, path: &str) -> String {
+        let copy = self.root.path().join("copied");
+        docker(&["cp", &format!("{}:{path}", self.state(name).id), &copy.to_string_lossy()]);
+        std::fs::read_to_string(copy).expect("the copy can be read")
+    }
+
     /// The containers' network.
     pub(super) fn network(&self) -> String {
         format!("{}_default", self.name)
