@@ -87,7 +87,8 @@ pub(super) async fn run(
     let lag = tokio::select! {
         lag = writing => lag?,
         Err(error) = tell_lag(cluster, job, &written, lag_file) => return Err(error),
-        Err(error) = until_signal() => return Err(error),
+        // The handlers stay, so a long query behind this could not be interrupted.
+        Err(error) = until_signal(), if follow => return Err(error),
     };
     if let Some(file) = lag_file {
         file.write(lag)?;

@@ -4,10 +4,10 @@ use std::fs;
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, case_line, path_text, wait_for};
+use tests::cluster::{Cluster, case_line, path_text, plain_events, wait_for};
 
-use super::retention::{await_retired, forgetful};
-use super::start;
+use super::retention::forgetful;
+use super::{start, status};
 
 #[test]
 fn an_interrupted_audit_leaves_one_plain_file() {
@@ -33,7 +33,10 @@ fn exports_and_audit_files_label_the_events_that_do_not_count() {
     cluster.start_stream(&forgetful("retention = \"4s\""));
     cluster.publish_plain("old", 0, 1);
     cluster.publish_plain("new", 20, 2);
-    await_retired(&cluster, 2);
+    wait_for("the old windows to be retired", 30, || {
+        let before_ms = cortado_stream::parse_time(status(&cluster)["retired_before"].as_str()?)?;
+        (before_ms >= plain_events("", 1).start_ms).then_some(())
+    });
     let file = path_text(&cluster.path("audit.db"));
     let _ = cluster.json(&["events", "audit", "--out", &file]);
     let events = [(1, 21_000, "sur"), (1, 21_000, "sur"), (1, 21_000, "norte"), (2, 0, "sur")];

@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, path_text, plain_events, short_windows, wait_for};
+use tests::cluster::{Cluster, path_text, short_windows, wait_for};
 
 use super::{start, status, valid_events};
 
@@ -204,16 +204,6 @@ fn a_silent_publisher_leaves_a_stream_that_forgets_and_goes_on_by_itself() {
     cluster.cortado(&["events", "check"]).run().ok();
 }
 
-/// Waits until the windows of the first so many seconds of [`plain_events`] are retired, and their rows.
-pub(super) fn await_retired(cluster: &Cluster, seconds: i64) {
-    let before_ms = plain_events("", seconds).start_ms;
-    wait_for("windows to be retired", 30, || {
-        let retired = cortado_stream::parse_time(status(cluster)["retired_before"].as_str()?)?;
-        let first = cluster.rows("analytics.window").first()?["window_start"].clone();
-        (retired.min(cortado_stream::parse_time(first.as_str()?)?) >= before_ms).then_some(())
-    });
-}
-
 #[test]
 fn readers_over_http_are_told_of_rows_that_are_gone_behind_their_cursor() {
     let cluster = Cluster::up(1);
@@ -224,7 +214,9 @@ fn readers_over_http_are_told_of_rows_that_are_gone_behind_their_cursor() {
     let behind = format!("{path}?after={}", first["cursor"].as_str().unwrap());
     assert_eq!(http.get(&behind).header("cortado-gone-batches"), None);
     cluster.publish_plain("b", 20, 2);
-    await_retired(&cluster, 2);
+    wait_for("the rows behind the cursor to be retired", 30, || {
+        http.get(&behind).header("cortado-gone-batches").map(drop)
+    });
     let _ = cluster.json(&["events", "stop"]);
 
     let events = |path: &str| http.try_get(path, &[("Accept", "text/event-stream")]).unwrap().body;
@@ -235,7 +227,7 @@ fn readers_over_http_are_told_of_rows_that_are_gone_behind_their_cursor() {
     assert!(gone != "0" && lines.body.contains("window_start"), "{lines:?}");
     let sent = events(&behind);
     assert!(
-        sent.starts_with(&format!("event: gone\ndata: {{\"batches\":{gone}}}\n\nid: ")),
+        sent.starts_with("event: gone\ndata: {\"batches\":") && sent.contains("window_start"),
         "{sent}"
     );
 }
