@@ -18,7 +18,6 @@ use tokio::sync::oneshot;
 
 use super::answer::{Answer, Refused};
 use super::figures::Sheet;
-use super::serve::CONNECTIONS;
 use super::site::{Site, Started};
 use super::stream_figures::stream;
 use crate::driver::Snapshot;
@@ -97,7 +96,7 @@ fn node(site: &Site, sheet: &mut Sheet) {
     let help = "Open HTTP connections";
     sheet.one("http_connections", help, site.connections());
     let help = "How many HTTP connections may be open";
-    sheet.one("http_connections_limit", help, CONNECTIONS as u64);
+    sheet.one("http_connections_limit", help, site.places.limit as u64);
 }
 
 fn members(started: &Started, sheet: &mut Sheet) {

@@ -8,7 +8,7 @@ use tests::cluster::{Cluster, path_text, short_windows, wait_for};
 use super::{start, status, valid_events};
 
 /// The plan of the built-in stream, with short windows, without alerts, and with another retention.
-fn forgetful(retention: &str) -> String {
+pub(super) fn forgetful(retention: &str) -> String {
     let mut text = short_windows();
     let alerts = text.find("[[alerts]]").unwrap()..text.find("[audit]").unwrap();
     text.replace_range(alerts, "");
@@ -202,4 +202,32 @@ fn a_silent_publisher_leaves_a_stream_that_forgets_and_goes_on_by_itself() {
     assert!(newest["generation"].as_u64() > Some(0) && newest["ended"] == true, "{newest}");
     assert_eq!(newest["events"], 10);
     cluster.cortado(&["events", "check"]).run().ok();
+}
+
+#[test]
+fn readers_over_http_are_told_of_rows_that_are_gone_behind_their_cursor() {
+    let cluster = Cluster::up(1);
+    cluster.start_stream(&forgetful("retention = \"4s\""));
+    let (http, path) = (cluster.http("node-1"), "/api/v1/streams/events/analytics.window");
+    cluster.publish_plain("a", 0, 2);
+    let first = wait_for("a row", 20, || cluster.rows("analytics.window").first().cloned());
+    let behind = format!("{path}?after={}", first["cursor"].as_str().unwrap());
+    assert_eq!(http.get(&behind).header("cortado-gone-batches"), None);
+    cluster.publish_plain("b", 20, 2);
+    wait_for("the rows behind the cursor to be retired", 30, || {
+        http.get(&behind).header("cortado-gone-batches").map(drop)
+    });
+    let _ = cluster.json(&["events", "stop"]);
+
+    let events = |path: &str| http.try_get(path, &[("Accept", "text/event-stream")]).unwrap().body;
+    assert!(!events(path).contains("event: gone"));
+    assert_eq!(http.get(path).header("cortado-gone-batches"), None);
+    let lines = http.get(&behind);
+    let gone = lines.header("cortado-gone-batches").unwrap();
+    assert!(gone != "0" && lines.body.contains("window_start"), "{lines:?}");
+    let sent = events(&behind);
+    assert!(
+        sent.starts_with("event: gone\ndata: {\"batches\":") && sent.contains("window_start"),
+        "{sent}"
+    );
 }
