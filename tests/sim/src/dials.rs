@@ -23,6 +23,15 @@ pub enum Retention {
     Bytes,
 }
 
+/// Load on a stream that goes on until the stream has shown progress under it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lasting {
+    /// Only lines that are no valid events, with this pause. All windows have to close.
+    Invalid(Duration),
+    /// Valid events and other lines. Windows have to close, and to be retired.
+    Mixed,
+}
+
 /// Something that goes wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Fault {
@@ -125,6 +134,13 @@ pub struct Dials {
     pub running_clocks: bool,
     /// When clients send the dead letters of the stream again.
     pub replays: Vec<Duration>,
+    /// Whether events have hundreds of keys and contradict each other in masses. The bytes of an entry of a round,
+    /// and those of a fold, are so few then that rounds need many of both.
+    pub crowded: Option<(usize, usize)>,
+    /// The load of one more publisher.
+    pub lasting: Option<Lasting>,
+    /// Whether a node stays away while that load lasts.
+    pub absence: bool,
     /// Share of datagrams lost.
     pub datagram_loss: f64,
     /// Share of datagrams, frames and batches that arrive a second time, later.
@@ -187,6 +203,9 @@ impl Dials {
             wrong_clocks: false,
             running_clocks: false,
             replays: Vec::new(),
+            crowded: None,
+            lasting: None,
+            absence: false,
             datagram_loss: 0.0,
             repeats: 0.0,
             travel_us: 3_000,
@@ -233,7 +252,14 @@ impl Dials {
     #[must_use]
     pub fn large(seed: u64) -> Self {
         let filling_files = if seed.is_multiple_of(2) { limits::FILES - 10 } else { 40 };
-        Self { filling_files, clients: 1, publishers: 0, queues: None, ..Self::drawn(seed) }
+        Self {
+            filling_files,
+            clients: 1,
+            publishers: 0,
+            queues: None,
+            crowded: None,
+            ..Self::drawn(seed)
+        }
     }
 
     /// Dials drawn from a seed ("swarm testing", Groce et al., ISSTA 2012: each run has its own mix
@@ -280,7 +306,7 @@ impl Dials {
             0 => 0,
             drawn => short.unwrap_or(drawn),
         };
-        Self {
+        let drawn = Self {
             beyond_end,
             job_ttl,
             outputs,
@@ -310,7 +336,33 @@ impl Dials {
             faults,
             cancels,
             ..calm
+        };
+        drawn.under_load(seed)
+    }
+
+    /// The same with more load on its stream, now and then.
+    fn under_load(mut self, seed: u64) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0x10_aded);
+        if self.publishers == 0 {
+            return self;
         }
+        if rng.random_range(0..4) == 0 {
+            // No job fits such a fold.
+            (self.clients, self.queues) = (0, None);
+            self.crowded = Some((rng.random_range(1..8) << 10, rng.random_range(8..64) << 10));
+        }
+        // A publisher whose clock is ahead would leave the lasting one behind.
+        if !self.wrong_clocks && rng.random() {
+            let pause = Duration::from_millis([0, 500, 3_000][rng.random_range(0..3)]);
+            self.lasting =
+                Some(if rng.random() { Lasting::Mixed } else { Lasting::Invalid(pause) });
+            // A client would gather dead letters without end.
+            self.replays.clear();
+            let loses_copies =
+                |(_, fault): &(_, Fault)| matches!(fault, Fault::Wipe | Fault::FlipBit);
+            self.absence = self.nodes >= 3 && !self.faults.iter().any(loses_copies) && rng.random();
+        }
+        self
     }
 }
 

@@ -7,11 +7,14 @@ use cortado_membership::{Effect, Output};
 use rand::RngExt;
 use rand::seq::SliceRandom;
 
+use cortado_protocol::Rules;
 use cortado_protocol::health::Illness;
 
+use crate::actor::Actor;
 use crate::dials::Fault;
 use crate::event::Event;
 use crate::node::SimNode;
+use crate::stream::Progress;
 use crate::world::World;
 
 /// A write that waits for so long makes its node ill.
@@ -100,6 +103,26 @@ impl World {
                 let some = up.get(self.rng.random_range(0..up.len().max(1))).copied();
                 some.map(|(from, to)| self.break_link(from, to)).is_some()
             }
+        }
+    }
+
+    /// Ends a node once all have the newest protocol in force, and starts it when the stream has shown progress.
+    pub(crate) fn keep_one_away(&mut self) {
+        let Some(Actor::Owner(owner)) = self.clients.last() else { return };
+        let is_over = owner.progress.as_ref().is_none_or(Progress::is_seen);
+        let is_ready = |node: &SimNode| {
+            node.process.as_ref().is_some_and(|of| of.core.versions().rules() == Rules::NEWEST)
+        };
+        if is_over {
+            self.dials.absence = false;
+            if let Some(node) = self.absent {
+                self.plan(Duration::ZERO, Event::Start(node));
+            }
+        } else if self.absent.is_none()
+            && owner.rows().next().is_some()
+            && self.nodes.iter().all(is_ready)
+        {
+            self.absent = self.some_running().inspect(|node| self.end(*node));
         }
     }
 

@@ -30,7 +30,7 @@ mod versions;
 mod world;
 
 pub use data::Dataset;
-pub use dials::{Dials, Fault, Outcome, Retention};
+pub use dials::{Dials, Fault, Lasting, Outcome, Retention};
 pub use shrink::{Shrunk, shrink};
 pub use versions::Upgraded;
 pub use world::World;

@@ -5,6 +5,7 @@ mod asking;
 mod clock;
 mod comparing;
 mod feed;
+mod lasting;
 mod letters;
 mod model;
 mod opening;
@@ -15,6 +16,7 @@ mod webhook;
 
 pub(crate) use clock::Clock;
 pub(crate) use feed::Feed;
+pub(crate) use lasting::Progress;
 pub(crate) use owner::StreamOwner;
 pub(crate) use publisher::SimPublisher;
 pub(crate) use webhook::Webhook;

@@ -48,9 +48,7 @@ impl World {
         let chosen = &mut self.upgraded.chosen;
         let mut rules = |of| *chosen.entry(of).or_insert_with(|| process.core.versions().rules());
         match request {
-            ClientRequest::Submit(spec) if !spec.tables.is_empty() => {
-                ClientRequest::submit(rules((spec.job, None)), spec)
-            }
+            ClientRequest::Submit(spec) => ClientRequest::submit(rules((spec.job, None)), spec),
             ClientRequest::Stream(job, StreamRequest::PutSchemas { set, files }) => {
                 let request = StreamRequest::put_schemas(rules((job, Some(set))), set, files);
                 ClientRequest::Stream(job, request)

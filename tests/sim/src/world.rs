@@ -23,7 +23,7 @@ use crate::dials::{Dials, Fault, Outcome};
 use crate::event::Event;
 use crate::net::Net;
 use crate::node::{SimNode, SimRecords};
-use crate::stream::{Clock, Feed, SimPublisher, StreamOwner, Webhook};
+use crate::stream::{Clock, Feed, Progress, SimPublisher, StreamOwner, Webhook};
 use crate::versions::{OLD, Upgraded};
 
 /// A simulated cluster with its clients.
@@ -37,6 +37,8 @@ pub struct World {
     pub(crate) paused: BTreeMap<usize, Duration>,
     /// Until when each disk syncs nothing.
     pub(crate) hung: BTreeMap<usize, Duration>,
+    /// The node that stays away until the stream has shown progress, once it is chosen.
+    pub(crate) absent: Option<usize>,
     pub(crate) net: Net,
     pub(crate) clients: Vec<Actor>,
     pub(crate) copies: Copies,
@@ -71,7 +73,8 @@ const LARGEST: usize = 64 << 10;
 fn memory(dials: &Dials) -> Budget {
     let usual = Budget::of(1 << 30, 1);
     let (appends, link) = dials.queues.map_or((usual.appends, usual.link), |queue| (queue, queue));
-    Budget { outputs: dials.outputs, index: dials.index, appends, link, ..usual }
+    let (round_part, fold) = dials.crowded.unwrap_or((usual.round_part, usual.fold));
+    Budget { round_part, fold, outputs: dials.outputs, index: dials.index, appends, link, ..usual }
 }
 
 /// The clients of a stream: its publishers, those that send dead letters again, and its owner.
@@ -79,7 +82,7 @@ fn of_stream(seed: u64, dials: &Dials, job: JobId) -> Vec<Actor> {
     let feed = |number| {
         let wrong = dials.wrong_clocks.then(|| Clock::drawn(seed, number));
         let clock = wrong.unwrap_or_default().running(dials.running_clocks);
-        Feed::drawn(seed, number, dials.short).by(clock)
+        Feed::drawn(seed, number, dials).by(clock)
     };
     let mut feeds: Vec<_> = (0..dials.publishers).map(feed).collect();
     let (leaving, after) = dials.leaving;
@@ -95,7 +98,13 @@ fn of_stream(seed: u64, dials: &Dials, job: JobId) -> Vec<Actor> {
         publishers.push(SimPublisher::replaying(job, feed.clone(), *begins));
         feeds.push(feed);
     }
-    let owner = StreamOwner::new(job, feeds, 8, dials.retention, leaving.min(dials.publishers));
+    let progress = dials.lasting.map(|load| Progress::new(load, dials.retention));
+    if let Some(feed) = progress.clone().map(Feed::lasting) {
+        publishers.push(SimPublisher::new(job, feed.clone(), None, Duration::ZERO));
+        feeds.push(feed);
+    }
+    let mut owner = StreamOwner::new(job, feeds, 8, dials.retention, leaving.min(dials.publishers));
+    owner.progress = progress;
     let owner = Actor::Owner(Box::new(owner.reloading(dials.schemas.clone())));
     let publishers = publishers.into_iter().map(|of| Actor::Publisher(Box::new(of)));
     publishers.chain([owner]).collect()
@@ -161,6 +170,7 @@ impl World {
             webhook: Webhook::default(),
             paused: BTreeMap::new(),
             hung: BTreeMap::new(),
+            absent: None,
             trace: DefaultHasher::new(),
             seen: BTreeMap::new(),
             frames: 0,
@@ -194,6 +204,9 @@ impl World {
                 return Err(format!("a client failed: {message}"));
             }
             self.step()?;
+            if self.dials.absence {
+                self.keep_one_away();
+            }
             if self.now > limit {
                 return Err(format!("not done after {limit:?}:{}", self.describe()));
             }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cortado_core::PlantedBug;
 use cortado_protocol::Rules;
-use sim::{Dials, Fault, Outcome, Retention, World};
+use sim::{Dials, Fault, Lasting, Outcome, Retention, World};
 
 const LIMIT: Duration = Duration::from_secs(180);
 
@@ -47,6 +47,23 @@ fn a_stream_with_new_schemas_wrong_clocks_and_replayed_dead_letters_is_the_model
         let (schemas, replays) = (at([900, 1_500]), at([2_500, 4_000]));
         let dials = Dials { publishers: 3, wrong_clocks: true, ..Dials::calm(3, 0) };
         run(seed, Dials { schemas, replays, ..dials });
+    }
+}
+
+#[test]
+fn rounds_of_many_keys_and_conflicts_are_published_in_small_entries_by_small_folds() {
+    for seed in 0..6 {
+        let dials = Dials::calm(3, 0).with(seed, Fault::Crash, 2);
+        run(seed, Dials { publishers: 3, crowded: Some((1 << 10, 8 << 10)), ..dials });
+    }
+}
+
+#[test]
+fn windows_close_and_are_retired_under_lasting_bad_input_while_a_node_is_away() {
+    let invalid = [0, 3].map(|seconds| Lasting::Invalid(Duration::from_secs(seconds)));
+    for (seed, load) in (0..9).zip(invalid.into_iter().chain([Lasting::Mixed]).cycle()) {
+        let (lasting, retention) = (Some(load), Retention::Time);
+        run(seed, Dials { publishers: 2, lasting, retention, absence: true, ..Dials::calm(3, 0) });
     }
 }
 

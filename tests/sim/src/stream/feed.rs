@@ -17,9 +17,10 @@ use serde_json::Value;
 
 use super::clock::{Clock, FUTURE_MS, SENT_AFTER_MS};
 use super::letters::REPLAY;
-use super::schemas;
+use super::{Progress, schemas};
+use crate::dials::{Dials, Lasting};
 
-const START_MS: i64 = 1_700_000_000_000;
+pub(super) const START_MS: i64 = 1_700_000_000_000;
 
 /// The events of one publisher, cut into batches.
 #[derive(Clone)]
@@ -27,6 +28,8 @@ pub(crate) struct Feed {
     publisher: Publisher,
     batches: Vec<(Vec<Line>, i64)>,
     clock: Clock,
+    /// What ends its batches early, if they are lasting load.
+    lasting: Option<Progress>,
     /// What the publisher has learned, which the owner needs to know, too.
     pub(super) learned: Arc<Learned>,
 }
@@ -71,18 +74,32 @@ const LETTERS: usize = 7;
 /// From this content on an event's time is another one than that of most events with its id.
 const MOVED: u64 = 1_000;
 
+/// From this content on events have one of many keys.
+const CROWDED: u64 = 10_000;
+/// Ids that differ by a multiple of this have the same time.
+const SAME_TIME: u64 = 100_000;
+/// Batches of lasting load, and the shortest pause between two: less than that between two rounds.
+const LASTING: u64 = 1_500;
+const LASTING_PACE: Duration = Duration::from_millis(80);
+const DECADES_MS: i64 = 1_200_000_000_000;
+
+/// The key of an event with this content.
+pub(super) fn key_of(content: u64) -> String {
+    format!("k{}", if content < CROWDED { content % 3 } else { content % 300 })
+}
+
 /// Most events with an id have one time, and so have all equal copies.
 fn time_of(id: u64, content: u64) -> i64 {
-    let moved = content.checked_sub(MOVED).map_or(0, |by| (by as i64 - 6) * 371);
-    START_MS + id as i64 * 97 + moved
+    let moved = content.checked_sub(MOVED).filter(|_| content < CROWDED);
+    START_MS + (id % SAME_TIME) as i64 * 97 + moved.map_or(0, |by| (by as i64 - 6) * 371)
 }
 
 impl Line {
     pub(super) fn text(&self) -> String {
         match self {
             Self::Event { id, content, at_ms } => {
-                let (at, key) = (time_text(*at_ms), content % 3);
-                format!("{{\"id\":\"e{id}\",\"at\":\"{at}\",\"key\":\"k{key}\",\"n\":{content}}}")
+                let (at, key) = (time_text(*at_ms), key_of(*content));
+                format!("{{\"id\":\"e{id}\",\"at\":\"{at}\",\"key\":\"{key}\",\"n\":{content}}}")
             }
             Self::Bad => "{\"id\":".to_owned(),
         }
@@ -105,7 +122,8 @@ impl Line {
 impl Feed {
     /// Events drawn from a seed: copies of those of other publishers, contradictions, lines that can't
     /// be read, in disorder, with promises of which some are broken.
-    pub(crate) fn drawn(seed: u64, number: usize, short: bool) -> Self {
+    pub(crate) fn drawn(seed: u64, number: usize, dials: &Dials) -> Self {
+        let short = dials.short;
         let rng = &mut StdRng::seed_from_u64(seed ^ number as u64 ^ 0x5_7ea3);
         // Of many short ones each has later events than the one before.
         let first = if short { 2 * number as u64 } else { 0 };
@@ -126,13 +144,60 @@ impl Feed {
                     Line::Event { id, content, at_ms: time_of(id, content) }
                 }
             };
-            let lines: Vec<_> = (0..rng.random_range(0..9)).map(|_| line(rng)).collect();
+            let mut lines: Vec<_> = (0..rng.random_range(0..9)).map(|_| line(rng)).collect();
+            if dials.crowded.is_some() {
+                // Every second publisher contradicts all these events of the others.
+                lines.extend((1..rng.random_range(20..60)).map(|nth| {
+                    let id = batch * 6 + nth * SAME_TIME;
+                    let content = CROWDED + batch * 60 + nth + number as u64 % 2;
+                    Line::Event { id, content, at_ms: time_of(id, content) }
+                }));
+            }
             let low = time_of(batch * 6 + rng.random_range(0..12), 0);
             batches.push((lines, low));
         }
         let (name, backfill) = (format!("p{number}"), rng.random_range(0..5) == 0);
         let publisher = Publisher { name, opened_ms: START_MS, backfill, ..Publisher::default() };
-        Self { publisher, batches, clock: Clock::default(), learned: Arc::default() }
+        Self::new(publisher, batches)
+    }
+
+    fn new(publisher: Publisher, batches: Vec<(Vec<Line>, i64)>) -> Self {
+        Self { publisher, batches, clock: Clock::default(), lasting: None, learned: Arc::default() }
+    }
+
+    /// Batches with a line that is no valid event, until the progress is seen.
+    pub(crate) fn lasting(progress: Progress) -> Self {
+        let batch = |number: u64| {
+            let (id, content) = (99 * SAME_TIME + number, number % 9);
+            let at_ms = time_of(id, content);
+            match progress.load() {
+                Lasting::Mixed => (vec![Line::Bad, Line::Event { id, content, at_ms }], at_ms),
+                Lasting::Invalid(_) if number % 8 < 7 => (vec![Line::Bad], START_MS),
+                // A publisher may take its watermark from such a line.
+                Lasting::Invalid(_) => {
+                    let at_ms = at_ms + DECADES_MS;
+                    (vec![Line::Event { id, content, at_ms }], at_ms)
+                }
+            }
+        };
+        let (name, batches) = ("lasting".to_owned(), (0..LASTING).map(batch).collect());
+        let publisher = Publisher { name, opened_ms: START_MS, ..Publisher::default() };
+        Self { lasting: Some(progress), ..Self::new(publisher, batches) }
+    }
+
+    /// The pause between two of its batches, if they are lasting load.
+    pub(super) fn pace(&self) -> Option<Duration> {
+        self.lasting.as_ref().map(|progress| match progress.load() {
+            Lasting::Invalid(pause) => pause.max(LASTING_PACE),
+            Lasting::Mixed => LASTING_PACE,
+        })
+    }
+
+    /// Drops the batches that were not sent, if they are lasting load that may end. Returns whether it has.
+    pub(super) fn end_early(&self) -> bool {
+        let sent = self.learned.sent.load(Relaxed);
+        let may_end = self.lasting.as_ref().is_some_and(Progress::is_seen) && sent <= self.end();
+        may_end && self.learned.end.set(sent).is_ok()
     }
 
     /// What stands for dead letters that will be sent again.
@@ -140,8 +205,7 @@ impl Feed {
         let name = format!("{REPLAY}{number}");
         let publisher =
             Publisher { name, opened_ms: START_MS, backfill: true, ..Publisher::default() };
-        let (batches, clock, learned) = (Vec::new(), Clock::default(), Arc::default());
-        Self { publisher, batches, clock, learned }
+        Self::new(publisher, Vec::new())
     }
 
     /// Whether it sends dead letters again.
@@ -159,7 +223,7 @@ impl Feed {
         let read = |text: &String| Line::read(text).ok_or(format!("nobody has sent {text}"));
         let lines: Vec<_> = letters.iter().map(read).collect::<Result<_, _>>()?;
         let batches = lines.chunks(LETTERS).map(|lines| (lines.to_vec(), START_MS)).collect();
-        let next = Self { publisher, batches, clock: self.clock, learned: Arc::default() };
+        let next = Self { clock: self.clock, ..Self::new(publisher, batches) };
         Ok(Some(self.learned.next.get_or_init(|| next).clone()))
     }
 
@@ -189,7 +253,7 @@ impl Feed {
 
     /// The batches that do not count by a seal, for the next generation.
     pub(super) fn after(&self, seal: &Seal, generation: u32) -> Self {
-        let batches = (0..).zip(&self.batches).filter(|(number, _)| !seal.counts(*number));
+        let batches = (0..).zip(self.batches()).filter(|(number, _)| !seal.counts(*number));
         let batches = batches.map(|(_, batch)| batch.clone()).collect();
         let opened_ms = self.learned.opened_ms.load(Relaxed).into();
         let learned = Learned { generation: generation.into(), opened_ms, ..Learned::default() };
@@ -210,7 +274,8 @@ impl Feed {
             is_open: true.into(),
             ..Learned::default()
         };
-        let next = Self { publisher, batches, clock: self.clock, learned: Arc::new(learned) };
+        let next =
+            Self { clock: self.clock, learned: Arc::new(learned), ..Self::new(publisher, batches) };
         self.learned.end.get_or_init(|| sent);
         self.learned.next.get_or_init(|| next)
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cortado_protocol::stream::{EventCounts, Place};
 use cortado_stream::time_text;
 
-use super::feed::{Feed, Line};
+use super::feed::{Feed, Line, key_of};
 
 /// The windows of the plan, in milliseconds.
 const EVERY_MS: i64 = 1_000;
@@ -64,7 +64,7 @@ impl Model {
                 let own = first.filter(|(window, ..)| *window == start);
                 match own {
                     None if !is_close => {
-                        *window.stats.entry(format!("k{}", content % 3)).or_default() += 1;
+                        *window.stats.entry(key_of(content)).or_default() += 1;
                     }
                     Some((_, counts, true)) if counts == (at_ms, content) => window.copies.0 += 1,
                     _ => {

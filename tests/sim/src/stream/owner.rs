@@ -9,14 +9,14 @@ use bytes::Bytes;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::stream::{
-    Cursor, Place, Row, Seal, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
+    Cursor, Place, Row, RowPages, Seal, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
 };
 use cortado_protocol::{Edge, JobId, NodeId, frame};
 use serde_json::Value;
 
 use super::asking::Asking;
 use super::feed::Feed;
-use super::schemas;
+use super::{Progress, schemas};
 use crate::client::Sent;
 use crate::dials::Retention;
 
@@ -91,6 +91,9 @@ pub(crate) struct StreamOwner {
     /// Which output is read, and how far each was.
     output: usize,
     cursors: [Cursor; OUTPUTS.len()],
+    pages: [RowPages; OUTPUTS.len()],
+    /// What it wants to see under lasting load.
+    pub(crate) progress: Option<Progress>,
     /// Rows by their place, of each output.
     pub(super) rows: [BTreeMap<(Edge, u64, u32), Value>; OUTPUTS.len()],
     ended: [bool; OUTPUTS.len()],
@@ -151,6 +154,8 @@ impl StreamOwner {
             stopping: false,
             output: 0,
             cursors: Default::default(),
+            pages: Default::default(),
+            progress: None,
             rows: Default::default(),
             ended: Default::default(),
             failed: None,
@@ -279,8 +284,16 @@ impl StreamOwner {
                 }
                 // A stream that forgets is given a while to do so.
                 let is_away = self.feeds.iter().any(|feed| feed.learned.is_away.load(Relaxed));
-                let all_ended =
-                    !is_away && ended + over >= self.feeds.len() - self.leaving - left.len();
+                let open =
+                    (self.feeds.len() - self.leaving - left.len()).saturating_sub(ended + over);
+                let all_ended = !is_away && open == 0;
+                match &mut self.progress {
+                    Some(progress) if all_ended => progress.give_up(),
+                    Some(progress) if !is_away && open == 1 => {
+                        self.failed = self.failed.take().or(progress.look(now, &status).err());
+                    }
+                    _ => {}
+                }
                 let forgets = self.retention != Retention::None;
                 let lingers = forgets && over == 0;
                 let since = *self.ended_at.get_or_insert(now);
@@ -334,7 +347,8 @@ impl StreamOwner {
                     return;
                 };
                 let which = self.output;
-                for row in rows {
+                self.pages[which].add(rows, &cursor);
+                for row in self.pages[which].take() {
                     let json = serde_json::from_str(&row.json).unwrap_or_default();
                     if self.rows[which].insert((row.edge, row.batch, row.row), json).is_some() {
                         self.failed = Some("a row came twice".to_owned());

@@ -253,6 +253,10 @@ impl SimPublisher {
     fn send(&mut self, now: Duration, live: &[NodeId]) -> Vec<(Option<NodeId>, Sent)> {
         let late = self.in_flight.extract_if(.., |_, at| now >= *at + PATIENCE);
         self.todo.extend(late.map(|(number, _)| number));
+        if self.feed.end_early() {
+            self.todo.retain(|number| *number < self.feed.end());
+            self.todo.insert(self.feed.end());
+        }
         let is_alone = self.in_flight.is_empty() && self.todo.len() <= 1;
         if let Some((after, time)) = self.rests
             && (is_alone || self.acknowledged.len() >= after)
@@ -272,8 +276,8 @@ impl SimPublisher {
             self.todo.remove(&number);
             self.in_flight.insert(number, now);
             self.feed.learned.sent.fetch_max(number + 1, Relaxed);
-            if self.watches {
-                self.next_at = now + PACE;
+            if let Some(pace) = self.feed.pace().or(self.watches.then_some(PACE)) {
+                self.next_at = now + pace;
             }
             let tries = self.tries.entry(number).or_default();
             let owners = ring::owners(ring::batch_key(self.job, 0, number), live);
