@@ -1,7 +1,9 @@
 """What a stream of events takes: events per second, and how long until they count. See scripts/bench.sh."""
 
 import datetime
+import http.client
 import json
+import os
 import random
 import statistics
 import subprocess
@@ -9,6 +11,10 @@ import sys
 import threading
 import time
 import uuid
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from itertools import islice
+from pathlib import Path
 
 from broker import Broker, chain
 from cluster import Cluster, Watched, measured
@@ -19,6 +25,26 @@ DENSITY = 20_000
 NODES = 3
 # Events that go through a broker, by events in a message.
 BROKER = {1: 20_000, 500: 200_000}
+# Events that are posted over HTTP, or spread over many windows; and requests at the same time.
+SOME = 200_000
+POSTERS = 4
+# Counts by customer, in a window and in a roll-up.
+USAGE = """name = "usage"
+[stream]
+id = "id"
+time = "time"
+[[windows]]
+output = "w"
+every = "1h"
+group_by = ["subject"]
+[[rollups]]
+output = "r"
+every = "1d"
+per = ["subject"]
+by = "type"
+"""
+
+Rows = Iterator[tuple[str, str]]
 
 
 def percentile(values: list[float], share: float) -> float:
@@ -33,8 +59,9 @@ class Events:
     def run(self):
         print("| what | measured |")
         print("|---|---|")
-        for measure in [self.sustained, self.latency, self.audit, self.broker]:
-            for what, value in measure():
+        measures = "sustained against arrays windows memory latency audit broker"
+        for measure in os.environ.get("BENCH_MEASURES", measures).split():
+            for what, value in getattr(self, measure)():
                 print(f"| {what} | {value} |", flush=True)
 
     def file(self):
@@ -98,6 +125,105 @@ class Events:
         yield f"{EVENTS:,} events of {size:.0f} bytes acknowledged, events/s", f"{median(acknowledged):,.0f}"
         yield "the same, until all windows are published, events/s", f"{median(counted):,.0f}"
         yield "processor time of nodes and publisher, µs an event", f"{median(cpu):.1f}"
+
+    def timed(self, cluster: Cluster, stream: str, path: Path, events: int) -> tuple[float, float]:
+        """Seconds until the events of a file are acknowledged, and until they are published."""
+        began = time.perf_counter()
+        cost, _ = measured(cluster.command("events", "publish", "--stream", stream, "--from", str(path)), cluster.log)
+        while (counts := self.settled(cluster, stream))["received"] < events:
+            pass
+        if counts["counted"] + counts["dead"] != events:
+            raise SystemExit(f"of {events} events there are {counts}")
+        return cost.seconds, time.perf_counter() - began
+
+    def against(self) -> Rows:
+        """The file of `sustained`, by turns with the programs in BENCH_AGAINST."""
+        if "BENCH_AGAINST" not in os.environ:
+            return
+        programs = [self.bench.cortado, Path(os.environ["BENCH_AGAINST"]) / "cortado"]
+        runs: list[list[tuple[float, float]]] = [[], []]
+        for _ in range(self.bench.runs):
+            for program, of_program in zip(programs, runs):
+                with Cluster(program, self.bench.work / "cluster-against", NODES) as cluster:
+                    cluster.json("events", "start")
+                    of_program.append(self.timed(cluster, "events", self.file(), EVENTS))
+        ours, theirs = ([statistics.median(times) for times in zip(*of_program)] for of_program in runs)
+        for what, own, other in zip(["acknowledged", "published"], ours, theirs):
+            yield (f"the file {what}, events/s: these programs, the others, ratio",
+                   f"{EVENTS / own:,.0f}, {EVENTS / other:,.0f}, {other / own:.2f}")
+
+    def arrays(self) -> Rows:
+        """The start of the file as JSON arrays over HTTP, by turns with `events publish`."""
+        with self.file().open("rb") as file:
+            lines = list(islice(file, SOME))
+        path = self.bench.work / "some.ndjson"
+        path.write_bytes(b"".join(lines))
+        bodies = [b"[" + b",".join(lines[at:at + 1_000]) + b"]" for at in range(0, SOME, 1_000)]
+        posted, published = [], []
+        with self.bench.cluster(NODES) as cluster:
+            token = measured(cluster.command("init", "token", "bench", "--role", "admin"))[1].strip()
+            headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+            addresses = [node["http_addr"] for node in cluster.json("nodes")["members"]]
+
+            def post(stream: str, poster: int) -> None:
+                connection = http.client.HTTPConnection(addresses[poster % NODES])
+                for body in bodies[poster::POSTERS]:
+                    connection.request("POST", f"/api/v1/streams/{stream}/events", body, headers)
+                    answer = json.load(connection.getresponse())
+                    if answer.get("accepted") != 1_000:
+                        raise SystemExit(f"not every event is accepted: {answer}")
+
+            for run in range(self.bench.runs):
+                for stream in [f"posted-{run}", f"published-{run}"]:
+                    cluster.json("events", "start", "--stream", stream)
+                began = time.perf_counter()
+                with ThreadPoolExecutor(POSTERS) as pool:
+                    list(pool.map(post, [f"posted-{run}"] * POSTERS, range(POSTERS)))
+                posted.append(SOME / (time.perf_counter() - began))
+                cluster.json("events", "stop", "--stream", f"posted-{run}")
+                published.append(SOME / self.timed(cluster, f"published-{run}", path, SOME)[0])
+        over_http, of_command = statistics.median(posted), statistics.median(published)
+        yield (f"{SOME:,} events acknowledged, events/s: in arrays of 1,000 over HTTP, by `events publish`, ratio",
+               f"{over_http:,.0f}, {of_command:,.0f}, {over_http / of_command:.2f}")
+
+    def windows(self) -> Rows:
+        """The start of the file, spread over 500 windows, as fast as they go."""
+        path = self.bench.work / "windows.ndjson"
+        start = datetime.datetime(2026, 1, 1)
+        with self.file().open() as file, path.open("w") as spread:
+            for number, line in enumerate(islice(file, SOME)):
+                at = start + datetime.timedelta(seconds=number * 500 * 5 / SOME)
+                spread.write(json.dumps({**json.loads(line), "timestamp": at.isoformat() + "Z"}) + "\n")
+        runs = []
+        with self.bench.cluster(NODES) as cluster:
+            for run in range(self.bench.runs):
+                cluster.json("events", "start", "--stream", f"run-{run}")
+                runs.append(self.timed(cluster, f"run-{run}", path, SOME))
+        acknowledged, published = (statistics.median(times) for times in zip(*runs))
+        yield (f"{SOME:,} events in 500 windows, s: until acknowledged, until published, ratio",
+               f"{acknowledged:.2f}, {published:.2f}, {published / acknowledged:.2f}")
+
+    def memory(self) -> Rows:
+        """Rounds of hundreds of MB: the most resident memory of any node."""
+        def event(number: int, subject: int, kind: str) -> str:
+            fields = {"id": f"e{number}", "time": "2026-01-01T10:00:00Z", "subject": f"cus_{subject:07}"}
+            return json.dumps({**fields, "type": kind}) + "\n"
+
+        cases = {
+            "1,000,000 customers in one window and a roll-up": [event(n, n, "call") for n in range(1_000_000)],
+            "480,000 events that are sent again with a field changed":
+                [event(n, 0, kind) for kind in ["call", "changed"] for n in range(480_000)],
+        }
+        plan, path = self.bench.work / "usage.toml", self.bench.work / "usage.ndjson"
+        plan.write_text(USAGE)
+        for what, lines in cases.items():
+            path.write_text("".join(lines))
+            with self.bench.cluster(NODES) as cluster:
+                cluster.json("events", "start", str(plan))
+                seconds = self.timed(cluster, "events", path, len(lines))[1]
+                status = [Path(f"/proc/{pid}/status").read_text() for pid in cluster.pids()]
+                most = max(int(text.split("VmHWM:")[1].split()[0]) for text in status) >> 10
+            yield f"{what}: until published, s; most memory of a node, MiB", f"{seconds:.1f}; {most:,}"
 
     def latency(self):
         """Synthetic events at a fixed rate."""

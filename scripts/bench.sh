@@ -9,6 +9,7 @@
 #                    --events | --http | --profile
 #   BENCH_DIR=/elsewhere scripts/bench.sh          BENCH_BIN=DIR: programs built before
 #   BENCH_MEASURES='jobs start' scripts/bench.sh --storage    only these methods of bench/storage.py
+#   BENCH_MEASURES=against BENCH_AGAINST=DIR scripts/bench.sh --events    by turns with the programs in DIR
 #
 # Datasets, clusters and results are kept in target/bench. Needs Python 3 with venv; installs DuckDB
 # and Polars from PyPI into a virtual environment there. --profile needs perf, and installs inferno
