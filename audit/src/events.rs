@@ -114,8 +114,8 @@ impl<'t> Adding<'t> {
         Ok(Self {
             plan,
             db,
-keeps_whole_events,
-counting: Counting::new(plan, Rules::NEWEST),
+            keeps_whole_events,
+            counting: Counting::new(plan, Rules::NEWEST),
             metrics: HashMap::new(),
             payload: Vec::new(),
             repeat: db.prepare("UPDATE events_in SET repeated = 1 WHERE event = ?1 AND NOT repeated")?,
@@ -127,15 +127,16 @@ counting: Counting::new(plan, Rules::NEWEST),
                 "SELECT min(at_ms) FROM events_in WHERE repeated AND event_id = ?1 AND window_ms = ?2",
             )?,
             before: db.prepare(
-                "SELECT 1 FROM events_in WHERE repeated AND event_id = ?1 AND at_ms >= ?2 AND at_ms < ?3 LIMIT 1",
+                "SELECT content FROM events_in WHERE repeated AND event_id = ?1 AND at_ms >= ?2 AND at_ms < ?3
+                 ORDER BY at_ms LIMIT 1",
             )?,
             demote: db.prepare(DEMOTE)?,
             contradict: db.prepare(
-                "UPDATE events_in SET contribution_type = 'conflict'
+                "UPDATE events_in SET contribution_type = iif(content = ?3, 'duplicate', 'conflict')
                  WHERE repeated AND event_id = ?1 AND window_ms = ?2 AND contribution_type != 'too_late'",
             )?,
             contradict_later: db.prepare(
-                "UPDATE events_in SET contribution_type = 'conflict'
+                "UPDATE events_in SET contribution_type = iif(content = ?4, 'duplicate', 'conflict')
                  WHERE repeated AND event_id = ?1 AND contribution_type != 'too_late'
                  AND window_ms IN (SELECT window_ms FROM events_in
                      WHERE repeated AND event_id = ?1 AND at_ms >= ?2 AND at_ms <= ?3
@@ -160,7 +161,7 @@ counting: Counting::new(plan, Rules::NEWEST),
         let (at_ms, horizon) = (origin.0, self.plan.horizon_ms());
         let window = self.plan.span_of(at_ms, at_ms);
         let latest = at_ms.saturating_add(horizon);
-        self.contradict_later.execute(params![id, window.end, latest])?;
+        self.contradict_later.execute(params![id, window.end, latest, content])?;
         let counts = self.counts.query_row(params![id, window.start], |row| {
             Ok(((row.get::<_, i64>(4)?, place_of(row)?), row.get::<_, i64>(5)?))
         });
@@ -169,11 +170,14 @@ counting: Counting::new(plan, Rules::NEWEST),
             self.earliest.query_row(params![id, window.start], |row| row.get::<_, Option<i64>>(0));
         let first_ms = earliest?.unwrap_or(at_ms).min(at_ms);
         let from = first_ms.saturating_sub(horizon);
-        if self.before.exists(params![id, from, window.start])? {
+        let before =
+            self.before.query_row(params![id, from, window.start], |row| row.get::<_, i64>(0));
+        if let Some(first) = before.optional()? {
             if counts.is_some() {
-                self.contradict.execute(params![id, window.start])?;
+                self.contradict.execute(params![id, window.start, first])?;
             }
-            return Ok(CONFLICT);
+            // Equal events are in different windows only if their time is that of their arrival.
+            return Ok(if first == content { DUPLICATE } else { CONFLICT });
         }
         Ok(match counts {
             None => COUNTED,

@@ -362,6 +362,16 @@ groups:
             All its events are there, and it is not published. `cortado events status` says what the stream waits
             for: replicas that are away, or a round that fails; the coordinator's log has the reason.
 
+      - alert: CortadoStreamStalled
+        expr: max by (cluster, stream, cause) (cortado_stream_stalled_seconds) > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'stream {{ $labels.stream }} has been stalled for {{ $value | humanizeDuration }} ({{ $labels.cause }})'
+          description: >-
+            It has work to do, and does not advance. `cortado events status` says why, and what to do. A stream
+            that is `full` or `suspended` takes no events meanwhile.
+
       - alert: CortadoStreamWindowsSlow
         # A round takes 0.1 s at least, and usually less than one.
         expr: >-

@@ -431,6 +431,19 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{cluster="bad", stream="events"}', value: 1}]
 
+  # A stall that ends by itself is no alert.
+  - interval: 30s
+    input_series:
+      - {series: 'cortado_stream_stalled_seconds{cluster="bad", job="cortado", instance="b", stream="events", cause="full"}', values: '0+0x6 30+30x20'}
+      - {series: 'cortado_stream_stalled_seconds{cluster="well", job="cortado", instance="w", stream="events", cause="publishing"}', values: '0+0x4 40 0+0x30'}
+    promql_expr_test:
+      - expr: count by (cluster, cause) (ALERTS{alertname="CortadoStreamStalled", alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (cluster, cause) (ALERTS{alertname="CortadoStreamStalled", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{labels: '{cluster="bad", cause="full"}', value: 1}]
+
   # A window that waits for a moment is no alert.
   - interval: 30s
     input_series:

@@ -56,8 +56,21 @@ pub struct Stream {
     pub webhooks: Vec<Webhook>,
     /// What it waits for, as a sentence.
     pub waits_for: Option<String>,
+    /// Why it has work to do and does not do it; null while it advances.
+    pub stall: Option<Stall>,
     /// Its publishers.
     pub publishers: Vec<Publisher>,
+}
+
+/// What holds a stream up.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct Stall {
+    /// `suspended`, `full`, `publishing`, `watermark` or `retirement`.
+    pub cause: &'static str,
+    /// For how long, in milliseconds.
+    pub for_ms: u64,
+    /// The details and what to do, as a sentence.
+    pub why: String,
 }
 
 /// Counts of events.
@@ -185,6 +198,11 @@ impl Stream {
             kept_bytes: status.kept_bytes,
             webhooks: status.webhooks.iter().map(webhook).collect(),
             waits_for: status.waits_for.clone(),
+            stall: status.stall.clone().map(|of| Stall {
+                cause: of.cause.name(),
+                for_ms: of.for_ms,
+                why: of.why,
+            }),
             publishers: status.publishers.iter().map(|of| Publisher::new(status, of)).collect(),
         }
     }

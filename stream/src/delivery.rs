@@ -82,15 +82,25 @@ mod tests {
         let window = r#"{"window_start":"2026-01-01T00:00:00Z","cut":"ab","total":3}"#;
         assert_eq!(key(window).unwrap(), "w/2026-01-01T00:00:00Z/ab");
         assert_eq!(
-            key(r#"{"metric_id":"d/1/ñ b%\n","cut":"c"}"#).unwrap(),
-            "d/1/%C3%B1%20b%25%0A/c"
+            key(r#"{"metric_id":"d/1/ñ b%\n","cut":"c","revision":4}"#).unwrap(),
+            "d/1/%C3%B1%20b%25%0A/c/4"
         );
         assert_eq!(key(r#"{"alert_id":"a","window_start":"x","cut":"c"}"#).unwrap(), "a/c");
-        assert_eq!(key(r#"{"dead_id":"1-2-3","cut":"c"}"#).unwrap(), "1-2-3");
-        let long = format!(r#"{{"metric_id":"{}","cut":"c"}}"#, "x".repeat(600));
+        assert_eq!(key_of(DEAD_PROCESSING, r#"{"dead_id":"1-2-3","cut":"c"}"#).unwrap(), "1-2-3");
+        // A plan may name its fields like those of dead letters.
+        let named = r#"{"metric_id":"m","webhook":"x","dead_id":"y","cut":"c","revision":1}"#;
+        assert_eq!(key(named).unwrap(), "m/c/1");
+        let long = format!(r#"{{"metric_id":"{}","cut":"c","revision":4}}"#, "x".repeat(600));
         assert_eq!(key(&long).unwrap().len(), 32);
         // The dead letter of a failed delivery is not delivered itself.
-        assert_eq!(key(r#"{"dead_id":"1-2-3","webhook":"http://h"}"#), None);
+        assert_eq!(key_of(DEAD_PROCESSING, r#"{"dead_id":"1-2-3","webhook":"http://h"}"#), None);
         assert_eq!(key("{"), None);
+    }
+
+    #[test]
+    fn a_stored_dead_letter_is_read_without_the_path_of_its_webhook() {
+        let json = r#"{"dead_id":"1-2-3","webhook":"https://h:8/secret"}"#.to_owned();
+        let read = for_readers(OutputRow { output: DEAD_PROCESSING.to_owned(), json });
+        assert_eq!(read, r#"{"dead_id":"1-2-3","webhook":"https://h:8/..."}"#);
     }
 }

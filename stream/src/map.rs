@@ -361,7 +361,8 @@ mod tests {
     /// The classes have the names of `Reason`; a plan without schemas meets all but one of them.
     #[test]
     fn each_dead_letter_has_the_class_of_its_reason() {
-        let (plan, none) = without_schemas();
+        let plan = without_schemas().0;
+        let none = SchemaSet::compile(&plan, &[], Rules::V1).unwrap();
         let classes = |plan: &StreamPlan, schemas: &SchemaSet, lines: &str| {
             let mapped = map_events(plan, schemas, 4, &header(), 0, lines.as_bytes()).unwrap();
             let summary = Summary::decode(&mapped.deltas.last().unwrap().1).unwrap();

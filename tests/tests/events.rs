@@ -13,6 +13,7 @@ use model::{Model, WINDOW_MS, compare, compare_days, last_revisions, model};
 
 mod audit;
 mod model;
+mod progress;
 mod reload;
 mod retention;
 mod rolling;

@@ -23,6 +23,7 @@ fn a_node_with_1024_files_refuses_readers_and_goes_on_storing() {
     wait_for("the stream", 20, || (http.get(path).status == 200).then_some(()));
     let metrics = http.get("/metrics").body;
     assert!(metrics.contains("\nprocess_max_fds 1024"), "{metrics}");
+    assert!(metrics.contains("\ncortado_http_connections_limit 256"), "{metrics}");
     drop(http);
 
     let request =

@@ -2,12 +2,14 @@
 #![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use cortado_transport::{Authority, Party};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, Webhook, path_text, short_windows, wait_for};
+use tests::cluster::{Cluster, Cortado, Webhook, path_text, short_windows, wait_for};
+use tests::packages::Python;
 
 const OUTPUT: &str = "analytics.window";
 
@@ -150,4 +152,108 @@ fn only_servers_of_the_known_authority_get_rows(
     assert!(letters.iter().all(|letter| letter["output"] == "metrics.daily"), "{letters:?}");
     wait_for("rows", 20, || (trusted.taken().len() >= 4).then_some(()));
     assert_eq!(other.taken().len(), 0);
+}
+
+/// Writes a plan with one window, and a webhook with further keys.
+fn plan_with(cluster: &Cluster, url: &str, keys: &str) -> String {
+    let plan = format!(
+        "name = 'x'\n[stream]\nid = 'id'\ntime = 'time'\n[[windows]]\noutput = 'w'\nevery = '1s'\n\
+         group_by = ['type']\n[[rollups]]\noutput = 'r'\nevery = '1d'\nper = ['webhook']\nby = 'type'\n\
+         [[webhooks]]\noutput = 'r'\nwebhook = '{url}'\nfirst = '10ms'\n{keys}\n"
+    );
+    std::fs::write(cluster.path("hook.toml"), plan).unwrap();
+    path_text(&cluster.path("hook.toml"))
+}
+
+fn publish_one(cluster: &Cluster, id: &str) {
+    let event = json!({ "id": id, "time": "2026-01-01T00:00:00Z", "type": "call", "webhook": id });
+    cluster.publish_lines(id, &[event.to_string()]);
+}
+
+/// The receiver is the reference library of Standard Webhooks.
+#[test]
+fn requests_are_signed_and_have_the_plans_headers_and_wait_as_long_as_the_receiver_asks() {
+    const SECRET: &str = "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYX";
+    let (cluster, webhook) = (Cluster::up(1), Webhook::start());
+    let keys = format!("secret = '{SECRET}'\nheaders = {{ Authorization = 'Bearer hush' }}");
+    cluster.cortado(&["events", "start", &plan_with(&cluster, &webhook.url(), &keys)]).run().ok();
+    webhook.refuse_with(Some("429 Too Many Requests\r\nretry-after: 2"));
+    publish_one(&cluster, "a");
+    wait_for("the first attempt", 30, || webhook.requests().pop());
+    webhook.refuse(false);
+    wait_for("the second attempt", 30, || webhook.taken().pop());
+    let [first, second] = webhook.requests().try_into().unwrap();
+    assert!(second.at - first.at >= Duration::from_secs(2));
+    assert_eq!(first.headers["webhook-id"], second.headers["webhook-id"]);
+    assert_eq!(second.headers["authorization"], "Bearer hush");
+
+    webhook.refuse_with(Some("410 Gone"));
+    publish_one(&cluster, "b");
+    let letter = wait_for("a dead letter", 30, || cluster.rows("deadletter.processing").pop());
+    assert_eq!((&letter["attempts"], webhook.requests().len()), (&json!(1), 3), "{letter}");
+
+    let Some(python) = Python::with(&["standardwebhooks"]) else { return };
+    let given = json!([SECRET, second.body, second.headers]).to_string();
+    let script = format!(
+        "import json, standardwebhooks\nsecret, body, headers = json.loads({given:?})\n\
+         print(standardwebhooks.Webhook(secret).verify(body, headers)['webhook'])"
+    );
+    assert_eq!(python.run(&script).trim(), "a");
+}
+
+#[test]
+fn readers_see_neither_the_path_nor_the_secrets_of_a_webhook() {
+    let (cluster, webhook) = (Cluster::up(1), Webhook::start());
+    let url = format!("{}/hush?hush", webhook.url());
+    let plan = plan_with(&cluster, &url, "attempts = 1\nheaders = { X-Key = 'hush' } # hush");
+    cluster.cortado(&["events", "start", &plan]).run().ok();
+    webhook.refuse(true);
+    publish_one(&cluster, "a");
+    wait_for("a dead letter", 30, || cluster.rows("deadletter.processing").pop());
+    let reader = cluster.profile("rita", "reader");
+    let audit = path_text(&cluster.path("audit.sqlite"));
+    for command in [
+        &["events", "status", "--json"][..],
+        &["events", "tail", "deadletter.processing", "--no-follow"],
+        &["events", "dead", "--json"],
+        &["events", "audit", "--out", &audit],
+    ] {
+        let said = Cortado::at(&reader, command).run().ok();
+        assert!(!said.stdout.contains("hush") && !said.stdout.is_empty(), "{}", said.stdout);
+    }
+    assert!(!String::from_utf8_lossy(&std::fs::read(audit).unwrap()).contains("hush"));
+}
+
+#[test]
+fn a_clients_webhook_reaches_a_private_address_only_if_the_operator_lists_it() {
+    let (cluster, webhook) = (Cluster::up(1), Webhook::start());
+    let client = cluster.profile("eve", "client");
+    let start = |url: &str, name: &str| {
+        let plan = plan_with(&cluster, url, "attempts = 1");
+        Cortado::at(&client, &["events", "start", &plan, "--stream", name]).run()
+    };
+    start(&webhook.url(), "plain").exits(2, &["private", "webhook_allow"]);
+    // Only the resolver says that this is the same address.
+    start(&webhook.url().replace("127.0.0.1", "2130706433"), "events").ok();
+    let event = r#"{"id":"a","time":"2026-01-01T00:00:00Z","type":"call"}"#;
+    std::fs::write(cluster.path("one.ndjson"), event).unwrap();
+    let publish = ["events", "publish", "--from", &path_text(&cluster.path("one.ndjson"))];
+    Cortado::at(&client, &publish).run().ok();
+    let letter = wait_for("a dead letter", 30, || {
+        let tail = ["events", "tail", "deadletter.processing", "--no-follow"];
+        Cortado::at(&client, &tail).run().ok().json_lines().pop()
+    });
+    assert!(letter["reason"].as_str().unwrap().contains("webhook_allow"), "{letter}");
+    assert_eq!(webhook.requests().len(), 0);
+
+    cluster.restart_with("node-1", "webhook_allow = ['127.0.0.1/32']");
+    start(&webhook.url(), "listed").ok();
+    Cortado::at(&client, &publish).args(&["--stream", "listed"]).run().ok();
+    wait_for("the row", 30, || webhook.taken().pop());
+    // The list binds admins, too.
+    let plan = plan_with(&cluster, &webhook.url().replace("127.0.0.1", "127.0.0.2"), "");
+    cluster
+        .cortado(&["events", "start", &plan, "--stream", "own"])
+        .run()
+        .exits(2, &["webhook_allow"]);
 }

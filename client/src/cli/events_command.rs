@@ -48,19 +48,12 @@ pub(super) async fn run(
                 format!("stream {name} {state} (job {job}); its outputs: {}", outputs.join(", "))
             })
         }
-        EventsCommand::Stop { stream } => {
+        EventsCommand::Stop { wait, stream } => stop(&cluster, &stream.stream, wait, output).await,
+        EventsCommand::Resume { stream } => {
             let job = stream::find(&cluster, &stream.stream).await?;
-            stream::stop(&cluster, job).await?;
-            let status = stream::status(&cluster, job).await?;
-            let open: Vec<_> = stream::open_publishers(&status).collect();
-            output.show(&json!({ "stream": stream.stream, "job": job, "waits_for": open }), |_| {
-                if open.is_empty() {
-                    return "the stream ends: its last windows are being published".to_owned();
-                }
-                let open = open.join(", ");
-                format!(
-                    "the stream ends when these publishers have ended, or are silent for a while: {open}"
-                )
+            stream::resume(&cluster, job).await?;
+            output.show(&json!({ "stream": stream.stream, "job": job }), |_| {
+                format!("stream {} works again", stream.stream)
             })
         }
         EventsCommand::Publish(arguments) => publish_command::run(cluster, arguments, output).await,
@@ -145,8 +138,28 @@ pub(super) async fn run(
     }
 }
 
-/// The status of a stream, with the events in a second while this time passes. If no publisher sends, there
-/// is nothing to wait for.
+/// Stops a stream, and says whether it has ended or what it waits for.
+async fn stop(cluster: &Cluster, name: &str, wait: bool, output: Output) -> Result<(), Error> {
+    let job = stream::find(cluster, name).await?;
+    stream::stop(cluster, job).await?;
+    let status = stream::end::wait(cluster, (name, job), wait).await?;
+    let open: Vec<_> = stream::end::open_publishers(&status).collect();
+    let value = json!({ "stream": name, "job": job, "waits_for": open, "ended": status.ended });
+    output.show(&value, |_| match (status.ended, open.is_empty()) {
+        (true, _) => "the stream has ended: its last rows are published".to_owned(),
+        (false, true) => {
+            "the last rows are published; the stream ends when its webhooks have got them"
+                .to_owned()
+        }
+        (false, false) => format!(
+            "the stream ends when these publishers have ended, or are silent for a while: {}",
+            open.join(", ")
+        ),
+    })
+}
+
+/// The status of a stream, with the events in a second while this time passes. If all publishers have ended,
+/// there is nothing to wait for.
 async fn status(cluster: &Cluster, name: &str, over: Duration) -> Result<Stream, Error> {
     let job = stream::find(cluster, name).await?;
     let report =
@@ -155,7 +168,7 @@ async fn status(cluster: &Cluster, name: &str, over: Duration) -> Result<Stream,
     if over.is_zero() || first.ended {
         return Ok(first);
     }
-    if first.publishers.iter().all(|of| of.ended || of.idle) {
+    if first.publishers.iter().all(|of| of.ended) {
         return Ok(first.clone().since(&first, over));
     }
     tokio::time::sleep(over).await;

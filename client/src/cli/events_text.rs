@@ -54,6 +54,12 @@ fn lines(stream: &Stream) -> Vec<String> {
             grouped(events.open),
         ),
     ];
+    if let Some(stall) = &stream.stall {
+        lines.insert(
+            1,
+            format!("stalled for {} ({}): {}", span(stall.for_ms), stall.cause, stall.why),
+        );
+    }
     if let Some(rate) = stream.events_per_second {
         lines.push(format!("rate: {} events/s", number(rate)));
     }

@@ -51,6 +51,8 @@ pub struct Field {
     path: Vec<String>,
     /// Which of both readings wins if an event has both. Rules 1 know only that one.
     first: Reading,
+    /// The rules of the plan. A schema set with older ones takes no reading away.
+    began: Rules,
 }
 
 /// The ways to read the name of a field.
@@ -90,7 +92,7 @@ impl Field {
                 _ => Some(after.strip_prefix('.').ok_or_else(wrong)?),
             };
         }
-        Ok(Self { name: name.to_owned(), path, first: Reading::Key })
+        Ok(Self { name: name.to_owned(), path, first: Reading::Key, began: Rules::V2 })
     }
 
     /// The field of a plan with these rules. A stream that began with rules 1 keeps the reading that it had:
@@ -100,7 +102,7 @@ impl Field {
             return Self::parse(name);
         }
         let path = name.split('.').map(str::to_owned).collect();
-        Ok(Self { name: name.to_owned(), path, first: of_rules_1 })
+        Ok(Self { name: name.to_owned(), path, first: of_rules_1, began: rules })
     }
 
     /// The name as the plan has it.
@@ -133,7 +135,7 @@ impl Field {
     pub fn find<'e, J: Json<'e>>(&self, event: J, rules: Rules) -> Option<J> {
         let by_key = || event.member(&self.name);
         let by_path = || self.path.iter().try_fold(event, |value, key| value.member(key));
-        match (self.first, rules) {
+        match (self.first, rules.max(self.began)) {
             (Reading::Key, Rules::V1) => by_key(),
             (Reading::Path, Rules::V1) => by_path(),
             (Reading::Key, _) => by_key().or_else(by_path),

@@ -161,6 +161,7 @@ fn log_entries() -> Vec<Entry> {
     let failed = Manifest::Failed { message: "no".to_owned() };
     let of_stream = [
         JobEntry::Stop,
+        JobEntry::Pardon(vec![4, 5]),
         JobEntry::Schemas { set: 0, files: schemas() },
         JobEntry::SchemasUnder { rules: Rules::V2, set: 1, files: schemas() },
         JobEntry::SpecUnder(Rules::V2, spec()),
@@ -206,6 +207,8 @@ fn stream_requests() -> Vec<ClientRequest> {
         StreamRequest::PutSchemasUnder { rules: Rules::V2, set: 1, files: schemas() },
         StreamRequest::Open(publisher()),
         StreamRequest::Stop,
+        StreamRequest::Resume,
+        StreamRequest::SchemaSet(3),
         StreamRequest::Coverage { edge, from: 2, whole: true },
         StreamRequest::Rows { output, after },
         StreamRequest::Dead(Place { edge, batch: 1, position: 2 }),
@@ -438,6 +441,10 @@ pub fn requests() -> Vec<ClientRequest> {
         ClientRequest::Log { boot: 3, after: 9, wait_ms: 100 },
         ClientRequest::Access(AccessRequest::List),
         ClientRequest::Access(AccessRequest::Add(token())),
+        ClientRequest::Access(AccessRequest::AddPublisher(
+            Token { role: Role::Publisher, ..token() },
+            vec!["usage".to_owned()],
+        )),
         ClientRequest::Access(AccessRequest::Revoke(3)),
         ClientRequest::Access(AccessRequest::RevokeToken(3)),
     ]

@@ -82,6 +82,18 @@ impl Cluster {
         self.cortado(&publish).run().ok().json()
     }
 
+    /// Makes the profile of another client.
+    ///
+    /// # Panics
+    /// If that fails.
+    #[must_use]
+    pub fn profile(&self, name: &str, role: &str) -> std::path::PathBuf {
+        let out = self.path(name);
+        let init = ["init", "client", name, "--role", role, "--out", &path_text(&out)];
+        self.cortado(&init).run().ok();
+        out
+    }
+
     /// All rows of an output that there are now.
     ///
     /// # Panics

@@ -1,11 +1,12 @@
 //! A webhook that a test can look into.
 
+use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
@@ -17,9 +18,22 @@ pub struct Webhook {
     thread: Option<JoinHandle<()>>,
 }
 
+/// A request that a webhook has got.
+#[derive(Clone, Debug)]
+pub struct Request {
+    /// Its headers, by their names in lower case.
+    pub headers: BTreeMap<String, String>,
+    /// Its body.
+    pub body: String,
+    /// When it came.
+    pub at: Instant,
+}
+
 #[derive(Default)]
 struct Shared {
-    refuses: AtomicBool,
+    /// The status and the headers with which it refuses rows, if it does.
+    refusal: Mutex<Option<String>>,
+    requests: Mutex<Vec<Request>>,
     is_over: AtomicBool,
     taken: Mutex<Vec<(String, Value)>>,
 }
@@ -79,7 +93,19 @@ impl Webhook {
 
     /// Whether it refuses rows from now on.
     pub fn refuse(&self, refuses: bool) {
-        self.shared.refuses.store(refuses, Ordering::Relaxed);
+        self.refuse_with(refuses.then_some("503 Service Unavailable"));
+    }
+
+    /// The status with which it refuses rows from now on; lines with headers may follow.
+    pub fn refuse_with(&self, refusal: Option<&str>) {
+        *self.shared.refusal.lock().unwrap_or_else(PoisonError::into_inner) =
+            refusal.map(Into::into);
+    }
+
+    /// All requests so far, taken or not.
+    #[must_use]
+    pub fn requests(&self) -> Vec<Request> {
+        self.shared.requests.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// What it has taken: the key and the row of each request.
@@ -103,7 +129,7 @@ impl Drop for Webhook {
 /// Answers the requests of one connection.
 fn serve(mut reader: BufReader<impl Read + Write>, shared: &Shared) -> Option<()> {
     loop {
-        let (mut key, mut length) = (String::new(), 0);
+        let mut headers = BTreeMap::new();
         let mut line = String::new();
         if reader.read_line(&mut line).ok()? == 0 {
             return None;
@@ -112,20 +138,19 @@ fn serve(mut reader: BufReader<impl Read + Write>, shared: &Shared) -> Option<()
             line.clear();
             reader.read_line(&mut line).ok()?;
             let Some((name, value)) = line.trim_end().split_once(':') else { break };
-            match name.to_ascii_lowercase().as_str() {
-                "idempotency-key" => key = value.trim().to_owned(),
-                "content-length" => length = value.trim().parse().ok()?,
-                _ => {}
-            }
+            headers.insert(name.to_ascii_lowercase(), value.trim().to_owned());
         }
-        let mut body = vec![0; length];
+        let mut body = vec![0; headers.get("content-length")?.parse().ok()?];
         reader.read_exact(&mut body).ok()?;
-        let refuses = shared.refuses.load(Ordering::Relaxed);
-        if !refuses {
+        let refusal = shared.refusal.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        if refusal.is_none() {
+            let key = headers.get("idempotency-key").cloned().unwrap_or_default();
             let row = serde_json::from_slice(&body).ok()?;
             shared.taken.lock().unwrap_or_else(PoisonError::into_inner).push((key, row));
         }
-        let status = if refuses { "503 Service Unavailable" } else { "204 No Content" };
+        let request = Request { headers, body: String::from_utf8(body).ok()?, at: Instant::now() };
+        shared.requests.lock().unwrap_or_else(PoisonError::into_inner).push(request);
+        let status = refusal.as_deref().unwrap_or("204 No Content");
         let answer = format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n");
         reader.get_mut().write_all(answer.as_bytes()).ok()?;
     }

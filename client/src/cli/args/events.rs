@@ -31,7 +31,17 @@ Examples:
     },
     /// End the stream: it takes no new publisher, and its last windows close when all publishers have
     /// ended
+    ///
+    /// Returns when the last rows are published. If publishers still send, it names them and returns.
     Stop {
+        /// Wait for publishers that still send, too, and for webhooks that fail
+        #[arg(long)]
+        wait: bool,
+        #[command(flatten)]
+        stream: StreamArgument,
+    },
+    /// Let a stream work again that was suspended because it has crashed nodes
+    Resume {
         #[command(flatten)]
         stream: StreamArgument,
     },

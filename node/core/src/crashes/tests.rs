@@ -72,7 +72,7 @@ fn a_crash_is_dropped_when_it_can_not_fail_its_job_any_more() {
         ([vec![JobEntry::Spec(spec_of(JOB))], others.to_vec()].concat(), true),
         (vec![JobEntry::Cancel], false),
         (vec![JobEntry::Manifest(failed)], false),
-        (vec![JobEntry::Spec(stream)], false),
+        (vec![JobEntry::Spec(stream)], true),
     ] {
         let (mut facts, mut crashes) = restored();
         assert!(!crashes.retire(&facts), "the job is not known here");

@@ -44,6 +44,13 @@ fn state_files_have_their_released_bytes() {
         golden.bytes(&file.name(), bytes);
         assert_eq!(saved(restored(*file, bytes), *file).as_ref(), Some(bytes), "{file:?}");
     }
+    let mut scoped = Access::default();
+    let token =
+        Token { id: 3, hash: [7; 32], name: "app".to_owned(), role: Role::Publisher, made_ms: 8 };
+    scoped.add_publisher(token, vec!["usage".to_owned()]).unwrap();
+    let bytes = encode(&mut golden, &scoped);
+    golden.bytes("access with a publisher", &bytes);
+    assert_eq!(saved(restored(StateFile::Access, &bytes), StateFile::Access), Some(bytes));
     // A core writes the idle time only of jobs that its log holds.
     let idle = IdleJob { job: JOB, idle_ms: 5, newest: (6, 7) };
     let bytes = encode(&mut golden, &expiry(vec![idle]));

@@ -25,6 +25,7 @@ mod memory;
 mod pages;
 mod promises;
 mod retiring;
+mod streams;
 mod versions;
 
 /// The client whose jobs these are.

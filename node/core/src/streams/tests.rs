@@ -77,6 +77,17 @@ impl Bench {
     fn drive(&mut self) -> Next {
         self.streams.drive(&self.facts, &mut self.out, self.job)
     }
+
+    /// The next thing that the coordinator has the node do, within some seconds.
+    fn next_step(&mut self) -> Next {
+        for _ in 0..10 {
+            match self.drive() {
+                Next::Nothing => self.facts.now += RETRY_AFTER,
+                next => return next,
+            }
+        }
+        Next::Nothing
+    }
 }
 
 /// A batch of the publisher without events.
@@ -143,7 +154,7 @@ fn only_batches_that_are_committed_are_read() {
         assert!(matches!(bench.drive(), Next::Nothing));
         works.extend(asked_whole(&mut bench.out));
     }
-    assert_eq!(works.len(), 2);
+    assert_eq!(works.len(), 3, "both slots, and the summary");
     answer_whole(&mut bench, works);
     assert!(matches!(bench.drive(), Next::Nothing));
     assert_eq!(read(&mut bench), Some(1));
@@ -176,7 +187,8 @@ fn windows_are_retired_once_all_members_have_promised_it_and_what_they_hold_was_
     }
     assert!(matches!(promises(&mut bench, "c", 15_000, &[]), Next::Nothing), "not enough");
     // The last one holds something that another coordinator has published.
-    let next = promises(&mut bench, "c", 17_000, &[(other, 1)]);
+    let next = promises(&mut bench, "c", 16_000, &[(other, 1)]);
+    let next = if matches!(next, Next::Nothing) { bench.next_step() } else { next };
     let Next::Gather { needs, attempt, .. } = next else { panic!("it is fetched") };
     assert_eq!(needs, [(other, Coverage::range(0, 1))]);
     restore(&mut bench.facts, EntryKey { job, edge: other, number: 0 });
@@ -185,10 +197,8 @@ fn windows_are_retired_once_all_members_have_promised_it_and_what_they_hold_was_
     assert!(matches!(next, Next::Nothing));
     let batch = OutputBatch::new([(Edge::publisher("p", 0), 1)].into_iter().collect(), 0);
     let batch = PublishedBatch::new(other, 0..=0, batch);
-    let Next::Nothing = bench.done(StreamOutput::Published(vec![batch])) else {
-        panic!("a checkpoint is made in a step of its own")
-    };
-    let Next::Replicate(entry) = bench.drive() else { panic!("now it is published") };
+    let next = bench.done(StreamOutput::Published(vec![batch]));
+    let Next::Replicate(entry) = next else { panic!("now it is published") };
     let written = OutputBatch::decode(&entry.delta(META_SLOT).unwrap()).unwrap();
     let left = written.retired.unwrap();
     assert_eq!((left.before_ms, left.sources[0].floor), (16_000, 1));
@@ -291,8 +301,7 @@ fn rows_that_are_missing_here_are_fetched_and_delivered_before_a_stream_ends() {
     assert!(matches!(bench.drive(), Next::Nothing));
     let (facts, out) = (&bench.facts, &mut bench.out);
     bench.streams.on_delivered(facts, out, (job, ticket), Ok(()));
-    let Next::Nothing = bench.drive() else { panic!("it is written in a step of its own") };
-    let Next::Replicate(entry) = bench.drive() else { panic!("how far it is, is written") };
+    let Next::Replicate(entry) = bench.next_step() else { panic!("how far it is, is written") };
     let written = OutputBatch::decode(&entry.delta(META_SLOT).unwrap()).unwrap();
     assert_eq!(written.delivered[0].1.of(edge), (1, 0));
 }
@@ -377,8 +386,7 @@ fn a_stream_ends_only_after_all_members_were_asked_for_other_publishers() {
     assert!(matches!(bench.drive(), Next::Nothing));
     bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, attempt), &[]);
     bench.facts.now += RETRY_AFTER;
-    assert!(matches!(bench.drive(), Next::Nothing));
-    let Next::Replicate(last) = bench.drive() else { panic!("the last batch is written") };
+    let Next::Replicate(last) = bench.next_step() else { panic!("the last batch is written") };
     let batch = OutputBatch::decode(&last.delta(cortado_protocol::META_SLOT).unwrap()).unwrap();
     assert_eq!(batch.end, Some(vec![(last.head.key.edge, 1)]));
 
@@ -560,7 +568,7 @@ fn a_batch_that_is_there_in_part_is_not_there_for_its_publisher() {
     let answer = bench.streams.on_request(&bench.facts, &mut bench.out, of, request);
     assert!(matches!(answer, requests::Answer::Later));
     let works = asked_whole(&mut bench.out);
-    assert_eq!(works.len(), 2);
+    assert_eq!(works.len(), 3);
     let lacks = EdgeCoverage { edge, slots: SlotSet::META, coverage: Coverage::range(0, 1) };
     let (lost, _) = works[0];
     bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, lost), &[lacks]);
@@ -572,7 +580,7 @@ fn a_batch_that_is_there_in_part_is_not_there_for_its_publisher() {
     let answer = bench.streams.on_request(&bench.facts, &mut bench.out, of, request);
     assert!(matches!(answer, requests::Answer::Later));
     let works = asked_whole(&mut bench.out);
-    assert_eq!(answer_whole(&mut bench, works), 4);
+    assert_eq!(answer_whole(&mut bench, works), 6);
     assert_eq!(whole(&mut bench).len(), 1);
 }
 

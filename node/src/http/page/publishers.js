@@ -70,7 +70,8 @@ export function showPublishers(feed, status) {
   const lag = status.watermark ? `; it is ${duration(Date.now() - millis(status.watermark))} behind this clock` : '';
   text(byId('watermark'), status.watermark ? `The watermark is ${dateTime(status.watermark)}${lag}.`
     : status.publishers.length ? 'No publisher holds windows back.' : 'No publisher has come yet.');
-  text(byId('stream-waits'), status.waits_for ? `The stream ${status.waits_for.replace(/^(is|waits?) /, (word) => word)}.` : '');
+  text(byId('stream-waits'), status.stall ? `The stream has been stalled for ${duration(status.stall.for_ms)}: ${status.stall.why}.`
+    : status.waits_for ? `The stream ${status.waits_for.replace(/^(is|waits?) /, (word) => word)}.` : '');
   const open = openWindows(feed, status);
   const say = open.length ? open : [{ start: 0, say: status.open_windows ? `${count(status.open_windows, 'window')} open.` : 'No window is open.' }];
   const more = status.open_windows - open.length;

@@ -53,7 +53,7 @@ fn of_peers(golden: &mut Golden) {
             golden.value("PeerMessage", &message);
         }
     }
-    for role in [Role::Client, Role::Reader, Role::Admin] {
+    for role in [Role::Client, Role::Reader, Role::Admin, Role::Publisher] {
         let (caller, request) = (Caller::new("alice", role), Box::new(ClientRequest::Ring));
         golden.value("PeerMessage", &PeerMessage::Ask { id: 7, caller, request });
     }

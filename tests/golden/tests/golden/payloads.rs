@@ -44,7 +44,7 @@ fn entries_have_their_released_bytes() {
     golden.check();
 }
 
-fn job_entries() -> [JobEntry; 13] {
+fn job_entries() -> [JobEntry; 14] {
     let files = vec![ResultFile { name: "q.csv".to_owned(), bytes: 10, rows: 2 }];
     let tables = vec![TableTotal { batches: 5, rows: 6, bytes: 7, rejects: 8 }];
     let name = "p".to_owned();
@@ -66,6 +66,7 @@ fn job_entries() -> [JobEntry; 13] {
         JobEntry::Crash(crash(Cause::Panic("no".to_owned()))),
         JobEntry::SpecUnder(Rules::V2, spec()),
         JobEntry::SchemasUnder { rules: Rules::V2, set: 3, files: schemas() },
+        JobEntry::Pardon(vec![4, 5]),
     ]
 }
 
@@ -85,6 +86,9 @@ fn the_codes_of_dead_letters_have_their_released_bytes() {
         Defect::Time { field: field() },
         Defect::Future { field: field(), sent_at_ms: -6 },
         Defect::Field { path: vec![field()], limit: 5 },
+        Defect::IdField { path: vec![field()], limit: 5 },
+        Defect::NoTime { path: vec![field()] },
+        Defect::TimeFormat { path: vec![field()], format: Some("%s".to_owned()) },
     ];
     for defect in defects {
         golden.value("CodedLetter", &CodedLetter { position: 20, defect, raw: "{}".into() });

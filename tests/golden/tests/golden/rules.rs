@@ -103,7 +103,10 @@ fn events_map_to_their_released_deltas() {
             all.push(event.into_bytes());
         }
         let reasons = add_events(golden, corpus, "all events", &all.join(&b'\n'));
-        assert_eq!(reasons, Reason::ALL.into(), "the corpus has every reason of a dead letter");
+        // From rules 2 on, every value is a group.
+        let occurs = |reason: &Reason| *reason != Reason::Field || corpus.plan.rules() == Rules::V1;
+        let every: BTreeSet<_> = Reason::ALL.into_iter().filter(occurs).collect();
+        assert_eq!(reasons, every, "the corpus has every reason of a dead letter");
         add_events(golden, corpus, "blank lines and CRLF", &all[..9].join(&b"\r\n \n"[..]));
         add_events(golden, corpus, "no event", b"");
     });
