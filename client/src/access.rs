@@ -4,8 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use cortado_protocol::access::{AccessRequest, Token};
+use cortado_protocol::access::{Access, AccessRequest, Scopes, Token};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::frame;
 use cortado_protocol::rights::Role;
 use cortado_transport::{Profile, checked_name, fingerprint};
 use ring::digest::{SHA256, digest};
@@ -24,8 +25,14 @@ const TOKEN: &str = "cortado_";
 /// of its certificate is kept.
 ///
 /// # Errors
-/// [`Error::BadInput`] if there is no authority, the name can't be one, or `out` has a profile.
+/// [`Error::BadInput`] if there is no authority, the name can't be one, the role is that of a
+/// publisher, or `out` has a profile.
 pub fn make_client(dir: &Path, name: &str, role: Role, out: &Path) -> Result<PathBuf, Error> {
+    if role == Role::Publisher {
+        return Err(Error::BadInput(format!(
+            "only a token can have the role publisher: cortado init token {name} --role publisher --stream NAME"
+        )));
+    }
     let folder = dir.join(Authorities::FOLDER);
     if !folder.is_dir() {
         return Err(Error::BadInput(format!(
@@ -63,8 +70,40 @@ pub struct NewToken {
 /// Makes a token for HTTP and sends its hash to the cluster.
 ///
 /// # Errors
-/// [`Error::BadInput`] if the name can't be one; otherwise like [`Cluster::request`].
+/// [`Error::BadInput`] if the name can't be one, or the role is that of a publisher; otherwise like
+/// [`Cluster::request`].
 pub async fn make_token(cluster: &Cluster, name: &str, role: Role) -> Result<NewToken, Error> {
+    if role == Role::Publisher {
+        return make_publisher_token(cluster, name, &[]).await;
+    }
+    let (token, made) = new_token(name, role)?;
+    accepted(cluster, AccessRequest::Add(token)).await?;
+    Ok(made)
+}
+
+/// Makes a token that can post events to the streams with these names, and can do nothing else.
+///
+/// # Errors
+/// [`Error::BadInput`] if the name can't be one, or there are no streams or too many; otherwise like
+/// [`Cluster::request`].
+pub async fn make_publisher_token(
+    cluster: &Cluster,
+    name: &str,
+    streams: &[String],
+) -> Result<NewToken, Error> {
+    if !(1..=Access::STREAMS).contains(&streams.len()) {
+        return Err(Error::BadInput(format!(
+            "a publisher posts to 1 to {} streams: name each with --stream NAME",
+            Access::STREAMS
+        )));
+    }
+    let (token, made) = new_token(name, Role::Publisher)?;
+    accepted(cluster, AccessRequest::AddPublisher(token, streams.to_vec())).await?;
+    Ok(made)
+}
+
+/// A random token: as nodes keep it, and as its holder gets it.
+fn new_token(name: &str, role: Role) -> Result<(Token, NewToken), Error> {
     checked_name(name).map_err(internal)?;
     let mut random = [0u8; 40];
     SystemRandom::new()
@@ -78,8 +117,7 @@ pub async fn make_token(cluster: &Cluster, name: &str, role: Role) -> Result<New
     let made = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let made_ms = u64::try_from(made.as_millis()).unwrap_or_default();
     let token = Token { id, hash, name: name.to_owned(), role, made_ms };
-    accepted(cluster, AccessRequest::Add(token)).await?;
-    Ok(NewToken { id, text: format!("{TOKEN}{id:016x}_{secret}") })
+    Ok((token, NewToken { id, text: format!("{TOKEN}{id:016x}_{secret}") }))
 }
 
 /// The valid tokens, without their hashes.
@@ -87,8 +125,19 @@ pub async fn make_token(cluster: &Cluster, name: &str, role: Role) -> Result<New
 /// # Errors
 /// Like [`Cluster::request`].
 pub async fn tokens(cluster: &Cluster) -> Result<Vec<Token>, Error> {
+    Ok(tokens_with_streams(cluster).await?.0)
+}
+
+/// The same, with the streams of those that have the role publisher.
+///
+/// # Errors
+/// Like [`Cluster::request`].
+pub async fn tokens_with_streams(cluster: &Cluster) -> Result<(Vec<Token>, Scopes), Error> {
     match cluster.request(&ClientRequest::Access(AccessRequest::List)).await? {
-        (ClientResponse::Access(tokens), _) => Ok(tokens),
+        // Nodes that know no publishers send no tail.
+        (ClientResponse::Access(tokens), tail) => {
+            Ok((tokens, frame::first_of_postcard(&tail).unwrap_or_default()))
+        }
         (other, _) => Err(unexpected(&other)),
     }
 }

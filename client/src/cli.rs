@@ -158,9 +158,10 @@ async fn run_with(
         Command::Chaos(command) => {
             chaos_command::run(cluster, global.cluster.as_deref(), command, output).await
         }
-        Command::Init(InitArguments { more: Some(InitCommand::Token { name, role }), .. }) => {
-            access_command::token(&cluster, &name, role, output).await
-        }
+        Command::Init(InitArguments {
+            more: Some(InitCommand::Token { name, role, streams }),
+            ..
+        }) => access_command::token(&cluster, (&name, role), &streams, output).await,
         Command::Tokens => access_command::tokens(&cluster, output).await,
         Command::Revoke { what } => access_command::revoke(&cluster, &what, output).await,
         Command::Local(_) | Command::Gen(_) | Command::Init(_) | Command::Completions { .. } => {

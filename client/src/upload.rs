@@ -60,9 +60,8 @@ pub async fn upload(
     let rules = of_known_job(cluster, || rules::to_follow(cluster, spec.job)).await?;
     let reading = readers::Reading { batch_bytes: cluster.batch_bytes(), rules };
     let mut reads = readers::start(root, spec, work, reading);
-    let batches = Batches::of(&mut reads, InFlight::Many);
     // A job that takes no more has all batches.
-    send(cluster, spec.job, batches, partial, observer).await.map(drop)
+    send(cluster, spec.job, (&mut reads, InFlight::Many), partial, observer).await.map(drop)
 }
 
 /// Most batches under way of a publisher that can make them again.
@@ -79,24 +78,6 @@ pub(crate) enum InFlight {
     One,
 }
 
-/// Batches to send.
-pub(crate) struct Batches<'b> {
-    /// Those that are being read.
-    pub(crate) reads: &'b mut mpsc::Receiver<Read>,
-    pub(crate) in_flight: InFlight,
-    /// A batch to send before them.
-    pub(crate) first: Option<Batch>,
-    /// Changes the head of each batch before it is sent for the first time.
-    pub(crate) head: &'b (dyn Fn(&mut Batch) + Sync),
-}
-
-impl<'b> Batches<'b> {
-    /// The batches of the readers, unchanged.
-    pub(crate) fn of(reads: &'b mut mpsc::Receiver<Read>, in_flight: InFlight) -> Self {
-        Self { reads, in_flight, first: None, head: &|_| () }
-    }
-}
-
 /// The outcome of sending.
 pub(crate) enum Sent {
     /// All are durable.
@@ -110,11 +91,10 @@ pub(crate) enum Sent {
 pub(crate) async fn send(
     cluster: &Arc<Cluster>,
     job: JobId,
-    batches: Batches<'_>,
+    (reads, in_flight): (&mut mpsc::Receiver<Read>, InFlight),
     partial: Vec<u16>,
     observer: &dyn Observer,
 ) -> Result<Sent, Error> {
-    let Batches { reads, in_flight, first, head } = batches;
     let (event_sender, mut events) = mpsc::channel(EVENTS);
     let (pulse_sender, mut pulses) = mpsc::channel(1);
     let mut tasks = JoinSet::new();
@@ -139,9 +119,6 @@ pub(crate) async fn send(
         causes: Causes::default(),
     };
     upload.learn_members();
-    if let Some(batch) = first {
-        upload.on_read(Read::Batch(batch), head)?;
-    }
     let mut reading = true;
     loop {
         upload.connect();
@@ -162,7 +139,7 @@ pub(crate) async fn send(
         let sleep = upload.sleep();
         tokio::select! {
             read = reads.recv(), if reading && upload.takes(in_flight) => match read {
-                Some(read) => upload.on_read(read, head)?,
+                Some(read) => upload.on_read(read)?,
                 None => reading = false,
             },
             Some(event) = events.recv() => upload.on_event(event)?,
@@ -288,10 +265,9 @@ impl Upload<'_> {
         Err(self.cluster.unreachable(&self.causes.to_string()))
     }
 
-    fn on_read(&mut self, read: Read, head: &dyn Fn(&mut Batch)) -> Result<(), Error> {
+    fn on_read(&mut self, read: Read) -> Result<(), Error> {
         match read {
-            Read::Batch(mut batch) => {
-                head(&mut batch);
+            Read::Batch(batch) => {
                 let key = (batch.header.table, batch.header.number);
                 self.schedule.add(key, batch.payload.len());
                 self.payloads.insert(key, batch);

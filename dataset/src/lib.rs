@@ -7,6 +7,7 @@
 //! other formats are converted to it, row by row. What the
 //! plan does not say is found out before the job is submitted, and becomes part of its plan.
 
+mod arriving;
 mod batches;
 mod encoding;
 mod error;
@@ -20,6 +21,7 @@ mod source;
 mod text;
 mod work;
 
+pub use arriving::{Charset, unpack, unpack_zstd};
 pub use batches::{Batch, TableReader};
 pub use error::Error;
 pub use scan::{compare, scan};

@@ -104,8 +104,12 @@ pub(super) struct Frames<R> {
 
 impl<R: BufRead> Frames<R> {
     pub(super) fn new(raw: R) -> Self {
+        Self::with_window(raw, WINDOW_BYTES)
+    }
+
+    pub(super) fn with_window(raw: R, window_bytes: u64) -> Self {
         let mut decoder = FrameDecoder::new();
-        decoder.set_max_window_size(WINDOW_BYTES);
+        decoder.set_max_window_size(window_bytes);
         Self { raw, decoder, in_frame: false }
     }
 

@@ -209,7 +209,7 @@ impl Source {
 }
 
 /// The text of unpacked bytes, and its encoding: a byte-order mark tells it, and is left out.
-fn decoded(
+pub(super) fn decoded(
     mut bytes: Box<dyn Read + Send>,
     said: &'static Encoding,
 ) -> io::Result<(Box<dyn Read + Send>, &'static Encoding)> {
@@ -245,12 +245,12 @@ fn encoding(label: &str, path: &Path) -> Result<&'static Encoding, Error> {
 }
 
 /// A file whose bytes are counted.
-pub(super) struct Counted {
-    file: File,
-    bytes: Arc<AtomicU64>,
+pub(super) struct Counted<R> {
+    pub(super) file: R,
+    pub(super) bytes: Arc<AtomicU64>,
 }
 
-impl Read for Counted {
+impl<R: Read> Read for Counted<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         // Little is read ahead at first: it would hide a high ratio, and often only a sample is needed.
         let most =

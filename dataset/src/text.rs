@@ -42,8 +42,11 @@ impl<R: Read> Transcoded<R> {
 
     fn decode(&mut self) -> io::Result<()> {
         if self.pending.is_empty() {
-            let read = (&mut self.bytes).take(CHUNK_BYTES as u64).read_to_end(&mut self.pending)?;
-            self.ended = read == 0;
+            // One read only: a pipe may have no more for a long time.
+            self.pending.resize(CHUNK_BYTES, 0);
+            let read = self.bytes.read(&mut self.pending);
+            self.pending.truncate(*read.as_ref().unwrap_or(&0));
+            self.ended = read? == 0;
         }
         self.text.resize(4 * CHUNK_BYTES, 0);
         let (result, read, written) = self.decoder.decode_to_utf8_without_replacement(
@@ -59,7 +62,7 @@ impl<R: Read> Transcoded<R> {
         if let DecoderResult::Malformed(length, after) = result {
             let at = self.decoded.saturating_sub(u64::from(length) + u64::from(after));
             let message = format!(
-                "line {}: byte {} is no {} text: say another encoding in the plan, or mend the file",
+                "line {}: byte {} is no {} text: name another encoding, or mend the text",
                 self.lines + 1,
                 at + 1,
                 self.encoding.name()

@@ -124,6 +124,9 @@ pub struct Settings {
     /// Names under which this node is asked over HTTP, beside `localhost` and its own.
     #[serde(default)]
     pub http_hosts: Vec<String>,
+    /// Most MiB of a request with events, packed and unpacked.
+    #[serde(default = "sixteen")]
+    pub http_events_mib: u16,
     /// Certificate and chain for HTTP (PEM); with it everything goes through TLS.
     pub http_cert: Option<PathBuf>,
     /// Its key.
@@ -253,6 +256,9 @@ const fn four() -> u32 {
 const fn sixty_four() -> u8 {
     64
 }
+const fn sixteen() -> u16 {
+    16
+}
 const fn twenty() -> u64 {
     20
 }
@@ -363,6 +369,9 @@ impl Settings {
         }
         if self.http_cert.is_some() != self.http_key.is_some() {
             bail!("http_cert and http_key: expected both or none");
+        }
+        if !(1..=1024).contains(&self.http_events_mib) {
+            bail!("http_events_mib = {}: expected 1 to 1024", self.http_events_mib);
         }
         if self.max_running_jobs == 0 {
             bail!("max_running_jobs = 0: expected at least 1");

@@ -35,23 +35,32 @@ pub(super) fn client(
 
 pub(super) async fn token(
     cluster: &Cluster,
-    name: &str,
-    role: Role,
+    (name, role): (&str, Role),
+    streams: &[String],
     output: Output,
 ) -> Result<(), Error> {
-    let made = access::make_token(cluster, name, role).await?;
+    let made = match role {
+        Role::Publisher => access::make_publisher_token(cluster, name, streams).await?,
+        _ if streams.is_empty() => access::make_token(cluster, name, role).await?,
+        _ => {
+            let message = format!("--stream does not limit the role {role}: use --role publisher");
+            return Err(Error::BadInput(message));
+        }
+    };
     let id = format!("{:016x}", made.id);
     if !output.json {
         output::note(&format!(
             "{name} may use HTTP as {role}; it is not shown again. To take it back: cortado revoke {id}"
         ));
     }
-    let value = json!({ "id": id, "name": name, "role": role, "token": made.text });
+    let value =
+        json!({ "id": id, "name": name, "role": role, "streams": streams, "token": made.text });
     output.show(&value, |_| made.text.clone())
 }
 
 pub(super) async fn tokens(cluster: &Cluster, output: Output) -> Result<(), Error> {
-    let tokens = access::tokens(cluster).await?;
+    let (tokens, scopes) = access::tokens_with_streams(cluster).await?;
+    let streams = |id: u64| scopes.get(&id).map_or(&[][..], Vec::as_slice);
     let listed: Vec<_> = tokens
         .iter()
         .map(|token| {
@@ -59,6 +68,7 @@ pub(super) async fn tokens(cluster: &Cluster, output: Output) -> Result<(), Erro
                 "id": format!("{:016x}", token.id),
                 "name": token.name,
                 "role": token.role,
+                "streams": streams(token.id),
                 "made_ms": token.made_ms,
             })
         })
@@ -70,10 +80,11 @@ pub(super) async fn tokens(cluster: &Cluster, output: Output) -> Result<(), Erro
         let rows = tokens
             .iter()
             .map(|token| {
-                vec![format!("{:016x}", token.id), token.name.clone(), token.role.to_string()]
+                let (id, role) = (format!("{:016x}", token.id), token.role.to_string());
+                vec![id, token.name.clone(), role, streams(token.id).join(", ")]
             })
             .collect();
-        table(&["TOKEN", "NAME", "ROLE"], &[], rows)
+        table(&["TOKEN", "NAME", "ROLE", "STREAMS"], &[], rows)
     })
 }
 

@@ -329,13 +329,19 @@ Example:
     /// The token is printed once; nodes keep only a hash of it.
     #[command(after_help = "\
 Example:
-  curl -H \"Authorization: Bearer $(cortado --cluster demo init token ci --role client)\" …")]
+  curl -H \"Authorization: Bearer $(cortado --cluster demo init token ci --role client)\" …
+  cortado --cluster demo init token shop --role publisher --stream orders")]
     Token {
         /// The name of its holder: what it submits belongs to this name
         name: String,
-        /// What it may do: client (its own jobs and streams), reader (look at everything), admin
+        /// What it may do: client (its own jobs and streams), reader (look at everything), admin,
+        /// publisher (post events to the streams of --stream, and nothing else)
         #[arg(long)]
         role: Role,
+        /// A stream to which a publisher may post, by the name that `cortado jobs` shows; may be
+        /// repeated
+        #[arg(long = "stream", value_name = "NAME")]
+        streams: Vec<String>,
     },
 }
 

@@ -13,7 +13,7 @@ use super::args::DeadArguments;
 use super::output::{self, Output, grouped, table};
 use super::publish_command::{Counts, new_name};
 use crate::publish::{Options, Source, publish};
-use crate::{Cluster, Error, stream};
+use crate::{Cluster, Error, history, stream};
 use cortado_report::text_of;
 
 /// Publishers that send dead letters again.
@@ -92,6 +92,14 @@ pub(super) async fn show(
     output.bytes(&raw)
 }
 
+/// The tag by which a dead letter without an id counts once, however often it is sent again.
+fn tag_of(Place { edge, batch, position }: Place) -> String {
+    // A batch's number has at most 48 bits, and a position fewer than 16.
+    cortado_stream::tag(
+        (u128::from(edge.0) << 64) | (u128::from(batch) << 16) | u128::from(position),
+    )
+}
+
 /// Sends dead letters again, under a new publisher. Rows that were not delivered go only to their
 /// webhooks.
 pub(super) async fn replay(
@@ -100,6 +108,7 @@ pub(super) async fn replay(
     output: Output,
 ) -> Result<(), Error> {
     let job = stream::find(&cluster, &list.stream.stream).await?;
+    let has_ids = !history::plan(&cluster, job).await?.id_fields().is_empty();
     let mut lines = Vec::new();
     let (mut sent, mut rows, mut gone) = (0_u64, 0_u64, 0_u64);
     for row in letters(&cluster, job, list.reason.as_deref()).await? {
@@ -127,6 +136,9 @@ pub(super) async fn replay(
             gone += 1;
             continue;
         };
+        if !has_ids {
+            lines.extend_from_slice(tag_of(place).as_bytes());
+        }
         lines.extend_from_slice(&raw);
         lines.push(b'\n');
         sent += 1;

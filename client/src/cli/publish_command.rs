@@ -1,17 +1,20 @@
 //! `cortado events publish`.
 
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use cortado_engine::Compression;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::args::PublishArguments;
 use super::output::{self, Output, grouped};
+use crate::dataset::Charset;
 use crate::generate::events::{Bursts, EventOptions};
 use crate::job::new_job_id;
-use crate::publish::{Options, Source, Synthetic, now_ms, publish};
+use crate::publish::{Input, Options, Source, Synthetic, now_ms, publish};
 use crate::{Cluster, Error, Observer, Progress, stream};
 
 /// The totals of a publisher, for its last line.
@@ -97,6 +100,27 @@ fn print(events: &EventOptions, count: Option<u64>, output: Output) -> Result<()
     output.bytes(text.as_bytes())
 }
 
+/// The input that `--from` and `--read` name.
+fn input(from: PathBuf, read: &[String]) -> Result<Input, Error> {
+    let mut input = Input { path: (from.as_os_str() != "-").then_some(from), ..Input::default() };
+    for option in read {
+        let wrong = |expected| Error::BadInput(format!("--read {option}: expected {expected}"));
+        match option.split_once('=').map(|(key, value)| (key, value.trim_matches(['"', '\'']))) {
+            Some(("encoding", label)) => {
+                let labels = "a WHATWG label such as utf-16le, latin1, windows-1252 or shift_jis";
+                input.charset = Charset::for_label(label).ok_or_else(|| wrong(labels))?;
+            }
+            Some(("compression", name)) => {
+                let known = Compression::ALL.into_iter().find(|(known, _)| *known == name);
+                input.compression =
+                    Some(known.ok_or_else(|| wrong("none, gzip, zstd, bzip2 or xz"))?.1);
+            }
+            _ => return Err(wrong("encoding=LABEL or compression=NAME")),
+        }
+    }
+    Ok(input)
+}
+
 pub(super) async fn run(
     cluster: Arc<Cluster>,
     arguments: PublishArguments,
@@ -109,8 +133,7 @@ pub(super) async fn run(
     let disorder_ms = (out_of_order * 1_000.0) as i64;
     let publisher = arguments.publisher.unwrap_or_else(|| new_name("publisher-"));
     let source = match arguments.from {
-        Some(path) if path.as_os_str() == "-" => Source::Stdin,
-        Some(path) => Source::File(path),
+        Some(path) => Source::Input(input(path, &arguments.read)?),
         None => {
             let count = count.or_else(|| lasts.map(|seconds| (seconds * rate) as u64));
             let bursts = Bursts { probability: burst_probability, size: burst_size };

@@ -1,27 +1,20 @@
-//! Makes the batches of a publisher, on a thread of its own.
+//! Makes batches that can be made again, on a thread of its own.
 
-use std::borrow::Cow;
-use std::fmt;
-use std::fs::File;
-use std::io::{BufRead, BufReader};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_protocol::limits::{EVENT_BYTES, EVENTS_BATCH_BYTES};
 use cortado_protocol::stream::{Publisher, Seal};
-use cortado_protocol::{JobId, content_hash};
-use cortado_stream::{StreamPlan, parse_time};
-use serde::de::{DeserializeSeed, IgnoredAny, MapAccess, Visitor};
-use serde::{Deserialize, Deserializer};
-use serde_json::Value;
+use cortado_protocol::{JobId, Rules, content_hash};
+use cortado_publisher::{Events, Framer, Line, Stamp, Watermark, now_ms};
+use cortado_stream::{SchemaSet, StreamPlan};
 use tokio::sync::mpsc;
 
-use super::batch::{batch, now_ms};
 use super::options::{Options, Source, Synthetic};
+use super::text::Text;
 use crate::Error;
-use crate::dataset::Known;
+use crate::dataset::{Batch, Known};
 use crate::upload::Read;
 
 /// Most events of a synthetic batch, and of one of a file.
@@ -45,8 +38,9 @@ pub(super) struct Maker {
     pub(super) newest: Option<u64>,
     /// The newest schema set.
     pub(super) set: Arc<AtomicU32>,
-    /// For batches that can be made again.
-    pub(super) again: Option<Again>,
+    /// The schemas by which events must be valid to move the watermark; none under rules 1.
+    pub(super) schemas: Option<Arc<SchemaSet>>,
+    pub(super) again: Again,
     pub(super) sender: mpsc::Sender<Read>,
     /// The number of the next batch.
     pub(super) number: u64,
@@ -56,7 +50,7 @@ pub(super) struct Maker {
 
 /// Batches that can be made again name the schema set of their generation. Otherwise a batch that is there in part
 /// could differ when it is sent again. Once a newer set is in force, the generation is left.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Again {
     /// Batches below this number may be there in part, and are sent in this generation.
     pub(super) from: u64,
@@ -74,6 +68,28 @@ enum Stop {
     Failed(Error),
 }
 
+/// Cuts lines into batches, always at the same places.
+#[derive(Default)]
+struct Cutter {
+    full: Vec<Events>,
+    open: Events,
+}
+
+impl Cutter {
+    fn push(&mut self, line: Line<'_>) {
+        self.open.push(line);
+        if self.open.len() as u64 >= BATCH_EVENTS || self.open.payload().len() >= FILE_BATCH_BYTES {
+            self.cut();
+        }
+    }
+
+    fn cut(&mut self) {
+        if !self.open.is_empty() {
+            self.full.push(std::mem::take(&mut self.open));
+        }
+    }
+}
+
 impl Maker {
     /// The maker for a publisher of which nothing has arrived.
     pub(super) fn new(job: JobId, publisher: Publisher, sender: mpsc::Sender<Read>) -> Self {
@@ -85,34 +101,48 @@ impl Maker {
             floor: 0,
             newest: None,
             set: Arc::default(),
-            again: None,
+            schemas: None,
+            again: Again::default(),
             sender,
             number: 0,
             made: 0,
         }
     }
 
-    /// Makes all batches, and sends them through the channel until they are not needed any more.
-    pub(super) fn run(mut self, options: &Options, plan: &StreamPlan) {
+    /// Makes all batches, and sends them through the channel until they are not needed any more. `text` is the
+    /// file if it is open already. Errors go through the channel, too. The result is an error for which the
+    /// upload must not stop, and which the user gets after it.
+    pub(super) fn run(
+        mut self,
+        options: &Options,
+        plan: &StreamPlan,
+        text: Option<Text>,
+    ) -> Result<(), Error> {
+        let mut watermark = Watermark::new(plan.clone(), options.disorder_ms);
+        let rules = self.schemas.as_ref().map_or(Rules::V1, |schemas| schemas.rules());
+        let mut checked = Ok(());
         let done = match &options.source {
             Source::Synthetic(synthetic) => self.synthetic(synthetic, options.disorder_ms),
-            Source::File(path) => match File::open(path) {
-                Ok(file) => self.lines(BufReader::new(file), options.disorder_ms, plan, false),
-                Err(error) => Err(Stop::Failed(Error::io("read", path, error))),
-            },
             Source::Lines(lines) => {
-                let lines = BufReader::new(&lines[..]);
-                self.lines(lines, options.disorder_ms, plan, false)
+                let lines = lines.split_inclusive(|byte| *byte == b'\n');
+                let lines = lines.map(|line| line.strip_suffix(b"\n").unwrap_or(line));
+                self.lines(lines.map(|line| Line::new(plan, rules, line)), &mut watermark)
             }
-            Source::Stdin => {
-                let stdin = BufReader::new(std::io::stdin());
-                self.lines(stdin, options.disorder_ms, plan, true)
+            source => {
+                let open = || Text::open(&source.input().unwrap_or_default());
+                text.map_or_else(open, Ok).map_err(Stop::Failed).and_then(|mut text| {
+                    let mut framer = Framer::new(plan.clone(), rules);
+                    self.file(&mut text, &mut framer, &mut watermark)?;
+                    checked = text.check_overflow(&framer);
+                    Ok(())
+                })
             }
         };
         if let Err(Stop::Failed(error)) = done {
             // Fails only if the receiver is gone.
             let _ = self.sender.blocking_send(Read::Failed(error));
         }
+        checked
     }
 
     fn synthetic(&mut self, synthetic: &Synthetic, disorder_ms: i64) -> Result<(), Stop> {
@@ -169,43 +199,49 @@ impl Maker {
         !is_end && (self.number < self.floor || self.known.contains_key(&self.number))
     }
 
-    fn lines(
+    fn lines<'l>(
         &mut self,
-        mut from: BufReader<impl std::io::Read>,
-        disorder_ms: i64,
-        plan: &StreamPlan,
-        live: bool,
+        lines: impl Iterator<Item = Line<'l>>,
+        watermark: &mut Watermark,
     ) -> Result<(), Stop> {
-        let mut newest_ms = i64::MIN;
-        let (mut payload, mut lines) = (Vec::new(), 0);
-        loop {
-            let before = payload.len();
-            let read = match read_line(&mut from, &mut payload) {
-                Ok(read) => read,
-                Err(error) => {
-                    return Err(Stop::Failed(Error::io("read", "the events".as_ref(), error)));
-                }
-            };
-            if let Some(at) = time_of(&payload[before..], plan) {
-                newest_ms = newest_ms.max(at);
-            }
-            lines += u64::from(read);
-            let full = lines >= BATCH_EVENTS || payload.len() >= FILE_BATCH_BYTES;
-            if (full || !read || (live && from.buffer().is_empty())) && lines > 0 {
-                let low = newest_ms.saturating_sub(disorder_ms);
-                let sent_at = if live { now_ms() } else { self.publisher.opened_ms };
-                let payload = std::mem::take(&mut payload);
-                lines = 0;
-                if self.counts_already() {
-                    self.hand_over(Read::Known { bytes: payload.len() as u64 })?;
-                } else {
-                    self.send(payload.into(), low, sent_at, false)?;
-                }
-            }
-            if !read {
-                return self.last(self.publisher.opened_ms);
+        let mut cutter = Cutter::default();
+        for line in lines {
+            cutter.push(line);
+            self.send_full(&mut cutter, watermark)?;
+        }
+        self.send_rest(cutter, watermark)
+    }
+
+    fn file(
+        &mut self,
+        text: &mut Text,
+        framer: &mut Framer,
+        watermark: &mut Watermark,
+    ) -> Result<(), Stop> {
+        let mut cutter = Cutter::default();
+        while text.frame(framer, &mut |_, line| cutter.push(line)).map_err(Stop::Failed)? > 0 {
+            self.send_full(&mut cutter, watermark)?;
+        }
+        self.send_rest(cutter, watermark)
+    }
+
+    fn send_full(&mut self, cutter: &mut Cutter, watermark: &mut Watermark) -> Result<(), Stop> {
+        let sent_at_ms = self.publisher.opened_ms;
+        for events in cutter.full.drain(..) {
+            let low_ms = watermark.after(&events, sent_at_ms, self.schemas.as_deref());
+            if self.counts_already() {
+                self.hand_over(Read::Known { bytes: events.payload().len() as u64 })?;
+            } else {
+                self.send(events.into_payload().into(), low_ms, sent_at_ms, false)?;
             }
         }
+        Ok(())
+    }
+
+    fn send_rest(&mut self, mut cutter: Cutter, watermark: &mut Watermark) -> Result<(), Stop> {
+        cutter.cut();
+        self.send_full(&mut cutter, watermark)?;
+        self.last(self.publisher.opened_ms)
     }
 
     /// Ends the publisher, unless a batch behind its end has arrived, which shows that it had more
@@ -229,13 +265,11 @@ impl Maker {
         sent_at_ms: i64,
         last: bool,
     ) -> Result<(), Stop> {
-        let newest_set = self.set.load(Ordering::Relaxed);
-        let set = self.again.as_ref().map_or(newest_set, |_| self.publisher.schema_set);
-        if let Some(again) = self.again.as_ref().filter(|again| self.number >= again.from && !last)
-            && newest_set > set
+        let schema_set = self.publisher.schema_set;
+        if self.number >= self.again.from && !last && self.set.load(Ordering::Relaxed) > schema_set
         {
             // This batch will be made again.
-            let _ = again.left.set(self.made - 1);
+            let _ = self.again.left.set(self.made - 1);
             return Err(Stop::Left);
         }
         let (number, content) = (self.number, content_hash(&payload));
@@ -252,8 +286,10 @@ impl Maker {
             }
             None if number < self.floor => Read::Known { bytes: payload.len() as u64 },
             None => {
-                let of = (self.job, &self.publisher, number);
-                Read::Batch(batch(of, payload, low_watermark_ms, sent_at_ms, (set, last)))
+                let stamp = Stamp { number, schema_set, low_watermark_ms, sent_at_ms, last };
+                let header = stamp.header(self.job, &self.publisher, &payload);
+                let lines = memchr::memchr_iter(b'\n', &payload).count() as u64;
+                Read::Batch(Batch { header, payload, lines })
             }
         };
         self.hand_over(read)
@@ -264,155 +300,73 @@ impl Maker {
     }
 }
 
-/// Appends a line with its line break; returns whether there was one. A line that is longer than
-/// any event is cut; the rest is no event either.
-fn read_line(from: &mut impl BufRead, to: &mut Vec<u8>) -> std::io::Result<bool> {
-    let before = to.len();
-    loop {
-        let buffer = from.fill_buf()?;
-        if buffer.is_empty() {
-            if to.len() > before {
-                to.push(b'\n');
-                return Ok(true);
-            }
-            return Ok(false);
-        }
-        let end = memchr::memchr(b'\n', buffer);
-        let taken = end.map_or(buffer.len(), |end| end + 1);
-        let room = (EVENT_BYTES + 1).saturating_sub(to.len() - before);
-        to.extend_from_slice(&buffer[..taken.min(room)]);
-        from.consume(taken);
-        if end.is_some() {
-            if to.last() != Some(&b'\n') {
-                to.push(b'\n');
-            }
-            debug_assert!(to.len() <= EVENTS_BATCH_BYTES);
-            return Ok(true);
-        }
-    }
-}
-
-/// The time of an event, if it can be read.
-fn time_of(line: &[u8], plan: &StreamPlan) -> Option<i64> {
-    let mut json = serde_json::Deserializer::from_slice(line);
-    let time = FieldOf(plan.time()).deserialize(&mut json).ok()?;
-    json.end().ok()?;
-    parse_time(time?.as_str()?)
-}
-
-/// The name of a field, which is copied only if it has escapes.
-#[derive(Deserialize)]
-struct Name<'l>(#[serde(borrow)] Cow<'l, str>);
-
-/// Reads one field of an object; the others are not kept. Of several fields with the name the last one
-/// counts, as on the nodes.
-struct FieldOf<'n>(&'n str);
-
-impl<'de> DeserializeSeed<'de> for FieldOf<'_> {
-    type Value = Option<Value>;
-
-    fn deserialize<D: Deserializer<'de>>(self, object: D) -> Result<Self::Value, D::Error> {
-        object.deserialize_map(self)
-    }
-}
-
-impl<'de> Visitor<'de> for FieldOf<'_> {
-    type Value = Option<Value>;
-
-    fn expecting(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
-        to.write_str("an event")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Self::Value, A::Error> {
-        let mut found = None;
-        while let Some(Name(name)) = fields.next_key()? {
-            if name == self.0 {
-                found = Some(fields.next_value()?);
-            } else {
-                fields.next_value::<IgnoredAny>()?;
-            }
-        }
-        Ok(found)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::dataset::Batch;
+
+    /// What a maker hands over for these lines.
+    fn reads(lines: &str, prepare: impl FnOnce(Maker) -> Maker) -> Vec<Read> {
+        let (sender, mut reads) = mpsc::channel(64);
+        let source = Source::Lines(Bytes::from(lines.to_owned()));
+        let options = Options { publisher: "p".into(), backfill: false, disorder_ms: 0, source };
+        let maker = prepare(Maker::new(JobId(1), Publisher::default(), sender));
+        maker.run(&options, &plan(), None).unwrap();
+        std::iter::from_fn(|| reads.blocking_recv()).collect()
+    }
+
+    fn plan() -> StreamPlan {
+        let text = "name = 's'\n[stream]\nid = 'i'\ntime = 't'\n\
+                    [[windows]]\noutput = 'w'\nevery = '1s'\ngroup_by = ['g']";
+        StreamPlan::parse(text).unwrap()
+    }
+
+    fn batch(read: Read) -> Option<Batch> {
+        if let Read::Batch(batch) = read { Some(batch) } else { None }
+    }
 
     #[test]
     fn a_publisher_with_fewer_events_than_before_does_not_end() {
-        let (sender, mut reads) = mpsc::channel(4);
-        let publisher = Publisher { name: "p".into(), ..Publisher::default() };
         // Batch 1 arrived, and batch 0 did not.
         let (known, newest) = (Known::from([(1, 7)]), Some(1));
-        let maker = Maker { known, newest, ..Maker::new(JobId(1), publisher, sender) };
-        let source = Source::Lines(Bytes::new());
-        let options = Options { publisher: "p".into(), backfill: false, disorder_ms: 0, source };
-        maker.run(&options, &StreamPlan::parse(cortado_stream::EVENTS).unwrap());
-        let first = reads.blocking_recv();
-        assert!(matches!(first, Some(Read::Failed(Error::BadInput(_)))), "it sends its end");
-        assert!(reads.blocking_recv().is_none());
+        let reads = reads("", |maker| Maker { known, newest, ..maker });
+        assert!(matches!(reads[..], [Read::Failed(Error::BadInput(_))]), "it sends its end");
     }
 
     #[test]
-    fn batches_that_can_be_made_again_name_the_set_of_their_generation_until_that_is_left() {
-        let source = Source::Lines(Bytes::from("{}\n".repeat(6_500)));
-        let options = Options { publisher: "p".into(), backfill: false, disorder_ms: 0, source };
-        let plan = StreamPlan::parse(cortado_stream::EVENTS).unwrap();
+    fn batches_name_the_set_of_their_generation_until_that_is_left() {
         // Two of seven batches were delivered by an earlier generation. Set 3 is in force meanwhile.
-        let run = |again: Option<Again>| {
-            let (sender, mut reads) = mpsc::channel(16);
-            let publisher = Publisher { schema_set: 1, skip: 2, ..Publisher::default() };
-            let set = Arc::new(AtomicU32::new(3));
-            Maker { set, again, ..Maker::new(JobId(1), publisher, sender) }.run(&options, &plan);
-            let sent = std::iter::from_fn(|| reads.blocking_recv()).filter_map(|read| match read {
-                Read::Batch(Batch { header, .. }) => {
-                    Some((header.number, header.stream.unwrap().schema_set))
-                }
-                _ => None,
-            });
-            sent.collect::<Vec<_>>()
-        };
-        let left = Arc::default();
+        let publisher = Publisher { schema_set: 1, skip: 2, ..Publisher::default() };
+        let (set, left) = (Arc::new(AtomicU32::new(3)), Arc::default());
         let again = Again { from: 3, left: Arc::clone(&left) };
-        assert_eq!(run(Some(again)), [(0, 1), (1, 1), (2, 1)]);
+        let reads = reads(&"{}\n".repeat(6_500), |maker| Maker { publisher, set, again, ..maker });
+        let headers = reads.into_iter().filter_map(batch).map(|batch| batch.header);
+        let sent: Vec<_> = headers.map(|of| (of.number, of.stream.unwrap().schema_set)).collect();
+        assert_eq!(sent, [(0, 1), (1, 1), (2, 1)]);
         assert_eq!(left.get(), Some(&5), "the next generation begins with the sixth one");
-        // Events from a pipe are never sent again after a start.
-        assert_eq!(run(None), [0, 1, 2, 3, 4, 5].map(|number| (number, 3)));
     }
 
     #[test]
-    fn the_time_of_an_event_is_that_of_its_last_field_with_the_name() {
-        let plan = StreamPlan::parse(cortado_stream::EVENTS).unwrap();
-        let field = plan.time();
-        for (line, time) in [
-            (
-                format!(r#"{{"a":[{{"{field}":1}}],"{field}":"1970-01-01T00:00:01Z","b":"c"}}"#),
-                Some(1_000),
-            ),
-            (format!(r#"{{"{field}":1,"{field}":"1970-01-01T00:00:02Z"}}"#), Some(2_000)),
-            (format!(r#"{{"{field}":"1970-01-01T00:00:01Z"}} x"#), None),
-            (format!(r#"{{"{field}":"1970-01-01T00:00:01Z""#), None),
-            (format!(r#"{{"{field}":1}}"#), None),
-            ("[]".into(), None),
-            ("{}".into(), None),
-        ] {
-            assert_eq!(time_of(line.as_bytes(), &plan), time, "{line}");
-        }
+    fn a_generation_after_sealed_ones_sends_only_what_does_not_count() {
+        // Of 7 batches, the first generation sent 0, 2 and 3 successfully. The second one sent 1, 4, 5 and 6
+        // under the numbers 0 to 3, and the first two of them successfully.
+        let seal = |end: u64, void: &[u64]| (Seal { end, void: void.iter().copied().collect() }, 0);
+        let before = vec![seal(4, &[1]), seal(2, &[])];
+        let reads = reads(&"{}\n".repeat(6_500), |maker| Maker { before, ..maker });
+        let sent = reads.into_iter().map(|read| batch(read).map(|of| (of.header.number, of.lines)));
+        let sent: Vec<_> = sent.collect();
+        let last = [Some((0, 1_000)), Some((1, 500)), Some((2, 0))];
+        assert_eq!((&sent[..5], &sent[5..]), (&[None; 5][..], &last[..]));
     }
 
     #[test]
-    fn long_lines_are_cut_and_the_last_one_needs_no_line_break() {
-        let long = "x".repeat(3 * EVENT_BYTES);
-        let text = format!("a\n{long}\nb");
-        let (mut from, mut to) = (BufReader::new(text.as_bytes()), Vec::new());
-        let mut lens = Vec::new();
-        while read_line(&mut from, &mut to).unwrap() {
-            lens.push(to.len());
-            to.clear();
-        }
-        assert_eq!(lens, [2, EVENT_BYTES + 2, 2]);
+    fn a_dead_letter_moves_the_watermark_only_under_rules_1() {
+        let lines =
+            "{\"i\":\"a\",\"t\":\"1970-01-01T00:00:01Z\"}\n{\"t\":\"1970-01-01T00:00:09Z\"}";
+        let low_ms = |schemas| {
+            let first = reads(lines, |maker| Maker { schemas, ..maker }).remove(0);
+            batch(first).unwrap().header.stream.unwrap().low_watermark_ms
+        };
+        let schemas = SchemaSet::compile(&plan(), &[], Rules::V2).unwrap();
+        assert_eq!((low_ms(None), low_ms(Some(Arc::new(schemas)))), (9_000, 1_000));
     }
 }

@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 
 use bytes::Bytes;
+use cortado_engine::Compression;
 
+use crate::dataset::Charset;
 use crate::generate::events::{Bursts, EventOptions};
 
 /// The source of events.
@@ -11,12 +13,38 @@ use crate::generate::events::{Bursts, EventOptions};
 pub enum Source {
     /// Synthetic events.
     Synthetic(Synthetic),
-    /// The lines of a file.
+    /// The events of a file, in UTF-8 or with a byte-order mark. It may be compressed.
     File(PathBuf),
-    /// The lines of standard input.
+    /// The same from standard input.
     Stdin,
-    /// These lines.
+    /// These lines, each as it is.
     Lines(Bytes),
+    /// The events of a file or of standard input, with options for reading them.
+    Input(Input),
+}
+
+impl Source {
+    /// The file or pipe that is read, if one is.
+    pub(super) fn input(&self) -> Option<Input> {
+        match self {
+            Self::File(path) => Some(Input { path: Some(path.clone()), ..Input::default() }),
+            Self::Stdin => Some(Input::default()),
+            Self::Input(input) => Some(input.clone()),
+            Self::Synthetic(_) | Self::Lines(_) => None,
+        }
+    }
+}
+
+/// A file or standard input, and how its bytes become text.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Input {
+    /// The file; standard input without one.
+    pub path: Option<PathBuf>,
+    /// Its compression; without one, its first bytes tell.
+    pub compression: Option<Compression>,
+    /// Its encoding, unless it has a byte-order mark.
+    pub charset: Charset,
 }
 
 /// Synthetic events.

@@ -39,6 +39,10 @@ impl Refused {
         Self::new(StatusCode::NOT_FOUND, message)
     }
 
+    pub(super) fn status(&self) -> StatusCode {
+        self.status
+    }
+
     /// A node gave an answer of the wrong kind.
     pub(super) fn unexpected(response: &ClientResponse) -> Self {
         tracing::error!(?response, "an answer to something else");

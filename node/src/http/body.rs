@@ -15,50 +15,72 @@ use super::answer::Refused;
 /// Most bytes of a body.
 pub(super) const BODY_BYTES: usize = 512 << 10;
 /// How long a body may take.
-const BODY_TIME: Duration = Duration::from_secs(30);
+pub(super) const BODY_TIME: Duration = Duration::from_secs(30);
 /// Limits for the rest of a refused body that is read and dropped: bytes and time.
 const DROPPED: (usize, Duration) = (4 << 20, Duration::from_secs(5));
+/// The same limits for a body that is dropped while the answer is sent.
+const DROPPED_MEANWHILE: (usize, Duration) = (1 << 30, Duration::from_secs(30));
 
-/// Reads a body.
+/// Reads a body of at most [`BODY_BYTES`].
 pub(super) async fn read(headers: &HeaderMap, body: &mut Body) -> Result<Bytes, Refused> {
-    let length = headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
-    if length.is_some_and(|length: u64| length > BODY_BYTES as u64) {
-        return Err(too_large());
-    }
-    let late = |_| Refused::new(StatusCode::REQUEST_TIMEOUT, "the body came too slowly");
-    timeout(BODY_TIME, collect(body)).await.map_err(late)?
-}
-
-fn too_large() -> Refused {
-    let message = "this body has at most 512 KiB: send more of it with other requests";
-    Refused::new(StatusCode::PAYLOAD_TOO_LARGE, message)
-}
-
-async fn collect(body: &mut Body) -> Result<Bytes, Refused> {
     let mut all = BytesMut::new();
-    while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| Refused::bad(format!("the body broke off: {error}")))?;
-        let Ok(data) = frame.into_data() else { continue };
-        if all.len() + data.len() > BODY_BYTES {
-            return Err(too_large());
-        }
-        all.extend_from_slice(&data);
+    if declared_len(headers) <= BODY_BYTES
+        && read_on(body, &mut all, (BODY_BYTES, BODY_TIME)).await?
+    {
+        return Ok(all.freeze());
     }
-    Ok(all.freeze())
+    let message = "this body has at most 512 KiB: send more of it with other requests";
+    Err(Refused::new(StatusCode::PAYLOAD_TOO_LARGE, message))
+}
+
+/// The length that a request gives for its body; 0 if it gives none.
+pub(super) fn declared_len(headers: &HeaderMap) -> usize {
+    let length = headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
+    length.unwrap_or_default()
+}
+
+/// Appends to `all` until the body ends, or until `all` has more than `limit` bytes; returns whether the body has
+/// ended within the limit.
+pub(super) async fn read_on(
+    body: &mut Body,
+    all: &mut BytesMut,
+    (limit, time): (usize, Duration),
+) -> Result<bool, Refused> {
+    let read = async {
+        while all.len() <= limit {
+            let Some(frame) = body.frame().await else { return Ok(true) };
+            let frame =
+                frame.map_err(|error| Refused::bad(format!("the body broke off: {error}")))?;
+            all.extend_from_slice(frame.data_ref().map_or(&[], |data| &data[..]));
+        }
+        Ok(false)
+    };
+    let late = |_| Refused::new(StatusCode::REQUEST_TIMEOUT, "the body came too slowly");
+    timeout(time, read).await.map_err(late)?
 }
 
 /// Reads what is left of a body whose request is refused. Many clients read no answer before they have sent
 /// all, and a connection that is closed with bytes unread loses the answer.
 pub(super) async fn drop_rest(body: &mut Body) {
+    drop_within(body, DROPPED).await;
+}
+
+/// Like [`drop_rest`], but the answer does not wait for it, so much more can be dropped. A client that asks before
+/// it sends (`Expect: 100-continue`) gets the refusal instead.
+pub(super) fn drop_meanwhile(mut body: Body) {
+    tokio::spawn(async move { drop_within(&mut body, DROPPED_MEANWHILE).await });
+}
+
+async fn drop_within(body: &mut Body, (bytes, time): (usize, Duration)) {
     let rest = async {
         let mut dropped = 0;
         while let Some(Ok(frame)) = body.frame().await {
             dropped += frame.data_ref().map_or(0, Bytes::len);
-            if dropped > DROPPED.0 {
+            if dropped > bytes {
                 return;
             }
         }
     };
     // A slower client may miss the answer.
-    let _ = timeout(DROPPED.1, rest).await;
+    let _ = timeout(time, rest).await;
 }

@@ -65,7 +65,8 @@ impl<T: Clone> Slot<T> {
     async fn make(&self, ask: impl Future<Output = Result<T, Refused>>) -> Result<T, Refused> {
         let began = Instant::now();
         let answer = ask.await;
-        let known = Known { at: Instant::now(), took: began.elapsed(), answer: answer.clone() };
+        let at = Instant::now();
+        let known = Known { at, took: at - began, answer: answer.clone() };
         *lock(&self.known) = Some(known);
         answer
     }
@@ -99,6 +100,24 @@ impl<T: Clone + Send + 'static> Kept<T> {
             return answer;
         }
         slot.make(ask).await
+    }
+
+    /// Returns an answer that was begun after this call. Calls at the same time share one.
+    pub(super) async fn fresh(
+        &self,
+        question: &str,
+        ask: impl Future<Output = Result<T, Refused>>,
+    ) -> Result<T, Refused> {
+        let (asked, slot) = (Instant::now(), self.slot(question));
+        let _making = slot.making.lock().await;
+        let shared = lock(&slot.known)
+            .as_ref()
+            .filter(|known| known.at > asked + known.took)
+            .map(|known| known.answer.clone());
+        match shared {
+            Some(answer) => answer,
+            None => slot.make(ask).await,
+        }
     }
 
     /// The next requests make new answers.

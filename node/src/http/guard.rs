@@ -18,10 +18,10 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use cortado_protocol::rights::{Caller, Role};
+use cortado_protocol::rights::{Caller, Right, Role};
 
 use super::answer::Refused;
-use super::body::drop_rest;
+use super::body::drop_meanwhile;
 use super::site::{Shown, Site};
 use crate::config::Readers;
 
@@ -49,7 +49,7 @@ pub(super) async fn guard(
             next.run(request).await
         }
         Err(refused) => {
-            drop_rest(request.body_mut()).await;
+            drop_meanwhile(request.into_body());
             refused.into_response()
         }
     };
@@ -119,7 +119,12 @@ fn check(
         return Ok(Asks::reader());
     }
     if headers.contains_key(AUTHORIZATION) {
-        return holder(site, headers);
+        let asks = holder(site, headers)?;
+        // A publisher has none of the rights of other roles. The handler of events checks its streams.
+        if !posts_events(request) {
+            asks.caller.may(Right::Any)?;
+        }
+        return Ok(asks);
     }
     let path = request.uri().path();
     let is_page = path == "/" || path.starts_with("/page/");
@@ -145,6 +150,12 @@ fn check(
          node's configuration says who needs none"
     );
     Err(Refused::new(StatusCode::UNAUTHORIZED, message))
+}
+
+fn posts_events(request: &Request) -> bool {
+    let name = request.uri().path().strip_prefix("/api/v1/streams/");
+    let name = name.and_then(|rest| rest.strip_suffix("/events"));
+    request.method() == Method::POST && name.is_some_and(|name| !name.contains('/'))
 }
 
 /// The owner of the token in the request.

@@ -47,6 +47,11 @@ pub(super) async fn states(site: &Arc<Site>) -> Result<Arc<Vec<ListedJob>>, Refu
     site.cache.job_states.get("states", SHORT, all(Arc::clone(site))).await
 }
 
+/// The same, with all that happened before this call.
+pub(super) async fn fresh_states(site: &Arc<Site>) -> Result<Arc<Vec<ListedJob>>, Refused> {
+    site.cache.job_states.fresh("states", all(Arc::clone(site))).await
+}
+
 /// Checks whether the caller may look at a job. Readers share answers; clients see only their own
 /// jobs.
 async fn look(site: &Site, caller: &Caller, job: JobId) -> Result<(), Refused> {

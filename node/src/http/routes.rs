@@ -10,6 +10,7 @@ use tower_http::compression::CompressionLayer;
 use super::answer::Refused;
 use super::datasets::{files, submission, tus};
 use super::guard::guard;
+use super::names::again_if_replaced;
 use super::request_id::identify;
 use super::site::Site;
 use super::{cluster, data, jobs, metrics, openapi, page, publish, streams};
@@ -56,6 +57,7 @@ pub(super) fn router(site: Arc<Site>) -> Router {
             let status = axum::http::StatusCode::METHOD_NOT_ALLOWED;
             Refused::new(status, "this path knows other methods; see /api/v1/openapi.json")
         })
+        .layer(from_fn_with_state(Arc::clone(&site), again_if_replaced))
         .layer(DefaultBodyLimit::max(0))
         .layer(CompressionLayer::new())
         .layer(from_fn_with_state(Arc::clone(&site), guard))

@@ -47,6 +47,8 @@ pub struct HttpConfig {
     pub readers: Readers,
     /// Names under which this node is asked.
     pub hosts: Vec<String>,
+    /// Most bytes of a request with events.
+    pub events_bytes: usize,
     /// With one, everything goes through TLS.
     pub certificate: Option<Arc<Certificate>>,
 }
@@ -67,6 +69,7 @@ impl HttpConfig {
             bind: SocketAddr::new(settings.http_bind, port),
             readers: settings.http_readers,
             hosts,
+            events_bytes: usize::from(settings.http_events_mib) << 20,
             certificate: certificate.map(Arc::new),
         }))
     }
@@ -118,6 +121,7 @@ pub(super) struct Site {
     pub(super) node: NodeId,
     pub(super) readers: Readers,
     pub(super) hosts: Vec<String>,
+    pub(super) events_bytes: usize,
     pub(super) certificate: Option<Arc<Certificate>>,
     pub(super) doctor: Doctor,
     pub(super) history: History,
@@ -132,12 +136,13 @@ pub(super) struct Site {
 
 impl Site {
     pub(super) fn new(config: HttpConfig, known: Known, places: Places) -> Self {
-        let HttpConfig { node, readers, hosts, certificate, .. } = config;
+        let HttpConfig { node, readers, hosts, events_bytes, certificate, .. } = config;
         let Known { doctor, history, meters } = known;
         Self {
             node,
             readers,
             hosts,
+            events_bytes,
             certificate,
             doctor,
             history,
@@ -219,6 +224,13 @@ impl Site {
             is_right.then(|| (id, Caller::new(&*known.name, known.role)))
         };
         Ok(holder())
+    }
+
+    /// Whether a token with the role publisher names this stream.
+    pub(super) fn may_post(&self, Shown(token): Shown, stream: &str) -> bool {
+        let Some((id, parts)) = token.zip(self.parts()) else { return false };
+        let access = parts.access.borrow();
+        access.scopes().get(&id).is_some_and(|streams| streams.iter().any(|name| name == stream))
     }
 
     /// Ends when a token is revoked; never without one.

@@ -15,7 +15,7 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::stream::{Cursor, Place, StreamRequest, StreamResponse, StreamStatus};
 use cortado_report::{
-    Line, MetricFilter, News, Stream, StreamName, latest_metrics, newest, object_of, strip_lists,
+    Line, MetricFilter, News, Stream, StreamName, latest_metrics, object_of, strip_lists,
 };
 use cortado_stream::StreamPlan;
 use futures_util::{StreamExt, stream};
@@ -25,6 +25,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::answer::{Answer, Problem, Refused};
 use super::feed::{Item, latest, rows};
+use super::names::find;
 use super::reader::Reader;
 use super::site::{Shown, Site};
 use super::{cache, jobs};
@@ -33,20 +34,6 @@ use super::{cache, jobs};
 const ENDED: &str = "ended";
 /// The number of output batches behind a reader's cursor that were retired before it has read them.
 const GONE_BATCHES: HeaderName = HeaderName::from_static("cortado-gone-batches");
-
-/// The job of a stream, if the caller has this right to it.
-pub(super) async fn find(
-    site: &Arc<Site>,
-    caller: &Caller,
-    name: &str,
-    right: Right,
-) -> Result<JobId, Refused> {
-    let all = jobs::states(site).await?;
-    let none = || Refused::not_found(format!("there is no stream '{name}'"));
-    let status = newest(&all, name, &caller.name).ok_or_else(none)?;
-    caller.may_with(right, &status.owner)?;
-    Ok(status.job)
-}
 
 /// The plan of a stream.
 pub(super) async fn plan(site: &Arc<Site>, job: JobId) -> Result<Arc<StreamPlan>, Refused> {

@@ -44,6 +44,7 @@ Examples:
   cortado events publish --rate 1000 --for 60s
   cortado events publish --publisher north --duplicates 0.01 --invalid 0.01 --count 100000
   cortado events publish --publisher import --from old.ndjson --backfill
+  cortado events publish --from export.json.gz --read encoding=latin1
   tail -f app.log | cortado events publish --publisher app --from -")]
     Publish(PublishArguments),
     /// Print the rows of an output as they are published, one JSON object a line
@@ -270,9 +271,13 @@ pub(crate) struct PublishArguments {
     /// Import old data: windows do not wait for them
     #[arg(long)]
     pub(crate) backfill: bool,
-    /// File of events, one JSON object a line, or - for standard input
+    /// File of events, or - for standard input: NDJSON, JSON objects or arrays of them, also
+    /// compressed with gzip, zstd, bzip2 or xz
     #[arg(long, value_name = "FILE", conflicts_with_all = ["count", "lasts"])]
     pub(crate) from: Option<PathBuf>,
+    /// How --from is read if its first bytes do not tell: encoding=latin1, compression=none
+    #[arg(long, value_name = "KEY=VALUE", requires = "from")]
+    pub(crate) read: Vec<String>,
     /// Print the synthetic events, and send nothing
     #[arg(long, conflicts_with = "from")]
     pub(crate) dry_run: bool,

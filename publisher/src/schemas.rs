@@ -1,0 +1,73 @@
+//! Fetches the schema sets by which a publisher tells valid events from dead letters.
+
+use std::sync::Arc;
+
+use cortado_protocol::Rules;
+use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::stream::{Publisher, SchemaFile, StreamRequest, StreamResponse};
+use cortado_stream::{SchemaSet, StreamPlan};
+
+use crate::port::{Port, ask_patiently, unexpected};
+
+/// A schema set as a node sends it.
+struct Fetched {
+    set: u32,
+    files: Vec<SchemaFile>,
+    rules: Rules,
+}
+
+impl Fetched {
+    async fn by(port: &impl Port, request: StreamRequest) -> Result<Self, ClientError> {
+        match ask_patiently(port, request).await? {
+            (ClientResponse::Stream(StreamResponse::Schemas { set, files }), tail) => {
+                Ok(Self { set, files, rules: Rules::of_tail(&tail) })
+            }
+            _ => Err(unexpected()),
+        }
+    }
+
+    fn compile(&self, plan: &StreamPlan) -> Result<Arc<SchemaSet>, ClientError> {
+        SchemaSet::compile(plan, &self.files, self.rules).map(Arc::new).map_err(|error| {
+            let message = format!(
+                "this program can't read the stream's schemas ({error}): use the version that the nodes run"
+            );
+            ClientError::new(ErrorKind::BadInput, message)
+        })
+    }
+}
+
+/// The newest schema set, and its number.
+pub(crate) async fn newest(
+    port: &impl Port,
+    plan: &StreamPlan,
+) -> Result<(u32, Arc<SchemaSet>), ClientError> {
+    let newest = Fetched::by(port, StreamRequest::Schemas).await?;
+    Ok((newest.set, newest.compile(plan)?))
+}
+
+/// The rules of the newest schema set.
+///
+/// # Errors
+/// Those of the port.
+pub async fn newest_rules(port: &impl Port) -> Result<Rules, ClientError> {
+    Ok(Fetched::by(port, StreamRequest::Schemas).await?.rules)
+}
+
+/// The schemas that decide which events move the watermark of batches that can be made again: those of their
+/// generation. `None` if these have rules 1. Then every claimed time moves the watermark, because a program that
+/// does not validate may have begun the generation, and a batch must get the same head again.
+///
+/// # Errors
+/// Those of the port; [`ErrorKind::BadInput`] if this program can't read the schemas.
+pub async fn repeatable_schemas(
+    port: &impl Port,
+    plan: &StreamPlan,
+    publisher: &Publisher,
+) -> Result<Option<Arc<SchemaSet>>, ClientError> {
+    let mut own = Fetched::by(port, StreamRequest::Schemas).await?;
+    // No set has newer rules than the newest one. Nodes that know only rules 1 can't be asked for an older set.
+    if own.rules > Rules::V1 && own.set != publisher.schema_set {
+        own = Fetched::by(port, StreamRequest::SchemaSet(publisher.schema_set)).await?;
+    }
+    (own.rules > Rules::V1).then(|| own.compile(plan)).transpose()
+}
