@@ -144,12 +144,13 @@ if [[ ${#missing[@]} -gt 0 ]]; then
     fi
 fi
 
-# Some tests ask programs of others: a browser, Prometheus's tool, a Python package. Without them these tests
-# say that they were skipped.
+# Some tests ask programs of others: a browser, Prometheus's tool, syslog-ng, a Python package. Without them
+# these tests say that they were skipped.
 if [[ -z $quick ]] && command -v apt-get >/dev/null && [[ $(id -u) -eq 0 ]]; then
     packages=()
     command -v chromedriver >/dev/null || packages+=(chromium chromium-driver)
     command -v promtool >/dev/null || packages+=(prometheus)
+    command -v syslog-ng >/dev/null || packages+=(syslog-ng-core syslog-ng-mod-http)
     python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)
     if [[ ${#packages[@]} -gt 0 ]]; then
         # Nothing of them is to run by itself.

@@ -1,9 +1,22 @@
 //! Events by HTTP: what is posted at any node counts once, and each line is answered.
 
+mod answers;
+mod bench;
+mod bodies;
+mod identities;
+mod producers;
+mod tokens;
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
 use serde_json::{Value, json};
 use tests::cluster::{Answer, Cluster, Http, case_line, short_windows, wait_for};
 
 const EVENTS: &str = "/api/v1/streams/events/events";
+
+fn now_ms() -> i64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as i64
+}
 
 /// A token, as a header.
 fn token(cluster: &Cluster, name: &str, role: &str) -> String {
@@ -12,14 +25,14 @@ fn token(cluster: &Cluster, name: &str, role: &str) -> String {
 }
 
 /// Posts lines, until the node answers something else than that it can't now, or that it does not know the
-/// token or the stream yet.
+/// token yet.
 fn post(http: &Http, token: &str, key: Option<&str>, lines: &[String]) -> Answer {
     let mut headers = vec![("Authorization", token)];
     headers.extend(key.map(|key| ("Idempotency-Key", key)));
     let body = lines.join("\n");
     wait_for("an answer", 60, || {
         let answer = http.try_send("POST", EVENTS, &headers, body.as_bytes())?;
-        (![401, 404, 503].contains(&answer.status)).then_some(answer)
+        (![401, 503].contains(&answer.status)).then_some(answer)
     })
 }
 
@@ -119,8 +132,8 @@ fn each_line_of_a_request_is_answered() {
     };
     let event = case_line(9, 4, "sur");
     let event = event.as_bytes();
-    let large = vec![b'x'; (512 << 10) + 1];
-    let many = b"{}\n".repeat(5_000);
+    let large = vec![b'x'; (16 << 20) + 1];
+    let many = b"{}\n".repeat(262_145);
     for (token, key, path, body, status, why) in [
         (None, "k", EVENTS, event, 401, "takes a token"),
         (Some(&*rita), "k", EVENTS, event, 403, "'rita' is a reader"),
@@ -129,8 +142,8 @@ fn each_line_of_a_request_is_answered() {
         (Some(&root), "a b", EVENTS, event, 400, "Idempotency-Key"),
         (Some(&root), "k", "/api/v1/streams/events/events?backfil=1", event, 400, "backfil"),
         (Some(&root), "k", EVENTS, b"\n\n", 400, "no events"),
-        (Some(&root), "k", EVENTS, &many, 400, "5000 lines"),
-        (Some(&root), "k", EVENTS, &large, 413, "at most 512 KiB"),
+        (Some(&root), "k", EVENTS, &many, 413, "262144 events"),
+        (Some(&root), "k", EVENTS, &large, 413, "at most 16 MiB"),
     ] {
         let said = refused(token, key, path, body);
         assert!(said.0 == status && said.1.contains(why), "{status} {why}: {said:?}");

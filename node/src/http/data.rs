@@ -13,8 +13,9 @@ use serde_json::{Map, Value, json};
 use utoipa::IntoParams;
 
 use super::answer::{Answer, Problem, Refused};
+use super::names::find;
 use super::site::Site;
-use super::streams::{find, plan, seen_streams, status_of};
+use super::streams::{plan, seen_streams, status_of};
 
 /// Which stream is wanted.
 #[derive(Deserialize, IntoParams)]
