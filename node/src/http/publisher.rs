@@ -9,7 +9,7 @@ use bytes::Bytes;
 use cortado_protocol::client::{
     BatchOutcome, ClientError, ClientRequest, ClientResponse, ErrorKind,
 };
-use cortado_protocol::job::BatchHeader;
+use cortado_protocol::job::{BatchHeader, JobState};
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, Rules};
 use cortado_publisher::{Events, Live, Outcome, Port, Stored};
@@ -24,6 +24,8 @@ use crate::lock::lock;
 const PATIENCE: Duration = Duration::from_secs(30);
 /// Time for a batch with all that it may need first: a generation, or a seal.
 const BATCH_TIME: Duration = Duration::from_secs(40);
+/// How long an answer waits for the coordinator to say whether the stream was cancelled.
+const CONFIRM_TIME: Duration = Duration::from_millis(250);
 /// Shortest and longest pause before a batch is sent again.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
 
@@ -40,6 +42,17 @@ pub(super) struct Post {
 pub(super) struct InsidePort {
     pub(super) inside: Inside,
     pub(super) job: JobId,
+}
+
+impl InsidePort {
+    /// Whether the coordinator says at once that the stream was cancelled.
+    async fn is_cancelled(&self) -> bool {
+        let ask = self.inside.ask(ClientRequest::Status { job: self.job, wait_ms: 0 });
+        match timeout(CONFIRM_TIME, ask).await {
+            Ok(Ok((ClientResponse::Status(status), _))) => status.state == JobState::Cancelled,
+            _ => false,
+        }
+    }
 }
 
 impl Port for InsidePort {
@@ -81,6 +94,7 @@ impl Port for InsidePort {
 
 /// See the module's description.
 pub(super) struct Publisher {
+    pub(super) port: InsidePort,
     pub(super) live: Live<InsidePort>,
     /// The rules of its next batch, for those who prepare a request.
     pub(super) rules: Arc<Mutex<Option<Rules>>>,
@@ -134,8 +148,21 @@ impl Publisher {
         Err(Refused::new(StatusCode::CONFLICT, "the stream was stopped: it takes no more events"))
     }
 
+    /// Sends the batches of requests. A mapper still takes batches for a moment after its stream was cancelled,
+    /// when the name may belong to a new stream already. So the coordinator is asked meanwhile.
     async fn publish(&mut self, batches: &[Events]) -> Result<Vec<Stored>, Refused> {
         self.look().await?;
+        let port = self.port.clone();
+        match tokio::join!(self.send(batches), port.is_cancelled()) {
+            (_, true) => Err(Refused::new(
+                StatusCode::CONFLICT,
+                "the stream was cancelled: it takes no more events",
+            )),
+            (sent, false) => sent,
+        }
+    }
+
+    async fn send(&mut self, batches: &[Events]) -> Result<Vec<Stored>, Refused> {
         let mut all = Vec::with_capacity(batches.len());
         for events in batches {
             let late = |_| Err(ClientError::new(ErrorKind::Unavailable, "no outcome in time"));

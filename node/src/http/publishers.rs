@@ -105,7 +105,9 @@ impl Publishers {
             let options = LiveOptions { name, naming, backfill, disorder_ms: DISORDER_MS };
             let live = Live::new(port.clone(), StreamPlan::clone(plan), options);
             let ((posts, posted), rules) = (mpsc::channel(REQUESTS.0), Arc::default());
-            tokio::spawn(Publisher { live, rules: Arc::clone(&rules) }.run(posted));
+            tokio::spawn(
+                Publisher { port: port.clone(), live, rules: Arc::clone(&rules) }.run(posted),
+            );
             Arc::new(Handle { posts, places: Places::new(REQUESTS.0, LARGE_REQUESTS.0), rules })
         };
         Arc::clone(all.entry((port.job, client.clone(), *backfill)).or_insert_with(new))

@@ -18,7 +18,9 @@ fn the_answer_names_events_that_are_too_late() {
     let bench = Bench::new(Cluster::up(3));
     let stream = bench.start("kept", &format!("{PLAIN}\nretention = '7d'"));
     stream.accepts(&[], event_at("live", now_ms()));
-    wait_for("the first retirement", 30, || (!stream.status()["retired"].is_null()).then_some(()));
+    wait_for("the first retirement", 30, || {
+        (!stream.status()["retired_before"].is_null()).then_some(())
+    });
     let mut told = Vec::new();
     for id in ["late-1", "late-2"] {
         let body = [
@@ -49,7 +51,8 @@ fn a_stream_is_found_as_soon_as_it_runs() {
     let stream = bench.start("fresh", PLAIN);
     assert_eq!(stream.accepts(&[], events(3, "acme").join("\n")), 3);
     for is_post in [true, false, true] {
-        let job = get("status").json()["job"].as_str().unwrap().to_owned();
+        assert_eq!(get("status").status, 200);
+        let job = stream.status()["job"].as_str().unwrap().to_owned();
         bench.cluster.cortado(&["cancel", &job]).run().ok();
         let stream = bench.start("fresh", PLAIN);
         if is_post {
