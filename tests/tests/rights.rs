@@ -111,7 +111,7 @@ fn each_request_takes_its_role() {
         (&["init", "client", "a:b", "--role", "client", "--out", &other], "can't be a name"),
         (
             &["init", "client", "x", "--role", "root", "--out", &other],
-            "expected client, reader or admin",
+            "expected client, reader, admin or publisher",
         ),
         (&["revoke", "nothing"], "no token or its id"),
     ] {
