@@ -383,8 +383,13 @@ impl Framer {
             return (consumed > 0).then_some(consumed);
         }
         let Context { line, is_line_start, is_element, .. } = broken.context();
-        out(line, Line::new(&self.plan, self.rules, broken.text()));
-        let is_open = broken.is_open();
+        let (text, is_open) = (broken.text(), broken.is_open());
+        let field = self.plan.events_at().filter(|_| !is_open && !broken.is_cut());
+        let mut one = |text| out(line, Line::new(&self.plan, self.rules, text));
+        match field.and_then(|field| wrapper::elements_of_broken(text, field)) {
+            Some(elements) => elements.for_each(|element| one(&text[element])),
+            None => one(text),
+        }
         let hides_events = !is_line_start && (is_open || !is_element);
         if broken.is_cut() && (hides_events || self.plan.events_at().is_some()) {
             self.overflow.get_or_insert(line);

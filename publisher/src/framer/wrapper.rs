@@ -1,11 +1,14 @@
-//! Finds the events in an object that wraps them. The scanner has checked the object's structure.
+//! Finds the events in an object that wraps them.
 
 use std::ops::Range;
 
 use cortado_protocol::Rules;
 use cortado_stream::{Field, Json};
 
-/// The places of the events at a field: the elements of an array, or one object. `None` if the field is neither.
+use super::scanner::{Scanned, Scanner};
+
+/// The places of the events at a field of a scanned object: the elements of an array, or one object. `None` if the
+/// field is neither.
 pub(super) fn events(object: &[u8], field: &Field) -> Option<impl Iterator<Item = Range<usize>>> {
     let found = field.find(Raw { all: object, start: 0, end: object.len() }, Rules::NEWEST)?;
     let (one, several) = match found.text().first()? {
@@ -14,6 +17,20 @@ pub(super) fn events(object: &[u8], field: &Field) -> Option<impl Iterator<Item 
         _ => return None,
     };
     Some(one.into_iter().chain(several.into_iter().flatten()).map(|event| event.start..event.end))
+}
+
+/// The places of the elements of the array at a field of a broken object. `None` unless all that is broken is in
+/// that array, because the rest of the object is dropped.
+pub(super) fn elements_of_broken(
+    text: &[u8],
+    field: &Field,
+) -> Option<impl Iterator<Item = Range<usize>>> {
+    let object = Raw { all: text, start: 0, end: 0 }.part(0, text.len());
+    let array = field.find(object, Rules::NEWEST)?;
+    let [b'[', .., b']'] = array.text() else { return None };
+    let rest = [&text[object.start..array.start], b"[]", &text[array.end..object.end]].concat();
+    let is_sound = Scanner::default().scan(&rest) == Scanned::Object { len: rest.len() };
+    is_sound.then(|| array.items().map(|element| element.start..element.end))
 }
 
 /// A part of a text, without blanks around it.
@@ -72,7 +89,7 @@ impl<'t> Raw<'t> {
 
 impl<'t> Json<'t> for Raw<'t> {
     fn member(self, name: &str) -> Option<Self> {
-        let members = self.text().starts_with(b"{").then(|| self.items())?;
+        let members = matches!(self.text(), [b'{', .., b'}']).then(|| self.items())?;
         members.filter_map(|member| member.value_named(name)).last()
     }
 
