@@ -3,7 +3,7 @@
 pub(crate) mod end;
 
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use cortado_engine::Plan;
@@ -178,7 +178,7 @@ pub async fn start(
     };
     let before = running(&job::list(cluster).await?);
     if let Some(job) = before
-        && !end::has_ended(cluster, name, job).await?
+        && !has_ended(cluster, name, job).await?
     {
         let spec = job::spec(cluster, job).await?;
         if spec.plan_toml != source.text {
@@ -206,6 +206,41 @@ pub async fn start(
     }
     put_first_set(cluster, job, source).await?;
     Ok((job, true))
+}
+
+/// Time limit for the end of a stopped stream's publishers. Those of nodes end by themselves.
+const PUBLISHERS_END: Duration = Duration::from_secs(4);
+
+/// Whether a stream has ended. A stopped stream ends when its last windows are published. Waits for that, but
+/// not for publishers that may never return.
+async fn has_ended(cluster: &Cluster, name: &str, job: JobId) -> Result<bool, Error> {
+    let began = Instant::now();
+    loop {
+        let status = status(cluster, job).await?;
+        if status.ended || !status.stopping {
+            return Ok(status.ended);
+        }
+        let open: Vec<_> = open_publishers(&status).collect();
+        if !open.is_empty() && began.elapsed() >= PUBLISHERS_END {
+            let message = format!(
+                "stream '{name}' was stopped and ends when these publishers have ended, or are silent for a \
+                 while: {}. Try again then, or choose another name with --stream",
+                open.join(", ")
+            );
+            return Err(Error::BadInput(message));
+        }
+        if began.elapsed() >= cluster.patience() {
+            let what = format!("stream '{name}' was stopped and has not ended yet");
+            return Err(cluster.unreachable(&what));
+        }
+        tokio::time::sleep(POLL_EVERY).await;
+    }
+}
+
+/// The publishers that have not ended, by name.
+pub(crate) fn open_publishers(status: &StreamStatus) -> impl Iterator<Item = &str> {
+    let open = status.publishers.iter().filter(|publisher| !publisher.ended);
+    open.map(|publisher| publisher.publisher.name.as_str())
 }
 
 /// Puts the schemas in force if there are none yet: the client that made the stream may have died.

@@ -4,14 +4,15 @@
 //! numbers its batches on an edge of its own ([`crate::Edge::publisher`]). The stream's coordinator
 //! publishes outputs on an edge of its own ([`crate::Edge::output`]).
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Coverage, Edge, NodeId, Rules};
+use crate::{Coverage, Edge, NodeId, Rules, frame};
 
-mod row_pages;
+mod rows;
 mod stall;
 
-pub use row_pages::{GOES_ON, RowPages};
+pub use rows::{Cursor, GOES_ON, Row, RowPages};
 pub use stall::{Stall, StallCause};
 
 /// The part of a batch's head that only batches of events have.
@@ -330,91 +331,6 @@ impl Floors {
     }
 }
 
-/// A published row.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Row {
-    /// The edge of the coordinator that published it.
-    pub edge: Edge,
-    /// The number of its batch.
-    pub batch: u64,
-    /// Its place in the batch, rows of all outputs counted.
-    pub row: u32,
-    /// A JSON object. In an answer it may be a piece of one; [`RowPages`] joins the pieces.
-    pub json: String,
-}
-
-/// The position of a reader of a stream's outputs: on each edge of a coordinator the next batch,
-/// and the next row in it. It is valid on every node.
-#[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Cursor(Vec<(Edge, u64, u32)>);
-
-/// Most edges in a cursor. Each coordinator that the stream has had adds one.
-const CURSOR_EDGES: usize = 10_000;
-
-impl Cursor {
-    /// Moves to the later position of both, on all edges.
-    pub fn join(&mut self, other: &Self) {
-        other.0.iter().for_each(|(edge, batch, row)| self.advance(*edge, *batch, *row));
-    }
-
-    /// The next batch of an edge, and the next row in it.
-    #[must_use]
-    pub fn of(&self, edge: Edge) -> (u64, u32) {
-        let at = self.0.binary_search_by_key(&edge, |(edge, ..)| *edge);
-        at.map_or((0, 0), |at| (self.0[at].1, self.0[at].2))
-    }
-
-    /// Whether it is at least as far as another one on all edges.
-    #[must_use]
-    pub fn reaches(&self, other: &Self) -> bool {
-        other.0.iter().all(|(edge, batch, row)| self.of(*edge) >= (*batch, *row))
-    }
-
-    /// Moves to this batch and row of an edge, unless it is further already.
-    pub fn advance(&mut self, edge: Edge, batch: u64, row: u32) {
-        match self.0.binary_search_by_key(&edge, |(edge, ..)| *edge) {
-            Ok(at) if (self.0[at].1, self.0[at].2) >= (batch, row) => {}
-            Ok(at) => (self.0[at].1, self.0[at].2) = (batch, row),
-            Err(at) => self.0.insert(at, (edge, batch, row)),
-        }
-    }
-
-    /// The text form: `EDGE.BATCH.ROW` in hexadecimal for each edge, joined by `_`; `0` if nothing
-    /// was read yet.
-    #[must_use]
-    pub fn to_text(&self) -> String {
-        if self.0.is_empty() {
-            return "0".to_owned();
-        }
-        let part =
-            |(edge, batch, row): &(Edge, u64, u32)| format!("{:x}.{batch:x}.{row:x}", edge.0);
-        self.0.iter().map(part).collect::<Vec<_>>().join("_")
-    }
-
-    /// Reads what [`Cursor::to_text`] wrote; `None` if it is no cursor.
-    #[must_use]
-    pub fn from_text(text: &str) -> Option<Self> {
-        let mut cursor = Self::default();
-        if text == "0" {
-            return Some(cursor);
-        }
-        for part in text.split('_') {
-            if cursor.0.len() == CURSOR_EDGES {
-                return None;
-            }
-            let mut numbers = part.split('.');
-            let edge = Edge(u64::from_str_radix(numbers.next()?, 16).ok()?);
-            let batch = u64::from_str_radix(numbers.next()?, 16).ok()?;
-            let row = u32::from_str_radix(numbers.next()?, 16).ok()?;
-            if numbers.next().is_some() || !edge.is_output() {
-                return None;
-            }
-            cursor.advance(edge, batch, row);
-        }
-        Some(cursor)
-    }
-}
-
 /// The status of a stream, as its coordinator sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct StreamStatus {
@@ -456,6 +372,20 @@ pub struct StreamStatus {
     /// Why the stream does not advance, if it does not. It travels in [`StreamStatus::tail`].
     #[serde(skip)]
     pub stall: Option<Stall>,
+}
+
+impl StreamStatus {
+    /// The tail of the answer with this status: the fields that its released encoding lacks.
+    #[must_use]
+    pub fn tail(&self) -> Bytes {
+        self.stall.as_ref().map(frame::to_postcard).unwrap_or_default()
+    }
+
+    /// The status with the fields in the tail of its answer.
+    #[must_use]
+    pub fn with_tail(self, tail: &[u8]) -> Self {
+        Self { stall: frame::first_of_postcard(tail).ok(), ..self }
+    }
 }
 
 /// A webhook, as the stream's coordinator sees it. Counts are those since it has been the coordinator.

@@ -6,6 +6,7 @@ mod document;
 mod field;
 mod identity;
 mod parts;
+mod span;
 mod webhook;
 
 use std::collections::BTreeMap;
@@ -16,7 +17,7 @@ use cortado_protocol::Rules;
 
 use check::{
     Outputs, WINDOWS, check_alert, check_columns, check_horizon, check_retention, check_rollup,
-    check_webhook, check_window, least_retention, pieces, span_ms,
+    check_webhook, check_window, least_retention, pieces,
 };
 use document::{AuditTable, Document, SchemasTable};
 use field::Reading;
@@ -25,6 +26,7 @@ pub(crate) use identity::{EventId, EventTime};
 pub(crate) use parts::{
     AlertRule, DEAD_PROCESSING, DEAD_VALIDATION, Payload, Piece, Rollup, Window, start_of,
 };
+use span::span_ms;
 pub(crate) use webhook::without_path;
 pub use webhook::{Retry, Webhook, without_secrets};
 

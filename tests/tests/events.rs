@@ -520,13 +520,19 @@ fn another_stream_has_other_windows_and_wrong_commands_say_what_to_do() {
     of(&["stop"]).run().ok();
     let tail = |output: &str| of(&["tail", output]).run().ok().json_lines();
     let pages = tail("clicks.by_page");
-    assert_eq!(pages.len(), 10);
-    assert!(pages.iter().all(|row| row["by_page"] == json!({ "p0": 2, "p1": 2 })), "{pages:?}");
+    assert_eq!(pages.len(), 11);
+    assert!(
+        pages[..10].iter().all(|row| row["by_page"] == json!({ "p0": 2, "p1": 2 })),
+        "{pages:?}"
+    );
     assert!(pages[0].get("event_ids").is_none());
     let buttons = tail("clicks.by_button");
-    assert_eq!(buttons.len(), 1);
+    assert_eq!(buttons.len(), 2);
     assert_eq!(buttons[0]["stats"], json!({ "0": 10, "1": 10, "2": 10, "3": 10 }));
-    assert_eq!(tail("deadletter.processing")[0]["path"], "/data/button");
+    assert_eq!(
+        (&pages[10]["by_page"], &buttons[1]["stats"]),
+        (&json!({ "p0": 1 }), &json!({ "null": 1 }))
+    );
     of(&["check"]).run().ok();
     let _ = of(&["publish", "--count", "1"]).run().exits(1, &["the job is done"]);
     let job = of(&["status", "--json"]).run().ok().json()["job"].clone();

@@ -12,16 +12,6 @@ fn small() -> Coffee {
     Coffee::new(Shape { transactions_per_month: 3_000, users: 500, seed: 7 })
 }
 
-/// A profile of another client.
-fn profile(cluster: &Cluster, name: &str, role: &str) -> PathBuf {
-    let out = cluster.path(name);
-    cluster
-        .cortado(&["init", "client", name, "--role", role, "--out", &path_text(&out)])
-        .run()
-        .ok();
-    out
-}
-
 /// A token, as a header.
 fn token(cluster: &Cluster, name: &str, role: &str) -> String {
     let made = cluster.cortado(&["init", "token", name, "--role", role]).run().ok();
@@ -34,7 +24,7 @@ fn each_request_takes_its_role() {
     let (cluster, coffee) = (Cluster::up(3), small());
     let job = job_id(1);
     let [alice, eve, rita] = [("alice", "client"), ("eve", "client"), ("rita", "reader")]
-        .map(|(name, role)| profile(&cluster, name, role));
+        .map(|(name, role)| cluster.profile(name, role));
     let data = path_text(coffee.dir());
     let out = path_text(&cluster.path("out"));
     let run = ["run", "coffee", "--data", &data, "--job", &job, "--out", &out];
@@ -211,7 +201,7 @@ fn over_http_tokens_have_roles() {
 #[test]
 fn what_is_revoked_opens_nothing() {
     let (cluster, coffee) = (Cluster::up(3), small());
-    let alice = profile(&cluster, "alice", "client");
+    let alice = cluster.profile("alice", "client");
     let job = job_id(1);
     let data = path_text(coffee.dir());
     let out = path_text(&cluster.path("out"));
@@ -234,7 +224,7 @@ fn what_is_revoked_opens_nothing() {
     }
     // Others continue, and the same name may return with another certificate: the job is its own.
     std::fs::rename(&alice, cluster.path("lost")).unwrap();
-    let alice = profile(&cluster, "alice", "client");
+    let alice = cluster.profile("alice", "client");
     let resumed = ["resume", &job, "--data", &data, "--out", &out];
     Cortado::at(&alice, &resumed).run().ok();
     coffee.check(&cluster, &job, "out");
@@ -244,7 +234,7 @@ fn what_is_revoked_opens_nothing() {
 #[test]
 fn a_hostile_client_changes_no_job_of_other_clients() {
     let (cluster, coffee) = (Cluster::up(3), small());
-    let eve = profile(&cluster, "eve", "client");
+    let eve = cluster.profile("eve", "client");
     let stream = cluster.start_stream(&short_windows());
     let waiting = job_id(1);
     let upload = cluster.run_coffee(coffee.dir(), &waiting, "waiting").upload_rate(40_000).spawn();
@@ -280,4 +270,21 @@ fn a_hostile_client_changes_no_job_of_other_clients() {
         assert_eq!(member["state"], "alive", "{nodes}");
     }
     assert_eq!(cluster.json(&["tokens"])["tokens"], json!([]));
+}
+
+#[test]
+fn the_metrics_name_only_the_streams_that_the_caller_may_see() {
+    let cluster = Cluster::up(1);
+    for name in ["alice", "eve"] {
+        Cortado::at(&cluster.profile(name, "client"), &["events", "start"]).run().ok();
+    }
+    let http = cluster.http("node-1");
+    let names = |name: &str, role: &str| {
+        let token = token(&cluster, name, role);
+        wait_for("the figures of streams", 20, || {
+            let body = http.try_get("/metrics", &[("Authorization", &token)])?.body;
+            body.contains("eve:events").then(|| body.contains("alice:events"))
+        })
+    };
+    assert_eq!((names("rita", "reader"), names("eve", "client")), (true, false));
 }

@@ -5,13 +5,11 @@ use std::time::{Duration, Instant};
 use cortado_protocol::JobId;
 use cortado_protocol::stream::{PublisherStatus, StallCause, StreamStatus};
 
-use super::status;
+use super::{PUBLISHERS_END, status};
 use crate::{Cluster, Error};
 
 /// A publisher still sends if batches arrive so long after the stop. Earlier ones may have been under way.
 const LAST_BATCH: Duration = Duration::from_secs(2);
-/// Time limit for the end of a stopped stream's publishers. Those of nodes end by themselves.
-const PUBLISHERS_END: Duration = Duration::from_secs(4);
 /// Pause between two looks at the stream.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
@@ -74,36 +72,4 @@ fn is_done(status: &StreamStatus) -> bool {
 /// Whether a publisher is the one of a node, for events that come over HTTP.
 fn is_of_node(name: &str) -> bool {
     name.contains('@') && (name.starts_with("http:") || name.starts_with("backfill:"))
-}
-
-/// Whether a stream has ended. A stopped stream ends when its last windows are published. Waits for that, but
-/// not for publishers that may never return.
-pub(super) async fn has_ended(cluster: &Cluster, name: &str, job: JobId) -> Result<bool, Error> {
-    let began = Instant::now();
-    loop {
-        let status = status(cluster, job).await?;
-        if status.ended || !status.stopping {
-            return Ok(status.ended);
-        }
-        let open: Vec<_> = open_publishers(&status).collect();
-        if !open.is_empty() && began.elapsed() >= PUBLISHERS_END {
-            let message = format!(
-                "stream '{name}' was stopped and ends when these publishers have ended, or are silent for a \
-                 while: {}. Try again then, or choose another name with --stream",
-                open.join(", ")
-            );
-            return Err(Error::BadInput(message));
-        }
-        if began.elapsed() >= cluster.patience() {
-            let what = format!("stream '{name}' was stopped and has not ended yet");
-            return Err(cluster.unreachable(&what));
-        }
-        tokio::time::sleep(LOOK_EVERY).await;
-    }
-}
-
-/// The publishers that have not ended, by name.
-pub(crate) fn open_publishers(status: &StreamStatus) -> impl Iterator<Item = &str> {
-    let open = status.publishers.iter().filter(|publisher| !publisher.ended);
-    open.map(|publisher| publisher.publisher.name.as_str())
 }

@@ -1,10 +1,6 @@
 //! Why a stream does not advance.
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-
-use super::StreamStatus;
-use crate::frame;
 
 /// A stream has work to do, and has not done it for a while.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,19 +43,5 @@ impl StallCause {
             Self::Watermark => "watermark",
             Self::Retirement => "retirement",
         }
-    }
-}
-
-impl StreamStatus {
-    /// The tail of the answer with this status: the fields that its released encoding lacks.
-    #[must_use]
-    pub fn tail(&self) -> Bytes {
-        self.stall.as_ref().map(frame::to_postcard).unwrap_or_default()
-    }
-
-    /// The status with the fields in the tail of its answer.
-    #[must_use]
-    pub fn with_tail(self, tail: &[u8]) -> Self {
-        Self { stall: frame::first_of_postcard(tail).ok(), ..self }
     }
 }

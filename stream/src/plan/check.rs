@@ -7,14 +7,13 @@ use cortado_protocol::Rules;
 use super::document::{AlertTable, RollupTable, WindowTable};
 use super::field::{Field, Reading};
 use super::parts::{AlertRule, DEAD_PROCESSING, DEAD_VALIDATION, Metric, Piece, Rollup, Window};
+use super::span::span_ms;
 use super::webhook::{Webhook, WebhookTable};
 
 /// Most windows of a plan.
 pub(super) const WINDOWS: usize = 16;
 /// Most fields by which a window groups.
 const GROUP_BY: usize = 8;
-/// The longest span that a plan can name.
-const LONGEST_MS: i64 = 366 * 24 * 3_600_000;
 
 /// Fields that the rows of windows and roll-ups have, whatever the plan says.
 const ROW_FIELDS: [&str; 14] = [
@@ -249,23 +248,6 @@ fn clashing<'f>(fields: &'f [Field], more: &[&str], rules: Rules) -> Option<&'f 
             || fields[..*at].iter().any(|other| other.last() == name)
     };
     fields.iter().enumerate().find(clashes).map(|(_, field)| field)
-}
-
-/// Reads a span such as `5s`.
-pub(super) fn span_ms(text: &str, least: i64) -> Result<i64, String> {
-    let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let unit = match &text[digits.len()..] {
-        "ms" => 1,
-        "s" => 1_000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        "d" => 24 * 3_600_000,
-        _ => 0,
-    };
-    let span = digits.parse::<i64>().ok().and_then(|number| number.checked_mul(unit));
-    span.filter(|ms| unit > 0 && (least..=LONGEST_MS).contains(ms)).ok_or_else(|| {
-        format!("'{text}' is not a span: expected a number and ms, s, m, h or d, such as 5s")
-    })
 }
 
 /// Reads a file's name with fields in braces.

@@ -10,8 +10,8 @@ use cortado_protocol::Rules;
 use data_encoding::BASE64;
 use serde::Deserialize;
 
-use super::check::span_ms;
 use super::identity::needs_upgrade;
+use super::span::span_ms;
 
 /// Longest URL, in bytes.
 const URL_BYTES: usize = 2_048;

@@ -60,16 +60,12 @@ fn a_stream_forgets_what_is_older_than_its_retention_and_still_accounts_for_ever
     let early = path_text(&cluster.path("early.db"));
     let audited = cluster.json(&["events", "audit", "--out", &early])["counted"].as_u64().unwrap();
 
-    // With one node away, nothing is retired, and the status names the missing node.
+    // Two of three nodes retire windows.
     let victim = &cluster.nodes()[2].name().to_string();
     cluster.kill(victim);
     assert_eq!(publish("b", 1_000..3_000)["events"], 2_000);
-    wait_for("the stream to wait for a node", 30, || {
-        let waits = status(&cluster)["waits_for"].as_str()?.to_owned();
-        waits.contains(victim.as_str()).then_some(())
-    });
-    cluster.start(victim);
     let status_of_b = retired(24_000);
+    cluster.start(victim);
     assert_eq!(status_of_b["events"]["counted"], 3_000);
 
     // An audit file keeps retired events until it is pruned.

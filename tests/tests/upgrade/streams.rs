@@ -33,7 +33,13 @@ pub(super) fn rows(
 
 /// The rows of an output that the old program gave.
 pub(super) fn old_rows(cluster: &Released, stream: &str, output: &str) -> Vec<Value> {
-    answers::lines(cluster, &format!("streams/{stream}/rows/{output}"))
+    let mut rows = answers::lines(cluster, &format!("streams/{stream}/rows/{output}"));
+    // The path of a webhook is a secret.
+    for url in rows.iter_mut().filter_map(|row| row.get_mut("webhook")) {
+        let host: Vec<_> = url.as_str().unwrap().split('/').take(3).collect();
+        *url = format!("{}/...", host.join("/")).into();
+    }
+    rows
 }
 
 /// Waits until a stream has received so many events, and has published all windows.
@@ -45,7 +51,9 @@ pub(super) fn await_counted(cluster: &Released, stream: &str, received: u64) {
 /// Checks status, outputs, dead letters and the second count of a stream.
 pub(super) fn assert_as_it_was(cluster: &Released, stream: &str) {
     let folder = cluster.path(&format!("answers/streams/{stream}"));
-    let old = answers::json(cluster, &format!("streams/{stream}/status.json"));
+    let mut old = answers::json(cluster, &format!("streams/{stream}/status.json"));
+    // The time of retirement advances before there is a window to retire.
+    old.as_object_mut().unwrap().retain(|name, value| name != "retired_before" || !value.is_null());
     await_keeps(stream, &old, &OF_THIS_RUN, || ask(cluster, stream, &["status"]));
     for output in answers::names(&folder.join("rows")) {
         let (old, now) = (old_rows(cluster, stream, &output), rows(cluster, stream, &output, None));

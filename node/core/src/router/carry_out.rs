@@ -39,12 +39,7 @@ impl Core {
         if !is_linked && !self.facts.members.is_reachable(to) {
             return;
         }
-        let beyond = match message {
-            PeerMessage::Output { job, .. } if self.facts.is_running_stream(job) => {
-                Beyond::WaitAlways
-            }
-            _ => Beyond::of(&message),
-        };
+        let beyond = self.beyond(&message);
         match self.links.push(to, message, &tail, beyond) {
             Pushed::Write(frame) => self.effects.push(Effect::Send(to, frame)),
             Pushed::Waits => {}
@@ -53,6 +48,16 @@ impl Core {
                 let why = "is too large for one message between nodes (2 MiB, or 16 MiB with data)";
                 self.undeliverable(to, *message, why);
             }
+        }
+    }
+
+    /// What becomes of a message if its link is full. The outputs of a stream's round may be of any size.
+    fn beyond(&self, message: &PeerMessage) -> Beyond {
+        match message {
+            PeerMessage::Output { job, .. } if self.facts.is_running_stream(*job) => {
+                Beyond::WaitAlways
+            }
+            _ => Beyond::of(message),
         }
     }
 

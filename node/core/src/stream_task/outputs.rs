@@ -6,7 +6,7 @@ use cortado_protocol::stream::{Cursor, GOES_ON, Place, Row};
 use cortado_protocol::{Edge, EntryKey, META_SLOT};
 use cortado_stream::{Fence, OutputBatch, OutputEntry, OutputRow, ROW_OVERHEAD, for_readers};
 
-use super::{PublishedBatch, StreamOutput, Unfinished};
+use super::values::{PublishedBatch, StreamOutput, Unfinished};
 use crate::reading::{Records, Stop, for_each};
 use crate::record::Located;
 

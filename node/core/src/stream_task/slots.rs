@@ -5,6 +5,7 @@ use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
 use cortado_engine::mebi;
+use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::{Coverage, Edge, EntryKey, META_SLOT, Slot, SlotSet, frame};
 use cortado_stream::{IdIndex, Share, SlotParts, StreamPlan, Wanted, WindowFold, stored_events};
 
@@ -212,8 +213,8 @@ pub(crate) fn events(
             let summary = summary_of(&entry.delta(META_SLOT).unwrap_or_default())?;
             counts.push((number, summary.valid));
         }
-        // Twice, because the output is another copy.
-        if 2 * taken > memory {
+        // Twice, because the output is another copy. What fits an answer can always be read.
+        if 2 * taken > memory && taken > CLIENT_FRAME_BYTES {
             return Err(Stop::Failed(format!(
                 "the events of {} batches take {} at one node: ask for fewer",
                 entries.len(),

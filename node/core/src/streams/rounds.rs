@@ -11,7 +11,7 @@ use cortado_protocol::{EntryKey, JobId, Slot, SlotSet, frame};
 use cortado_stream::{EncodedRound, Known, OutputBatch, Touch};
 
 use super::RETRY_AFTER;
-use super::state::Round;
+use super::state::rounds::Round;
 use super::stream::{Folded, Step, Stream};
 use crate::config::PlantedBug;
 use crate::facts::Facts;

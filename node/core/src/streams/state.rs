@@ -9,7 +9,6 @@ use cortado_protocol::stream::{Cursor, EventCounts, Publisher, Seal};
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::{Checkpoint, Cut, Fence, SharedTexts, StreamPlan, Tally, WindowKey};
 
-pub(super) use rounds::Round;
 use source::Source;
 use span::SpanSum;
 
@@ -22,7 +21,7 @@ mod late;
 mod near;
 mod published;
 mod retirement;
-mod rounds;
+pub(super) mod rounds;
 mod source;
 mod span;
 mod sums;

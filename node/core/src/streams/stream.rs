@@ -15,7 +15,8 @@ use super::committed::Committed;
 use super::deliveries::Deliveries;
 use super::promises::{Retiring, Sealing};
 use super::refusals::Refusals;
-use super::state::{Round, State};
+use super::state::State;
+use super::state::rounds::Round;
 use crate::slot_round::SlotRound;
 
 /// One stream.

@@ -3,6 +3,8 @@
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
+/// The time of the first events.
+pub(super) const START_MS: i64 = 1_700_000_000_000;
 const HOUR_MS: i64 = 3_600_000;
 /// Batches are sent so long after the first events.
 pub(super) const SENT_AFTER_MS: i64 = HOUR_MS;

@@ -15,12 +15,11 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::Value;
 
-use super::clock::{Clock, FUTURE_MS, SENT_AFTER_MS};
+use super::clock::{Clock, FUTURE_MS, SENT_AFTER_MS, START_MS};
+use super::lasting::Progress;
 use super::letters::REPLAY;
-use super::{Progress, schemas};
+use super::schemas;
 use crate::dials::{Dials, Lasting};
-
-pub(super) const START_MS: i64 = 1_700_000_000_000;
 
 /// The events of one publisher, cut into batches.
 #[derive(Clone)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use cortado_protocol::stream::StreamStatus;
 
-use super::feed::START_MS;
+use super::clock::START_MS;
 use crate::dials::{Lasting, Retention};
 
 /// Time for the progress, from the end of all other publishers. Every fault heals sooner.

@@ -16,7 +16,8 @@ use serde_json::Value;
 
 use super::asking::Asking;
 use super::feed::Feed;
-use super::{Progress, schemas};
+use super::lasting::Progress;
+use super::schemas;
 use crate::client::Sent;
 use crate::dials::Retention;
 

@@ -188,10 +188,13 @@ fn a_stream_that_has_crashed_two_nodes_keeps_its_data_and_waits_until_it_is_resu
     single.wait(15);
     let status = single.status();
     assert_eq!((status.events.open, status.stall.unwrap().cause), (5, StallCause::Suspended));
+    // With this batch the mapper learns of the suspension.
+    single.send("p", 1, 0).unwrap();
     assert!(single.send("p", 1, 5).unwrap_err().contains("cortado events resume"));
 
     single.tell(StreamRequest::Resume);
     single.wait(3);
+    single.send("p", 1, 0).unwrap();
     single.send("p", 1, 5).unwrap();
     let status = single.status();
     assert_eq!((status.events.received, status.events.counted, status.stall), (10, 5, None));

@@ -1,5 +1,6 @@
 use cortado_stream::{GoneSpan, IdSpan, OutputBatch, PublishedWindow, Reason, Touch, WindowCount};
 
+use super::rounds::Round;
 use super::*;
 use crate::stream_task::PublishedBatch;
 
