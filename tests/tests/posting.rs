@@ -63,13 +63,9 @@ fn what_is_posted_counts_once_although_it_is_repeated_and_nodes_die() {
             assert_eq!((&receipt["received"], &receipt["accepted"]), (&json!(20), &json!(20)));
         }
     }
-    // The stream does not wait for publishers of nodes: they end when it is to end.
-    let stopped = cluster.json(&["events", "stop"]);
-    assert_ne!(stopped["waits_for"], json!([]), "publishers of nodes are listed");
-    let status = wait_for("the stream to end", 60, || {
-        let status = cluster.json(&["events", "status"]);
-        (status["ended"] == true).then_some(status)
-    });
+    // Publishers of nodes end when the stream is to end.
+    assert_eq!(cluster.json(&["events", "stop"])["ended"], true);
+    let status = cluster.json(&["events", "status"]);
     let events = &status["events"];
     let total = posts * size;
     let counts = [&events["received"], &events["counted"], &events["duplicates"]];

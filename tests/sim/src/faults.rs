@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cortado_core::Input;
+use cortado_core::{Core, Input};
 use cortado_membership::{Effect, Output};
 use rand::RngExt;
 use rand::seq::SliceRandom;
@@ -14,13 +14,14 @@ use crate::actor::Actor;
 use crate::dials::Fault;
 use crate::event::Event;
 use crate::node::SimNode;
-use crate::stream::Progress;
 use crate::world::World;
 
 /// A write that waits for so long makes its node ill.
 pub(crate) const ILL_AFTER: Duration = Duration::from_secs(2);
 /// The supervisor restarts a node that is ill for so long.
 const RESTARTED_AFTER: Duration = Duration::from_secs(32);
+/// If the cluster is not whole by then, no node is kept away.
+const ABSENT_BY: Duration = Duration::from_secs(30);
 
 impl World {
     /// Lets something go wrong; returns whether there was anything it could happen to.
@@ -107,22 +108,25 @@ impl World {
     }
 
     /// Ends a node once all have the newest protocol in force, and starts it when the stream has shown progress.
+    /// A node whose log is in doubt is in no quorum, so then none stays away.
     pub(crate) fn keep_one_away(&mut self) {
-        let Some(Actor::Owner(owner)) = self.clients.last() else { return };
-        let is_over = owner.progress.as_ref().is_none_or(Progress::is_seen);
-        let is_ready = |node: &SimNode| {
-            node.process.as_ref().is_some_and(|of| of.core.versions().rules() == Rules::NEWEST)
-        };
-        if is_over {
-            self.dials.absence = false;
-            if let Some(node) = self.absent {
+        let cores = || self.nodes.iter().map(|node| node.process.as_ref().map(|of| &of.core));
+        let doubts = cores().flatten().any(Core::doubts_a_log);
+        let is_new = |core: &Core| core.versions().rules() == Rules::NEWEST;
+        let is_ready = !doubts && cores().all(|core| core.is_some_and(is_new));
+        let Some(Actor::Owner(owner)) = self.clients.last_mut() else { return };
+        let has_begun = owner.has_begun();
+        let Some(progress) = &mut owner.progress else { return };
+        progress.waits = self.absent.is_none() && self.now < ABSENT_BY;
+        match self.absent {
+            Some(node) if doubts || progress.is_seen() => {
+                self.dials.absence = false;
                 self.plan(Duration::ZERO, Event::Start(node));
             }
-        } else if self.absent.is_none()
-            && owner.rows().next().is_some()
-            && self.nodes.iter().all(is_ready)
-        {
-            self.absent = self.some_running().inspect(|node| self.end(*node));
+            None if progress.waits && is_ready && has_begun => {
+                self.absent = self.some_running().inspect(|node| self.end(*node));
+            }
+            _ => {}
         }
     }
 

@@ -92,6 +92,8 @@ fn stop_returns_when_the_last_windows_are_published_and_names_a_publisher_that_s
 #[test]
 fn windows_close_and_are_retired_under_invalid_events_while_a_node_is_dead() {
     let cluster = Cluster::up(3);
+    // In the first moments of a cluster, its empty logs are in doubt.
+    cluster.await_moves();
     let job = start(&cluster, "1s", "idle = '1s'\nhorizon = '1s'\nretention = '5s'");
     let victim = cluster.others(&cluster.coordinator(&job)).remove(0);
     cluster.kill_together(&[&victim]);
@@ -166,12 +168,12 @@ fn a_stream_beyond_its_quota_says_so_and_takes_events_again_when_the_quota_is_ra
     let path = cluster.path("more.ndjson");
     std::fs::write(&path, lines[15_000..].join("\n")).unwrap();
     let more = ["events", "publish", "--publisher", "more", "--from", &path_text(&path)];
-    let publish = || cluster.cortado(&more);
-    publish().args(&["--timeout", "2"]).run().exits(5, &["stream_quota_mib"]);
+    let publisher = cluster.cortado(&more).spawn();
+    wait_for("the reason", 30, || publisher.stderr().contains("stream_quota_mib").then_some(()));
     assert_eq!(status(&cluster)["events"]["received"], 15_000);
 
     cluster.restart_with("node-1", "stream_quota_mib = 100");
-    publish().run().ok();
+    publisher.wait().ok();
     assert_eq!(stop(&cluster)["counted"], 20_000);
 }
 

@@ -21,6 +21,7 @@ pub(super) fn forgetful(retention: &str) -> String {
 #[test]
 fn a_stream_forgets_what_is_older_than_its_retention_and_still_accounts_for_every_event() {
     let cluster = Cluster::up(3);
+    cluster.await_moves();
     cluster.start_stream(&forgetful("retention = \"4s\""));
     let options = valid_events(5);
     let publish = |name: &str, numbers: std::ops::Range<u64>| {

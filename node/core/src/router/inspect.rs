@@ -146,6 +146,12 @@ impl Core {
         self.facts.ledger.is_forgotten(job)
     }
 
+    /// Whether this node or a member may have lost its log, and its copies may not be restored yet, for tests.
+    #[must_use]
+    pub fn doubts_a_log(&self) -> bool {
+        self.facts.peers.is_blank() || !self.facts.peers.lost().is_empty()
+    }
+
     /// The current log of a member, as this node knows it, for tests.
     #[must_use]
     pub fn log_of(&self, node: NodeId) -> Option<LogId> {

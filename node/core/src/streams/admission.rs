@@ -100,9 +100,8 @@ impl Stream {
         let (kept, quota) = (self.state.kept_bytes(), facts.config.streams.quota?);
         (kept > quota).then(|| {
             format!(
-                "it keeps {} MiB of events, and stream_quota_mib is {}: raise that on the nodes, or start a \
-                 stream whose retention_bytes is below it",
-                kept >> 20,
+                "it keeps more than the {} MiB of events that stream_quota_mib allows: raise that on the \
+                 nodes, or start a stream whose retention_bytes is below it",
                 quota >> 20
             )
         })

@@ -59,7 +59,7 @@ impl Asked {
     }
 
     /// Time since the members were first asked.
-    fn age(&self, facts: &Facts) -> Duration {
+    pub(super) fn age(&self, facts: &Facts) -> Duration {
         self.first_at.map_or(Duration::ZERO, |at| facts.now.saturating_sub(at))
     }
 

@@ -52,6 +52,12 @@ fn stall(
             waits_for.unwrap_or("makes a large round"),
         );
     }
+    let sealing = stream.sealing.iter().filter(|of| !of.asked.is_enough(facts));
+    if let Some(age) = sealing.map(|of| of.asked.age(facts)).find(|age| *age >= STALLED_AFTER) {
+        let why =
+            waits_for.unwrap_or("a publisher is gone, and members have not said what counts of it");
+        return stall(StallCause::Publishing, facts.now.saturating_sub(age), why);
+    }
     let limit_ms = stream.plan.idle_ms().unsigned_abs() + STALLED_AFTER.as_millis() as u64;
     let holds = |of: &&PublisherStatus| !(of.ended || of.idle || of.publisher.backfill);
     let lowest = status.publishers.iter().filter(holds).min_by_key(|of| of.watermark_ms);

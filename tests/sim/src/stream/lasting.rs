@@ -24,11 +24,13 @@ pub(crate) struct Progress {
     /// When the other publishers were seen to have ended, with the closed windows and the time of retirement then.
     start: Option<(Duration, u64, Option<i64>)>,
     is_seen: Arc<AtomicBool>,
+    /// Whether progress does not count yet, because a node is to be away for it.
+    pub(crate) waits: bool,
 }
 
 impl Progress {
     pub(crate) fn new(load: Lasting, retention: Retention) -> Self {
-        Self { load, retention, start: None, is_seen: Arc::default() }
+        Self { load, retention, start: None, is_seen: Arc::default(), waits: false }
     }
 
     pub(super) fn load(&self) -> Lasting {
@@ -50,6 +52,9 @@ impl Progress {
         let retired_ms = status.retired.map(|retired| retired.before_ms);
         if retired_ms > Some(LATEST_MS) {
             return Err(format!("a dead letter has retired windows: {status:?}"));
+        }
+        if self.waits {
+            return Ok(());
         }
         let (since, closed, retired) =
             *self.start.get_or_insert((now, status.closed_windows, retired_ms));

@@ -172,6 +172,11 @@ impl StreamOwner {
         self.job
     }
 
+    /// Whether the stream is there, with its first schema set.
+    pub(crate) fn has_begun(&self) -> bool {
+        !matches!(self.step, Owning::Submit | Owning::PutSchemas)
+    }
+
     pub(crate) fn is_over(&self) -> bool {
         matches!(self.step, Owning::Over)
     }
