@@ -202,3 +202,14 @@ fn an_event_source_gets_the_end_of_a_stream_and_stops_reconnecting() {
     browser.wait_until("the source to close", 40, "source.readyState === EventSource.CLOSED");
     assert_eq!(browser.run("return seen"), serde_json::json!([50, 50, "ended"]));
 }
+
+#[test]
+fn the_page_says_why_a_stream_is_stalled() {
+    let cluster = Cluster::up_with(1, "stream_quota_mib = 1");
+    let Some(browser) = Browser::start(&cluster) else { return };
+    cluster.start_stream(&short_windows());
+    cluster.publish_plain("a", 0, 60);
+    browser.open(&format!("http://{}/", cluster.http("node-1").addr()));
+    let says = "/stalled for .*stream_quota_mib/.test(document.getElementById('stream-waits').textContent)";
+    browser.wait_until("the reason", 40, says);
+}

@@ -77,3 +77,44 @@ fn validation_agrees_with_the_test_suite_of_json_schema() {
     assert!(wrong.is_empty(), "{} differ:\n{}", wrong.len(), wrong.join("\n"));
     assert!(passed > 1_000, "only {passed}");
 }
+
+/// Whether an event is valid by `s.json` of a set.
+fn is_valid(files: &[(&str, &str)], rules: Rules, event: &str) -> Result<bool, SchemaError> {
+    let plan = StreamPlan::parse(PLAN).unwrap();
+    let file =
+        |(name, text): &(&str, &str)| SchemaFile { name: (*name).into(), text: (*text).into() };
+    let set = SchemaSet::compile(&plan, &files.iter().map(file).collect::<Vec<_>>(), rules)?;
+    Ok(set.check(&plan, Document::default().read(event.as_bytes()).unwrap()).is_ok())
+}
+
+#[test]
+fn schemas_of_a_set_name_each_other_and_nothing_else() {
+    let money = r#"{"$defs": {"cents": {"type": "integer"}}}"#;
+    let with = |target: &str| format!(r#"{{"properties": {{"n": {{"$ref": "{target}"}}}}}}"#);
+    let envelope = with("money.json#/$defs/cents");
+    let files = [("money.json", money), ("s.json", &*envelope)];
+    assert!(is_valid(&files, Rules::V2, r#"{"n": 1}"#).unwrap());
+    assert!(!is_valid(&files, Rules::V2, r#"{"n": "1"}"#).unwrap());
+    for target in
+        ["other.json", "../money.json/x", "file:///money.json", "http://127.0.0.1/money.json"]
+    {
+        let error = is_valid(&[("money.json", money), ("s.json", &with(target))], Rules::V2, "{}");
+        assert_eq!(error.unwrap_err().file, "s.json", "{target}");
+    }
+}
+
+/// In draft 7 a list of `items` describes a tuple, and keywords beside `$ref` are ignored.
+#[test]
+fn a_schema_is_read_by_the_draft_that_it_names() {
+    let schema = r##"{
+        "$schema": "http://json-schema.org/draft-07/schema#",
+        "definitions": {"any": {}},
+        "properties": {
+            "pair": {"items": [{"type": "string"}, {"type": "integer"}]},
+            "n": {"$ref": "#/definitions/any", "type": "string"}
+        }
+    }"##;
+    let valid = |event| is_valid(&[("s.json", schema)], Rules::V2, event).unwrap();
+    assert!(valid(r#"{"pair": ["a", 1], "n": 1}"#));
+    assert!(!valid(r#"{"pair": [1, "a"]}"#));
+}

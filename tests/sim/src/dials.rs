@@ -358,8 +358,12 @@ impl Dials {
                 Some(if rng.random() { Lasting::Mixed } else { Lasting::Invalid(pause) });
             // A client would gather dead letters without end.
             self.replays.clear();
-            let loses_copies =
-                |(_, fault): &(_, Fault)| matches!(fault, Fault::Wipe | Fault::FlipBit);
+            // Entries of 1 KiB, one for each slow sync, would be fewer than the load needs.
+            self.sync_ms = self.sync_ms.min(if self.crowded.is_some() { 15 } else { u64::MAX });
+            // With the absent node, these would be more than the cluster can bear.
+            let loses_copies = |(_, fault): &(_, Fault)| {
+                matches!(fault, Fault::Wipe | Fault::FlipBit | Fault::Drain)
+            };
             self.absence = self.nodes >= 3 && !self.faults.iter().any(loses_copies) && rng.random();
         }
         self

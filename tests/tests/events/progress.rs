@@ -196,3 +196,40 @@ fn an_idle_stream_outlives_the_time_to_live_and_its_coordinator() {
     assert!(wait_for("the stream that has ended to expire", 90, has_expired).contains(&job));
     assert_eq!(stop(&cluster)["counted"], 1);
 }
+
+#[test]
+fn a_stream_ends_without_a_publisher_that_is_gone_while_a_node_is_dead() {
+    let cluster = Cluster::up(3);
+    cluster.await_moves();
+    start(&cluster, "1s", "idle = '1s'");
+    let (publisher, mut input) = cluster.cortado(&["events", "publish", "--from", "-"]).piped();
+    writeln!(input, "{}", event(0, 0, "one", "call")).unwrap();
+    wait_for("the event", 30, || (status(&cluster)["events"]["received"] == 1).then_some(()));
+    drop(publisher.kill());
+    cluster.kill_together(&["node-3"]);
+    assert_eq!(cluster.json(&["events", "stop", "--wait"])["ended"], true);
+    let status = status(&cluster);
+    assert_eq!(
+        (&status["events"]["counted"], &status["publishers"][0]["sealed"]),
+        (&json!(1), &json!(true))
+    );
+}
+
+#[test]
+fn the_audit_file_agrees_that_an_equal_event_which_arrives_in_a_later_window_is_a_copy() {
+    let cluster = Cluster::up(1);
+    let plan = "name = 'x'\n[stream]\nid = 'id'\ntime = { arrival = true }\nhorizon = '30s'\n\
+                [[windows]]\noutput = 'w'\nevery = '100ms'\ngroup_by = ['type']\n";
+    let path = cluster.path("x.toml");
+    std::fs::write(&path, plan).unwrap();
+    cluster.cortado(&["events", "start", &path_text(&path)]).run().ok();
+    for (sent, name) in (1..).zip(["first", "again"]) {
+        cluster.publish_lines(name, &[event(0, 0, "one", "call")]);
+        wait_for("its window", 30, || (cluster.rows("w").len() == sent).then_some(()));
+    }
+    let events = stop(&cluster);
+    let audited = cluster.json(&["events", "audit", "--out", &path_text(&cluster.path("a.db"))]);
+    for counts in [events, audited] {
+        assert_eq!((&counts["counted"], &counts["duplicates"]), (&json!(1), &json!(1)), "{counts}");
+    }
+}

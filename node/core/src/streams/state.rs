@@ -16,6 +16,8 @@ use super::age::{Age, Held};
 use crate::stream_log::StreamLog;
 use crate::stream_task::{Brief, LETTERS_BYTES, Reasons};
 
+use span::OutputsRead;
+
 mod figures;
 mod late;
 mod near;
@@ -57,7 +59,7 @@ struct Published {
     /// The first output batch of its round.
     place: (Edge, u64),
     /// How many batches of each edge of outputs its coordinator had read.
-    outputs: Arc<[(Edge, u64)]>,
+    outputs: OutputsRead,
 }
 
 impl Window {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use cortado_protocol::Edge;
 use cortado_stream::{Cut, Fence, OutputBatch, PublishedWindow, StreamPlan, group_key};
 
+use super::span::OutputsRead;
 use super::{Held, Published, State};
 use crate::stream_task::{PublishedBatch, Unfinished};
 
@@ -62,7 +63,7 @@ impl State {
         plan: &StreamPlan,
         published: PublishedWindow,
         place: (Edge, u64),
-        (cut, outputs): (&Arc<Cut>, &Arc<[(Edge, u64)]>),
+        (cut, outputs): (&Arc<Cut>, &OutputsRead),
     ) {
         let PublishedWindow { key, counted, duplicates, conflicts, paths, groups, alerts } =
             published;

@@ -6,6 +6,9 @@ use std::sync::Arc;
 use cortado_protocol::Edge;
 use cortado_stream::{Span, Tally, WindowKey};
 
+/// How many output batches of each edge the coordinator of a round had read.
+pub(super) type OutputsRead = Arc<[(Edge, u64)]>;
+
 /// The sum over the published windows of a span of a roll-up.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SpanSum {
@@ -20,7 +23,7 @@ pub(super) struct SpanSum {
 struct Last {
     number: u64,
     /// How many batches of each edge of outputs the coordinator had read for it.
-    outputs: Arc<[(Edge, u64)]>,
+    outputs: OutputsRead,
 }
 
 impl SpanSum {
@@ -58,7 +61,7 @@ impl SpanSum {
     }
 
     /// An output batch has windows of the span.
-    pub(super) fn published(&mut self, (edge, number): (Edge, u64), outputs: &Arc<[(Edge, u64)]>) {
+    pub(super) fn published(&mut self, (edge, number): (Edge, u64), outputs: &OutputsRead) {
         self.last.insert(edge, Last { number, outputs: Arc::clone(outputs) });
     }
 }

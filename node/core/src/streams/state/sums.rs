@@ -11,6 +11,7 @@ use cortado_protocol::Edge;
 use cortado_stream::{Span, StreamPlan, WindowKey};
 
 use super::State;
+use super::span::OutputsRead;
 
 impl State {
     /// Takes in which spans have windows in the round at a place. If sums lack what another coordinator published,
@@ -20,7 +21,7 @@ impl State {
         plan: &StreamPlan,
         windows: &[WindowKey],
         place: (Edge, u64),
-        outputs: &Arc<[(Edge, u64)]>,
+        outputs: &OutputsRead,
     ) {
         let spans =
             windows.iter().flat_map(|key| plan.spans_of(*key).map(move |span| (span, *key)));
