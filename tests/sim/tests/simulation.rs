@@ -151,11 +151,12 @@ fn found_at(bug: PlantedBug) -> u64 {
         PlantedBug::AcknowledgeBeforeFsync
         | PlantedBug::SkipDuplicateCheck
         | PlantedBug::FloatSums => 1,
-        PlantedBug::ForgetHandoff | PlantedBug::FinishWithGap => 2,
+        PlantedBug::ForgetHandoff => 2,
+        PlantedBug::FinishWithGap => 18,
         PlantedBug::DropCancel => 4,
         PlantedBug::ExpireAlone => 59,
         PlantedBug::DropLate => 38,
-        PlantedBug::ReuseNumbers => 267,
+        PlantedBug::ReuseNumbers => 96,
         PlantedBug::IgnoreTouches => 184,
         PlantedBug::CountLostCopies => 451,
     }
