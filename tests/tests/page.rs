@@ -209,7 +209,7 @@ fn the_page_says_why_a_stream_is_stalled() {
     let Some(browser) = Browser::start(&cluster) else { return };
     cluster.start_stream(&short_windows());
     cluster.publish_plain("a", 0, 60);
-    browser.open(&format!("http://{}/", cluster.http("node-1").addr()));
+    browser.open(&format!("http://{}/#events", cluster.http("node-1").addr()));
     let says = "/stalled for .*stream_quota_mib/.test(document.getElementById('stream-waits').textContent)";
     browser.wait_until("the reason", 40, says);
 }

@@ -349,6 +349,8 @@ impl Dials {
         if rng.random_range(0..4) == 0 {
             // No job fits such a fold.
             (self.clients, self.queues) = (0, None);
+            // With a wrong clock all these events may be dead letters, more than a client gathers within a run.
+            self.replays.retain(|_| !self.wrong_clocks);
             self.crowded = Some((rng.random_range(1..8) << 10, rng.random_range(8..64) << 10));
         }
         // A publisher whose clock is ahead would leave the lasting one behind.
