@@ -55,8 +55,7 @@ pub type WindowKey = (u16, i64);
 ///
 /// [stream]
 /// id = "click_id"            # field of an event that is its id; or ["source", "id"]; or false: it has none
-/// time = "at"                # field with its time; or { field = "at", format = "unix_ms" }, with a pattern
-///                            # and a zone as for columns of files; or { arrival = true }
+/// time = "at"                # field with its time; or { field = "at", format = "…", zone = "…" }; or { arrival = true }
 /// events_at = "batch"        # where the events are in a body that wraps them; may be left out
 /// lateness = "2s"            # how long after its end a window is closed, in event time; default 0s
 /// idle = "10s"               # windows do not wait for a publisher that has brought nothing new so long
