@@ -8,69 +8,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::Bytes;
 use cortado_engine::DeltaError;
+use cortado_protocol::Edge;
 use cortado_protocol::stream::Place;
-use cortado_protocol::{Edge, frame};
-use serde::{Deserialize, Serialize};
 
-use crate::cut::Cut;
 use crate::event::{Facts, SEPARATOR, facts_of};
 use crate::ids::{IdIndex, IdSpan, hash_of};
 use crate::plan::{StreamPlan, WindowKey, start_of};
-use crate::text_list::TextList;
 use crate::texts::{Interned, Texts};
 
 mod elsewhere;
+mod finish;
 mod seen;
 mod wanted;
 
 use elsewhere::{Elsewhere, Looking};
-use seen::{Events, OfId};
+use seen::Events;
 pub use wanted::{Wanted, WantedWindow};
-
-/// The part of a slot in one window. [`crate::totals`] reads it without copying its texts.
-#[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub(crate) struct WindowPart {
-    /// Events that count, by the texts they are grouped by.
-    pub(crate) counts: BTreeMap<Vec<String>, u64>,
-    /// Their ids, if the plan wants them.
-    pub(crate) ids: TextList,
-    /// Copies of events that count.
-    pub(crate) duplicates: u64,
-    /// Events that contradict one that counts.
-    pub(crate) conflicts: Vec<Conflict>,
-    /// The contributions of the counted events to the plan's roll-ups, by path.
-    pub(crate) paths: BTreeMap<String, u64>,
-    /// Events without a copy in the last revision of the window: their ids, by the paths of their parts.
-    pub(crate) added: BTreeMap<String, TextList>,
-    /// Later windows that may contain an event with an id that is new in this one, and the batches
-    /// with the new events.
-    pub(crate) touches: Vec<(WindowKey, Cut)>,
-}
-
-/// The parts of a slot in the windows of a round.
-#[derive(Debug, Default)]
-pub struct SlotParts(Vec<WindowPart>);
-
-impl SlotParts {
-    /// The output of the slot.
-    #[must_use]
-    pub fn encode(&self) -> Bytes {
-        frame::to_postcard(&self.0)
-    }
-}
-
-/// An event with the id of another one, and other content.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Conflict {
-    pub(crate) origin: Place,
-    pub(crate) id: String,
-    /// The event that counts.
-    pub(crate) counts: Place,
-    /// Whether the last revision of the window did not include it.
-    pub(crate) is_news: bool,
-}
 
 /// The fold of one slot. The order in which deltas are added has no effect.
 pub struct WindowFold<'a> {
@@ -183,6 +137,7 @@ impl<'a> WindowFold<'a> {
     pub fn look_up(&mut self, index: &IdIndex, span: &IdSpan) {
         let (horizon, shortest) = (self.plan.horizon_ms(), self.plan.shortest_ms());
         let times = self.plan.id_span(span.start_ms);
+        let Some(ids) = index.of_span(span.start_ms) else { return };
         for (key, (window, seen)) in &mut self.windows {
             let range = (key.1, self.plan.end_of(*key));
             let from = range.0.saturating_sub(horizon);
@@ -192,7 +147,7 @@ impl<'a> WindowFold<'a> {
             let wanted = &self.wanted.windows[*window];
             let of = Looking { window: *window, wanted, range, shortest, horizon, span };
             for of_id in seen.by_id() {
-                for at in index.find(span.start_ms, of_id.first.hash) {
+                for at in ids.find(of_id.first.hash) {
                     self.elsewhere.take(&of, of_id, at);
                 }
             }
@@ -229,82 +184,8 @@ impl<'a> WindowFold<'a> {
     /// Estimated bytes of memory that it takes.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        // The parts that it finishes with have each text again, in maps.
+        // The parts that it finishes with have each text again, and lists of them.
         self.bytes + 3 * self.texts.bytes() + self.counted.bytes()
-    }
-
-    /// The slot's part of each window, in the order in which they are wanted.
-    #[must_use]
-    pub fn finish(self) -> Bytes {
-        let mut parts = SlotParts::default();
-        self.finish_into(&mut parts);
-        parts.encode()
-    }
-
-    /// Adds what it has folded to the parts of other shares of the slot.
-    pub fn finish_into(self, SlotParts(parts): &mut SlotParts) {
-        parts.resize_with(self.wanted.windows.len(), WindowPart::default);
-        let text = |number: &u32| self.texts.value(*number).to_owned();
-        // The path of a part, without a metric, is the shortest one of its roll-up.
-        let is_part: Vec<_> =
-            self.texts.all().map(|text| part_of(self.plan, text).is_some()).collect();
-        for ((at, later), cut) in self.elsewhere.touched() {
-            parts[*at].touches.push((*later, cut.clone()));
-        }
-        for ((number, _), (at, mut seen)) in self.windows {
-            let window = self.plan.windows().get(usize::from(number));
-            let (ids, keys) = window.map_or((false, 0), |of| (of.ids, of.group_by.len()));
-            let split = |counted: u32| self.counted.value(counted).split_at(keys);
-            let part = &mut parts[at];
-            let wanted = &self.wanted.windows[at];
-            let mut counts: BTreeMap<u32, u64> = BTreeMap::new();
-            let mut added: BTreeMap<u32, TextList> = BTreeMap::new();
-            for of_id @ OfId { id, first, others } in seen.by_id() {
-                if let Some((counts, content)) = self.elsewhere.first(at, id) {
-                    // If one of them is new, the others may have counted before, although the event in
-                    // the other window was there.
-                    let is_news = !of_id.places().chain([counts]).all(|of| wanted.had(&of));
-                    let conflict = |origin| Conflict { origin, id: id.to_owned(), counts, is_news };
-                    // Equal events are in different windows only if their time is that of their arrival.
-                    for seen in others.iter().chain([first]) {
-                        match seen.content == content {
-                            true => part.duplicates += 1,
-                            false => part.conflicts.push(conflict(seen.place)),
-                        }
-                    }
-                    continue;
-                }
-                *counts.entry(first.counted).or_default() += 1;
-                if !of_id.places().any(|copy| wanted.had(&copy)) {
-                    let paths = split(first.counted).1.iter();
-                    let parts = paths.filter(|path| is_part[**path as usize]);
-                    parts.for_each(|path| added.entry(*path).or_default().push(id));
-                }
-                for other in others {
-                    if other.content == first.content {
-                        part.duplicates += 1;
-                    } else {
-                        let (origin, id, counts) = (other.place, id.to_owned(), first.place);
-                        let is_news = !(wanted.had(&origin) && wanted.had(&counts));
-                        part.conflicts.push(Conflict { origin, id, counts, is_news });
-                    }
-                }
-                if ids {
-                    part.ids.push(id);
-                }
-            }
-            for (counted, count) in counts {
-                let (keys, paths) = split(counted);
-                *part.counts.entry(keys.iter().map(text).collect()).or_default() += count;
-                for path in paths {
-                    *part.paths.entry(text(path)).or_default() += count;
-                }
-            }
-            for (path, ids) in added {
-                part.added.entry(text(&path)).or_default().append(ids);
-            }
-            part.conflicts.sort_unstable();
-        }
     }
 }
 

@@ -74,13 +74,21 @@ impl Seen {
 
 /// The ids of a span.
 #[derive(Debug, Default)]
-struct Ids {
+pub(crate) struct Ids {
     /// The batches whose events are in it.
     covered: BTreeMap<Edge, Coverage>,
     sightings: Vec<Sighting>,
     seen: HashTable<Seen>,
     /// The number of the fold that last used it.
     used: u64,
+}
+
+impl Ids {
+    /// The places where an id with this hash may occur.
+    pub(crate) fn find(&self, hash: u64) -> impl Iterator<Item = Sighting> {
+        let of_id = self.seen.iter_hash(hash).filter(move |seen| seen.hash() == hash);
+        of_id.map(|seen| self.sightings[seen.sighting as usize])
+    }
 }
 
 /// The ids of a slot.
@@ -147,13 +155,9 @@ impl IdIndex {
         }
     }
 
-    /// The places in a span where an id with this hash may occur.
-    pub(crate) fn find(&self, start_ms: i64, hash: u64) -> impl Iterator<Item = Sighting> {
-        let ids = self.spans.get(&start_ms);
-        ids.into_iter().flat_map(move |ids| {
-            let of_id = ids.seen.iter_hash(hash).filter(move |seen| seen.hash() == hash);
-            of_id.map(|seen| ids.sightings[seen.sighting as usize])
-        })
+    /// The ids of a span, if it has any.
+    pub(crate) fn of_span(&self, start_ms: i64) -> Option<&Ids> {
+        self.spans.get(&start_ms)
     }
 
     /// A fold begins. Drops spans that were not used for a while.
@@ -234,7 +238,8 @@ mod tests {
         }
         index.add(&plan, 1_000, (edge, 8), &facts);
         let found = |start, id: &str| {
-            let found = index.find(start, hash_of(id)).map(|of| (of.window_ms, of.batch));
+            let found = index.of_span(start).into_iter().flat_map(|ids| ids.find(hash_of(id)));
+            let found = found.map(|of| (of.window_ms, of.batch));
             let mut found: Vec<_> = found.collect();
             found.sort_unstable();
             found
@@ -251,6 +256,6 @@ mod tests {
             index.begin(&[span(1_000)]);
         }
         assert_eq!((missing(&index, 0).len(), missing(&index, 1_000).len()), (1, 1));
-        assert_eq!(index.find(1_000, hash_of("a")).count(), 1);
+        assert_eq!(index.of_span(1_000).unwrap().find(hash_of("a")).count(), 1);
     }
 }

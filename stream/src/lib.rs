@@ -48,7 +48,7 @@ pub use delivery::{failed_row, for_readers, key_of};
 pub use destinations::{Destination, Destinations};
 pub use event::stored_events;
 pub use fence::Fence;
-pub use fold::{Share, SlotParts, Wanted, WantedWindow, WindowFold, part_of};
+pub use fold::{Share, Wanted, WantedWindow, WindowFold, part_of};
 pub use glance::{Claimed, glance};
 pub use ids::{IdIndex, IdSpan};
 pub use late::{LateEvents, TOO_LATE, late_rows};
@@ -67,6 +67,7 @@ pub use sums::{Span, Tally};
 pub use tag::tag;
 pub use texts::{Interned, SharedTexts, Texts};
 pub use time::{parse_time, time_text};
+pub use totals::join_shares;
 
 /// The plan of the events of public safety.
 pub const EVENTS: &str = include_str!("../../plans/events.toml");

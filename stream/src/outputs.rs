@@ -69,7 +69,8 @@ pub struct OutputRow {
 
 impl OutputRow {
     pub(crate) fn new(output: &str, row: Map<String, Value>) -> Self {
-        Self { output: output.to_owned(), json: Value::Object(row).to_string() }
+        // A map with texts as keys always has JSON.
+        Self { output: output.to_owned(), json: serde_json::to_string(&row).unwrap_or_default() }
     }
 }
 

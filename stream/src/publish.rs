@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 
 use crate::alerts::{Recent, alerts, group_key};
 use crate::cut::Cut;
-use crate::fold::{Conflict, Wanted};
+use crate::fold::Wanted;
 use crate::letters::DeadLetter;
 use crate::outputs::{OutputBatch, OutputRow, PublishedWindow};
 use crate::plan::{DEAD_VALIDATION, StreamPlan, WindowKey};
@@ -18,7 +18,7 @@ use crate::rows::{stats_of, window_head};
 use crate::sums::{Span, Sum};
 use crate::text_list::listed;
 use crate::time::time_text;
-use crate::totals::{Total, totals};
+use crate::totals::{Conflict, Total, totals};
 
 /// Most characters of a dead letter's text in its row.
 const RAW_CHARS: usize = 512;
@@ -101,7 +101,8 @@ pub fn publish(
     parts: &[(Slot, Bytes)],
     (fresh, known): (&[Fresh], &Known),
 ) -> Result<Made, Mismatch> {
-    let totals = totals(wanted.windows.len(), parts).ok_or(Mismatch::Part)?;
+    let totals = totals(wanted.windows.len(), parts.iter().map(|(_, part)| part));
+    let totals = totals.ok_or(Mismatch::Part)?;
     let touches = touches(wanted, &totals);
     let is_in = |of: &Touch| wanted.windows.iter().any(|window| window.key == of.later);
     let left_out = match &known.left_out {

@@ -21,20 +21,17 @@ impl TextList {
         self.lengths.push(text.len() as u32);
     }
 
-    pub(crate) fn append(&mut self, other: Self) {
-        if self.lengths.is_empty() {
-            *self = other;
-        } else {
-            TextList { all: other.all.as_str(), lengths: other.lengths }
-                .texts()
-                .for_each(|text| self.push(text));
-        }
+    pub(crate) fn of<'t>(texts: impl Iterator<Item = &'t str> + Clone) -> Self {
+        let all = String::with_capacity(texts.clone().take(IDS).map(str::len).sum());
+        let mut list = Self { all, lengths: Vec::with_capacity(texts.size_hint().0) };
+        texts.for_each(|text| list.push(text));
+        list
     }
 }
 
 impl<'t> TextList<&'t str> {
     /// Lists come from peers: a text that is not there as a whole is empty.
-    fn texts(&self) -> impl Iterator<Item = &'t str> {
+    pub(crate) fn texts(&self) -> impl Iterator<Item = &'t str> + Clone {
         self.lengths.iter().scan(self.all, |rest, length| {
             let text;
             (text, *rest) = rest.split_at_checked(*length as usize).unwrap_or_default();
@@ -66,10 +63,7 @@ mod tests {
 
     #[test]
     fn lists_are_joined_and_sorted_and_a_long_one_is_only_counted() {
-        let (mut first, mut second) = (TextList::default(), TextList::default());
-        ["ü", "b"].into_iter().for_each(|text| first.push(text));
-        ["", "a"].into_iter().for_each(|text| second.push(text));
-        first.append(second);
+        let mut first = TextList::of(["ü", "b", "", "a"].into_iter());
         assert_eq!(listed([&borrowed(&first)].into_iter()), (4, Some(vec!["", "a", "b", "ü"])));
         (0..2 * IDS).for_each(|_| first.push("id"));
         assert_eq!(listed([&borrowed(&first)].into_iter()), (2 * IDS + 4, None));

@@ -47,6 +47,11 @@ impl<T: Hash + Eq + ?Sized> Interned<T> {
         &self.all[number as usize]
     }
 
+    /// Number of values.
+    pub(crate) fn len(&self) -> usize {
+        self.all.len()
+    }
+
     /// All values, in the order of their numbers.
     pub fn all(&self) -> impl Iterator<Item = &T> {
         self.all.iter().map(|value| &**value)

@@ -1,32 +1,51 @@
-//! Adds up the parts of all slots, window by window. A round may have millions of keys, so the totals borrow their
-//! texts from the slots' outputs.
+//! The parts of slots in windows, and their totals. A round may have millions of keys, so both borrow their texts.
+
+use std::hash::Hash;
 
 use bytes::Bytes;
-use cortado_protocol::Slot;
-use serde::Deserialize;
+use cortado_protocol::frame;
+use cortado_protocol::stream::Place;
+use hashbrown::HashMap;
+use serde::{Deserialize, Serialize};
 
 use crate::cut::Cut;
-use crate::fold::Conflict;
 use crate::plan::WindowKey;
 use crate::text_list::TextList;
 
-/// A [`crate::fold::WindowPart`], as it is encoded.
-#[derive(Deserialize)]
-struct Part<'p> {
+/// The part of a slot in one window. Each list is in the order of its keys, and has a key once. `T` owns or borrows
+/// the ids.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct WindowPart<'p, T> {
+    /// Events that count, by the texts they are grouped by.
     #[serde(borrow)]
-    counts: Vec<(Vec<&'p str>, u64)>,
-    #[serde(borrow)]
-    ids: TextList<&'p str>,
-    duplicates: u64,
-    conflicts: Vec<Conflict>,
-    #[serde(borrow)]
-    paths: Vec<(&'p str, u64)>,
-    #[serde(borrow)]
-    added: Vec<(&'p str, TextList<&'p str>)>,
-    touches: Vec<(WindowKey, Cut)>,
+    pub(crate) counts: Vec<(Vec<&'p str>, u64)>,
+    /// Their ids, if the plan wants them.
+    pub(crate) ids: TextList<T>,
+    /// Copies of events that count.
+    pub(crate) duplicates: u64,
+    /// Events that contradict one that counts.
+    pub(crate) conflicts: Vec<Conflict>,
+    /// The contributions of the counted events to the plan's roll-ups, by path.
+    pub(crate) paths: Vec<(&'p str, u64)>,
+    /// Events without a copy in the last revision of the window: their ids, by the paths of their parts.
+    pub(crate) added: Vec<(&'p str, TextList<T>)>,
+    /// Later windows that may contain an event with an id that is new in this one, and the batches
+    /// with the new events.
+    pub(crate) touches: Vec<(WindowKey, Cut)>,
 }
 
-/// The parts of all slots in one window.
+/// An event with the id of another one, and other content.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Conflict {
+    pub(crate) origin: Place,
+    pub(crate) id: String,
+    /// The event that counts.
+    pub(crate) counts: Place,
+    /// Whether the last revision of the window did not include it.
+    pub(crate) is_news: bool,
+}
+
+/// Several parts in one window.
 #[derive(Default)]
 pub(crate) struct Total<'p> {
     /// Events that count, in the order of the texts that they are grouped by.
@@ -41,39 +60,74 @@ pub(crate) struct Total<'p> {
     pub(crate) touches: Vec<(WindowKey, Cut)>,
 }
 
-/// The totals of so many windows; `None` if the output of a slot is not that of a fold of them.
-pub(crate) fn totals(windows: usize, slots: &[(Slot, Bytes)]) -> Option<Vec<Total<'_>>> {
-    let mut totals: Vec<_> = (0..windows).map(|_| Total::default()).collect();
-    for (_, bytes) in slots {
-        let (parts, rest) = postcard::take_from_bytes::<Vec<Part<'_>>>(bytes).ok()?;
-        if parts.len() != windows || !rest.is_empty() {
-            return None;
-        }
-        for (total, part) in totals.iter_mut().zip(parts) {
-            total.counts.extend(part.counts);
+/// The totals of so many windows; `None` if an output is not that of a fold of them.
+pub(crate) fn totals<'p>(
+    windows: usize,
+    outputs: impl Iterator<Item = &'p Bytes>,
+) -> Option<Vec<Total<'p>>> {
+    // The outputs are read side by side, window by window, so that the sums stay in the processor's caches.
+    let parts = |output: &'p Bytes| {
+        let (count, parts) = postcard::take_from_bytes::<usize>(output).ok()?;
+        (count == windows).then_some(parts)
+    };
+    let mut outputs: Vec<_> = outputs.map(parts).collect::<Option<_>>()?;
+    let (mut counts, mut paths) = (HashMap::new(), HashMap::new());
+    let mut totals = Vec::with_capacity(windows);
+    for _ in 0..windows {
+        let mut total = Total::default();
+        for rest in &mut outputs {
+            let part: WindowPart<'p, &'p str>;
+            (part, *rest) = postcard::take_from_bytes(rest).ok()?;
+            add_to(&mut counts, part.counts)?;
+            add_to(&mut paths, part.paths)?;
             total.ids.push(part.ids);
-            total.duplicates += part.duplicates;
+            total.duplicates = total.duplicates.checked_add(part.duplicates)?;
             total.conflicts.extend(part.conflicts);
-            total.paths.extend(part.paths);
             total.added.extend(part.added);
             total.touches.extend(part.touches);
         }
-    }
-    for total in &mut totals {
-        add_up(&mut total.counts);
-        add_up(&mut total.paths);
         total.conflicts.sort_unstable();
+        totals.push(Total {
+            counts: take_sorted(&mut counts),
+            paths: take_sorted(&mut paths),
+            ..total
+        });
     }
-    Some(totals)
+    outputs.iter().all(|rest| rest.is_empty()).then_some(totals)
 }
 
-/// Sorts counts, and joins those with equal keys.
-fn add_up<K: Ord>(counts: &mut Vec<(K, u64)>) {
-    // The counts of each slot are sorted, and this sort merges such runs.
-    counts.sort_by(|a, b| a.0.cmp(&b.0));
-    counts.dedup_by(|later, first| {
-        let is_same = later.0 == first.0;
-        first.1 += if is_same { later.1 } else { 0 };
-        is_same
-    });
+/// The output of a slot, from the outputs of the folds of its shares; `None` if they are none of so many windows.
+#[must_use]
+pub fn join_shares(windows: usize, shares: &[Bytes]) -> Option<Bytes> {
+    if let [whole] = shares {
+        return Some(whole.clone());
+    }
+    let parts: Vec<_> = totals(windows, shares.iter())?.into_iter().map(Total::into_part).collect();
+    Some(frame::to_postcard(&parts))
+}
+
+impl<'p> Total<'p> {
+    fn into_part(self) -> WindowPart<'p, String> {
+        let Self { counts, ids, duplicates, conflicts, paths, mut added, touches } = self;
+        let ids = TextList::of(ids.iter().flat_map(TextList::texts));
+        added.sort_by_key(|(path, _)| *path);
+        let added = added.chunk_by(|a, b| a.0 == b.0).map(|of_path| {
+            (of_path[0].0, TextList::of(of_path.iter().flat_map(|(_, ids)| ids.texts())))
+        });
+        WindowPart { counts, ids, duplicates, conflicts, paths, added: added.collect(), touches }
+    }
+}
+
+fn add_to<K: Hash + Eq>(sums: &mut HashMap<K, u64>, counts: Vec<(K, u64)>) -> Option<()> {
+    for (key, count) in counts {
+        let sum = sums.entry(key).or_default();
+        *sum = sum.checked_add(count)?;
+    }
+    Some(())
+}
+
+fn take_sorted<K: Ord>(sums: &mut HashMap<K, u64>) -> Vec<(K, u64)> {
+    let mut sorted: Vec<_> = sums.drain().collect();
+    sorted.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+    sorted
 }

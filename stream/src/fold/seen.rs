@@ -60,6 +60,10 @@ impl Events {
         2 * (fact.id.len() + size_of::<Seen>())
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.all.len()
+    }
+
     /// The events of each id, in an order that does not depend on the order in which they were added.
     pub(super) fn by_id(&mut self) -> impl Iterator<Item = OfId<'_>> {
         let (ids, all) = self.sorted();

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cortado_engine::mebi;
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::{Coverage, Edge, EntryKey, META_SLOT, Slot, SlotSet, frame};
-use cortado_stream::{IdIndex, Share, SlotParts, StreamPlan, Wanted, WindowFold, stored_events};
+use cortado_stream::{IdIndex, Share, StreamPlan, Wanted, WindowFold, join_shares, stored_events};
 
 use super::summary_of;
 use crate::job::BoundPlan;
@@ -68,7 +68,7 @@ pub(crate) fn windows(
     let known = || known.lock().unwrap_or_else(PoisonError::into_inner);
     known().begin();
     let (mut passes, mut outputs) = (vec![Pass { slots, share: Share::default() }], Vec::new());
-    let mut parts = SlotParts::default();
+    let mut shares = Vec::new();
     while let Some(pass) = passes.pop() {
         // Two folds of one slot at the same time are rare. The second one reads the ids again.
         let begin = |slot| {
@@ -86,10 +86,13 @@ pub(crate) fn windows(
         for Folding { slot, fold, ids } in all {
             known().put(slot, ids);
             if let Ok(Some(())) = done {
-                fold.finish_into(&mut parts);
+                shares.push(fold.finish());
                 // The shares of one slot follow each other.
                 if passes.last().is_none_or(|next| !next.slots.contains(slot)) {
-                    outputs.push((slot, std::mem::take(&mut parts).encode()));
+                    let output = join_shares(wanted.windows.len(), &std::mem::take(&mut shares));
+                    let unfit =
+                        || Stop::Failed("the shares of a slot do not fit together".to_owned());
+                    outputs.push((slot, output.ok_or_else(unfit)?));
                 }
             }
         }
