@@ -194,14 +194,19 @@ class Events:
             for number, line in enumerate(islice(file, SOME)):
                 at = start + datetime.timedelta(seconds=number * 500 * 5 / SOME)
                 spread.write(json.dumps({**json.loads(line), "timestamp": at.isoformat() + "Z"}) + "\n")
-        runs = []
+        # A new coordinator publishes nothing in its first second.
+        ages = {"a stream that runs": 1.0, "a new stream": 0.0}
+        runs: dict[str, list[tuple[float, float]]] = {what: [] for what in ages}
         with self.bench.cluster(NODES) as cluster:
             for run in range(self.bench.runs):
-                cluster.json("events", "start", "--stream", f"run-{run}")
-                runs.append(self.timed(cluster, f"run-{run}", path, SOME))
-        acknowledged, published = (statistics.median(times) for times in zip(*runs))
-        yield (f"{SOME:,} events in 500 windows, s: until acknowledged, until published, ratio",
-               f"{acknowledged:.2f}, {published:.2f}, {published / acknowledged:.2f}")
+                for number, (what, age) in enumerate(ages.items()):
+                    cluster.json("events", "start", "--stream", f"run-{run}-{number}")
+                    time.sleep(age)
+                    runs[what].append(self.timed(cluster, f"run-{run}-{number}", path, SOME))
+        for what, of_stream in runs.items():
+            acknowledged, published = (statistics.median(times) for times in zip(*of_stream))
+            yield (f"{SOME:,} events in 500 windows of {what}, s: until acknowledged, until published, ratio",
+                   f"{acknowledged:.2f}, {published:.2f}, {published / acknowledged:.2f}")
 
     def memory(self) -> Rows:
         """Rounds of hundreds of MB: the most resident memory of any node."""

@@ -23,7 +23,7 @@ use crate::stream_log::StreamLog;
 use crate::stream_task::{Making, Packing, PublishedBatch, StreamTask};
 use crate::task::Task;
 
-/// Pause between two rounds, unless closed windows wait.
+/// Pause between two rounds. The rest of a sweep does not wait for it, nor does the first revision of a window.
 const ROUND_EVERY: Duration = Duration::from_millis(100);
 /// A round of several parts is followed by as many pauses, up to this number. Otherwise a trickle of late events
 /// would write a large window again and again.
@@ -46,10 +46,14 @@ impl Stream {
         out: &mut Outbox,
         (job, log): (JobId, &JobLog),
     ) -> bool {
-        if facts.now < self.round_at && !self.may_hurry(log.stream()) {
+        let is_early = facts.now < self.round_at && !self.may_hurry(log.stream());
+        if is_early && facts.now + ROUND_EVERY < self.round_at {
             return false;
         }
         let (watermark, frozen) = self.note_closable(facts, job, log.stream());
+        if is_early && self.state.closable(&self.plan, watermark, frozen).next().is_none() {
+            return false;
+        }
         let Some(round) = self.state.next_round(&self.plan, watermark, frozen) else {
             if !self.state.has_late() {
                 self.advanced_at = facts.now;
