@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use cortado_engine::Plan;
-use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobState, JobStatus, TableFiles};
 use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::listing::JobRow;
+use cortado_protocol::{JobId, Rules};
 use cortado_stream::StreamPlan;
 
 use crate::cluster::unexpected;
@@ -93,6 +93,17 @@ pub async fn submit(
     tables: Vec<TableFiles>,
 ) -> Result<JobSpec, Error> {
     let (ClusterView { slots, .. }, rules) = rules::for_new_work(cluster).await?;
+    submit_under(cluster, (job, slots, rules), source, tables).await
+}
+
+/// Submits a job with so many slots and these rules.
+pub(crate) async fn submit_under(
+    cluster: &Cluster,
+    (job, slots, rules): (JobId, u8, Rules),
+    source: &PlanSource,
+    tables: Vec<TableFiles>,
+) -> Result<JobSpec, Error> {
+    source.plan.clone().under(rules).check_rules().map_err(Error::BadInput)?;
     let spec = JobSpec {
         job,
         owner: String::new(),

@@ -2,6 +2,7 @@
 //! them, and writes them in the format that is wanted.
 
 mod format;
+mod formulas;
 mod head;
 mod ndjson;
 mod parquet;
@@ -25,6 +26,7 @@ use tokio::task::JoinHandle;
 use twox_hash::XxHash3_64;
 
 pub use self::format::ResultFormat;
+pub(crate) use self::formulas::Formulas;
 pub use self::head::{Head, Heads};
 pub use self::sink::{RECEIPT, Sink};
 use crate::cluster::unexpected;

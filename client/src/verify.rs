@@ -80,8 +80,7 @@ pub fn recompute(
     let mut computed = Recompute::new(plan, spec).map_err(failed)?;
     for (index, table) in spec.tables.iter().enumerate() {
         let mut reader =
-            TableReader::new(root, spec.job, index as u16, &plan.tables()[index], table)
-                .under(plan.rules());
+            TableReader::new(root, spec.job, index as u16, &plan.tables()[index], table);
         while let Some(batch) = reader.next_batch()? {
             computed.add(&batch.header, &batch.payload).map_err(failed)?;
         }

@@ -9,7 +9,8 @@ use cortado_engine::Compression;
 use encoding_rs::{Encoding, UTF_8};
 
 use super::packed::{self, Frames};
-use super::source::{Counted, decoded};
+use super::source::{Counted, without_mark};
+use super::text::Transcoded;
 
 /// Most bytes that it takes to recognize a compression.
 const MAGIC_BYTES: usize = 10;
@@ -36,7 +37,8 @@ impl Charset {
     /// # Errors
     /// If the first bytes can't be read.
     pub fn decode(self, bytes: impl Read + Send + 'static) -> io::Result<Box<dyn Read + Send>> {
-        Ok(decoded(Box::new(bytes), self.0)?.0)
+        let (bytes, encoding) = without_mark(Box::new(bytes), self.0)?;
+        Ok(if encoding == UTF_8 { bytes } else { Box::new(Transcoded::new(bytes, encoding)) })
     }
 }
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cortado_engine::TableSchema;
 use cortado_engine::csv::{Cut, Cutter};
 use cortado_protocol::job::{BatchHeader, FileSpec, TableFiles, trace_id};
-use cortado_protocol::{JobId, Rules, content_hash, limits};
+use cortado_protocol::{JobId, content_hash, limits};
 use cortado_transport::{Buffer, BufferPool};
 
 use super::source::Source;
@@ -94,15 +94,6 @@ impl TableReader {
         Self { target, ..self }
     }
 
-    /// Reads for a job with these rules. Rules 0 reject the rows whose bytes are not UTF-8, not their file.
-    #[must_use]
-    pub fn under(mut self, rules: Rules) -> Self {
-        if rules == Rules::V0 {
-            self.schema.files.encoding = Some("utf-8".to_owned());
-        }
-        self
-    }
-
     /// Batches returned so far; the table's number of batches once there are no more.
     #[must_use]
     pub fn count(&self) -> u64 {
@@ -161,7 +152,7 @@ impl OpenFile {
         buffers: &BufferPool,
     ) -> Result<Self, Error> {
         let path = root.join(&spec.name);
-        let source = Source::open(&path, schema)?;
+        let source = Source::open(root, &spec.name, schema)?;
         let cutter = Cutter::with(schema.files.dialect(), target);
         let buffer = buffers.take_used(cutter.window() + READ_BYTES);
         let mut open = Self {
@@ -170,7 +161,7 @@ impl OpenFile {
             source,
             bytes: spec.bytes,
             // What is converted was checked before, if it is text.
-            encoded: schema.files.encoding.is_some() || schema.files.is_converted(),
+            encoded: !encoding::is_checked(&schema.files) || schema.files.is_converted(),
             cutter,
             buffer,
             buffers: buffers.clone(),
@@ -180,9 +171,12 @@ impl OpenFile {
             eof: false,
         };
         loop {
-            match prologue::read(&open.buffer[..open.end], open.eof, schema) {
-                Ok(Some(found)) if *found.fields == *spec.header => {
+            match prologue::read((&open.buffer[..open.end], open.eof), &spec.name, schema) {
+                Ok(Some(found)) => {
                     open.pass(found.bytes, found.lines);
+                    if found.header(open.source.sample(), schema) != spec.header {
+                        return Err(open.changed("its header is another one"));
+                    }
                     return Ok(open);
                 }
                 Ok(None) if !open.eof && open.end <= 2 * limits::RECORD_BYTES => {
@@ -269,6 +263,8 @@ fn first_bytes(buffer: &mut Vec<u8>, len: usize) -> &mut [u8] {
 
 #[cfg(test)]
 mod tests {
+    use cortado_protocol::Rules;
+
     use super::*;
 
     /// A table with a column `id`, and what it says about its files.
@@ -310,9 +306,9 @@ mod tests {
         let file = FileSpec { bytes: text.len() as u64, ..spec("a.csv", "id,v\n") };
         let table = TableFiles { name: "t".into(), files: vec![file] };
         let first = |rules| {
-            TableReader::new(root.path(), JobId(1), 0, &schema(""), &table)
-                .under(rules)
-                .next_batch()
+            let mut schema = schema("");
+            schema.files.rules = rules;
+            TableReader::new(root.path(), JobId(1), 0, &schema, &table).next_batch()
         };
         assert_eq!(first(Rules::V0).unwrap().unwrap().payload, &text[5..]);
         assert!(first(Rules::V1).unwrap_err().to_string().contains("is not UTF-8"));

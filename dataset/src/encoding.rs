@@ -3,9 +3,17 @@
 
 use std::path::Path;
 
+use cortado_engine::FileOptions;
+use cortado_protocol::Rules;
 use cortado_protocol::limits::RECORD_BYTES;
 
 use crate::Error;
+
+/// Whether a byte that is not UTF-8 is an error of its file. Rules 0 reject only its row, as does a plan that says
+/// `encoding = "utf-8"`.
+pub(super) fn is_checked(options: &FileOptions) -> bool {
+    options.encoding.is_none() && options.rules != Rules::V0
+}
 
 /// Checks a part of a file that starts at this offset and line.
 ///
@@ -13,7 +21,7 @@ use crate::Error;
 /// [`Error::BadInput`] with the first byte that is not UTF-8.
 pub(super) fn check(path: &Path, part: &[u8], offset: u64, line: u64) -> Result<(), Error> {
     let problem = problem(part, offset, line);
-    problem.map_or(Ok(()), |it| Err(Error::BadInput(format!("{}: {it}", path.display()))))
+    problem.map_or(Ok(()), |it| Err(Error::in_file(path, it)))
 }
 
 /// What is wrong with the first byte that is not UTF-8, and what to do. A character that the part's

@@ -28,9 +28,29 @@ impl Error {
         Self::Io { action, path: path.to_owned(), source }
     }
 
+    /// What is wrong with the content of a file.
+    pub(crate) fn in_file(path: &Path, problem: impl std::fmt::Display) -> Self {
+        Self::BadInput(format!("{}: {problem}", path.display()))
+    }
+
+    /// An error of reading: of the system, or about the content.
+    pub(crate) fn reading(path: &Path, source: io::Error) -> Self {
+        match source.get_ref() {
+            Some(problem) if source.kind() == io::ErrorKind::InvalidData => {
+                Self::in_file(path, problem)
+            }
+            _ => Self::io("read", path, source),
+        }
+    }
+
     /// The process exit code: that of bad input.
     #[must_use]
     pub const fn exit_code(&self) -> u8 {
         2
     }
+}
+
+/// An error of a reader about the content of its file.
+pub(crate) fn invalid(problem: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, problem.into())
 }

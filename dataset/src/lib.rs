@@ -7,19 +7,26 @@
 //! other formats are converted to it, row by row. What the
 //! plan does not say is found out before the job is submitted, and becomes part of its plan.
 
+mod archive;
 mod arriving;
 mod batches;
 mod encoding;
 mod error;
+mod footer;
+mod foreign;
+mod listing;
+mod markers;
 mod ndjson;
 mod packed;
 mod parquet;
+mod piped;
 mod prologue;
 mod scan;
 mod sniff;
 mod source;
 mod text;
 mod work;
+mod workbook;
 
 pub use arriving::{Charset, unpack, unpack_zstd};
 pub use batches::{Batch, TableReader};

@@ -1,15 +1,16 @@
 //! Converts NDJSON to the text that nodes read ([`Row`]): of each line the values of the needed
 //! columns. Numbers stay as they are written, so nothing is rounded.
 
+mod columns;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::io::{self, Read};
 
-use cortado_engine::TableSchema;
 use cortado_engine::csv::Row;
-use serde::de::{DeserializeSeed, IgnoredAny, MapAccess, Visitor};
-use serde_json::value::RawValue;
+use cortado_engine::{Filler, TableSchema};
+use serde::de::IgnoredAny;
 
+use self::columns::Columns;
 use super::encoding;
 
 /// Bytes that are converted at once.
@@ -20,7 +21,9 @@ const LINE_BYTES: usize = 64 << 20;
 /// The rows of a text in NDJSON.
 pub(super) struct Lines<R> {
     source: R,
-    columns: Vec<String>,
+    columns: Columns,
+    /// Whether all lines so far were comments or blank. Only these comments are no rows.
+    is_on_top: bool,
     /// Whether the plan names an encoding; otherwise all of the text must be UTF-8.
     encoded: bool,
     /// Bytes that are not converted yet.
@@ -37,10 +40,11 @@ pub(super) struct Lines<R> {
 }
 
 impl<R: Read> Lines<R> {
-    pub(super) fn new(source: R, table: &TableSchema) -> Self {
+    pub(super) fn new(source: R, name: &str, table: &TableSchema) -> Self {
         Self {
             source,
-            columns: table.columns.iter().map(|column| column.name.clone()).collect(),
+            columns: Columns::new(name, table),
+            is_on_top: table.files.rules.checks_files(),
             encoded: table.files.encoding.is_some(),
             pending: Vec::new(),
             too_long: false,
@@ -74,7 +78,8 @@ impl<R: Read> Lines<R> {
         }
         for line in lines.split_inclusive(|byte| *byte == b'\n') {
             if !self.too_long {
-                put_row(&self.columns, line, &mut self.rows);
+                self.is_on_top &= is_comment(line);
+                put_row(&self.columns, if self.is_on_top { &[] } else { line }, &mut self.rows);
             }
             self.too_long = line.last() != Some(&b'\n');
             self.lines += u64::from(!self.too_long);
@@ -106,7 +111,7 @@ fn last_character(text: &[u8]) -> usize {
 }
 
 /// Appends the row of a line; a blank one stays a blank line.
-fn put_row(columns: &[String], line: &[u8], out: &mut Vec<u8>) {
+fn put_row(columns: &Columns, line: &[u8], out: &mut Vec<u8>) {
     if line.trim_ascii().is_empty() {
         return out.push(b'\n');
     }
@@ -117,14 +122,14 @@ fn put_row(columns: &[String], line: &[u8], out: &mut Vec<u8>) {
     }
 }
 
-fn put_values(columns: &[String], line: &[u8], row: &mut Row<'_>) -> serde_json::Result<()> {
-    let mut json = serde_json::Deserializer::from_slice(line);
-    let values = Object(columns).deserialize(&mut json)?;
-    json.end()?;
-    for value in values {
-        let Some(value) = value.map(RawValue::get).filter(|value| *value != "null") else {
-            row.null();
-            continue;
+fn put_values(columns: &Columns, line: &[u8], row: &mut Row<'_>) -> serde_json::Result<()> {
+    for value in columns.values(line)? {
+        let value = match value {
+            Ok(value) if value.get() != "null" => value.get(),
+            other => {
+                row.optional(other.err().and_then(Filler::text));
+                continue;
+            }
         };
         match value.strip_prefix('"').and_then(|text| text.strip_suffix('"')) {
             Some(text) if text.contains('\\') => {
@@ -145,6 +150,25 @@ pub(super) fn keys(text: &[u8], whole: bool) -> BTreeSet<String> {
     let lines = lines.filter(|line| whole || line.ends_with(b"\n"));
     let object = |line| serde_json::from_slice::<BTreeMap<String, IgnoredAny>>(line).ok();
     lines.filter_map(object).flat_map(BTreeMap::into_keys).collect()
+}
+
+/// The columns that some object among the first lines of a file has.
+pub(super) fn found(text: &[u8], name: &str, table: &TableSchema) -> BTreeSet<usize> {
+    let columns = Columns::new(name, table);
+    let objects = text.split(|byte| *byte == b'\n').filter_map(|line| columns.values(line).ok());
+    objects
+        .flat_map(|values| values.enumerate().filter(|(_, value)| value.is_ok()).map(|(at, _)| at))
+        .collect()
+}
+
+fn is_comment(line: &[u8]) -> bool {
+    matches!(line.trim_ascii_start(), [] | [b'#', ..] | [b'/', b'/', ..])
+}
+
+/// A text without the comments and blank lines at its start.
+pub(super) fn behind_comments(text: &[u8]) -> &[u8] {
+    let comments = text.split_inclusive(|byte| *byte == b'\n').take_while(|line| is_comment(line));
+    &text[comments.map(<[u8]>::len).sum()..]
 }
 
 /// What a text seems to be.
@@ -170,8 +194,8 @@ pub(super) fn guess(text: &[u8]) -> Guess {
     }
     let end = memchr::memchr(b'\n', start);
     let line = &start[..end.unwrap_or(start.len())];
-    match Object(&[]).deserialize(&mut serde_json::Deserializer::from_slice(line)) {
-        Ok(_) => Guess::Lines,
+    match columns::check_object(line) {
+        Ok(()) => Guess::Lines,
         // The first line may be longer than the text.
         Err(error) if error.is_eof() && end.is_none() => Guess::Lines,
         Err(error) if error.is_eof() => Guess::Document,
@@ -180,61 +204,6 @@ pub(super) fn guess(text: &[u8]) -> Guess {
             Guess::Lines
         }
         Err(_) => Guess::Other,
-    }
-}
-
-/// Reads of an object the values of some keys. Of equal keys the last one counts.
-struct Object<'c>(&'c [String]);
-
-impl<'de> DeserializeSeed<'de> for Object<'_> {
-    type Value = Vec<Option<&'de RawValue>>;
-
-    fn deserialize<D: serde::Deserializer<'de>>(self, from: D) -> Result<Self::Value, D::Error> {
-        from.deserialize_map(self)
-    }
-}
-
-impl<'de> Visitor<'de> for Object<'_> {
-    type Value = Vec<Option<&'de RawValue>>;
-
-    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("a JSON object")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        let mut values = vec![None; self.0.len()];
-        while let Some(column) = map.next_key_seed(Key(self.0))? {
-            match column {
-                Some(column) => values[column] = Some(map.next_value()?),
-                None => {
-                    map.next_value::<IgnoredAny>()?;
-                }
-            }
-        }
-        Ok(values)
-    }
-}
-
-/// Finds the column that a key names.
-struct Key<'c>(&'c [String]);
-
-impl<'de> DeserializeSeed<'de> for Key<'_> {
-    type Value = Option<usize>;
-
-    fn deserialize<D: serde::Deserializer<'de>>(self, from: D) -> Result<Self::Value, D::Error> {
-        from.deserialize_str(self)
-    }
-}
-
-impl Visitor<'_> for Key<'_> {
-    type Value = Option<usize>;
-
-    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("a key")
-    }
-
-    fn visit_str<E: serde::de::Error>(self, key: &str) -> Result<Self::Value, E> {
-        Ok(self.0.iter().position(|column| column == key))
     }
 }
 

@@ -5,8 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use cortado_engine::Compression;
+use flate2::bufread::GzDecoder;
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
+
+use crate::error::invalid;
 
 /// Unpacked bytes above which the ratio is limited.
 const FREE_BYTES: u64 = 64 << 20;
@@ -16,6 +19,22 @@ const MOST_RATIO: u64 = 900;
 const READ_BYTES: usize = 512 << 10;
 /// Most memory of the window of a zstd or xz archive.
 const WINDOW_BYTES: u64 = 128 << 20;
+
+/// Memory that the reader of xz needs beside its window, in KiB.
+const XZ_KIB: u32 = 1 << 10;
+
+/// Most bytes to which so many may unpack.
+pub(super) fn most_bytes(packed: u64) -> u64 {
+    packed.saturating_mul(MOST_RATIO).max(FREE_BYTES)
+}
+
+/// The error that an archive unpacks to more than [`most_bytes`].
+pub(super) fn too_much(name: &str) -> io::Error {
+    invalid(format!(
+        "the {name} archive unpacks to more than {MOST_RATIO} times its size, and may be made to fill \
+         memory and disks: unpack it yourself if you trust it"
+    ))
+}
 
 /// The compression, by a file's first bytes.
 pub(super) fn of(head: &[u8]) -> Compression {
@@ -48,16 +67,45 @@ pub(super) fn open(
     let raw = BufReader::with_capacity(READ_BYTES, raw);
     let unpacked: Box<dyn Read + Send> = match compression {
         Compression::None => return Ok(Box::new(raw)),
-        Compression::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(raw)),
+        Compression::Gzip => Box::new(Members(Some(GzDecoder::new(raw)))),
         Compression::Bzip2 => Box::new(bzip2::bufread::MultiBzDecoder::new(raw)),
         Compression::Xz => {
-            let memory = (WINDOW_BYTES >> 10) as u32;
+            let memory = (WINDOW_BYTES >> 10) as u32 + XZ_KIB;
             Box::new(lzma_rust2::XzReader::new_mem_limit(raw, true, memory))
         }
         Compression::Zstd => Box::new(Frames::new(raw)),
     };
-    let name = compression.name();
-    Ok(Box::new(Limited { unpacked, name, bytes: 0, consumed: Arc::clone(consumed) }))
+    Ok(limited(unpacked, compression.name(), consumed))
+}
+
+/// Unpacked bytes that end with an error beyond [`most_bytes`].
+pub(super) fn limited(
+    unpacked: Box<dyn Read + Send>,
+    name: &'static str,
+    consumed: &Arc<AtomicU64>,
+) -> Box<dyn Read + Send> {
+    Box::new(Limited { unpacked, name, bytes: 0, consumed: Arc::clone(consumed) })
+}
+
+/// The members of a gzip archive, one after the other. Tapes and block devices add zeros behind them.
+struct Members<R>(Option<GzDecoder<R>>);
+
+impl<R: BufRead> Read for Members<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while let Some(member) = &mut self.0 {
+            let read = member.read(buffer)?;
+            if read > 0 || buffer.is_empty() {
+                return Ok(read);
+            }
+            let rest = member.get_mut().fill_buf()?;
+            match (rest.len(), rest.iter().take_while(|byte| **byte == 0).count()) {
+                (0, _) => self.0 = None,
+                (_, 0) => self.0 = self.0.take().map(|member| GzDecoder::new(member.into_inner())),
+                (_, zeros) => member.get_mut().consume(zeros),
+            }
+        }
+        Ok(0)
+    }
 }
 
 /// Unpacked bytes, with the name of the format in errors and a limit of their number.
@@ -74,22 +122,19 @@ impl Read for Limited {
             if error.raw_os_error().is_some() || error.kind() == io::ErrorKind::Interrupted {
                 return error;
             }
-            let message = if error.kind() == io::ErrorKind::UnexpectedEof {
-                format!("the {} archive is cut off: copy or make it again", self.name)
-            } else {
-                format!("the {} archive is damaged ({error}): copy or make it again", self.name)
-            };
-            io::Error::new(io::ErrorKind::InvalidData, message)
+            let name = self.name;
+            invalid(match error.kind() {
+                io::ErrorKind::UnexpectedEof => format!("the {name} archive is cut off: copy or make it again"),
+                io::ErrorKind::OutOfMemory => {
+                    let long = if name == "zstd" { " --long=31" } else { "" };
+                    format!("the {name} archive needs a window of more than {} MiB: unpack it with {name} -d{long}", WINDOW_BYTES >> 20)
+                }
+                _ => format!("the {name} archive is damaged ({error}): copy or make it again"),
+            })
         })?;
         self.bytes += read as u64;
-        let packed = self.consumed.load(Ordering::Relaxed).max(1);
-        if self.bytes > FREE_BYTES && self.bytes / packed > MOST_RATIO {
-            let message = format!(
-                "the {} archive unpacks to more than {MOST_RATIO} times its size, and may be made to fill \
-                 memory and disks: unpack it yourself if you trust it",
-                self.name
-            );
-            return Err(io::Error::new(io::ErrorKind::InvalidData, message));
+        if self.bytes > most_bytes(self.consumed.load(Ordering::Relaxed)) {
+            return Err(too_much(self.name));
         }
         Ok(read)
     }
@@ -146,6 +191,9 @@ impl<R: BufRead> Frames<R> {
     /// An error of the decoder; if nothing is left to read, the archive is cut off.
     fn error(&mut self, error: FrameDecoderError) -> io::Error {
         match self.raw.fill_buf() {
+            _ if matches!(error, FrameDecoderError::WindowSizeTooBig { .. }) => {
+                io::Error::new(io::ErrorKind::OutOfMemory, error)
+            }
             Ok([]) => io::ErrorKind::UnexpectedEof.into(),
             Ok(_) => io::Error::other(error),
             Err(error) => error,

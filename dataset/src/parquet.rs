@@ -9,8 +9,8 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::sync::Arc;
 
-use cortado_engine::TableSchema;
 use cortado_engine::csv::Row;
+use cortado_engine::{Layout, TableSchema};
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader, RowGroupMetaData};
 use parquet::schema::types::SchemaDescriptor;
@@ -30,12 +30,26 @@ pub(super) fn is_parquet(head: &[u8]) -> bool {
     matches!(head, [b'P', b'A', b'R', b'1', 0x10..=0x1f, ..])
 }
 
+/// The error about a Parquet file in an archive, in which nobody can jump to its parts.
+pub(super) fn packed_again(archive: &str) -> String {
+    format!("this is a Parquet file, packed with {archive} once more: unpack it")
+}
+
+/// Where a column of the table has its values.
+#[derive(Clone)]
+enum Origin {
+    /// In this leaf of the schema. Times of 96 bits are in UTC, which matters only to a column with a zone.
+    Leaf { leaf: usize, has_zone: bool },
+    /// All rows have this one.
+    Constant(Option<String>),
+}
+
 /// The rows of a Parquet file.
 pub(super) struct Rows {
     file: Arc<File>,
     metadata: ParquetMetaData,
-    /// The leaf of the schema that holds each column of the table.
-    leaves: Vec<usize>,
+    pub(super) layout: Layout,
+    origins: Vec<Origin>,
     next_group: usize,
     /// The columns of the open row group.
     columns: Vec<Box<dyn Column>>,
@@ -53,22 +67,21 @@ impl Rows {
     ///
     /// # Errors
     /// What is wrong with the file, or why it does not fit the table.
-    pub(super) fn open(file: File, table: &TableSchema) -> Result<Self, String> {
+    pub(super) fn open(file: File, name: &str, table: &TableSchema) -> Result<Self, String> {
         let reader = ParquetMetaDataReader::new();
         let metadata = reader.parse_and_finish(&file).map_err(|error| damaged(&error))?;
-        let leaves = leaves(metadata.file_metadata().schema_descr(), table)?;
+        let (layout, origins) = origins(metadata.file_metadata().schema_descr(), name, table)?;
         check_rows(&metadata, file.metadata().map_err(|error| error.to_string())?.len())?;
-        for (group, leaf) in metadata
-            .row_groups()
-            .iter()
-            .flat_map(|group| leaves.iter().map(move |leaf| (group, *leaf)))
-        {
-            check_column(group, leaf)?;
+        for origin in &origins {
+            if let Origin::Leaf { leaf, .. } = origin {
+                metadata.row_groups().iter().try_for_each(|group| check_column(group, *leaf))?;
+            }
         }
         Ok(Self {
             file: Arc::new(file),
             metadata,
-            leaves,
+            layout,
+            origins,
             next_group: 0,
             columns: Vec::new(),
             left: 0,
@@ -87,12 +100,15 @@ impl Rows {
                 };
                 self.next_group += 1;
                 self.left = usize::try_from(group.num_rows())?;
-                let open = |leaf: &usize| {
-                    let column = group.column(*leaf);
-                    let pages = pages::open(&self.file, column, self.left)?;
-                    values::column(column.column_descr_ptr(), pages)
+                let open = |origin: &Origin| match origin {
+                    Origin::Constant(value) => Ok(values::constant(value.clone())),
+                    Origin::Leaf { leaf, has_zone } => {
+                        let column = group.column(*leaf);
+                        let pages = pages::open(&self.file, column, self.left)?;
+                        values::column(column.column_descr_ptr(), pages, *has_zone)
+                    }
                 };
-                self.columns = self.leaves.iter().map(open).collect::<Result<_, _>>()?;
+                self.columns = self.origins.iter().map(open).collect::<Result<_, _>>()?;
             }
             self.ready = self.left.min(ROWS);
             self.left -= self.ready;
@@ -126,7 +142,9 @@ impl Read for Rows {
 }
 
 fn damaged(error: &ParquetError) -> String {
-    format!("this is no Parquet file, or it is damaged or cut off ({error}): copy or make it again")
+    format!(
+        "this is no Parquet file, or it is damaged or cut off, or it has encrypted columns ({error}): copy or make it again"
+    )
 }
 
 /// Refuses a file that claims more rows than files of its size have: it may be made to keep the cluster
@@ -150,7 +168,7 @@ fn check_column(group: &RowGroupMetaData, leaf: usize) -> Result<(), String> {
     if !pages::is_known(packing) {
         return Err(format!(
             "column '{name}' is packed with {packing}, which can't be read: write the file with snappy, \
-             gzip or zstd"
+             gzip, zstd, LZ4 or Brotli"
         ));
     }
     // The crate ends the program if one of them is negative.
@@ -166,30 +184,43 @@ fn check_column(group: &RowGroupMetaData, leaf: usize) -> Result<(), String> {
     Ok(())
 }
 
-/// The leaves of a schema that hold the table's columns.
-fn leaves(schema: &SchemaDescriptor, table: &TableSchema) -> Result<Vec<usize>, String> {
+/// Finds the table's columns in a schema. A field within fields has its path as its name, with points.
+fn origins(
+    schema: &SchemaDescriptor,
+    path: &str,
+    table: &TableSchema,
+) -> Result<(Layout, Vec<Origin>), String> {
     let fields = schema.root_schema().get_fields();
-    let names: Vec<_> = fields.iter().map(|field| field.name().to_owned()).collect();
-    if names.is_empty() {
+    if fields.is_empty() {
         return Err("the file has no columns".to_owned());
     }
-    let layout = table.bind(&names).map_err(|error| error.to_string())?;
-    let mut leaves = vec![0; table.columns.len()];
+    let mut names: Vec<_> = fields.iter().map(|field| field.name().to_owned()).collect();
+    let plain = (0..schema.num_columns()).filter(|leaf| schema.column(*leaf).max_rep_level() == 0);
+    let mut leaves = vec![None; names.len()];
+    for leaf in plain {
+        let (root, name) = (schema.get_column_root_idx(leaf), schema.column(leaf).path().string());
+        if fields[root].is_primitive() {
+            leaves[root] = Some(leaf);
+        } else if table.files.rules.checks_files() && !names[..fields.len()].contains(&name) {
+            names.push(name);
+            leaves.push(Some(leaf));
+        }
+    }
+    let layout = table.bind_file(path, &names.into()).map_err(|error| error.to_string())?;
+    let mut origins = vec![Origin::Constant(None); table.columns.len()];
+    for (column, filler) in layout.fillers() {
+        origins[*column] = Origin::Constant(filler.text().map(str::to_owned));
+    }
     for &(field, column) in layout.columns() {
-        let name = &names[field];
-        let leaf =
-            (0..schema.num_columns()).find(|leaf| schema.get_column_root_idx(*leaf) == field);
-        let plain = |leaf: &usize| schema.column(*leaf).max_rep_level() == 0;
-        let leaf = leaf.filter(|leaf| fields[field].is_primitive() && plain(leaf));
-        let leaf = leaf.ok_or_else(|| {
-            format!(
-                "column '{name}' has lists or fields of its own; only plain columns can be read"
-            )
+        let name = &layout.header()[field];
+        let leaf = leaves[field].ok_or_else(|| {
+            format!("column '{name}' has lists or fields of its own; only plain columns can be read, also within others as '{name}.FIELD'")
         })?;
         values::check(&schema.column(leaf), &table.columns[column])?;
-        leaves[column] = leaf;
+        let has_zone = table.columns[column].has_zone() && table.files.rules.checks_files();
+        origins[column] = Origin::Leaf { leaf, has_zone };
     }
-    Ok(leaves)
+    Ok((layout, origins))
 }
 
 #[cfg(test)]

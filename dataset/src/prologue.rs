@@ -1,14 +1,20 @@
 //! What stands before the first record of a file: lines to skip, comments, the header.
 
-use cortado_engine::TableSchema;
-use cortado_engine::csv::{HeaderRead, ROW_END, read_header_in};
+use cortado_engine::{Filler, TableSchema};
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use cortado_engine::csv::{HeaderRead, ROW_END, Records, read_header_in};
 use cortado_protocol::limits::RECORD_BYTES;
+
+/// Number of records that show whether the rows of a file end like its header.
+const FIRST_RECORDS: usize = 15;
 
 /// The columns of a file, and where its records begin.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Prologue {
     /// The names of the columns; none for a file without a record.
-    pub(super) fields: Vec<String>,
+    fields: Vec<String>,
     /// Bytes before the first record.
     pub(super) bytes: usize,
     /// Line breaks in those bytes.
@@ -21,8 +27,8 @@ pub(super) struct Prologue {
 /// # Errors
 /// If no text that begins like this can be read; the message is about the file.
 pub(super) fn read(
-    buffer: &[u8],
-    eof: bool,
+    (buffer, eof): (&[u8], bool),
+    name: &str,
     table: &TableSchema,
 ) -> Result<Option<Prologue>, String> {
     let options = &table.files;
@@ -50,26 +56,60 @@ pub(super) fn read(
     let (fields, bytes) = if options.has_header() {
         (fields, skipped + bytes)
     } else {
-        (names(table, fields.len())?, skipped)
+        (names(name, table, fields.len())?, skipped)
     };
     let lines = memchr::memchr_iter(b'\n', &buffer[..bytes]).count() as u64;
     Ok(Some(Prologue { fields, bytes, lines }))
 }
 
+impl Prologue {
+    /// The header, with as many fields as the first rows if only empty ones at the end make the difference. Most of
+    /// these rows must agree: a single one with a field more may have a delimiter in a value.
+    pub(super) fn header(
+        self,
+        (sample, whole): (&[u8], bool),
+        table: &TableSchema,
+    ) -> Arc<[String]> {
+        let (mut header, options) = (self.fields, &table.files);
+        if !options.rules.checks_files() || options.is_converted() || header.is_empty() {
+            return header.into();
+        }
+        let records =
+            Records::new(options.dialect(), sample.get(self.bytes..).unwrap_or_default(), whole);
+        let filled = |record: &[Cow<'_, [u8]>]| {
+            record.iter().rposition(|field| !field.is_empty()).map(|last| last + 1)
+        };
+        let sizes = records.filter_map(|record| Some((record.len(), filled(&record)?)));
+        let sizes: Vec<_> = sizes.take(FIRST_RECORDS).collect();
+        let named = header.iter().rposition(|name| !name.is_empty()).map_or(1, |last| last + 1);
+        let is_usual = |fields: &usize| {
+            let fit = sizes.iter().filter(|(all, filled)| all == fields && *filled <= header.len());
+            *fields >= named && 2 * fit.count() > sizes.len()
+        };
+        if let Some(fields) = sizes.iter().map(|(fields, _)| *fields).find(is_usual) {
+            header.resize(fields, ROW_END.to_owned());
+        }
+        header.into()
+    }
+}
+
 /// The names of `count` columns without a header: the plan's columns, in the plan's order. Those that
-/// follow have no name that a plan could use.
-fn names(table: &TableSchema, count: usize) -> Result<Vec<String>, String> {
+/// follow have no name that a plan could use. A file that is too narrow for all lacks those that its folders name.
+fn names(path: &str, table: &TableSchema, count: usize) -> Result<Vec<String>, String> {
     if count == 0 {
         return Ok(Vec::new());
     }
-    if count < table.columns.len() {
+    let is_own =
+        |column: &&_| count >= table.columns.len() || table.filler(path, column) == Filler::Absent;
+    let columns: Vec<_> = table.columns.iter().filter(is_own).collect();
+    if count < columns.len() {
         return Err(format!(
             "the first record has {count} columns, and the plan has {}: with header = false they are \
              the file's first columns, in the same order",
-            table.columns.len()
+            columns.len()
         ));
     }
-    let named = table.columns.iter().map(|column| column.name.clone());
-    let others = (table.columns.len()..count).map(|at| format!("(column {})", at + 1));
+    let named = columns.iter().map(|column| column.name.clone());
+    let others = (columns.len()..count).map(|at| format!("(column {})", at + 1));
     Ok(named.chain(others).collect())
 }

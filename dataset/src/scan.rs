@@ -1,14 +1,13 @@
 //! Finds the files of each table and reads their headers. It reports every mistake before the
 //! client sends anything.
 
-use std::fs;
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use cortado_engine::{Plan, TableSchema};
+use cortado_engine::{HeaderError, Layout, Plan, TableSchema};
 use cortado_protocol::job::{FileSpec, TableFiles};
-use cortado_protocol::{Rules, limits};
+use cortado_protocol::limits;
 
+use super::listing::Listing;
 use super::source::Source;
 use super::{encoding, prologue};
 use crate::Error;
@@ -22,24 +21,20 @@ const HEADER_BYTES: u64 = 64 << 10;
 /// [`Error::BadInput`] or [`Error::Io`] with the name of the file and column, if a table has no
 /// file, a file can't be read, or a header lacks a column that the plan needs.
 pub fn scan(root: &Path, plan: &Plan) -> Result<Vec<TableFiles>, Error> {
-    let found = Found::below(root, plan)?;
-    let mut tables = Vec::with_capacity(plan.tables().len());
-    let mut count = 0;
-    for (index, schema) in plan.tables().iter().enumerate() {
-        let mut files = Vec::new();
-        for name in found.of(root, schema)? {
-            files.push(read_file_spec(root, name, index, plan)?);
-        }
-        count += files.len();
-        tables.push(TableFiles { name: schema.name.clone(), files });
-    }
+    let listings = plan.tables().iter().map(|table| Listing::of(root, table));
+    let listings: Vec<_> = listings.collect::<Result<_, _>>()?;
+    let count: usize = listings.iter().map(|listing| listing.files.len()).sum();
     if count > limits::FILES {
         return Err(Error::BadInput(format!(
             "{count} files: a job has at most {}; join small files into larger ones",
             limits::FILES
         )));
     }
-    Ok(tables)
+    let of_table = |(table, listing): (&TableSchema, Listing)| {
+        let files = headers(root, table, &listing.files)?.into_iter().map(|file| file.spec);
+        Ok(TableFiles { name: table.name.clone(), files: files.collect() })
+    };
+    plan.tables().iter().zip(listings).map(of_table).collect()
 }
 
 /// Compares a job's files with those on disk now.
@@ -74,136 +69,64 @@ pub fn compare(job: &[TableFiles], disk: &[TableFiles]) -> Result<(), Error> {
     Ok(())
 }
 
-/// The content of a folder, as paths with `/`.
-#[derive(Default)]
-pub(super) struct Found {
-    /// Files.
-    names: Vec<String>,
-    /// Entries that are not files and do not lead to one, and why. They matter only if a pattern
-    /// matches them.
-    unusable: Vec<(String, String)>,
+/// A file whose header was read.
+pub(super) struct Scanned {
+    pub(super) spec: FileSpec,
+    /// How its own columns hold those of the plan.
+    pub(super) layout: Layout,
 }
 
-impl Found {
-    /// What is in a folder and in the folders below it, as deep as the patterns of a plan reach.
-    pub(super) fn below(root: &Path, plan: &Plan) -> Result<Self, Error> {
-        let data = fs::metadata(root).map_err(|source| Error::io("read", root, source))?;
-        if !data.is_dir() {
-            return Err(Error::BadInput(format!("{} is not a folder", root.display())));
-        }
-        let levels = plan.tables().iter().map(|table| table.pattern.matches('/').count());
-        let mut found = Self::default();
-        let inside = [(data.dev(), data.ino())];
-        let folder = Folder { path: root, name: "", valid: true, inside: &inside };
-        list(&folder, levels.max().unwrap_or(0), &mut found)?;
-        found.names.sort_unstable();
-        Ok(found)
-    }
-
-    /// The files of a table, by name; at least one.
-    pub(super) fn of(&self, root: &Path, schema: &TableSchema) -> Result<Vec<&str>, Error> {
-        if let Some((name, why)) = self.unusable.iter().find(|(name, _)| schema.matches(name)) {
-            return Err(Error::BadInput(format!(
-                "table {}: {} can't be read: {why}; mend it or move it away",
-                schema.name,
-                root.join(name).display()
-            )));
-        }
-        let names = self.names.iter().map(String::as_str);
-        let files: Vec<_> = names.filter(|name| schema.matches(name)).collect();
-        if files.is_empty() {
-            return Err(Error::BadInput(format!(
-                "table {}: no file in {} matches {}",
-                schema.name,
-                root.display(),
-                schema.pattern
-            )));
-        }
-        Ok(files)
-    }
+/// Reads the headers of a table's files. A column that no file has is an error, also if it may be null: its name
+/// is more likely wrong than its values are all missing.
+pub(super) fn headers(
+    root: &Path,
+    table: &TableSchema,
+    names: &[String],
+) -> Result<Vec<Scanned>, Error> {
+    let files: Vec<_> =
+        names.iter().map(|name| header(root, name, table)).collect::<Result<_, _>>()?;
+    let mut with_header = files.iter().filter(|file| !file.spec.header.is_empty());
+    let Some(first) = with_header.next() else { return Ok(files) };
+    let is_nowhere = |column: &usize| {
+        with_header.clone().all(|file| file.layout.absent().any(|of| of == *column))
+    };
+    let Some(column) = first.layout.absent().find(is_nowhere) else { return Ok(files) };
+    let (name, column) = (&first.spec.name, table.columns[column].name.clone());
+    let found = first.layout.header().to_vec();
+    Err(Error::in_file(&root.join(name), HeaderError::Missing { column, found }))
 }
 
-/// A folder that is searched.
-struct Folder<'p> {
-    path: &'p Path,
-    /// Its name below the root, with a `/` behind unless it is the root.
-    name: &'p str,
-    /// Whether the name is UTF-8; otherwise it is only like it.
-    valid: bool,
-    /// Device and number of the folder and of those that contain it.
-    inside: &'p [(u64, u64)],
-}
-
-/// Lists what is in a folder and, so many `levels` below it, in others. A link to a folder that contains
-/// it leads nowhere new and is not followed.
-fn list(folder: &Folder<'_>, levels: usize, found: &mut Found) -> Result<(), Error> {
-    let failed = |source| Error::io("read", folder.path, source);
-    for entry in fs::read_dir(folder.path).map_err(failed)? {
-        let entry = entry.map_err(failed)?;
-        let file_name = entry.file_name();
-        let valid = folder.valid && file_name.to_str().is_some();
-        let name = format!("{}{}", folder.name, file_name.to_string_lossy());
-        if file_name.as_encoded_bytes().starts_with(b".") {
-            continue;
-        }
-        let path = entry.path();
-        // Follows links.
-        let problem = match fs::metadata(&path) {
-            Ok(data) if data.is_dir() => {
-                let id = (data.dev(), data.ino());
-                if levels > 0 && !folder.inside.contains(&id) {
-                    let inside = [folder.inside, &[id]].concat();
-                    let name = format!("{name}/");
-                    let inner = Folder { path: &path, name: &name, valid, inside: &inside };
-                    list(&inner, levels - 1, found)?;
-                }
-                continue;
-            }
-            Ok(data) if data.is_file() && valid => {
-                found.names.push(name);
-                continue;
-            }
-            Ok(data) if data.is_file() => "its name is not UTF-8".to_owned(),
-            Ok(_) => "it is no regular file".to_owned(),
-            Err(error) => error.to_string(),
-        };
-        found.unusable.push((name, problem));
-    }
-    Ok(())
-}
-
-fn read_file_spec(root: &Path, name: &str, table: usize, plan: &Plan) -> Result<FileSpec, Error> {
-    let path = root.join(name);
-    let bytes = fs::metadata(&path).map_err(|source| Error::io("read", &path, source))?.len();
-    let schema = &plan.tables()[table];
-    let mut source = Source::open(&path, schema)?;
+fn header(root: &Path, name: &str, table: &TableSchema) -> Result<Scanned, Error> {
+    let (path, mut source) = (root.join(name), Source::open(root, name, table)?);
     let (sample, whole) = source.sample();
-    // Rules 0 reject the rows whose bytes are not UTF-8, not their file.
-    if schema.files.encoding.is_none() && plan.rules() != Rules::V0 {
+    if encoding::is_checked(&table.files) {
         encoding::check_sample(&path, sample, whole)?;
     }
     let mut start = Vec::new();
-    let (mut read, mut eof) = (prologue::read(sample, whole, schema), whole);
+    let (mut read, mut eof) = (prologue::read((sample, whole), name, table), whole);
     while !eof && read == Ok(None) {
         if start.len() > 2 * limits::RECORD_BYTES {
-            return Err(Error::BadInput(format!(
-                "{}: no header in the first {} bytes",
-                path.display(),
-                start.len()
-            )));
+            return Err(Error::in_file(
+                &path,
+                format!("no header in the first {} bytes", start.len()),
+            ));
         }
         eof = (source.read(&mut start, HEADER_BYTES)? as u64) < HEADER_BYTES;
-        read = prologue::read(&start, eof, schema);
+        read = prologue::read((&start, eof), name, table);
     }
-    let found = read.map_err(|error| Error::BadInput(format!("{}: {error}", path.display())))?;
-    let header = found.map(|found| found.fields).unwrap_or_default();
-    plan.bind_header(table, &header)
-        .map_err(|error| Error::BadInput(format!("{}: {error}", path.display())))?;
-    Ok(FileSpec { name: name.to_owned(), bytes, header: header.into() })
+    let found = read.map_err(|error| Error::in_file(&path, error))?;
+    let header = found.map(|found| found.header(source.sample(), table)).unwrap_or_default();
+    let layout = table.bind_file(name, &header).map_err(|error| Error::in_file(&path, error))?;
+    let layout = source.layout.unwrap_or(layout);
+    Ok(Scanned { spec: FileSpec { name: name.to_owned(), bytes: source.bytes, header }, layout })
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
+    use cortado_protocol::Rules;
+
     use super::*;
 
     fn tables(bytes: u64, header: &str) -> Vec<TableFiles> {

@@ -2,29 +2,33 @@
 //! separates fields, and how numbers are written. It chooses only what the files leave no doubt about; two
 //! readings of the same files are an error.
 
+mod columns;
 mod delimiter;
+mod dialect;
 mod format;
 mod numbers;
+mod quotes;
 mod sample;
 mod start;
+mod total;
+mod units;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use cortado_engine::csv::Dialect;
 use cortado_engine::{Compression, Format, Plan, TableSchema};
 use encoding_rs::UTF_8;
 
-use self::sample::{Sample, shown};
+use self::sample::{Findings, Sample};
 use super::encoding;
-use super::scan::Found;
-use super::source::Source;
+use super::listing::{Listing, some_of};
+use super::source::{Kind, Source};
 use crate::Error;
 
 /// Most files of a table that are looked at; the headers of all are checked.
 const MOST_FILES: usize = 64;
-/// Most names in the line about the files.
-const NAMES_TOLD: usize = 8;
+/// Most bytes of a table's packed files that are read for their last rows.
+const TAIL_BYTES: u64 = 4 << 20;
 
 /// What the client found out.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,6 +38,27 @@ pub struct Sniffed {
     pub options: String,
     /// A line that says what the files are taken for.
     pub note: String,
+    /// What may be meant otherwise than it is read. Each sentence names the key that decides.
+    pub warnings: Vec<String>,
+}
+
+impl Sniffed {
+    /// The text of the job's plan: that of the plan which was looked at, and what was found out.
+    #[must_use]
+    pub fn complete(&self, plan: &str) -> String {
+        if self.options.is_empty() {
+            plan.to_owned()
+        } else {
+            format!("{}\n{}", plan.trim_end(), self.options)
+        }
+    }
+
+    /// Whether the text of a job's plan is what [`Sniffed::complete`] has made of a plan, whatever was found out.
+    #[must_use]
+    pub fn is_completion(of_job: &str, plan: &str) -> bool {
+        let added = of_job.strip_prefix(plan.trim_end()).map(toml::from_str::<toml::Table>);
+        added.is_some_and(|added| added.is_ok_and(|added| added.keys().all(|key| key == "sniffed")))
+    }
 }
 
 /// Looks at the files of each table below `root`.
@@ -41,53 +66,78 @@ pub struct Sniffed {
 /// # Errors
 /// [`Error::BadInput`] or [`Error::Io`] if a file can't be read, or if it can be read in two ways.
 pub fn sniff(root: &Path, plan: &Plan) -> Result<Sniffed, Error> {
-    let found = Found::below(root, plan)?;
-    let mut options = String::new();
+    let mut sniffed = Sniffed::default();
     // The tables that are taken for the same, in the order of the first of them.
-    let mut told: BTreeMap<(&str, String), Vec<String>> = BTreeMap::new();
-    for (index, schema) in plan.tables().iter().enumerate() {
-        let files = Files::look(root, schema, found.of(root, schema)?)?;
-        let mut words = files.kinds.clone();
-        let mut keys = Vec::new();
-        match files.format {
-            Format::Csv => find_dialect(plan, index, &files.samples, &mut keys, &mut words)?,
-            Format::Ndjson => {
-                let absent = format::absent(schema, &files.samples)?;
-                words.extend(absent.iter().map(|key| format!("no '{key}' in the first lines")));
-            }
-            Format::Parquet => {}
-        }
-        if schema.files.format.unwrap_or_default() != files.format {
-            keys.push(("format", files.format.key().into()));
-        }
+    let mut told: BTreeMap<(&str, String), Vec<&str>> = BTreeMap::new();
+    for table in plan.tables() {
+        let (format, Findings { keys, words, warnings }) = of_table(root, table.clone())?;
         if !keys.is_empty() {
-            options.push_str(&section(&schema.name, &keys));
+            let lines: String =
+                keys.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
+            sniffed.options.push_str(&format!(
+                "\n[sniffed.{}]\n{lines}",
+                toml::Value::from(table.name.as_str())
+            ));
         }
-        let as_what = (files.format.name(), words.join(", "));
-        told.entry(as_what).or_default().push(schema.name.clone());
+        sniffed
+            .warnings
+            .extend(warnings.iter().map(|warning| format!("table {}: {warning}", table.name)));
+        told.entry((format, words.join(", "))).or_default().push(&table.name);
     }
-    Ok(Sniffed { options, note: note(&told) })
+    Ok(Sniffed { note: note(&told), ..sniffed })
+}
+
+/// The name of a table's format, and what else its files tell.
+fn of_table(root: &Path, mut table: TableSchema) -> Result<(&'static str, Findings), Error> {
+    let listing = Listing::of(root, &table)?;
+    let Files { format, samples, kinds } = Files::look(root, &table, &listing.files)?;
+    let mut found = Findings { words: kinds.into_iter().collect(), ..Findings::default() };
+    if table.files.format.unwrap_or_default() != format {
+        found.keys.push(("format", format.key().into()));
+    }
+    table.files.format = Some(format);
+    let is_workbook = !samples.is_empty() && samples.iter().all(|sample| sample.is_sheet);
+    match format {
+        Format::Csv => {
+            dialect::find(&mut table, &samples, &mut found)?;
+            found.warnings.extend(total::warning(&table, &samples));
+        }
+        Format::Ndjson => found.words.extend(columns::of_objects(&table, &samples)?),
+        Format::Parquet => {}
+    }
+    columns::of_headers(root, &table, &listing.files, &mut found);
+    if let Some(lines) = table.files.footer.filter(|lines| *lines > 0) {
+        found.words.push(format!("without {} at the end", sample::counted(lines, "line")));
+    }
+    if !listing.skipped.is_empty() {
+        found.words.push(format!("skipped as no data: {}", some_of(&listing.skipped)));
+    }
+    if !listing.folders.is_empty() {
+        found
+            .warnings
+            .push(format!("not all is read; {}", listing.advice_on_folders(&table.pattern)));
+    }
+    Ok((if is_workbook { "Excel" } else { format.name() }, found))
 }
 
 /// What the first bytes of a table's files tell, without the plan's columns.
 struct Files {
     format: Format,
     samples: Vec<Sample>,
-    /// Compressions, encodings and line ends, if they are unusual.
-    kinds: Vec<String>,
+    /// Containers, compressions, encodings and line ends, if they are unusual.
+    kinds: BTreeSet<String>,
 }
 
 impl Files {
-    fn look(root: &Path, schema: &TableSchema, names: Vec<&str>) -> Result<Self, Error> {
-        let mut samples = Vec::new();
-        let mut kinds = Vec::new();
+    fn look(root: &Path, schema: &TableSchema, names: &[String]) -> Result<Self, Error> {
+        let (mut samples, mut kinds, mut budget) = (Vec::new(), BTreeSet::new(), TAIL_BYTES);
+        let mut in_utf8 = Vec::new();
         // The format of the first file that is not empty.
         let mut first: Option<(&str, Format)> = None;
-        for name in names.into_iter().take(MOST_FILES) {
-            let path = root.join(name);
-            let source = Source::text(&path, &schema.files)?;
-            let format = format::of(&source, schema)
-                .map_err(|problem| Error::BadInput(format!("{}: {problem}", path.display())))?;
+        for name in names.iter().take(MOST_FILES) {
+            let (path, source) = (root.join(name), Source::text(root, name, schema)?);
+            let format =
+                format::of(&source, schema).map_err(|problem| Error::in_file(&path, problem))?;
             if let (Some((other, known)), Some(format)) = (first, format)
                 && known != format
             {
@@ -98,103 +148,50 @@ impl Files {
                     format.name()
                 )));
             }
-            first = first.or(format.map(|format| (name, format)));
+            first = first.or(format.map(|format| (name.as_str(), format)));
             if format == Some(Format::Parquet) {
                 continue;
             }
-            let (text, whole) = source.sample();
-            if schema.files.encoding.is_none() {
+            let ((text, whole), is_sheet) = (source.sample(), source.kind.sheet.is_some());
+            if encoding::is_checked(&schema.files) {
                 encoding::check_sample(&path, text, whole)?;
             }
+            let said = schema
+                .files
+                .encoding
+                .as_deref()
+                .and_then(|label| encoding_rs::Encoding::for_label(label.as_bytes()));
+            if said.is_some_and(|said| said != UTF_8) && source.kind.encoding == UTF_8 && !is_sheet
+            {
+                in_utf8.push(name);
+            }
             kinds.extend(kind_words(&source.kind));
-            samples.push(Sample { name: name.to_owned(), text: text.to_vec(), whole });
+            let text = text.to_vec();
+            let tail = (format == Some(Format::Csv)).then(|| source.tail(&mut budget)).flatten();
+            samples.push(Sample { name: name.clone(), text, whole, tail, is_sheet });
         }
-        kinds.sort_unstable();
-        kinds.dedup();
+        kinds.extend((!in_utf8.is_empty()).then(|| format!("UTF-8 in {}", some_of(in_utf8))));
         let format = first.map_or(schema.files.format.unwrap_or_default(), |(_, format)| format);
         Ok(Self { format, samples, kinds })
     }
 }
 
-/// Finds what separates fields and how numbers are written in a table of CSV. Adds the options for
-/// the plan to `keys`, and their description for the user to `words`.
-fn find_dialect(
-    plan: &Plan,
-    index: usize,
-    samples: &[Sample],
-    keys: &mut Vec<(&str, toml::Value)>,
-    words: &mut Vec<String>,
-) -> Result<(), Error> {
-    let schema = &mut plan.tables()[index].clone();
-    if schema.files.skip.is_none() && schema.files.has_header() {
-        let lines = start::lines_above(plan, index, schema, samples);
-        if lines > 0 {
-            schema.files.skip = Some(lines);
-            keys.push(("skip", (lines as i64).into()));
-            words.push(format!(
-                "{lines} line{} above the header",
-                if lines == 1 { "" } else { "s" }
-            ));
-        }
-    }
-    let mut dialect = schema.files.dialect();
-    if schema.files.delimiter.is_none() {
-        dialect.delimiter = delimiter::find(plan, (index, schema), samples)?;
-        if dialect.delimiter != Dialect::default().delimiter {
-            keys.push(("delimiter", char::from(dialect.delimiter).to_string().into()));
-        }
-    }
-    if schema.files.trim.is_none() && start::has_blanks(plan, (index, schema), dialect, samples) {
-        schema.files.trim = Some(true);
-        dialect.trim = true;
-        keys.push(("trim", true.into()));
-        words.push("without the blanks around values".to_owned());
-    }
-    let (decimal, thousands) = numbers::find(plan, (index, schema), dialect, samples)?;
-    if schema.files.decimal_separator.is_none() && decimal != b'.' {
-        keys.push(("decimal_separator", char::from(decimal).to_string().into()));
-    }
-    if let (None, Some(thousands)) = (schema.files.thousands_separator, thousands) {
-        keys.push(("thousands_separator", thousands.to_string().into()));
-    }
-    words.push(format!("fields end with {}", shown(char::from(dialect.delimiter))));
-    if decimal != b'.' || schema.files.decimal_separator.is_some() {
-        words.push(format!("{} before decimals", shown(char::from(decimal))));
-    }
-    if let Some(thousands) = thousands {
-        words.push(format!("{} between thousands", shown(thousands)));
-    }
-    Ok(())
+fn kind_words(kind: &Kind) -> impl Iterator<Item = String> {
+    let words = [
+        kind.is_in_zip.then(|| "zip".to_owned()),
+        kind.sheet.as_ref().map(|sheet| format!("sheet '{sheet}'")),
+        (kind.compression != Compression::None).then(|| kind.compression.name().to_owned()),
+        (kind.encoding != UTF_8).then(|| kind.encoding.name().to_owned()),
+        kind.returns.then(|| "lines end with CR".to_owned()),
+    ];
+    words.into_iter().flatten()
 }
 
-/// A section of the plan.
-fn section(table: &str, keys: &[(&str, toml::Value)]) -> String {
-    let lines: String = keys.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
-    format!("\n[sniffed.{}]\n{lines}", toml::Value::from(table))
-}
-
-fn kind_words(kind: &super::source::Kind) -> Vec<String> {
-    let mut words = Vec::new();
-    if kind.compression != Compression::None {
-        words.push(kind.compression.name().to_owned());
-    }
-    if kind.encoding != UTF_8 {
-        words.push(kind.encoding.name().to_owned());
-    }
-    if kind.returns {
-        words.push("lines end with CR".to_owned());
-    }
-    words
-}
-
-fn note(told: &BTreeMap<(&str, String), Vec<String>>) -> String {
+fn note(told: &BTreeMap<(&str, String), Vec<&str>>) -> String {
     let mut parts = Vec::new();
     let mut format = "";
     for ((name, what), tables) in told {
-        let mut part = tables.iter().take(NAMES_TOLD).cloned().collect::<Vec<_>>().join(", ");
-        if tables.len() > NAMES_TOLD {
-            part.push_str(&format!(" and {} more", tables.len() - NAMES_TOLD));
-        }
+        let mut part = some_of(tables);
         if !what.is_empty() {
             part.push_str(&format!(": {what}"));
         }

@@ -12,24 +12,30 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 
-use cortado_engine::{Compression, FileOptions, Format, TableSchema};
-use encoding_rs::{Encoding, UTF_8};
+use cortado_engine::{Compression, FileOptions, Format, Layout, TableSchema};
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
-use super::text::{LineFeeds, Transcoded, has_only_returns, line_feeds};
-use super::{ndjson, packed, parquet};
+use super::footer::WithoutFooter;
+use super::text::{LineFeeds, Transcoded, has_only_returns};
+use super::{archive, foreign, ndjson, packed, parquet, workbook};
 use crate::Error;
 
 /// Bytes of the text that are looked at before anything else.
 const SAMPLE_BYTES: usize = 64 << 10;
 /// Length of the longest byte-order mark, in bytes.
-const LONGEST_MARK: u64 = 3;
+const LONGEST_MARK: usize = 3;
+
+type Stream = Box<dyn Read + Send>;
 
 /// The text of an open file.
 pub(super) struct Source {
+    /// Its path in messages.
     path: PathBuf,
+    /// The file on the disk, which may be its archive, and when that was written to last, as it was opened.
+    stored: (PathBuf, Option<SystemTime>),
     reader: Reader,
-    /// When the file was written to last, as it was opened.
-    modified: Option<SystemTime>,
+    /// Its length; in a zip archive the packed one.
+    pub(super) bytes: u64,
     /// Bytes that were read from the file.
     consumed: Arc<AtomicU64>,
     /// The first bytes of the text; see [`Source::sample`].
@@ -39,11 +45,16 @@ pub(super) struct Source {
     pub(super) kind: Kind,
     /// Where the text starts in a plain file; 0 in any other.
     pub(super) start: u64,
+    /// How the columns of a Parquet file hold those of the plan.
+    pub(super) layout: Option<Layout>,
 }
 
 /// What the bytes of a file are.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Kind {
+    pub(super) is_in_zip: bool,
+    /// The sheet, if it is a workbook.
+    pub(super) sheet: Option<String>,
     pub(super) compression: Compression,
     pub(super) encoding: &'static Encoding,
     /// Whether lines end in carriage returns alone.
@@ -52,104 +63,207 @@ pub(super) struct Kind {
 
 enum Reader {
     Plain(File),
-    Other(Box<dyn Read + Send>),
+    Other(Stream),
 }
 
 impl Source {
-    /// Opens a file of a table.
+    /// Opens the file of a table that has this name below the dataset's folder.
     ///
     /// # Errors
     /// If it can't be read or unpacked, or the plan names an unknown encoding. Of a Parquet file also
     /// if a column is missing or can't be read.
-    pub(super) fn open(path: &Path, table: &TableSchema) -> Result<Self, Error> {
+    pub(super) fn open(root: &Path, name: &str, table: &TableSchema) -> Result<Self, Error> {
         match table.files.format.unwrap_or_default() {
-            Format::Csv => Self::text(path, &table.files),
-            Format::Ndjson => Self::text(path, &table.files).map(|text| text.ndjson(table)),
-            Format::Parquet => Self::parquet(path, table),
+            Format::Csv => Self::text(root, name, table),
+            Format::Ndjson => Self::text(root, name, table).map(|text| text.ndjson(name, table)),
+            Format::Parquet => Self::parquet(root, name, table),
         }
     }
 
+    /// Opens a file or its archive, of which nothing is known yet. Also returns its name in the archive.
+    fn stored<'n>(root: &Path, name: &'n str) -> Result<(Self, File, Option<&'n str>), Error> {
+        let path = root.join(name);
+        let mut splits =
+            name.match_indices('/').map(|(at, _)| (root.join(&name[..at]), Some(&name[at + 1..])));
+        let (stored, member) =
+            splits.find(|(archive, _)| archive.is_file()).unwrap_or((path.clone(), None));
+        let file = File::open(&stored).map_err(|source| Error::io("open", &stored, source))?;
+        let data = file.metadata().map_err(|source| Error::io("read", &stored, source))?;
+        let is_in_zip = member.is_some();
+        let source = Self {
+            path,
+            stored: (stored, data.modified().ok()),
+            reader: Reader::Other(Box::new(io::empty())),
+            bytes: data.len(),
+            consumed: Arc::default(),
+            sample: Vec::new(),
+            whole: true,
+            kind: Kind {
+                is_in_zip,
+                sheet: None,
+                compression: Compression::None,
+                encoding: UTF_8,
+                returns: false,
+            },
+            start: 0,
+            layout: None,
+        };
+        Ok((source, file, member))
+    }
+
     /// The rows of this text, which is NDJSON. The sample stays.
-    fn ndjson(self, table: &TableSchema) -> Self {
-        let text: Box<dyn Read + Send> = match self.reader {
+    fn ndjson(self, name: &str, table: &TableSchema) -> Self {
+        let text: Stream = match self.reader {
             Reader::Plain(file) => {
                 self.consumed.store(self.start, Ordering::Relaxed);
                 Box::new(Counted { file, bytes: Arc::clone(&self.consumed) })
             }
             Reader::Other(text) => text,
         };
-        let reader = Reader::Other(Box::new(ndjson::Lines::new(text, table)));
+        let reader = Reader::Other(Box::new(ndjson::Lines::new(text, name, table)));
         Self { reader, start: 0, ..self }
     }
 
-    fn parquet(path: &Path, table: &TableSchema) -> Result<Self, Error> {
-        let file = File::open(path).map_err(|source| Error::io("open", path, source))?;
-        let data = file.metadata().map_err(|source| Error::io("read", path, source))?;
-        let rows = parquet::Rows::open(file, table)
-            .map_err(|problem| Error::BadInput(format!("{}: {problem}", path.display())))?;
+    fn parquet(root: &Path, name: &str, table: &TableSchema) -> Result<Self, Error> {
+        let (source, file, member) = Self::stored(root, name)?;
+        if member.is_some() {
+            return Err(Error::in_file(&source.path, parquet::packed_again("zip")));
+        }
+        let rows = parquet::Rows::open(file, name, table)
+            .map_err(|problem| Error::in_file(&source.path, problem))?;
+        source.consumed.store(source.bytes, Ordering::Relaxed);
         Ok(Self {
-            path: path.to_owned(),
+            layout: Some(rows.layout.clone()),
             reader: Reader::Other(Box::new(rows)),
-            modified: data.modified().ok(),
-            consumed: Arc::new(AtomicU64::new(data.len())),
-            sample: Vec::new(),
-            whole: true,
-            kind: Kind { compression: Compression::None, encoding: UTF_8, returns: false },
-            start: 0,
+            ..source
         })
     }
 
     /// Opens a file as text, and looks at its first bytes.
-    pub(super) fn text(path: &Path, options: &FileOptions) -> Result<Self, Error> {
-        let io = |source| Error::io("read", path, source);
-        let mut file = File::open(path).map_err(|source| Error::io("open", path, source))?;
-        let modified = file.metadata().map_err(io)?.modified().ok();
-        let mut head = Vec::new();
-        (&mut file).take(SAMPLE_BYTES as u64).read_to_end(&mut head).map_err(io)?;
-        let compression = options.compression.unwrap_or_else(|| packed::of(&head));
-        let said = options.encoding.as_deref().map(|label| encoding(label, path)).transpose()?;
-        let (encoding, mark) = Encoding::for_bom(&head).unwrap_or((said.unwrap_or(UTF_8), 0));
-        let dialect = options.dialect();
-        let returns =
-            |text: &[u8], whole| has_only_returns(text, whole, dialect.quote, dialect.escape);
-        let whole = head.len() < SAMPLE_BYTES;
-        let kind = Kind { compression, encoding, returns: false };
-        let plain = compression == Compression::None && encoding == UTF_8;
-        if plain && !returns(&head[mark..], whole) {
-            file.seek(SeekFrom::Start(mark as u64)).map_err(io)?;
-            return Ok(Self {
-                path: path.to_owned(),
-                modified,
-                reader: Reader::Plain(file),
-                consumed: Arc::default(),
-                sample: head.split_off(mark),
-                whole,
-                kind,
-                start: mark as u64,
-            });
+    pub(super) fn text(root: &Path, name: &str, table: &TableSchema) -> Result<Self, Error> {
+        let (mut source, file, member) = Self::stored(root, name)?;
+        let said = table.files.encoding.as_deref().map(|label| encoding(label, &source.path));
+        let said = said.transpose()?.unwrap_or(UTF_8);
+        let opened = match member {
+            Some(member) => source.open_member(file, member, &table.files, said),
+            None => source.open_file(file, table, said),
+        };
+        opened.map_err(|error| Error::reading(&source.path, error))?;
+        Ok(source)
+    }
+
+    fn open_member(
+        &mut self,
+        archive: File,
+        name: &str,
+        options: &FileOptions,
+        said: &'static Encoding,
+    ) -> io::Result<()> {
+        let (raw, packed) = archive::member(archive, name)?;
+        self.bytes = packed;
+        self.consumed.store(packed, Ordering::Relaxed);
+        let (head, raw) =
+            peek(packed::limited(Box::new(raw), "zip", &self.consumed), SAMPLE_BYTES)?;
+        self.kind.compression = options.compression.unwrap_or_else(|| packed::of(&head));
+        self.unpack(raw, options, said)
+    }
+
+    fn open_file(
+        &mut self,
+        mut file: File,
+        table: &TableSchema,
+        said: &'static Encoding,
+    ) -> io::Result<()> {
+        let (options, mut head) = (&table.files, Vec::new());
+        (&mut file).take(SAMPLE_BYTES as u64).read_to_end(&mut head)?;
+        file.rewind()?;
+        if options.rules.checks_files() && archive::is_zip(&head) {
+            let (text, sheet) = workbook::open(file, table)?;
+            self.kind.sheet = Some(sheet);
+            self.consumed.store(self.bytes, Ordering::Relaxed);
+            return self.take_text(Box::new(text), options);
         }
-        file.seek(SeekFrom::Start(0)).map_err(io)?;
-        let consumed = Arc::new(AtomicU64::new(0));
-        let raw = Counted { file, bytes: Arc::clone(&consumed) };
-        let read = || {
-            let unpacked = packed::open(compression, raw, &consumed)?;
-            let (mut text, encoding) = decoded(unpacked, said.unwrap_or(UTF_8))?;
-            let mut sample = Vec::new();
-            (&mut text).take(SAMPLE_BYTES as u64).read_to_end(&mut sample)?;
-            Ok((text, encoding, sample))
-        };
-        let (text, encoding, mut sample) = read().map_err(|source| failed(path, source))?;
-        let whole = sample.len() < SAMPLE_BYTES;
-        let kind = Kind { compression, encoding, returns: returns(&sample, whole) };
-        let text = Cursor::new(sample.clone()).chain(text);
-        let reader: Box<dyn Read + Send> = if kind.returns {
-            line_feeds(&mut sample);
-            Box::new(LineFeeds::new(text))
+        self.kind.compression = options.compression.unwrap_or_else(|| packed::of(&head));
+        let (encoding, mark) = Encoding::for_bom(&head).unwrap_or((said, 0));
+        let is_plain = self.kind.compression == Compression::None
+            && encoding == UTF_8
+            && options.footer.unwrap_or(0) == 0;
+        if !is_plain || has_returns(&head[mark..], head.len() < SAMPLE_BYTES, options) {
+            let raw = Counted { file, bytes: Arc::clone(&self.consumed) };
+            return self.unpack(Box::new(raw), options, said);
+        }
+        if options.rules.checks_files() {
+            foreign::check(&head[..head.len().min(foreign::HEAD_BYTES)])?;
+        }
+        self.start = file.seek(SeekFrom::Start(mark as u64))?;
+        (self.whole, self.reader) = (head.len() < SAMPLE_BYTES, Reader::Plain(file));
+        self.sample = head.split_off(mark);
+        Ok(())
+    }
+
+    fn unpack(
+        &mut self,
+        raw: Stream,
+        options: &FileOptions,
+        said: &'static Encoding,
+    ) -> io::Result<()> {
+        let checks = options.rules.checks_files();
+        let (head, bytes) =
+            peek(packed::open(self.kind.compression, raw, &self.consumed)?, foreign::HEAD_BYTES)?;
+        if checks {
+            foreign::check(&head)?;
+        }
+        // Text in UTF-16 has a zero in each line end.
+        let is_narrow = checks
+            && [UTF_16LE, UTF_16BE].contains(&said)
+            && head.contains(&b'\n')
+            && !head.contains(&0);
+        let has_mark = Encoding::for_bom(&head).is_some();
+        let (bytes, encoding) = without_mark(bytes, if is_narrow { UTF_8 } else { said })?;
+        let (sample, mut text): (_, Stream) = if encoding == UTF_8 {
+            peek(bytes, SAMPLE_BYTES)?
         } else {
-            Box::new(text)
+            let text = Transcoded::new(bytes, encoding);
+            let mut text = if checks && !has_mark { text.unless_utf8() } else { text };
+            let sample = first_bytes(&mut text, SAMPLE_BYTES)?;
+            self.kind.encoding = text.encoding();
+            (sample.clone(), Box::new(Cursor::new(sample).chain(text)))
         };
-        let (path, reader) = (path.to_owned(), Reader::Other(reader));
-        Ok(Self { path, modified, reader, consumed, sample, whole, kind, start: 0 })
+        self.kind.returns = has_returns(&sample, sample.len() < SAMPLE_BYTES, options);
+        if self.kind.returns {
+            text = Box::new(LineFeeds::new(text));
+        }
+        self.take_text(text, options)
+    }
+
+    fn take_text(&mut self, mut text: Stream, options: &FileOptions) -> io::Result<()> {
+        if let Some(lines) = options.footer.filter(|lines| *lines > 0) {
+            text = Box::new(WithoutFooter::new(text, lines));
+        }
+        let (sample, text) = peek(text, SAMPLE_BYTES)?;
+        (self.whole, self.sample, self.reader) =
+            (sample.len() < SAMPLE_BYTES, sample, Reader::Other(text));
+        Ok(())
+    }
+
+    /// The last bytes of the text. A file that is not plain has to be read to its end for that: it uses up so many
+    /// bytes of a `budget`, and gives `None` if they are not left or if it is damaged.
+    pub(super) fn tail(mut self, budget: &mut u64) -> Option<Vec<u8>> {
+        /// Most bytes of text for each one of the budget.
+        const RATIO: u64 = 16;
+        if self.whole {
+            return Some(self.sample);
+        }
+        let most = match &mut self.reader {
+            Reader::Plain(file) => file
+                .seek(SeekFrom::End(-(SAMPLE_BYTES as i64) / 8))
+                .map(|_| SAMPLE_BYTES as u64)
+                .ok()?,
+            Reader::Other(_) => RATIO * std::mem::replace(budget, budget.checked_sub(self.bytes)?),
+        };
+        let mut text = Vec::new();
+        ((self.read(&mut text, most).ok()? as u64) < most)
+            .then(|| text.split_off(text.len().saturating_sub(SAMPLE_BYTES)))
     }
 
     /// The first bytes of the text before it is converted, and whether they are all. Of a Parquet file
@@ -164,7 +278,7 @@ impl Source {
     /// If the file can't be read, unpacked or decoded.
     pub(super) fn read(&mut self, buffer: &mut Vec<u8>, most: u64) -> Result<usize, Error> {
         let read = self.reader().take(most).read_to_end(buffer);
-        read.map_err(|source| failed(&self.path, source))
+        read.map_err(|source| Error::reading(&self.path, source))
     }
 
     /// Like [`Source::read`], but overwrites a buffer. It asks for all bytes at once: a decompressor copies its
@@ -176,7 +290,7 @@ impl Source {
                 Ok(0) => break,
                 Ok(read) => end += read,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(failed(&self.path, error)),
+                Err(error) => return Err(Error::reading(&self.path, error)),
             }
         }
         Ok(end)
@@ -194,9 +308,9 @@ impl Source {
     /// # Errors
     /// If the file is gone.
     pub(super) fn is_unchanged(&self) -> Result<bool, Error> {
-        let data = std::fs::metadata(&self.path);
-        let data = data.map_err(|source| Error::io("read", &self.path, source))?;
-        Ok(data.modified().ok() == self.modified)
+        let (path, modified) = &self.stored;
+        let data = std::fs::metadata(path).map_err(|source| Error::io("read", path, source))?;
+        Ok(data.modified().ok() == *modified)
     }
 
     /// Bytes of the file that were read, once its text has ended.
@@ -208,29 +322,30 @@ impl Source {
     }
 }
 
-/// The text of unpacked bytes, and its encoding: a byte-order mark tells it, and is left out.
-pub(super) fn decoded(
-    mut bytes: Box<dyn Read + Send>,
-    said: &'static Encoding,
-) -> io::Result<(Box<dyn Read + Send>, &'static Encoding)> {
-    let mut head = Vec::new();
-    (&mut bytes).take(LONGEST_MARK).read_to_end(&mut head)?;
-    let (encoding, mark) = Encoding::for_bom(&head).unwrap_or((said, 0));
-    let bytes = Cursor::new(head.split_off(mark)).chain(bytes);
-    if encoding == UTF_8 {
-        return Ok((Box::new(bytes), encoding));
-    }
-    Ok((Box::new(Transcoded::new(bytes, encoding)), encoding))
+fn has_returns(sample: &[u8], whole: bool, options: &FileOptions) -> bool {
+    let dialect = options.dialect();
+    has_only_returns(sample, whole, dialect.quote, dialect.escape)
 }
 
-/// An error of reading: of the system, or about the content.
-fn failed(path: &Path, source: io::Error) -> Error {
-    match source.get_ref() {
-        Some(message) if source.kind() == io::ErrorKind::InvalidData => {
-            Error::BadInput(format!("{}: {message}", path.display()))
-        }
-        _ => Error::io("read", path, source),
-    }
+fn first_bytes(stream: &mut impl Read, most: usize) -> io::Result<Vec<u8>> {
+    let mut head = Vec::new();
+    stream.take(most as u64).read_to_end(&mut head).map(|_| head)
+}
+
+/// The first bytes of a stream, and all of it.
+fn peek(mut stream: Stream, most: usize) -> io::Result<(Vec<u8>, Stream)> {
+    let head = first_bytes(&mut stream, most)?;
+    Ok((head.clone(), Box::new(Cursor::new(head).chain(stream))))
+}
+
+/// Unpacked bytes without their byte-order mark, and their encoding: the mark tells it, if there is one.
+pub(super) fn without_mark(
+    mut bytes: Stream,
+    said: &'static Encoding,
+) -> io::Result<(Stream, &'static Encoding)> {
+    let mut head = first_bytes(&mut bytes, LONGEST_MARK)?;
+    let (encoding, mark) = Encoding::for_bom(&head).unwrap_or((said, 0));
+    Ok((Box::new(Cursor::new(head.split_off(mark)).chain(bytes)), encoding))
 }
 
 /// The encoding with this label.

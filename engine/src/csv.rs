@@ -2,8 +2,10 @@
 //! and nodes decode batches with it.
 //!
 //! A byte-order mark is skipped, lines end in CRLF or LF or at the end of the file, blank lines are
-//! not records, and a quote opens a quoted field only at the start of a field. Text between a
-//! closing quote and the next separator is kept.
+//! not records, and a quote opens a quoted field only at the start of a field.
+//!
+//! A record with text after a closing quote, or with a quote that is never closed, is *malformed*. It costs its first
+//! line, and the next record starts on the next line. So a stray quote can't swallow the rows behind it.
 //!
 //! Clients convert files in other formats to CSV, too: see [`Row`].
 
@@ -15,6 +17,8 @@ mod quoted;
 mod records;
 mod scan;
 mod separators;
+mod spreadsheet;
+mod survey;
 
 pub use converted::{ROW_END, Row};
 pub use cutter::{Cut, Cutter};
@@ -22,5 +26,7 @@ pub use dialect::Dialect;
 pub use header::{HeaderRead, HeaderReadError, read_header, read_header_in};
 pub(crate) use quoted::Quoted;
 pub use records::Records;
-pub(crate) use scan::{Field, Scan, scan_record};
+pub(crate) use scan::{Field, Scan, Scanner, scan_record};
 pub(crate) use separators::{BREAK, separators};
+pub use spreadsheet::FormulaGuard;
+pub use survey::Survey;

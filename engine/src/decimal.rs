@@ -1,10 +1,17 @@
 //! Reads decimals in any spelling: exponents, up to 38 digits, decimal comma, groups of thousands.
 //! Columns use it for what the fast paths of [`crate::number`] do not read.
 
+use crate::float;
 use crate::number::{NumberError, Spelling, power_of_ten, unusual_negative};
 
 /// Most digits of a decimal: the whole ones and the fractional ones together.
 pub(crate) const MAX_DIGITS: u8 = 38;
+/// How many significant digits programs print of a float that is no short decimal.
+const FLOAT_DIGITS: std::ops::RangeInclusive<usize> = 15..=21;
+/// Noise is at most this share of a number, or of 1. That is the last nine bits of a float.
+const NOISE: f64 = 1e-13;
+/// It is also at most this share of the last digit of the scale.
+const NOISE_OF_LAST_DIGIT: f64 = 1e-3;
 
 /// Reads a decimal with `scale` fractional digits as its mantissa, which has at most `digits` digits.
 pub(crate) fn parse(
@@ -13,7 +20,35 @@ pub(crate) fn parse(
     digits: u8,
     spelling: Spelling,
 ) -> Result<i128, NumberError> {
-    read(field, scale, digits, spelling, false)
+    match read(field, scale, digits, spelling, false) {
+        Err(NumberError::TooPrecise) if spelling.is_lenient => {
+            let rounded = without_noise(field, scale, spelling).ok_or(NumberError::TooPrecise)?;
+            read(rounded.as_bytes(), scale, digits, Spelling::PLAIN, false)
+        }
+        read => read,
+    }
+}
+
+/// The number with `scale` fractional digits that a program meant when it printed a computed float, such as
+/// `0.30000000000000004`; `None` if the field is no such print, or its further digits count.
+fn without_noise(field: &[u8], scale: u8, spelling: Spelling) -> Option<String> {
+    let significant = |text: &[u8]| {
+        let digits = text
+            .iter()
+            .take_while(|byte| !matches!(byte, b'e' | b'E'))
+            .filter(|byte| byte.is_ascii_digit());
+        String::from_iter(digits.map(|byte| char::from(*byte))).trim_matches('0').to_owned()
+    };
+    let digits = Some(significant(field)).filter(|digits| FLOAT_DIGITS.contains(&digits.len()))?;
+    let value = float::unpack(float::parse(field, spelling).ok()?);
+    let prints =
+        [zmij::Buffer::new().format(value).to_owned(), format!("{value:.*e}", digits.len() - 1)];
+    let rounded = format!("{value:.*}", usize::from(scale));
+    let off = (rounded.parse::<f64>().ok()? - value).abs();
+    let last_digit = power_of_ten(scale)? as f64;
+    let is_noise = off <= value.abs().max(1.0) * NOISE && off * last_digit <= NOISE_OF_LAST_DIGIT;
+    (is_noise && prints.iter().any(|print| significant(print.as_bytes()) == digits))
+        .then_some(rounded)
 }
 
 /// Like [`parse`] with all digits and a decimal point; more fractional digits than `scale` are rounded,
@@ -47,7 +82,7 @@ fn read(
         Some(at) => (&mantissa[..at], &mantissa[at + 1..]),
         None => (mantissa, &[][..]),
     };
-    let whole = Whole::new(whole, spelling.thousands)?;
+    let whole = Whole::new(whole, spelling)?;
     if !fraction.iter().all(u8::is_ascii_digit) || whole.digits == 0 && fraction.is_empty() {
         return Err(NumberError::Malformed);
     }
@@ -91,7 +126,7 @@ pub(crate) fn plain_spelling(field: &[u8], spelling: Spelling) -> Result<Vec<u8>
     let (sign, rest) = field.split_at(usize::from(matches!(field.first(), Some(b'-' | b'+'))));
     let ends = |byte: &u8| *byte == spelling.decimal || matches!(byte, b'e' | b'E');
     let (whole, rest) = rest.split_at(rest.iter().position(ends).unwrap_or(rest.len()));
-    let whole = Whole::new(whole, spelling.thousands)?;
+    let whole = Whole::new(whole, spelling)?;
     let mut plain = sign.to_vec();
     plain.extend(whole.text.iter().filter(|byte| byte.is_ascii_digit()));
     match rest {
@@ -127,26 +162,31 @@ struct Whole<'t> {
 
 impl<'t> Whole<'t> {
     /// Checks that there are only digits, or groups of three digits after a first one of one to three
-    /// that does not start with a zero.
-    fn new(text: &'t [u8], thousands: Option<char>) -> Result<Self, NumberError> {
+    /// that does not start with a zero. Indian groups have two digits, except for the last one.
+    fn new(text: &'t [u8], spelling: Spelling) -> Result<Self, NumberError> {
         let first = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
         if first == text.len() {
             return Ok(Self { text, digits: first });
         }
         let mut encoded = [0; 4];
-        let separator = thousands.ok_or(NumberError::Malformed)?.encode_utf8(&mut encoded);
-        let (mut rest, mut digits) = (&text[first..], first);
+        let separator = spelling.thousands.ok_or(NumberError::Malformed)?.encode_utf8(&mut encoded);
         if !(1..=3).contains(&first) || text[0] == b'0' {
             return Err(NumberError::Malformed);
         }
-        while !rest.is_empty() {
-            let group = rest.strip_prefix(separator.as_bytes()).ok_or(NumberError::Malformed)?;
-            let (three, after) = group.split_at_checked(3).ok_or(NumberError::Malformed)?;
-            if !three.iter().all(u8::is_ascii_digit) {
-                return Err(NumberError::Malformed);
+        // The number of digits, if the groups between the first and the last one have this size.
+        let count = |size: usize| {
+            let (mut rest, mut digits) = (&text[first..], first);
+            while !rest.is_empty() {
+                let group = rest.strip_prefix(separator.as_bytes())?;
+                let size = if group.len() <= 3 { 3 } else { size };
+                let (group, after) = group.split_at_checked(size)?;
+                group.iter().all(u8::is_ascii_digit).then_some(())?;
+                (rest, digits) = (after, digits + size);
             }
-            (rest, digits) = (after, digits + 3);
-        }
+            Some(digits)
+        };
+        let indian = || count(2).filter(|_| spelling.is_lenient && first <= 2 && separator == ",");
+        let digits = count(3).or_else(indian).ok_or(NumberError::Malformed)?;
         Ok(Self { text, digits })
     }
 }
@@ -208,8 +248,8 @@ mod tests {
 
     #[test]
     fn separators_stand_where_they_belong() {
-        let european = Spelling { decimal: b',', thousands: Some('.') };
-        let spaced = Spelling { decimal: b',', thousands: Some('\u{a0}') };
+        let european = Spelling { decimal: b',', thousands: Some('.'), is_lenient: false };
+        let spaced = Spelling { decimal: b',', thousands: Some('\u{a0}'), is_lenient: false };
         for (field, spelling, expected) in [
             ("1.234.567,89", european, Ok(123_456_789)),
             ("-1.234,5", european, Ok(-123_450)),

@@ -5,70 +5,74 @@
 
 mod columns;
 mod fixed;
+mod no_data;
 mod problem;
+mod rows;
 mod rules_0;
 mod value;
 
 use cortado_protocol::Rules;
-use cortado_protocol::limits::RECORD_BYTES;
 
 use crate::batch::{Batch, Column, Span, Texts, retain};
-use crate::csv::{BREAK, Dialect, Field, Quoted, Scan, scan_record, separators};
 use crate::plan::{Layout, TableSchema};
+use crate::unit;
 use columns::ColumnReader;
-use problem::MOST_FIELDS_TOLD;
+use no_data::NoData;
 pub(crate) use problem::Problem;
-
-/// Rows whose fields are found together, as long as all rows are regular.
-const RUN: usize = 64;
+use rows::RowSpans;
+use value::ValueProblem;
 
 /// A decoded batch.
 pub(crate) struct Decoded<'a> {
     pub(crate) batch: Batch<'a>,
     /// Start of each decoded row in the payload.
     pub(crate) starts: Vec<u32>,
-    /// Start of each rejected row and the reason, in order.
+    /// Start of each record that is rejected or is no data, and the reason, in order.
     pub(crate) problems: Vec<(u32, Problem)>,
 }
 
 /// Decodes a batch. The side buffer starts with `literals`.
 pub(crate) fn decode<'a>(
-    rules: Rules,
     table: &TableSchema,
     literals: &[u8],
     layout: &Layout,
     payload: &'a [u8],
 ) -> Decoded<'a> {
-    let mut side = literals.to_vec();
-    let dialect = table.files.dialect();
-    let mut rows = RowSpans::new(layout, dialect, payload.len());
-    // These passes also bring the batch into the processor's caches, at the speed of memory.
+    let (mut side, files, dialect) = (literals.to_vec(), &table.files, table.files.dialect());
+    // This pass also brings the batch into the processor's caches, at the speed of memory.
     let valid_utf8 = simdutf8::basic::from_utf8(payload).is_ok();
-    if is_too_long(payload, &dialect) {
-        rows.reject(0, Problem::TooLong);
-    } else if dialect.is_plain(payload) {
-        rows.without_quotes(payload, separators(payload, dialect.delimiter));
-    } else if let Some(quoted) = Quoted::find(payload, &dialect) {
-        rows.of_quoted(payload, quoted, &mut side);
-    } else {
-        rows.with_quotes(payload, &mut side);
-    }
-    let RowSpans { mut starts, mut problems, spans, .. } = rows;
-    let texts = Texts { payload, side: &side };
+    let RowSpans { mut starts, mut problems, spans, .. } =
+        RowSpans::find(layout, dialect, payload, &mut side);
+    let no_data = NoData::of(table, layout, payload);
+    let mut bad = no_data.as_ref().map_or_else(Vec::new, |of| of.among(&starts, &spans, &side));
     let mut columns: Vec<_> = table.columns.iter().map(|c| Column::new(c.ty)).collect();
-    let mut bad = Vec::new();
-    for (&(_, index), spans) in layout.wanted.iter().zip(spans) {
+    let wanted = layout.wanted.iter().zip(spans).map(|((_, index), spans)| (*index, Ok(spans)));
+    for (index, spans) in
+        wanted.chain(layout.fillers().iter().map(|(index, of)| (*index, Err(of.text()))))
+    {
         let column = &table.columns[index];
         let mut on_problem = |row: usize, problem| {
             bad.push((row as u32, Problem::Value { column: index, problem }));
         };
-        if rules == Rules::V0 {
+        let reader = ColumnReader { column, files, dialect };
+        let mut spans = match spans {
+            Ok(spans) => spans,
+            Err(Some(text)) => vec![put(text.as_bytes(), payload, &mut side); starts.len()],
+            Err(None) => {
+                columns[index] = reader.nulls(starts.len(), on_problem);
+                continue;
+            }
+        };
+        if let Some(unit) = files.unit_of(&column.name) {
+            remove_unit((unit, reader), &mut spans, (payload, &mut side), &mut on_problem);
+        }
+        let texts = Texts { payload, side: &side };
+        if files.rules == Rules::V0 {
             let problems =
                 spans.iter().map(|span| rules_0::problem(column.ty.ty, texts.get(*span)));
             let problems = problems.enumerate().filter_map(|(row, problem)| Some((row, problem?)));
             problems.for_each(|(row, problem)| on_problem(row, problem));
         }
-        let reader = ColumnReader { column, files: &table.files, dialect };
         columns[index] = reader.read(spans, texts, valid_utf8, on_problem);
     }
     if !bad.is_empty() {
@@ -82,222 +86,38 @@ pub(crate) fn decode<'a>(
         columns.iter_mut().for_each(|column| column.retain(&kept));
         retain(&mut starts, &kept);
     }
+    if let Some(no_data) = no_data {
+        no_data.excuse(&mut problems);
+    }
     let batch = Batch { payload, side, rows: starts.len(), columns };
     Decoded { batch, starts, problems }
 }
 
-/// Whether the batch is the first part of a record that is longer than the limit.
-fn is_too_long(payload: &[u8], dialect: &Dialect) -> bool {
-    payload.get(..RECORD_BYTES).is_some_and(|within| {
-        payload.len() > RECORD_BYTES
-            && !matches!(scan_record(within, 0, dialect, |_| ()), Scan::Record(_))
-    })
-}
-
-/// The positions of the rows and of their needed fields.
-struct RowSpans<'p> {
-    layout: &'p Layout,
-    dialect: Dialect,
-    starts: Vec<u32>,
-    /// A column of spans for each needed field.
-    spans: Vec<Vec<Span>>,
-    problems: Vec<(u32, Problem)>,
-}
-
-impl<'p> RowSpans<'p> {
-    fn new(layout: &'p Layout, dialect: Dialect, payload_len: usize) -> Self {
-        let expected_rows = payload_len / 48;
-        Self {
-            layout,
-            dialect,
-            starts: Vec::with_capacity(expected_rows),
-            spans: layout.wanted.iter().map(|_| Vec::with_capacity(expected_rows)).collect(),
-            problems: Vec::new(),
-        }
-    }
-
-    /// Finds rows in a payload without quotes: every delimiter and line break separates.
-    fn without_quotes(&mut self, payload: &[u8], mut places: Vec<u32>) {
-        if !payload.is_empty() && payload.last() != Some(&b'\n') {
-            places.push(payload.len() as u32 | BREAK);
-        }
-        let fields = self.layout.fields;
-        let mut rest = &places[..];
-        let mut start = 0;
-        while let Some((run, after)) = rest.split_at_checked(RUN * fields)
-            && let Some(next) = self.regular(payload, start, run)
-        {
-            (start, rest) = (next, after);
-        }
-        while !rest.is_empty() {
-            // Nearly always the next line break ends the last field.
-            let row = match rest.split_at_checked(fields) {
-                Some((row, after)) if whole(row) => {
-                    rest = after;
-                    row
-                }
-                _ => {
-                    let end = rest.iter().position(|place| place & BREAK != 0);
-                    let (row, after) = rest.split_at(end.map_or(rest.len(), |end| end + 1));
-                    rest = after;
-                    row
-                }
-            };
-            start = self.row(payload, start, row);
-        }
-    }
-
-    /// Takes [`RUN`] rows with these separators column by column, and returns where the next row starts.
-    /// Takes nothing unless all of them are records with the right number of fields.
-    fn regular(&mut self, payload: &[u8], start: u32, separators: &[u32]) -> Option<u32> {
-        // A row of one field may be a blank line.
-        let fields = Some(self.layout.fields).filter(|fields| *fields > 1)?;
-        let rows = || separators.chunks_exact(fields);
-        let mut starts = [start; RUN + 1];
-        for (next, row) in starts[1..].iter_mut().zip(rows()) {
-            *next = row[fields - 1].checked_sub(BREAK)? + 1;
-        }
-        let [starts @ .., next] = starts;
-        let breaks: u32 = separators.iter().map(|place| place / BREAK).sum();
-        let is_comment = |start: &u32| self.dialect.is_comment(payload.get(*start as usize));
-        if breaks as usize != RUN
-            || (next - start) as usize > RECORD_BYTES
-            || starts.iter().any(is_comment)
-        {
-            return None;
-        }
-        for (spans, &(field, _)) in self.spans.iter_mut().zip(&self.layout.wanted) {
-            if field == 0 {
-                spans.extend(starts.iter().zip(rows()).map(|(start, row)| (*start, row[0])));
-            } else if field + 1 < fields {
-                spans.extend(rows().map(|row| (row[field - 1] + 1, row[field])));
-            } else {
-                spans.extend(rows().map(|row| {
-                    let (from, end) = (row[field - 1] + 1, row[field] & !BREAK);
-                    (from, end - u32::from(end > from && payload[end as usize - 1] == b'\r'))
-                }));
-            }
-        }
-        self.starts.extend(starts);
-        Some(next)
-    }
-
-    /// Takes the row that starts at `start` and has these separators; returns where the next row
-    /// starts.
-    #[inline]
-    fn row(&mut self, payload: &[u8], start: u32, separators: &[u32]) -> u32 {
-        let Some(last) = separators.last() else { return start };
-        let end = last & !BREAK;
-        let from = |field: usize| match field {
-            0 => start,
-            _ => separators[field - 1] + 1,
-        };
-        let cut = u32::from(end > from(separators.len() - 1) && payload[end as usize - 1] == b'\r');
-        let blank = separators.len() == 1 && end - cut == start;
-        if blank || self.dialect.is_comment(payload.get(start as usize)) {
-            return end + 1;
-        }
-        self.record(start as usize, end as usize, separators.len(), |field| {
-            let last = field + 1 == separators.len();
-            (from(field), if last { end - cut } else { separators[field] })
-        });
-        end + 1
-    }
-
-    /// Finds rows in a payload whose quotes stand around whole fields.
-    fn of_quoted(&mut self, payload: &[u8], mut quoted: Quoted, side: &mut Vec<u8>) {
-        self.without_quotes(payload, std::mem::take(&mut quoted.places));
-        for span in self.spans.iter_mut().flatten() {
-            let (start, end) = *span;
-            if start < end && Some(payload[start as usize]) == self.dialect.quote {
-                *span = quoted.content(payload, *span, (payload.len(), side));
-            }
-        }
-    }
-
-    /// Finds rows in any payload.
-    fn with_quotes(&mut self, payload: &[u8], side: &mut Vec<u8>) {
-        let mut fields = Vec::with_capacity(self.layout.fields);
-        let mut record = 0;
-        while record < payload.len() {
-            let mut blank = true;
-            fields.clear();
-            let dialect = self.dialect;
-            let scan = scan_record(payload, record, &dialect, |field| {
-                blank &= fields.is_empty() && field.is_blank(record);
-                fields.push(place(&field, payload, &dialect, side));
-            });
-            let (next, end) = match scan {
-                Scan::Record(next) => (next, next - 1),
-                Scan::TextEnd | Scan::Open => (payload.len(), payload.len()),
-            };
-            if scan == Scan::Open {
-                self.reject(record, Problem::Unclosed);
-            } else if !blank {
-                self.record(record, end, fields.len(), |field| fields[field]);
-            }
-            record = next;
-        }
-    }
-
-    fn reject(&mut self, start: usize, problem: Problem) {
-        self.problems.push((start as u32, problem));
-    }
-
-    /// Takes a record of `found` fields, each at `span`, unless it must be rejected.
-    #[inline]
-    fn record(&mut self, start: usize, end: usize, found: usize, span: impl Fn(usize) -> Span) {
-        if end - start >= RECORD_BYTES {
-            self.reject(start, Problem::TooLong);
-        } else if found != self.layout.fields {
-            let found = found.min(MOST_FIELDS_TOLD + 1);
-            self.reject(start, Problem::Fields { expected: self.layout.fields, found });
-        } else {
-            for (spans, &(field, _)) in self.spans.iter_mut().zip(&self.layout.wanted) {
-                spans.push(span(field));
-            }
-            self.starts.push(start as u32);
-        }
-    }
-}
-
-/// Whether the last separator is a line break and no other one is.
-#[inline]
-fn whole(row: &[u32]) -> bool {
-    let Some((last, others)) = row.split_last() else { return false };
-    others.iter().fold(!last, |breaks, place| breaks | place) & BREAK == 0
-}
-
-/// The span of a field's content; unescaped content goes to the side buffer.
-fn place(field: &Field, payload: &[u8], dialect: &Dialect, side: &mut Vec<u8>) -> Span {
-    if let Some((start, end)) = field.plain() {
-        return (start as u32, end as u32);
-    }
+/// Appends a text to the side buffer, and returns its span.
+fn put(text: &[u8], payload: &[u8], side: &mut Vec<u8>) -> Span {
     let start = payload.len() + side.len();
-    field.unescape(payload, dialect, side);
-    (start as u32, (payload.len() + side.len()) as u32)
+    side.extend_from_slice(text);
+    (start as u32, (start + text.len()) as u32)
 }
 
-#[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    proptest! {
-        #[test]
-        fn runs_of_rows_are_found_like_single_rows_whatever_stands_among_them(
-            mut lines in prop::collection::vec("a?,b{0,2},c?\r?\n", 0..3 * RUN),
-            odd in prop::collection::vec((any::<usize>(), "#,,\n|,\n\n|,,,\n,\n|[a,\r]{0,5}\n"), 0..3),
-        ) {
-            odd.into_iter().for_each(|(at, line)| lines.insert(at % (lines.len() + 1), line));
-            let payload = lines.concat().into_bytes();
-            let layout = Layout { fields: 3, wanted: vec![(0, 0), (1, 1), (2, 2)] };
-            let dialect = Dialect { comment: Some(b'#'), ..Dialect::default() };
-            let [mut runs, mut single] = [(); 2].map(|()| RowSpans::new(&layout, dialect, 0));
-            runs.without_quotes(&payload, separators(&payload, b','));
-            single.with_quotes(&payload, &mut Vec::new());
-            prop_assert_eq!((runs.starts, runs.spans, runs.problems), (single.starts, single.spans, single.problems));
+/// Replaces the numbers that have a unit with their digits.
+fn remove_unit(
+    (unit, reader): (&str, ColumnReader<'_>),
+    spans: &mut [Span],
+    (payload, side): (&[u8], &mut Vec<u8>),
+    mut on_problem: impl FnMut(usize, ValueProblem),
+) {
+    let (mut number, nulls) = (Vec::new(), reader.files.null.as_deref().unwrap_or_default());
+    for (row, span) in spans.iter_mut().enumerate() {
+        let text = reader.dialect.trimmed(Texts { payload, side }.get(*span));
+        if nulls.iter().any(|word| word.as_bytes() == text) {
+            continue;
+        }
+        if unit::remove(text, unit, &mut number) {
+            *span = put(&number, payload, side);
+        } else if unit == unit::PERCENT && text.iter().any(|byte| matches!(byte, b'1'..=b'9')) {
+            // Beside 15%, nobody knows what 0.15 means.
+            on_problem(row, ValueProblem::NoPercent);
         }
     }
 }

@@ -134,7 +134,7 @@ mod tests {
             let read = parse(field.as_bytes(), Spelling::PLAIN).map(text);
             assert_eq!(read.as_deref(), expected.as_deref(), "{field}");
         }
-        let european = Spelling { decimal: b',', thousands: Some('.') };
+        let european = Spelling { decimal: b',', thousands: Some('.'), is_lenient: false };
         assert_eq!(parse(b"-1.234.567,5e-1", european).map(text).as_deref(), Ok("-123456.75"));
         assert_eq!(parse(b"1234.5", european), Err(NumberError::Malformed));
         assert_eq!(parse(b"nan", european), Err(NumberError::NotFinite));

@@ -9,7 +9,7 @@ use crate::receipt::{
     Durability, FORMAT, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt, ResultReceipt,
     TableReceipt, hex,
 };
-use crate::summary::{ReasonCount, SummaryFold, TableSummary};
+use crate::summary::{NO_DATA, ReasonCount, SummaryFold, TableSummary};
 use crate::tally::Tally;
 
 impl SummaryFold {
@@ -117,6 +117,7 @@ fn table_receipt(name: &str, files: u64, batches: u64, summary: &TableSummary) -
         rows_accepted: summary.rows.saturating_sub(summary.rejected),
         rows_rejected: summary.rejected,
         rejected: reasons(summary, None),
+        left_out: reasons(summary, Some(NO_DATA)),
     }
 }
 

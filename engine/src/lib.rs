@@ -40,6 +40,7 @@ mod tally;
 mod time_format;
 mod time_reader;
 mod types;
+pub mod unit;
 mod wire;
 mod words;
 
@@ -52,8 +53,8 @@ pub use map::{Mapped, map_batch, map_within};
 pub use names::RECEIPT_FILE;
 pub use number::write_decimal;
 pub use plan::{
-    ColumnSchema, Compression, FileOptions, Format, HeaderError, Layout, Plan, PlanError,
-    TableSchema, slot_of,
+    ColumnSchema, Compression, FileOptions, FilePattern, Filler, Format, HeaderError, Layout, Plan,
+    PlanError, TableSchema, slot_of,
 };
 pub use receipt::{
     Durability, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt, ResultReceipt, TableReceipt,

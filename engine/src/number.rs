@@ -22,11 +22,13 @@ pub(crate) struct Spelling {
     pub(crate) decimal: u8,
     /// What stands between groups of three digits.
     pub(crate) thousands: Option<char>,
+    /// Whether groups may be Indian ones (`12,34,567`), and a decimal may have the noise of a float.
+    pub(crate) is_lenient: bool,
 }
 
 impl Spelling {
     /// A point before fractional digits, and nothing between thousands.
-    pub(crate) const PLAIN: Self = Self { decimal: b'.', thousands: None };
+    pub(crate) const PLAIN: Self = Self { decimal: b'.', thousands: None, is_lenient: false };
 }
 
 /// The rest of a number that is negative, as spreadsheets and accounting programs write some: with a typographic

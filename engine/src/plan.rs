@@ -9,7 +9,9 @@
 mod document;
 mod files;
 mod layout;
+mod names;
 mod parser;
+mod pattern;
 mod query;
 mod sources;
 mod steps;
@@ -21,7 +23,8 @@ use std::sync::Arc;
 use cortado_protocol::{Rules, Slot, content_hash};
 pub use document::PlanError;
 pub use files::{Compression, FileOptions, Format};
-pub use layout::{HeaderError, Layout};
+pub use layout::{Filler, HeaderError, Layout};
+pub use pattern::FilePattern;
 pub use tables::{ColumnSchema, TableSchema};
 use toml::de::DeTable;
 pub use types::slot_of;
@@ -45,7 +48,7 @@ const PLAN_BYTES: usize = 256 << 10;
 /// name = "sample"
 ///
 /// [tables.sales]
-/// files = "sales/*.csv"          # below the dataset; '*' and '?' stay within a folder
+/// files = "sales/*.csv"          # below the dataset; '*' and '?' stay within a folder, '**' does not
 /// [tables.sales.columns]         # the needed columns; a row in which one can't be read is rejected
 /// id = "text"                    # or int, decimal, float64, bool, uuid, date, timestamp
 /// shop = "int?"                  # '?' if the field may be empty (null)
@@ -112,13 +115,17 @@ const PLAN_BYTES: usize = 256 << 10;
 ///
 /// A result beyond 38 digits or beyond all floats fails the job.
 #[derive(Clone, Debug)]
-pub struct Plan(Arc<Compiled>, Rules);
+pub struct Plan {
+    compiled: Arc<Compiled>,
+    rules: Rules,
+    /// Their files have the same rules.
+    tables: Arc<[TableSchema]>,
+}
 
 #[derive(Debug)]
 struct Compiled {
     name: String,
     hash: u64,
-    tables: Vec<TableSchema>,
     programs: Vec<Program>,
     stages: Vec<Stage>,
     keyings: Vec<Keying>,
@@ -132,13 +139,12 @@ impl Plan {
         let compiled = Compiled {
             name: String::new(),
             hash: 0,
-            tables: Vec::new(),
             programs: Vec::new(),
             stages: Vec::new(),
             keyings: Vec::new(),
             queries: Vec::new(),
         };
-        Self(Arc::new(compiled), Rules::NEWEST)
+        Self { compiled: Arc::new(compiled), rules: Rules::NEWEST, tables: Arc::new([]) }
     }
 
     /// Parses and checks a plan. It has the newest rules.
@@ -174,49 +180,74 @@ impl Plan {
         }
         let QueryParser { programs, stages, keyings, queries, .. } = parser;
         let hash = content_hash(text.as_bytes());
-        let compiled = Compiled { name, hash, tables, programs, stages, keyings, queries };
-        Ok(Self(Arc::new(compiled), Rules::NEWEST))
+        let compiled = Compiled { name, hash, programs, stages, keyings, queries };
+        Ok(Self { compiled: Arc::new(compiled), rules: Rules::NEWEST, tables: tables.into() })
     }
 
     /// The same plan for a job with these rules.
     #[must_use]
     pub fn under(self, rules: Rules) -> Self {
-        Self(self.0, rules)
+        let mut tables = self.tables.to_vec();
+        tables.iter_mut().for_each(|table| table.files.rules = rules);
+        Self { rules, tables: tables.into(), ..self }
+    }
+
+    /// Checks that every node with the plan's rules knows all that the plan says.
+    ///
+    /// # Errors
+    /// A sentence that names what needs newer rules.
+    pub fn check_rules(&self) -> Result<(), String> {
+        let havings =
+            self.compiled.queries.iter().filter_map(|query| Some(&query.having.as_ref()?.program));
+        let zone = self
+            .compiled
+            .programs
+            .iter()
+            .chain(havings)
+            .any(Program::has_zones)
+            .then_some("at time zone");
+        let new = self.tables().iter().find_map(|table| table.files.key_of_rules_2()).or(zone);
+        new.filter(|_| !self.rules.checks_files()).map_or(Ok(()), |new| {
+            Err(format!(
+                "'{new}' needs rules {}: upgrade all nodes first; see `cortado nodes`",
+                Rules::V2
+            ))
+        })
     }
 
     /// The rules by which its batches are mapped.
     #[must_use]
     pub fn rules(&self) -> Rules {
-        self.1
+        self.rules
     }
 
     /// The plan's name.
     #[must_use]
     pub fn name(&self) -> &str {
-        &self.0.name
+        &self.compiled.name
     }
 
     /// Content hash of the plan's text.
     #[must_use]
     pub fn hash(&self) -> u64 {
-        self.0.hash
+        self.compiled.hash
     }
 
     /// The tables, in the order of the text.
     #[must_use]
     pub fn tables(&self) -> &[TableSchema] {
-        &self.0.tables
+        &self.tables
     }
 
     /// Names of the result files in order, without the receipt.
     pub fn outputs(&self) -> impl Iterator<Item = &str> {
-        self.0.queries.iter().map(|query| query.output.as_str())
+        self.compiled.queries.iter().map(|query| query.output.as_str())
     }
 
     /// Names and types of the columns of a result file; none if the plan has no such output.
     #[must_use]
     pub fn columns_of(&self, output: &str) -> Vec<(&str, ColumnType)> {
-        let query = self.0.queries.iter().find(|query| query.output == output);
+        let query = self.compiled.queries.iter().find(|query| query.output == output);
         let column = |query: &Query, at: usize| query.columns[at].1;
         query.map_or_else(Vec::new, |query| {
             query.select.iter().map(|(name, at)| (name.as_str(), column(query, *at))).collect()
@@ -226,7 +257,7 @@ impl Plan {
     /// Whether any query reads the table's rows; if not, the table only serves lookups.
     #[must_use]
     pub fn counts(&self, table: usize) -> bool {
-        self.0.stages.iter().any(|stage| stage.table == table)
+        self.compiled.stages.iter().any(|stage| stage.table == table)
     }
 
     /// Finds a table's columns in the header of one of its files. The empty header of an empty file
@@ -238,7 +269,7 @@ impl Plan {
     /// # Panics
     /// If the plan has no such table.
     pub fn bind_header(&self, table: usize, header: &[String]) -> Result<Layout, HeaderError> {
-        self.0.tables[table].bind(header)
+        self.tables[table].bind(header)
     }
 
     /// The slot of a group key or a reference key. It is the same for all plans: [`slot_of`].
@@ -248,11 +279,11 @@ impl Plan {
     }
 
     pub(crate) fn program(&self, table: usize) -> &Program {
-        &self.0.programs[table]
+        &self.compiled.programs[table]
     }
 
     pub(crate) fn stages(&self) -> &[Stage] {
-        &self.0.stages
+        &self.compiled.stages
     }
 
     /// The stages of a query, one for each of its tables.
@@ -268,11 +299,11 @@ impl Plan {
     }
 
     pub(crate) fn keyings(&self) -> &[Keying] {
-        &self.0.keyings
+        &self.compiled.keyings
     }
 
     pub(crate) fn queries(&self) -> &[Query] {
-        &self.0.queries
+        &self.compiled.queries
     }
 
     /// The types of a stage's keys, or of its rows if it has none.
@@ -284,13 +315,13 @@ impl Plan {
 
     /// The type of a keying's key. It is never null, since null matches nothing.
     pub(crate) fn keying_key(&self, keying: &Keying) -> ColumnType {
-        let ty = self.0.tables[keying.table].columns[keying.key].ty;
+        let ty = self.tables[keying.table].columns[keying.key].ty;
         ColumnType { nullable: false, ..ty }
     }
 
     /// The types of a keying's columns.
     pub(crate) fn keying_columns(&self, keying: &Keying) -> Vec<ColumnType> {
-        let columns = &self.0.tables[keying.table].columns;
+        let columns = &self.tables[keying.table].columns;
         keying.columns.iter().map(|column| columns[*column].ty).collect()
     }
 }

@@ -88,6 +88,9 @@ pub struct TableReceipt {
     pub rows_rejected: u64,
     /// The reasons, in alphabetical order.
     pub rejected: Vec<ReasonReceipt>,
+    /// Lines that are no data, such as a repeated header. They are not among the records.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<ReasonReceipt>,
 }
 
 /// A query in a receipt.

@@ -41,7 +41,7 @@ impl Recompute {
         let mut layouts = Vec::with_capacity(tables.len());
         for (at, table) in spec.tables.iter().enumerate() {
             let bind = |file: &cortado_protocol::job::FileSpec| {
-                let bound = plan.bind_header(at, &file.header);
+                let bound = tables[at].bind_file(&file.name, &file.header);
                 bound.map_err(|error| FinalError::Spec(format!("{}: {error}", file.name)))
             };
             layouts.push(table.files.iter().map(bind).collect::<Result<Vec<_>, _>>()?);

@@ -11,7 +11,7 @@ use cortado_protocol::limits::REJECTS_KEPT;
 use cortado_protocol::{Coverage, content_hash, frame};
 use serde::{Deserialize, Serialize};
 
-use crate::csv::{Dialect, Records};
+use crate::csv::{Dialect, Records, Scan, Scanner};
 use crate::decode::Problem;
 use crate::plan::{Plan, TableSchema};
 use crate::tally::Tally;
@@ -24,6 +24,8 @@ const REJECT_ROW_BYTES: usize = 1_000;
 /// Most different reasons of a table. Reasons contain column names and only few numbers, so a plan
 /// within its limits never has as many.
 const REASONS: usize = 4_096;
+/// Stands for the stage of records that are no data.
+pub(crate) const NO_DATA: u32 = u32::MAX;
 
 /// Counts of the rows of a batch or table in one stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,12 +91,13 @@ impl BatchSummary<Problem> {
             .map(|(problem, rows)| {
                 let stage = match problem {
                     Problem::Arithmetic { stage } => Some(stage as u32),
-                    _ => None,
+                    _ => problem.is_no_data().then_some(NO_DATA),
                 };
                 ReasonCount { stage, reason: problem, rows }
             })
             .collect();
-        let mut first = problems.to_vec();
+        let mut first: Vec<_> =
+            problems.iter().copied().filter(|(_, of)| !of.is_no_data()).collect();
         first.sort_by_key(|(start, _)| *start);
         first.truncate(REJECTS_PER_BATCH);
         let dialect = table.files.dialect();
@@ -169,10 +172,12 @@ fn count_lines(bytes: &[u8]) -> u64 {
 
 /// The row that starts at `start`, without its line break and cut at the limit.
 fn raw_row<'p>(payload: &'p [u8], start: usize, dialect: &Dialect) -> &'p [u8] {
-    let end = match crate::csv::scan_record(payload, start, dialect, |_| ()) {
-        crate::csv::Scan::Record(next) => next - 1,
-        _ => payload.len(),
+    let next = match Scanner::default().record((payload, true), start, dialect, |_| ()) {
+        Scan::Record(next) => Some(next),
+        Scan::Malformed(_) => dialect.next_line(payload, start),
+        Scan::TextEnd | Scan::Open => None,
     };
+    let end = next.map_or(payload.len(), |next| next - 1);
     let row = &payload[start..end.min(start + REJECT_ROW_BYTES)];
     row.strip_suffix(b"\r").unwrap_or(row)
 }

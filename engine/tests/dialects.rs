@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use crate::support::{cut, recompute, text};
 use cortado_engine::Plan;
 use cortado_engine::csv::{Cut, Cutter, Dialect, Records};
+use cortado_protocol::Rules;
 use proptest::prelude::*;
 
 fn dialects() -> impl Strategy<Value = Dialect> {
@@ -55,7 +56,21 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 2_000, ..ProptestConfig::default() })]
 
     #[test]
+    fn a_malformed_record_costs_its_first_line_wherever_batches_are_cut(
+        dialect in dialects(), escapes: bool, text in texts(40),
+    ) {
+        let dialect = Dialect { escape: escapes.then_some(b'\\'), ..dialect };
+        let whole = ours(dialect, &text);
+        for target in 1..=text.len() {
+            let parts = batches(dialect, &text, target);
+            let cut: Vec<_> = parts.iter().flat_map(|part| ours(dialect, part)).collect();
+            prop_assert_eq!(&cut, &whole, "{:?}", parts);
+        }
+    }
+
+    #[test]
     fn records_are_those_of_the_crate_csv(dialect in dialects(), text in texts(40)) {
+        let dialect = Dialect { strict: false, ..dialect };
         let (ours, theirs) = (ours(dialect, &text), oracle(dialect, &text));
         // It lets a quote that is never closed take the rest of the file; we reject it.
         let unclosed = ours.len() != theirs.len();
@@ -141,10 +156,10 @@ proptest! {
     /// The rows that nodes decode, whatever the batches are.
     #[test]
     fn rows_are_those_of_the_crate_csv(
-        dialect in dialects(), text in texts(60), target in 1..60usize,
+        dialect in dialects(), text in texts(60), target in 1..60usize, strict: bool,
     ) {
-        let theirs = oracle(dialect, &text);
-        prop_assume!(ours(dialect, &text).len() == theirs.len());
+        let (theirs, rules) = (oracle(dialect, &text), if strict { Rules::V2 } else { Rules::V1 });
+        prop_assume!(ours(Dialect { strict, ..dialect }, &text) == theirs);
         let toml = |byte: u8| format!("{:?}", char::from(byte).to_string());
         let plan = format!(
             "name = 'p'\n[tables.t]\nfiles = 't'\nnull = []\ndelimiter = {}\nquote = {}\n{}\n\
@@ -154,12 +169,13 @@ proptest! {
             dialect.quote.map_or("''".to_owned(), toml),
             dialect.comment.map_or(String::new(), |byte| format!("comment = {}", toml(byte))),
         );
-        let plan = Plan::parse(&plan).unwrap();
+        let plan = Plan::parse(&plan).unwrap().under(rules);
         let head = [b'k', dialect.delimiter, b'v', b'\n'];
         let dataset = vec![vec![("t".to_owned(), [&head[..], &text].concat())]];
         let (spec, batches) = cut(&plan, 1, &dataset, target);
         let files = recompute(&plan, &spec, &batches);
         let mut expected: Vec<_> = theirs.into_iter().filter(|record| record.len() == 2).collect();
+        expected.retain(|record| !strict || !record.concat().trim_ascii().is_empty());
         expected.sort();
         let found = oracle(Dialect::default(), self::text(&files[0]).as_bytes());
         prop_assert_eq!(&found[1..], &expected[..]);

@@ -57,7 +57,12 @@ fn rejects_say_file_line_reason_and_row() {
                 (file, 8, "store_name: empty", "5,,x"),
                 (file, 9, "store_id: out of range", "99999999999999999999,Six,x"),
                 (file, 10, "expected 3 columns, found 4", "7,Seven,x,y"),
-                (file, 11, "a quote is never closed", "8,\"Eight,x"),
+                (
+                    file,
+                    11,
+                    r#"a quote is never closed (if nothing quotes fields, say quote = "")"#,
+                    "8,\"Eight,x"
+                ),
             ]
         );
         let files = recompute(&plan, &spec, &batches);

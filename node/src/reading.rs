@@ -15,6 +15,7 @@ use std::process::{Child, Command, ExitCode, Stdio};
 use bytes::Bytes;
 use cortado_dataset::{TableReader, scan, sniff};
 use cortado_engine::Plan;
+use cortado_protocol::Rules;
 use cortado_protocol::frame::{self, PREFIX_BYTES};
 use cortado_protocol::job::{BatchHeader, JobSpec, TableFiles};
 use cortado_stream::StreamPlan;
@@ -40,6 +41,8 @@ pub enum Question {
         folder: PathBuf,
         /// The plan's text.
         plan: String,
+        /// The rules that the job will have.
+        rules: Rules,
     },
     /// The batches of some tables of a job.
     Batches {
@@ -47,6 +50,8 @@ pub enum Question {
         folder: PathBuf,
         /// The job.
         spec: Box<JobSpec>,
+        /// Its rules.
+        rules: Rules,
         /// The tables.
         tables: Vec<u16>,
     },
@@ -81,6 +86,8 @@ pub struct Files {
     pub plan: String,
     /// The detected options, in a line.
     pub note: String,
+    /// What may be meant otherwise than it is read.
+    pub warnings: Vec<String>,
     /// The files of each table.
     pub tables: Vec<TableFiles>,
 }
@@ -186,8 +193,10 @@ pub fn answer() -> ExitCode {
             question.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
         })
         .and_then(|question| match question {
-            Question::Files { folder, plan } => tell_files(&folder, &plan),
-            Question::Batches { folder, spec, tables } => tell_batches(&folder, &spec, &tables),
+            Question::Files { folder, plan, rules } => tell_files(&folder, &plan, rules),
+            Question::Batches { folder, spec, rules, tables } => {
+                tell_batches(&folder, (&spec, rules), &tables)
+            }
         });
     match last.and_then(|last| tell(&last, &[])) {
         Ok(()) => ExitCode::SUCCESS,
@@ -212,8 +221,8 @@ fn failed(folder: &Path, error: &dyn ToString) -> Told {
     Told::Failed(message.replace(&folder, "the dataset"))
 }
 
-fn tell_files(folder: &Path, plan: &str) -> io::Result<Told> {
-    match files(folder, plan) {
+fn tell_files(folder: &Path, plan: &str, rules: Rules) -> io::Result<Told> {
+    match files(folder, plan, rules) {
         Ok(files) => {
             tell(&Told::Files, &frame::to_postcard(&files))?;
             Ok(Told::All)
@@ -222,7 +231,7 @@ fn tell_files(folder: &Path, plan: &str) -> io::Result<Told> {
     }
 }
 
-fn files(folder: &Path, text: &str) -> Result<Files, Told> {
+fn files(folder: &Path, text: &str, rules: Rules) -> Result<Files, Told> {
     if StreamPlan::is_stream(text) {
         return Err(Told::Failed("this is the plan of a stream: `cortado events start`".into()));
     }
@@ -230,22 +239,30 @@ fn files(folder: &Path, text: &str) -> Result<Files, Told> {
         let wrong = |error: cortado_engine::PlanError| {
             Told::Failed(format!("line {} of the plan: {}", error.line, error.message))
         };
-        Plan::parse(text).map_err(wrong)
+        Plan::parse(text).map(|plan| plan.under(rules)).map_err(wrong)
     };
     let wrong = |error: cortado_dataset::Error| failed(folder, &error);
     let sniffed = sniff(folder, &parse(text)?).map_err(wrong)?;
-    let plan = match sniffed.options.is_empty() {
-        true => text.to_owned(),
-        false => format!("{}\n{}", text.trim_end(), sniffed.options),
-    };
+    let plan = sniffed.complete(text);
     let parsed = parse(&plan)?;
+    parsed.check_rules().map_err(Told::Failed)?;
     let tables = scan(folder, &parsed).map_err(wrong)?;
-    Ok(Files { name: parsed.name().to_owned(), plan, note: sniffed.note, tables })
+    Ok(Files {
+        name: parsed.name().to_owned(),
+        plan,
+        note: sniffed.note,
+        warnings: sniffed.warnings,
+        tables,
+    })
 }
 
-fn tell_batches(folder: &Path, spec: &JobSpec, tables: &[u16]) -> io::Result<Told> {
+fn tell_batches(
+    folder: &Path,
+    (spec, rules): (&JobSpec, Rules),
+    tables: &[u16],
+) -> io::Result<Told> {
     let plan = match Plan::parse(&spec.plan_toml) {
-        Ok(plan) => plan,
+        Ok(plan) => plan.under(rules),
         Err(error) => return Ok(Told::Failed(error.to_string())),
     };
     for &table in tables {

@@ -24,7 +24,7 @@ impl Rules {
     /// rules mean these.
     pub const V1: Self = Self(1);
     /// Reasons are stored as codes with arguments. Events may have any form of id and time that their plan
-    /// names, and any value in a field that it counts by.
+    /// names, and any value in a field that it counts by. Files are read with [`Rules::checks_files`].
     pub const V2: Self = Self(2);
     /// The newest rules that this program knows.
     pub const NEWEST: Self = Self::V2;
@@ -47,10 +47,23 @@ impl Rules {
         frame::first_of_postcard(tail).unwrap_or(Self::V1)
     }
 
+    /// Whether files are read as docs/formats.md says. Older rules take quotes as they come, count every line that
+    /// is not blank as a row, know fewer spellings, and read every file that a pattern matches.
+    #[must_use]
+    pub const fn checks_files(self) -> bool {
+        self.0 >= Self::V2.0
+    }
+
     /// Whether reasons are stored as codes with arguments.
     #[must_use]
     pub const fn stores_codes(self) -> bool {
         self.0 >= Self::V2.0
+    }
+}
+
+impl Default for Rules {
+    fn default() -> Self {
+        Self::NEWEST
     }
 }
 

@@ -15,6 +15,15 @@ const PLAN: &str = "name = 'case'\n[tables.t]\nfiles = 't/*'\n#OPTIONS\n[tables.
     k = 'text?'\nv = 'decimal(2)?'\n[[queries]]\noutput = 'o.csv'\nfrom = 't'\n\
     group_by = { k = 'k' }\naggregates = { n = 'count(*)', s = 'sum(v)' }\norder_by = ['k']\n";
 
+/// The cases that need more than their plan, or that are refused.
+const SPECIAL: [&str; 5] = [
+    "22-delta-removed-file",
+    "36-total-row",
+    "39-tab-thousands-points",
+    "44-formula-text",
+    "45-escape-in-error",
+];
+
 /// The plan that reads its own result, and gives it again.
 fn plan_of_results() -> String {
     let plan = PLAN.replace("v = 'decimal(2)?'", "n = 'int'\ns = 'decimal(2)'");
@@ -67,9 +76,9 @@ fn every_case_gives_its_expected_result() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("cases");
     let mut cases: Vec<_> =
         std::fs::read_dir(&folder).unwrap().map(|e| e.unwrap().path()).collect();
-    cases.retain(|case| case.is_dir());
+    cases.retain(|case| case.is_dir() && !SPECIAL.iter().any(|name| case.ends_with(name)));
     cases.sort();
-    assert_eq!(cases.len(), 16);
+    assert_eq!(cases.len(), 34);
     for (number, case) in (1..).zip(&cases) {
         let name = case.file_name().unwrap().to_str().unwrap();
         let mut data = case.join("data");
@@ -82,7 +91,7 @@ fn every_case_gives_its_expected_result() {
         let (found, stdout, stderr) = result(&cluster, number, &case.join("plan.toml"), &data);
         let expected = std::fs::read_to_string(case.join("expected.csv")).unwrap();
         assert_eq!(found, expected, "{name}");
-        let told = stderr.lines().filter(|line| line.starts_with("read as CSV: t: ")).count();
+        let told = stderr.lines().filter(|line| line.starts_with("read as ")).count();
         assert_eq!(told, 1, "{name}: {stderr}");
         if name == "15-long-line" {
             assert!(stdout.contains("2 rows, 1 rejected"), "{stdout}");
@@ -97,6 +106,81 @@ fn every_case_gives_its_expected_result() {
             assert!(stdout.contains(" 0 rejected"), "{name}: {stdout}");
         }
     }
+}
+
+#[test]
+fn the_other_cases_name_their_cause_and_the_key_that_decides() {
+    let cluster = Cluster::up(1);
+    let path = |name: &str, part: &str| {
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("cases").join(name).join(part)
+    };
+    let run = |name: &str, more: &[&str]| {
+        let (plan, data) = (path_text(&path(name, "plan.toml")), path_text(&path(name, "data")));
+        cluster.cortado(&["run", &plan, "--data", &data]).args(more).run()
+    };
+    let gives_expected = |name: &str, more: &[&str]| {
+        let ran = run(name, more).ok();
+        assert_eq!(
+            ran.stdout,
+            std::fs::read_to_string(path(name, "expected.csv")).unwrap(),
+            "{name}"
+        );
+        assert!(!ran.stderr.contains("warning"), "{}", ran.stderr);
+    };
+    let [delta, total, thousands, formulas, escapes] = SPECIAL;
+    let _ = run(delta, &[]).exits(2, &["is a Delta table"]);
+
+    let warned = run(total, &["--format", "csv"]).ok();
+    assert!(
+        warned.stderr.contains("looks like a total") && warned.stderr.contains("footer = 1"),
+        "{}",
+        warned.stderr
+    );
+    gives_expected(total, &["--format", "csv", "--read", "footer=1"]);
+
+    let _ =
+        run(thousands, &[]).exits(2, &["1.000 with '.' between thousands", "decimal_separator"]);
+    gives_expected(thousands, &["--format", "csv", "--read", "decimal_separator=,"]);
+
+    let warned = run(formulas, &["--format", "csv", "--job", &job_id(1)]).ok();
+    assert!(warned.stdout.contains("\n=1+1,1,1.00\n"), "{}", warned.stdout);
+    assert_eq!(warned.stderr.matches("--spreadsheet").count(), 1, "{}", warned.stderr);
+    gives_expected(formulas, &["--spreadsheet"]);
+    let out = cluster.path("safe");
+    let written = cluster.json(&["result", &job_id(1), "--spreadsheet", "--out", &path_text(&out)]);
+    let safe = std::fs::read(out.join("o.csv")).unwrap();
+    assert_eq!(safe, std::fs::read(path(formulas, "expected.csv")).unwrap());
+    assert_eq!(written["files"][0]["bytes"], safe.len());
+    let download = format!("/api/v1/jobs/{}/results/o.csv", job_id(1));
+    let http = cluster.http("node-1");
+    assert_eq!(http.get(&format!("{download}?spreadsheet=true")).body.as_bytes(), safe);
+    assert_eq!(http.get(&download).body, warned.stdout);
+    let _ = run(formulas, &["--spreadsheet", "--format", "ndjson"])
+        .exits(2, &["--spreadsheet is for CSV"]);
+
+    let refused = run(escapes, &[]).exits(2, &["column 'k' is missing", r"\u001b[35m"]);
+    assert!(!refused.stderr.contains('\u{1b}'), "{}", refused.stderr);
+}
+
+#[test]
+fn what_is_left_out_or_can_not_be_computed_is_said() {
+    let cluster = Cluster::up(1);
+    let joined = Case::new(&cluster, "joined", "", b"k,v\na,$1\n,\nk,v\nb,$2\n");
+    let (found, stdout, _) = result(&cluster, 1, &joined.plan, &joined.data);
+    assert_eq!(found, "k,n,s\na,1,1.00\nb,1,2.00\n");
+    let left_out = "left out of t as no data: 1 × delimiters only, 1 × the header again";
+    assert!(stdout.contains("2 rows, 0 rejected") && stdout.contains(left_out), "{stdout}");
+    let (plan, data) = (path_text(&joined.plan), path_text(&joined.data));
+    let run = || cluster.cortado(&["run", &plan, "--data", &data]);
+    let _ = run().args(&["--read", "t.units={v='€'}"]).run().exits(1, &["v: not a decimal"]);
+    std::fs::write(&joined.plan, PLAN.replace("sum(v)", "sum(v / 0)")).unwrap();
+    let _ = run().run().exits(1, &["o.csv: none of its rows can be computed"]);
+    let empty = Case::new(&cluster, "empty", "", b"");
+    let (.., told) = result(&cluster, 2, &empty.plan, &empty.data);
+    assert!(
+        told.contains("1 empty file") && told.contains("warning: table t has no rows"),
+        "{told}"
+    );
 }
 
 #[test]

@@ -65,8 +65,8 @@ fn what_cannot_work_is_refused_before_anything_is_sent() {
     let data = Coffee::new(Shape::TINY);
     let users = data.dir().join("users/users_202401.csv");
     let text = std::fs::read_to_string(&users).unwrap();
-    std::fs::write(&users, text.replacen("birthdate", "born", 1)).unwrap();
-    let _ = run(&data, "coffee").exits(2, &["users/users_202401.csv", "birthdate"]);
+    std::fs::write(&users, text.replacen("user_id", "customer", 1)).unwrap();
+    let _ = run(&data, "coffee").exits(2, &["users/users_202401.csv", "user_id"]);
 
     std::fs::write(&users, text).unwrap();
     std::fs::remove_dir_all(data.dir().join("menu_items")).unwrap();

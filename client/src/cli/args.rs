@@ -381,6 +381,9 @@ pub(super) struct ReportArguments {
     /// Print the first N rows of each report as a table
     #[arg(long, value_name = "N")]
     pub(super) show: Option<u32>,
+    /// Write CSV in which no text can be taken for a formula: such texts get an apostrophe before them
+    #[arg(long)]
+    pub(super) spreadsheet: bool,
 }
 
 /// The format of reports.

@@ -1,4 +1,4 @@
-//! The destination and the format of a job's reports: `--out`, `--format` and `--show`.
+//! The destination and the format of a job's reports: `--out`, `--format`, `--show` and `--spreadsheet`.
 
 use std::fmt;
 use std::fs::{self, DirBuilder};
@@ -27,8 +27,11 @@ impl Destination {
     /// On a terminal, reports are shown if nothing says what to do with them.
     pub(super) fn new(out: Option<PathBuf>, reports: ReportArguments, output: Output) -> Self {
         let is_said = out.is_some() || reports.format.is_some() || reports.show.is_some();
-        let shows = !is_said && !output.json && io::stdout().is_terminal();
-        let format = if shows { Some(ReportFormat::Table) } else { reports.format };
+        let format = match is_said {
+            false if reports.spreadsheet => Some(ReportFormat::Csv),
+            false if !output.json && io::stdout().is_terminal() => Some(ReportFormat::Table),
+            _ => reports.format,
+        };
         Self { out, reports: ReportArguments { format, ..reports } }
     }
 
@@ -47,6 +50,11 @@ impl Destination {
         }
     }
 
+    /// Whether reports are written as CSV, to files or to standard output.
+    pub(super) fn writes_csv(&self) -> bool {
+        self.format() == ResultFormat::Csv && (self.out.is_some() || self.is_pipe())
+    }
+
     /// How many rows of each report are shown as a table, if any.
     pub(super) fn shown(&self) -> Option<usize> {
         let usual = (self.reports.format == Some(ReportFormat::Table)).then_some(TABLE_ROWS);
@@ -61,6 +69,10 @@ impl Destination {
     pub(super) fn check(&self, reports: usize, json: bool) -> Result<(), Error> {
         let refused = |why: String| Err(Error::BadInput(format!("{why}; say --out DIR")));
         match (&self.out, self.reports.format) {
+            _ if self.reports.spreadsheet && !self.writes_csv() => Err(Error::BadInput(
+                "--spreadsheet is for CSV: say --format csv or --out DIR, and no other format"
+                    .to_owned(),
+            )),
             (Some(out), _) => files::check_folder(out),
             (None, Some(ReportFormat::Parquet)) => {
                 refused("--format parquet writes files, and no folder is named for them".to_owned())
@@ -84,6 +96,9 @@ impl fmt::Display for Destination {
         }
         if let Some(format) = self.reports.format.and_then(|format| format.to_possible_value()) {
             write!(text, " --format {}", format.get_name())?;
+        }
+        if self.reports.spreadsheet {
+            write!(text, " --spreadsheet")?;
         }
         self.reports.show.map_or(Ok(()), |rows| write!(text, " --show {rows}"))
     }
@@ -120,7 +135,10 @@ mod tests {
     use super::*;
 
     fn to(out: Option<&Path>, format: Option<ReportFormat>, show: Option<u32>) -> Destination {
-        Destination { out: out.map(Path::to_owned), reports: ReportArguments { format, show } }
+        Destination {
+            out: out.map(Path::to_owned),
+            reports: ReportArguments { format, show, spreadsheet: false },
+        }
     }
 
     #[test]

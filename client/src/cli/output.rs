@@ -131,6 +131,11 @@ pub(super) fn note(text: &str) {
     let _ = writeln!(io::stderr().lock(), "{}", escaped(text));
 }
 
+/// Prints a warning to standard error.
+pub(super) fn warn(text: &str) {
+    note(&format!("warning: {text}"));
+}
+
 /// Prints the reason for the end of the command to standard error.
 pub(super) fn error(text: &str) {
     let mut stderr = io::stderr().lock();

@@ -84,7 +84,14 @@ pub(super) fn overrule(
     let mut text = source.text.trim_end().to_owned();
     let own_lines = text.lines().count();
     for (table, options) in sections {
-        text.push_str(&format!("\n\n[given.{}]\n{options}", Value::from(table)));
+        text.push_str(&format!("\n\n[given.{}]\n", Value::from(table)));
+        // A table among the options would be written as a section.
+        let (tables, plain): (Table, Table) =
+            options.into_iter().partition(|(_, value)| value.is_table());
+        text.push_str(&plain.to_string());
+        text.extend(
+            tables.into_iter().map(|(key, value)| format!("{} = {value}\n", Value::from(key))),
+        );
     }
     match Plan::parse(&text) {
         Ok(plan) => Ok(PlanSource { plan, text }),

@@ -32,8 +32,8 @@ impl FromStr for MaxRejects {
     }
 }
 
-/// The text behind the receipt's sentence if rows were rejected, by tables or by queries; empty
-/// otherwise.
+/// The text behind the receipt's sentence if rows were rejected, by tables or by queries, or if lines were no
+/// data; empty otherwise.
 pub(super) fn hint(receipt: &Receipt, job: JobId) -> String {
     let mut hint = String::new();
     // A query has an entry for each of its tables.
@@ -47,11 +47,21 @@ pub(super) fn hint(receipt: &Receipt, job: JobId) -> String {
     if !hint.is_empty() || receipt.tables.iter().any(|table| table.rows_rejected > 0) {
         hint.push_str(&format!("; see the rejected rows with: cortado rejects {job}"));
     }
-    hint
+    let mut left_out = String::new();
+    for table in receipt.tables.iter().filter(|table| !table.left_out.is_empty()) {
+        let reasons: Vec<_> =
+            table.left_out.iter().map(|of| format!("{} × {}", of.rows, of.reason)).collect();
+        left_out.push_str(&format!(
+            "; left out of {} as no data: {}",
+            table.name,
+            reasons.join(", ")
+        ));
+    }
+    left_out + &hint
 }
 
 /// Checks that the rejected rows are within the limit. Without a limit, each table that is not
-/// empty must have an accepted row.
+/// empty must have an accepted row, and each query must compute one of the rows that it takes.
 pub(super) fn check(receipt: &Receipt, limit: Option<MaxRejects>, job: JobId) -> Result<(), Error> {
     let sum = |of: fn(&cortado_engine::TableReceipt) -> u64| -> u64 {
         receipt.tables.iter().map(of).fold(0, u64::saturating_add)
@@ -73,7 +83,9 @@ pub(super) fn check(receipt: &Receipt, limit: Option<MaxRejects>, job: JobId) ->
             let lost = |table: &&cortado_engine::TableReceipt| {
                 table.rows_in > 0 && table.rows_accepted == 0
             };
-            let Some(table) = receipt.tables.iter().find(lost) else { return Ok(()) };
+            let Some(table) = receipt.tables.iter().find(lost) else {
+                return check_queries(receipt, job);
+            };
             let most = table.rejected.iter().max_by_key(|reason| reason.rows);
             let why = most.map_or("", |reason| reason.reason.as_str());
             // The values do not show whether the day or the month comes first.
@@ -86,6 +98,19 @@ pub(super) fn check(receipt: &Receipt, limit: Option<MaxRejects>, job: JobId) ->
             )))
         }
     }
+}
+
+fn check_queries(receipt: &Receipt, job: JobId) -> Result<(), Error> {
+    let mut queries = receipt.queries.chunk_by(|one, next| one.output == next.output);
+    let failed = queries.find(|tables| {
+        tables.iter().all(|of| of.rows_passed == 0) && tables.iter().any(|of| of.rows_rejected > 0)
+    });
+    failed.map_or(Ok(()), |tables| {
+        Err(Error::Ended(format!(
+            "{}: none of its rows can be computed; see them with: cortado rejects {job}. --max-rejects 100% allows it",
+            tables[0].output
+        )))
+    })
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cortado_engine::Receipt;
+use cortado_engine::{Plan, Receipt};
 use cortado_protocol::job::{JobStatus, ResultFile};
 use serde_json::json;
 
@@ -10,7 +10,7 @@ use super::destination::{Destination, Passage};
 use super::output::{self, Output, grouped, table};
 use super::rejects;
 use crate::job::PlanSource;
-use crate::result::{self, FolderSink, Heads, NoSink, RECEIPT, ResultFormat};
+use crate::result::{self, FolderSink, Formulas, Heads, NoSink, RECEIPT, Sink};
 use crate::{Cluster, Error, job, verify};
 
 /// Fetches the result of a finished job, and prints the receipt's summary.
@@ -27,21 +27,36 @@ pub(super) async fn finish(
     let out = passage.as_ref().map_or(to.out.as_deref(), |passage| Some(passage.path()));
     let mut none = NoSink;
     let mut folder = out.map(FolderSink::new).transpose()?;
-    let mut heads = Heads::new(match &mut folder {
+    let plan = match folder {
+        Some(_) => {
+            let spec = job::spec(cluster, status.job).await?;
+            PlanSource::parse(spec.plan_toml, &spec.plan_name)?.plan
+        }
+        None => Plan::none(),
+    };
+    let sink: &mut (dyn Sink + Send) = match &mut folder {
         Some(folder) => folder,
         None => &mut none,
-    });
+    };
+    let mut formulas = Formulas::new(sink, &plan, to.reports.spreadsheet);
+    let mut heads = Heads::new(&mut formulas);
     let receipt = result::fetch(cluster, status.job, &finished, &mut heads).await?;
     let heads = to.shown().map(|count| heads.rows(count)).transpose()?;
+    let formulas = formulas.found();
     let receipt = verify::parse_receipt(&receipt)?;
     let mut files = finished.files.clone();
     if let Some(mut folder) = folder {
-        if to.format() != ResultFormat::Csv {
-            let spec = job::spec(cluster, status.job).await?;
-            folder
-                .convert(to.format(), &PlanSource::parse(spec.plan_toml, &spec.plan_name)?.plan)?;
-        }
+        folder.convert(to.format(), &plan)?;
         files = folder.commit()?;
+    }
+    if to.writes_csv() {
+        tell_formulas(&formulas, &mut files, to.reports.spreadsheet);
+    }
+    for table in receipt.tables.iter().filter(|table| table.rows_in == 0) {
+        output::warn(&format!(
+            "table {} has no rows, so nothing is counted in it or found by a join",
+            table.name
+        ));
     }
     for (file, rows) in heads.iter().flatten() {
         output.or_note(to.is_pipe() || output.json, &shown(file, rows))?;
@@ -71,6 +86,28 @@ pub(super) async fn finish(
     }
     output.or_note(to.is_pipe(), &format!("{sentence}{hint}"))?;
     Ok(receipt)
+}
+
+/// Says which reports have texts that a spreadsheet would run. Each that `was_defused` has made its file a byte longer.
+fn tell_formulas(formulas: &[(String, u64)], files: &mut [ResultFile], was_defused: bool) {
+    if formulas.is_empty() {
+        return;
+    }
+    let counts: Vec<_> =
+        formulas.iter().map(|(name, cells)| format!("{} in {name}", grouped(*cells))).collect();
+    let counts = counts.join(", ");
+    if !was_defused {
+        return output::warn(&format!(
+            "a spreadsheet would run some texts as formulas ({counts}); --spreadsheet writes them with an apostrophe"
+        ));
+    }
+    for file in files {
+        file.bytes +=
+            formulas.iter().find(|(name, _)| *name == file.name).map_or(0, |(_, cells)| *cells);
+    }
+    output::note(&format!(
+        "texts got an apostrophe ({counts}); the receipt names the bytes without them"
+    ));
 }
 
 /// The first rows of a report under its name, with a blank line behind.

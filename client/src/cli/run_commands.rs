@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use cortado_engine::Plan;
-use cortado_protocol::JobId;
+use cortado_protocol::job::TableFiles;
+use cortado_protocol::{JobId, Rules};
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -17,8 +18,9 @@ use super::read_options::{ReadOption, overrule};
 use super::rejects::{self, MaxRejects};
 use super::results::finish;
 use super::spool::Spool;
+use crate::dataset::Sniffed;
 use crate::job::{self, PlanSource};
-use crate::{Cluster, Error, Observer, Progress, dataset, files};
+use crate::{Cluster, Error, Observer, Progress, dataset, files, rules};
 
 /// The arguments for the steps after the submission.
 struct Rest {
@@ -104,8 +106,9 @@ async fn submit(
     (rest, submitted): (&Rest, &AtomicBool),
     output: Output,
 ) -> Result<(), Error> {
-    let source = complete(source, plan, &rest.data)?;
-    let tables = dataset::scan(&rest.data, &source.plan)?;
+    // Mistakes in the files show without a cluster. A job that exists has its own rules, and has looked at them.
+    let looked =
+        job.is_none().then(|| look(&source, Rules::NEWEST, (plan, &rest.data))).transpose()?;
     let exists = match job {
         Some(job) => match job::spec(cluster, job).await {
             Ok(spec) => Some(spec),
@@ -126,17 +129,21 @@ async fn submit(
     };
     detachable(id, rest, again, async {
         let spec = match exists {
-            Some(spec) if spec.plan_toml != source.text => {
+            Some(spec) if !Sniffed::is_completion(&spec.plan_toml, &source.text) => {
                 return Err(Error::BadInput(format!("job {id} exists and runs another plan")));
             }
-            Some(spec) => {
-                dataset::compare(&spec.tables, &tables)?;
+            Some(_) => {
+                let (spec, _) = job::open(cluster, id, &rest.data).await?;
                 rest.announce(id, output)?;
                 spec
             }
             None => {
+                let look = |rules| look(&source, rules, (plan, &rest.data));
+                let newest = looked.map_or_else(|| look(Rules::NEWEST), Ok)?;
                 rest.announce(id, output)?;
-                job::submit(cluster, id, &source, tables).await?
+                let (view, rules) = rules::for_new_work(cluster).await?;
+                let (source, tables) = if rules == Rules::NEWEST { newest } else { look(rules)? };
+                job::submit_under(cluster, (id, view.slots, rules), &source, tables).await?
             }
         };
         submitted.store(true, Ordering::Relaxed);
@@ -145,15 +152,28 @@ async fn submit(
     .await
 }
 
-/// Adds the options of the files to the plan that the plan leaves open and the client can detect,
-/// and prints them in a line.
-fn complete(source: PlanSource, name: &str, data: &Path) -> Result<PlanSource, Error> {
-    let sniffed = dataset::sniff(data, &source.plan)?;
-    output::note(&sniffed.note);
-    if sniffed.options.is_empty() {
-        return Ok(source);
+/// Looks at the files by some rules, and says what they are taken for. Returns the plan with what it leaves open and
+/// the files tell, and the files.
+fn look(
+    source: &PlanSource,
+    rules: Rules,
+    (name, data): (&str, &Path),
+) -> Result<(PlanSource, Vec<TableFiles>), Error> {
+    if rules != Rules::NEWEST {
+        output::warn(&format!(
+            "not all nodes are upgraded, so the files are read by rules {rules} (docs/upgrading.md)"
+        ));
     }
-    PlanSource::parse(format!("{}\n{}", source.text.trim_end(), sniffed.options), name)
+    let sniffed = dataset::sniff(data, &source.plan.clone().under(rules))?;
+    output::note(&sniffed.note);
+    sniffed.warnings.iter().for_each(|warning| output::warn(warning));
+    let PlanSource { plan, text } = match sniffed.options.is_empty() {
+        true => PlanSource { plan: source.plan.clone(), text: source.text.clone() },
+        false => PlanSource::parse(sniffed.complete(&source.text), name)?,
+    };
+    let plan = plan.under(rules);
+    let tables = dataset::scan(data, &plan)?;
+    Ok((PlanSource { plan, text }, tables))
 }
 
 pub(super) async fn resume(

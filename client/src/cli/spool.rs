@@ -96,7 +96,7 @@ fn folder(job: JobId) -> PathBuf {
 
 /// A name that a pattern matches: `sales/*.csv` gives `sales/stdin.csv`.
 fn file_name(pattern: &str) -> String {
-    pattern.replacen('*', "stdin", 1).replace('*', "").replace('?', "x")
+    pattern.replace("**/", "").replacen('*', "stdin", 1).replace('*', "").replace('?', "x")
 }
 
 #[cfg(test)]

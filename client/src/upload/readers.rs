@@ -98,10 +98,10 @@ fn read_table(
     let table = &spec.tables[usize::from(work.table)];
     let plan = Plan::parse(&spec.plan_toml)
         .map_err(|error| Error::BadInput(format!("plan {}: {error}", spec.plan_name)))?;
+    let plan = plan.under(reading.rules);
     let schema = &plan.tables()[usize::from(work.table)];
     let mut reader = TableReader::new(root, spec.job, work.table, schema, table)
-        .with_target(reading.batch_bytes)
-        .under(reading.rules);
+        .with_target(reading.batch_bytes);
     while let Some(batch) = reader.next_batch()? {
         let read = match work.need(&batch.header, table)? {
             Need::Send => Read::Batch(batch),

@@ -15,7 +15,7 @@ fn table(options: &str) -> TableSchema {
 
 fn rows(options: &str, text: impl Read) -> io::Result<String> {
     let mut rows = String::new();
-    Lines::new(text, &table(options)).read_to_string(&mut rows)?;
+    Lines::new(text, "t", &table(options)).read_to_string(&mut rows)?;
     Ok(rows)
 }
 

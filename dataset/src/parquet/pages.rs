@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use flate2::read::MultiGzDecoder;
+use lz4_flex::block::DecompressError;
 use parquet::basic::Compression;
 use parquet::column::page::{Page, PageMetadata, PageReader};
 use parquet::errors::{ParquetError, Result};
@@ -18,10 +19,12 @@ use crate::packed::Frames;
 /// An unpacked page is smaller than this. Writers aim for 1 MiB; some fill 100 MB.
 const PAGE_BYTES: usize = 256 << 20;
 
+/// How a frame of LZ4 starts.
+const LZ4_FRAME: [u8; 4] = [0x04, 0x22, 0x4d, 0x18];
+
 /// Whether pages that are packed like this can be read.
 pub(super) fn is_known(packing: Compression) -> bool {
-    use Compression::{GZIP, SNAPPY, UNCOMPRESSED, ZSTD};
-    matches!(packing, UNCOMPRESSED | SNAPPY | GZIP(_) | ZSTD(_))
+    packing != Compression::LZO
 }
 
 /// The pages of a column in a row group.
@@ -31,7 +34,10 @@ pub(super) fn open(
     rows: usize,
 ) -> Result<Box<dyn PageReader>> {
     let packing = column.compression();
-    let plain = column.clone().into_builder().set_compression(Compression::UNCOMPRESSED).build()?;
+    // Some writers say 0 for "none", and then the dictionary is the first of the other pages.
+    let dictionary = column.dictionary_page_offset().filter(|offset| *offset > 0);
+    let plain = column.clone().into_builder().set_dictionary_page_offset(dictionary);
+    let plain = plain.set_compression(Compression::UNCOMPRESSED).build()?;
     let packed = SerializedPageReader::new(Arc::clone(file), &plain, rows, None)?;
     Ok(Box::new(Pages { packed, packing }))
 }
@@ -97,6 +103,20 @@ fn unpack(page: &Bytes, plain: usize, packing: Compression) -> Result<Bytes> {
     let read = match packing {
         Compression::GZIP(_) => read(&mut MultiGzDecoder::new(packed))?,
         Compression::ZSTD(_) => read(&mut Frames::new(packed))?,
+        Compression::BROTLI(_) => {
+            read(&mut brotli_decompressor::Decompressor::new(packed, 32 << 10))?
+        }
+        Compression::LZ4 if packed.starts_with(&LZ4_FRAME) => {
+            read(&mut lz4_flex::frame::FrameDecoder::new(packed))?
+        }
+        Compression::LZ4 | Compression::LZ4_RAW => {
+            let blocks = hadoop_blocks(packed).filter(|_| packing == Compression::LZ4);
+            for block in blocks.unwrap_or_else(|| vec![packed]) {
+                lz4_block(block, &mut unpacked)
+                    .map_err(|error| failed(&format!("is damaged or too large: {error}")))?;
+            }
+            unpacked.len() - plain
+        }
         _ => {
             let damaged = |error| failed(&format!("is damaged: {error}"));
             let bytes = snap::raw::decompress_len(packed).map_err(damaged)?;
@@ -112,6 +132,30 @@ fn unpack(page: &Bytes, plain: usize, packing: Compression) -> Result<Bytes> {
         return Err(failed("unpacks to 256 MiB or more"));
     }
     Ok(unpacked.into())
+}
+
+/// The blocks of LZ4 in a page, if it has Hadoop's two lengths before each. Other writers leave them out.
+fn hadoop_blocks(mut page: &[u8]) -> Option<Vec<&[u8]>> {
+    let mut blocks = Vec::new();
+    while !page.is_empty() {
+        let (length, rest) = page.get(4..)?.split_first_chunk()?;
+        let block;
+        (block, page) = rest.split_at_checked(u32::from_be_bytes(*length) as usize)?;
+        blocks.push(block);
+    }
+    Some(blocks)
+}
+
+/// Appends a block of LZ4, which does not say how long it gets.
+fn lz4_block(block: &[u8], page: &mut Vec<u8>) -> std::result::Result<(), DecompressError> {
+    let (start, mut room) = (page.len(), 4 * block.len() + 64);
+    loop {
+        page.resize((start + room).min(PAGE_BYTES.max(start)), 0);
+        match lz4_flex::block::decompress_into(block, &mut page[start..]) {
+            Err(DecompressError::OutputTooSmall { .. }) if page.len() < PAGE_BYTES => room *= 4,
+            unpacked => return unpacked.map(|bytes| page.truncate(start + bytes)),
+        }
+    }
 }
 
 #[cfg(test)]

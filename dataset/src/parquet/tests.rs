@@ -20,7 +20,7 @@ fn table(columns: &str) -> TableSchema {
 
 fn read(file: File, columns: &str) -> Result<Vec<u8>, String> {
     let mut text = Vec::new();
-    let mut rows = Rows::open(file, &table(columns))?;
+    let mut rows = Rows::open(file, "t", &table(columns))?;
     rows.read_to_end(&mut text).map_err(|error| error.to_string())?;
     Ok(text)
 }
@@ -102,7 +102,6 @@ fn columns_that_can_not_be_read_are_named() {
             "n = 'int', other = 'int'",
             "column 'other' is missing; the header has: k, s, n",
         ),
-        ("lz4", "n = 'int'", "packed with LZ4"),
         ("types", "date = { type = 'date', format = '%d/%m/%Y' }", "leave out its 'format'"),
         (
             "types",
@@ -152,7 +151,7 @@ fn a_value_that_repeats_takes_little_memory() {
     writer.close().unwrap();
     let mut file = tempfile::tempfile().unwrap();
     std::io::Write::write_all(&mut file, &bytes).unwrap();
-    let mut rows = Rows::open(file, &table("k = 'text'")).unwrap();
+    let mut rows = Rows::open(file, "t", &table("k = 'text'")).unwrap();
     let mut count = 0;
     while rows.convert().unwrap() {
         assert!(rows.rows.len() < 2 * CHUNK_BYTES);

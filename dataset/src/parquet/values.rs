@@ -52,6 +52,10 @@ pub(super) fn check(
 ) -> std::result::Result<(), String> {
     use Wanted::{Bool, Date, Text, Timestamp, Uuid};
     let (name, wants) = (found.name(), wanted.ty.ty);
+    // A column of the type null has no value that could be wrong.
+    if found.logical_type_ref() == Some(&LogicalType::Unknown) && wanted.ty.nullable {
+        return Ok(());
+    }
     // What it holds, the type for that, and whether the plan's type takes it.
     let (holds, usual, fits) = match (meaning(found)?, found.physical_type()) {
         (Meaning::Date, _) => ("dates", "date", matches!(wants, Date | Timestamp)),
@@ -168,8 +172,27 @@ impl<T: DataType, W: Fn(&T::T, &mut Row<'_>) + Send> Column for Typed<T, W> {
     }
 }
 
-/// The values of a column, from its pages.
-pub(super) fn column(column: ColumnDescPtr, pages: Box<dyn PageReader>) -> Result<Box<dyn Column>> {
+/// A column that has the same value in each row.
+pub(super) fn constant(value: Option<String>) -> Box<dyn Column> {
+    Box::new(value)
+}
+
+impl Column for Option<String> {
+    fn read(&mut self, _: usize) -> Result<()> {
+        Ok(())
+    }
+
+    fn put(&mut self, row: &mut Row<'_>) {
+        row.optional(self.as_deref());
+    }
+}
+
+/// The values of a column, from its pages. Times of 96 bits are marked as UTC if the plan's column `has_zone`.
+pub(super) fn column(
+    column: ColumnDescPtr,
+    pages: Box<dyn PageReader>,
+    has_zone: bool,
+) -> Result<Box<dyn Column>> {
     fn typed<T: DataType>(
         column: &ColumnDescPtr,
         pages: Box<dyn PageReader>,
@@ -193,9 +216,12 @@ pub(super) fn column(column: ColumnDescPtr, pages: Box<dyn PageReader>) -> Resul
             Meaning::Unsigned => put_number(i128::from(*value as u64), meaning, row),
             _ => put_number(i128::from(*value), meaning, row),
         }),
-        Type::INT96 => {
-            typed::<Int96Type>(of, pages, |value, row| row.plain(|out| old_time(value, out)))
-        }
+        Type::INT96 => typed::<Int96Type>(of, pages, move |value, row| {
+            row.plain(|out| {
+                old_time(value, out);
+                out.extend(has_zone.then_some(b'Z'));
+            })
+        }),
         // The shortest digits that give the same number.
         // As results write them: other writers choose another one of two texts that are equally short.
         Type::FLOAT => typed::<FloatType>(of, pages, |value, row| {

@@ -1,10 +1,10 @@
 //! Finds what ends the fields of a table's files: the one of the usual delimiters with which every
 //! header has the needed columns and the records have as many fields as the header.
 
-use cortado_engine::csv::Dialect;
-use cortado_engine::{Plan, TableSchema};
+use cortado_engine::TableSchema;
+use cortado_engine::csv::{Dialect, Records};
 
-use super::sample::{Sample, ambiguous, records, records_each, shown};
+use super::sample::{Sample, ambiguous, records_each, shown};
 use crate::Error;
 
 /// The delimiters that are looked for, the default first.
@@ -14,37 +14,26 @@ pub(super) const CANDIDATES: [u8; 4] = [b',', b';', b'\t', b'|'];
 #[derive(Clone, Copy, Debug, Default)]
 struct Fit {
     delimiter: u8,
-    /// Records with another number of fields than the header.
-    uneven: u64,
+    /// Columns that the headers lack, and records with another number of fields than their header.
+    faults: (usize, u64),
     /// Whether any record has more than one field.
     splits: bool,
 }
 
 /// The delimiter of a table's files; the default if none fits better.
-pub(super) fn find(
-    plan: &Plan,
-    (table, schema): (usize, &TableSchema),
-    samples: &[Sample],
-) -> Result<u8, Error> {
+pub(super) fn find(schema: &TableSchema, samples: &[Sample]) -> Result<u8, Error> {
     let usual = Dialect::default().delimiter;
     let taken = [schema.files.quote.flatten(), schema.files.escape, schema.files.comment];
     let candidates = CANDIDATES.iter().copied().filter(|byte| !taken.contains(&Some(*byte)));
-    let mut fits = Vec::new();
-    // The first file that a delimiter does not fit.
-    let mut misfits = Vec::new();
-    for delimiter in candidates {
-        match fit(plan, (table, schema), samples, delimiter) {
-            Ok(fit) => fits.push(fit),
-            Err(file) => misfits.push((delimiter, file)),
-        }
-    }
-    let least = fits.iter().map(|fit| fit.uneven).min().unwrap_or(0);
-    fits.retain(|fit| fit.uneven == least);
+    let mut fits: Vec<_> =
+        candidates.filter_map(|delimiter| fit(schema, samples, delimiter)).collect();
+    let least = fits.iter().map(|fit| fit.faults).min();
+    fits.retain(|fit| Some(fit.faults) == least);
     if fits.iter().any(|fit| fit.splits) {
         fits.retain(|fit| fit.splits);
     }
     match fits[..] {
-        [] => mixed(schema, samples, (plan, table)).map_or(Ok(usual), Err),
+        [] => mixed(schema, samples).map_or(Ok(usual), Err),
         [fit] => Ok(fit.delimiter),
         // Without any delimiter in any record, all read the same.
         [first, ..] if !first.splits => Ok(first.delimiter),
@@ -58,41 +47,32 @@ pub(super) fn find(
     }
 }
 
-/// How well a delimiter fits all files, or the first file that it does not fit.
-fn fit(
-    plan: &Plan,
-    (table, schema): (usize, &TableSchema),
-    samples: &[Sample],
-    delimiter: u8,
-) -> Result<Fit, usize> {
-    let dialect = Dialect { delimiter, ..schema.files.dialect() };
+/// How well a delimiter fits all files; `None` if a header does not fit the plan with it.
+fn fit(schema: &TableSchema, samples: &[Sample], delimiter: u8) -> Option<Fit> {
+    let mut read_as = schema.clone();
+    read_as.files.delimiter = Some(delimiter);
+    // With a wrong delimiter quoted records are malformed. They must count as uneven.
+    let dialect = Dialect { strict: false, ..read_as.files.dialect() };
     let mut fit = Fit { delimiter, ..Fit::default() };
-    for (at, sample) in samples.iter().enumerate() {
-        let Some((header, records)) = records(sample, schema, dialect) else {
-            // A header that can't be read with this delimiter, for example with too few fields.
-            return Err(at);
-        };
-        if plan.bind_header(table, &header).is_err() {
-            return Err(at);
-        }
-        let mut expected = header.len();
-        if !schema.files.has_header() {
-            expected = schema.columns.len();
-        }
-        fit.splits |= header.len() > 1;
-        for record in records.take(records_each(samples)) {
-            fit.uneven += u64::from(record.len() != expected);
+    for sample in samples {
+        let (layout, rest) = sample.body(&read_as)?;
+        let fields = layout.header().len();
+        let expected = if schema.files.has_header() { fields } else { layout.columns().len() };
+        fit.splits |= fields > 1;
+        fit.faults.0 += layout.absent().count();
+        for record in Records::new(dialect, rest, sample.whole).take(records_each(samples)) {
+            fit.faults.1 += u64::from(record.len() != expected);
             fit.splits |= record.len() > 1;
         }
     }
-    Ok(fit)
+    Some(fit)
 }
 
 /// The error that the files of a table have different delimiters, if that is why none fits all.
-fn mixed(schema: &TableSchema, samples: &[Sample], (plan, table): (&Plan, usize)) -> Option<Error> {
+fn mixed(schema: &TableSchema, samples: &[Sample]) -> Option<Error> {
     let of = |sample: &Sample| {
         let one = std::slice::from_ref(sample);
-        CANDIDATES.iter().copied().find(|byte| fit(plan, (table, schema), one, *byte).is_ok())
+        CANDIDATES.iter().copied().find(|byte| fit(schema, one, *byte).is_some())
     };
     let first = samples.iter().find_map(|sample| Some((sample, of(sample)?)))?;
     let other = samples.iter().find_map(|sample| {

@@ -1,12 +1,9 @@
 //! Finds how the numbers of a table's files are written: what stands before decimals, and what between
 //! groups of thousands. Only columns that the plan calls numeric are looked at.
 
-use std::borrow::Cow;
+use cortado_engine::{TableSchema, Type};
 
-use cortado_engine::csv::Dialect;
-use cortado_engine::{ColumnSchema, Plan, TableSchema};
-
-use super::sample::{Sample, ambiguous, records, records_each, shown};
+use super::sample::{Value, ambiguous, shown};
 use crate::Error;
 
 /// A decimal separator, and what stands between thousands.
@@ -25,20 +22,13 @@ const SPELLINGS: [Spelling; 9] = [
     (b'.', Some('\'')),
 ];
 
-/// A value of a numeric column, and the file that has it.
-struct Value<'s> {
-    column: &'s ColumnSchema,
-    text: Cow<'s, [u8]>,
-    file: &'s str,
+/// Whether a value is a whole number like `1.000`.
+pub(super) fn is_in_doubt(value: &Value<'_>, schema: &TableSchema) -> bool {
+    matches!(value.column.ty.ty, Type::Int | Type::Decimal(0)) && schema.files.doubts(&value.text)
 }
 
 /// The spelling of a table's numbers, with what its plan says.
-pub(super) fn find(
-    plan: &Plan,
-    (table, schema): (usize, &TableSchema),
-    dialect: Dialect,
-    samples: &[Sample],
-) -> Result<Spelling, Error> {
+pub(super) fn find(schema: &TableSchema, values: &[Value<'_>]) -> Result<Spelling, Error> {
     let (decimal, thousands) = (schema.files.decimal_separator, schema.files.thousands_separator);
     let allowed = |spelling: &Spelling| {
         decimal.is_none_or(|said| said == spelling.0)
@@ -53,10 +43,10 @@ pub(super) fn find(
     }
     let said = decimal.is_some() || thousands.is_some();
     let Some(&usual) = spellings.first() else { return Ok((decimal.unwrap_or(b'.'), thousands)) };
-    let values = values(plan, (table, schema), dialect, samples);
     let all_usual = values.iter().all(|value| read(value, usual).is_some());
     // A semicolon between fields is the sign of a country where the comma stands before decimals.
-    let doubtful = !said && dialect.delimiter == b';';
+    let doubtful = !said && schema.files.dialect().delimiter == b';'
+        || values.iter().any(|value| is_in_doubt(value, schema));
     if spellings.len() == 1 || (all_usual && !doubtful) {
         return Ok(usual);
     }
@@ -73,7 +63,7 @@ pub(super) fn find(
             one != other
         };
         let Some(value) = values.iter().find(differs) else { continue };
-        if all_usual && chosen == usual && !groups_alone(&values) {
+        if all_usual && chosen == usual && !groups_alone(values) {
             continue;
         }
         let text = String::from_utf8_lossy(&value.text).into_owned();
@@ -107,36 +97,4 @@ fn reading(text: &str, value: &Value<'_>, spelling: Spelling) -> String {
         (Some(_), _) => format!("with {} before decimals", shown(char::from(decimal))),
     };
     format!("{text} {means}")
-}
-
-/// The values of the numeric columns that are not null.
-fn values<'s>(
-    plan: &Plan,
-    (table, schema): (usize, &'s TableSchema),
-    dialect: Dialect,
-    samples: &'s [Sample],
-) -> Vec<Value<'s>> {
-    let mut values = Vec::new();
-    if !schema.columns.iter().any(ColumnSchema::is_numeric) {
-        return values;
-    }
-    for sample in samples {
-        let Some((header, records)) = records(sample, schema, dialect) else { continue };
-        let Ok(layout) = plan.bind_header(table, &header) else { continue };
-        for record in
-            records.take(records_each(samples)).filter(|record| record.len() == header.len())
-        {
-            for (field, column) in layout.columns() {
-                let text = &record[*field];
-                let column = &schema.columns[*column];
-                let is_null = |word: &String| word.as_bytes() == &text[..];
-                let null =
-                    schema.files.null.as_ref().is_some_and(|words| words.iter().any(is_null));
-                if column.is_numeric() && !null && !text.is_empty() {
-                    values.push(Value { column, text: text.clone(), file: &sample.name });
-                }
-            }
-        }
-    }
-    values
 }

@@ -1,7 +1,9 @@
 //! The start of a file, and how messages show what was found in it.
 
-use cortado_engine::TableSchema;
-use cortado_engine::csv::{Dialect, Records};
+use std::borrow::Cow;
+
+use cortado_engine::csv::Records;
+use cortado_engine::{ColumnSchema, Layout, TableSchema};
 
 use crate::Error;
 use crate::prologue;
@@ -16,6 +18,37 @@ pub(super) struct Sample {
     pub(super) name: String,
     pub(super) text: Vec<u8>,
     pub(super) whole: bool,
+    /// The end of the text, if it is known.
+    pub(super) tail: Option<Vec<u8>>,
+    /// Whether it was made of a workbook.
+    pub(super) is_sheet: bool,
+}
+
+/// What was found out about a table.
+#[derive(Default)]
+pub(super) struct Findings {
+    /// The options for the plan.
+    pub(super) keys: Vec<(&'static str, toml::Value)>,
+    /// Their description for the user.
+    pub(super) words: Vec<String>,
+    pub(super) warnings: Vec<String>,
+}
+
+impl Findings {
+    pub(super) fn add(
+        &mut self,
+        key: &'static str,
+        value: impl Into<toml::Value>,
+        words: impl Into<String>,
+    ) {
+        self.keys.push((key, value.into()));
+        self.words.push(words.into());
+    }
+}
+
+/// A number of things, for a message.
+pub(super) fn counted(number: u64, thing: &str) -> String {
+    format!("{number} {thing}{}", if number == 1 { "" } else { "s" })
 }
 
 /// A character as messages show it.
@@ -33,18 +66,77 @@ pub(super) fn records_each(samples: &[Sample]) -> usize {
     (MOST_RECORDS / samples.len().max(1)).max(LEAST_RECORDS)
 }
 
-/// The records of a sample after its header, read in a dialect.
-pub(super) fn records<'s>(
-    sample: &'s Sample,
-    schema: &TableSchema,
-    dialect: Dialect,
-) -> Option<(Vec<String>, Records<'s>)> {
-    let mut read_as = schema.clone();
-    read_as.files.delimiter = Some(dialect.delimiter);
-    // A long header without an end in the sample tells nothing.
-    let found = prologue::read(&sample.text, sample.whole, &read_as).ok()??;
-    let rest = &sample.text[found.bytes..];
-    Some((found.fields, Records::new(dialect, rest, sample.whole)))
+impl Sample {
+    /// The fields that hold a table's columns, and the text behind the header; `None` if the header does not fit.
+    pub(super) fn body(&self, table: &TableSchema) -> Option<(Layout, &[u8])> {
+        // A long header without an end in the sample tells nothing.
+        let found = prologue::read((&self.text, self.whole), &self.name, table).ok()??;
+        let rest = &self.text[found.bytes..];
+        Some((
+            table.bind_file(&self.name, &found.header((&self.text, self.whole), table)).ok()?,
+            rest,
+        ))
+    }
+
+    /// The same, with the records of that text.
+    pub(super) fn records(&self, table: &TableSchema) -> Option<(Layout, Records<'_>)> {
+        let (layout, rest) = self.body(table)?;
+        Some((layout, Records::new(table.files.dialect(), rest, self.whole)))
+    }
+}
+
+/// A value of a numeric column, and the file that has it.
+pub(super) struct Value<'s> {
+    pub(super) column: &'s ColumnSchema,
+    pub(super) text: Cow<'s, [u8]>,
+    pub(super) file: &'s str,
+}
+
+/// A number without the unit of its column.
+pub(super) fn without_unit<'t>(
+    text: Cow<'t, [u8]>,
+    column: &ColumnSchema,
+    table: &TableSchema,
+) -> Cow<'t, [u8]> {
+    let (unit, mut number) = (table.files.unit_of(&column.name), Vec::new());
+    if unit.is_some_and(|unit| cortado_engine::unit::remove(&text, unit, &mut number)) {
+        number.into()
+    } else {
+        text
+    }
+}
+
+/// The values of the numeric columns that are not null.
+pub(super) fn numbers<'s>(table: &'s TableSchema, samples: &'s [Sample]) -> Vec<Value<'s>> {
+    let mut values = Vec::new();
+    if !table.columns.iter().any(ColumnSchema::is_numeric) {
+        return values;
+    }
+    let nulls = table.files.null.as_deref().unwrap_or_default();
+    for sample in samples {
+        let Some((layout, records)) = sample.records(table) else { continue };
+        for mut record in records
+            .take(records_each(samples))
+            .filter(|record| record.len() == layout.header().len())
+        {
+            for (field, column) in layout.columns() {
+                let (text, column) = (std::mem::take(&mut record[*field]), &table.columns[*column]);
+                let is_no_number = text.is_empty()
+                    || nulls
+                        .iter()
+                        .chain([&layout.header()[*field]])
+                        .any(|word| word.as_bytes() == &text[..]);
+                if column.is_numeric() && !is_no_number {
+                    values.push(Value {
+                        column,
+                        text: without_unit(text, column, table),
+                        file: &sample.name,
+                    });
+                }
+            }
+        }
+    }
+    values
 }
 
 /// The error that two readings of a table's files are possible.

@@ -7,7 +7,8 @@
 use super::Dialect;
 
 /// The name of the empty field that ends each row. Because of it no row is a blank line, and a line
-/// with one field is [unreadable](Row::unreadable).
+/// with one field is [unreadable](Row::unreadable). The header of a file of CSV gets it for each delimiter that
+/// only its rows end with.
 pub const ROW_END: &str = "(end)";
 
 /// Most bytes that are kept of a row that can't be read.
@@ -42,6 +43,14 @@ impl Row<'_> {
             self.0.extend_from_slice(text);
         }
         self.0.push(b',');
+    }
+
+    /// Appends a value or a null.
+    pub fn optional(&mut self, text: Option<&str>) {
+        match text {
+            Some(text) => self.value(text.as_bytes()),
+            None => self.null(),
+        }
     }
 
     /// Appends a value that consists of digits, letters, points, colons, blanks and signs only.
@@ -85,6 +94,7 @@ impl Dialect {
         comment: None,
         trim: false,
         feeds: true,
+        strict: false,
     };
 }
 

@@ -1,13 +1,14 @@
 //! Batch boundaries. The client cuts files with it; a file always gives the same batches, however
 //! its bytes arrive.
 //!
-//! A batch is the longest run of whole records within the target size, and at least one record.
+//! A batch is the longest run of whole records within the target size, and at least one record. The first line of a
+//! malformed record counts as one; it is malformed in its batch, too, wherever that ends.
 //! Each decision needs only the bytes after the last cut, so it never depends on earlier chunks.
 
 use cortado_protocol::limits::{BATCH_TARGET_BYTES, RECORD_BYTES};
 use memchr::{memchr, memchr_iter, memrchr};
 
-use super::scan::{Scan, scan_record};
+use super::scan::{Scan, Scanner};
 use super::{Dialect, quoted};
 
 /// How far the cutter looks for the end of a record beyond [`RECORD_BYTES`]. A quote that is still
@@ -59,6 +60,7 @@ pub struct Cutter {
     target: usize,
     window: usize,
     skip: Rest,
+    scanner: Scanner,
 }
 
 /// The rest of a record beyond [`RECORD_BYTES`]: a number of bytes, and then, if the end is not
@@ -91,6 +93,7 @@ impl Cutter {
             target: target.clamp(1, BATCH_TARGET_BYTES),
             window: RECORD_BYTES + 1,
             skip: Rest::default(),
+            scanner: Scanner::default(),
         }
     }
 
@@ -104,6 +107,14 @@ impl Cutter {
     /// Decides what to do with the first bytes of `buffer`, which starts where the last cut ended;
     /// `eof` says that the file ends with it.
     pub fn next(&mut self, buffer: &[u8], eof: bool) -> Cut {
+        let cut = self.decide(buffer, eof);
+        if let Cut::Batch { len, .. } | Cut::Skip { len, .. } = cut {
+            self.scanner.advance(len);
+        }
+        cut
+    }
+
+    fn decide(&mut self, buffer: &[u8], eof: bool) -> Cut {
         if buffer.is_empty() {
             return if eof { Cut::End } else { Cut::NeedMore };
         }
@@ -123,15 +134,36 @@ impl Cutter {
             // The last record of a file needs no line break.
             if eof && !open && window.len() == buffer.len() { buffer.len() } else { end }
         } else {
-            whole_records(buffer, window.len(), &self.dialect, eof)
+            self.whole_records(buffer, window.len())
         };
         if whole > 0 { batch(buffer, whole) } else { self.first_record(buffer, eof) }
+    }
+
+    /// Length of the whole records within the first `target` bytes. The last record of a file needs no
+    /// line break.
+    fn whole_records(&mut self, buffer: &[u8], target: usize) -> usize {
+        // How much more the buffer holds must not matter.
+        let (text, eof) =
+            (&buffer[..buffer.len().min(RECORD_BYTES + 1)], buffer.len() <= RECORD_BYTES);
+        let (mut whole, last) = (0, eof.then_some(text.len()));
+        while whole < target {
+            let end = match self.scanner.record((text, eof), whole, &self.dialect, |_| ()) {
+                Scan::Record(end) => Some(end),
+                Scan::Malformed(_) => self.dialect.next_line(text, whole).or(last),
+                Scan::TextEnd => last,
+                Scan::Open => None,
+            };
+            let Some(end) = end.filter(|end| *end <= target) else { break };
+            whole = end;
+        }
+        whole
     }
 
     /// Cuts the first record alone, because it does not end within the target.
     fn first_record(&mut self, buffer: &[u8], eof: bool) -> Cut {
         let look = buffer.len().min(LOOK_BYTES);
-        let (end, line) = match scan_record(&buffer[..look], 0, &self.dialect, |_| ()) {
+        let text = (&buffer[..look], eof || look == LOOK_BYTES);
+        let (end, line) = match self.scanner.record(text, 0, &self.dialect, |_| ()) {
             Scan::Record(end) => (end, false),
             Scan::TextEnd if eof && look == buffer.len() => (look, false),
             Scan::TextEnd | Scan::Open if !eof && look < LOOK_BYTES => {
@@ -139,18 +171,19 @@ impl Cutter {
                 return Cut::NeedMore;
             }
             Scan::TextEnd => (look, true),
-            Scan::Open => return self.first_line(buffer),
+            Scan::Open | Scan::Malformed(_) => return self.first_line(buffer),
         };
         self.window = RECORD_BYTES + 1;
         if end <= RECORD_BYTES { batch(buffer, end) } else { self.too_long(buffer, end, line) }
     }
 
-    /// Handles a quote that is never closed: only its line is rejected.
+    /// Cuts the first line of a record with a wrong quote. Only that line is rejected.
     fn first_line(&mut self, buffer: &[u8]) -> Cut {
         self.window = RECORD_BYTES + 1;
         let longest = buffer.len().min(RECORD_BYTES + 1);
-        match memchr(b'\n', &buffer[..longest]) {
-            Some(line_end) => batch(buffer, line_end + 1),
+        let escape = self.dialect.escape.filter(|_| self.dialect.strict);
+        match (Dialect { escape, ..self.dialect }).next_line(&buffer[..longest], 0) {
+            Some(next) => batch(buffer, next),
             None if longest <= RECORD_BYTES => batch(buffer, longest),
             None => self.too_long(buffer, longest, true),
         }
@@ -173,24 +206,6 @@ impl Cutter {
         }
         Cut::Skip { len, lines: line_breaks(&buffer[..len]) }
     }
-}
-
-/// Length of the whole records within the first `target` bytes. The last record of a file needs no
-/// line break.
-fn whole_records(buffer: &[u8], target: usize, dialect: &Dialect, eof: bool) -> usize {
-    let mut whole = 0;
-    while whole < target {
-        let end = match scan_record(buffer, whole, dialect, |_| ()) {
-            Scan::Record(end) => end,
-            Scan::TextEnd if eof => buffer.len(),
-            Scan::TextEnd | Scan::Open => break,
-        };
-        if end > target {
-            break;
-        }
-        whole = end;
-    }
-    whole
 }
 
 fn batch(buffer: &[u8], len: usize) -> Cut {

@@ -18,12 +18,14 @@ pub struct Dialect {
     pub trim: bool,
     /// Whether an escaped `n` is a line feed.
     pub feeds: bool,
+    /// Whether records can be malformed. If not, text after a closing quote is part of the field.
+    pub strict: bool,
 }
 
 impl Default for Dialect {
     /// RFC 4180.
     fn default() -> Self {
-        Self { escape: None, feeds: false, ..Self::CONVERTED }
+        Self { escape: None, feeds: false, strict: true, ..Self::CONVERTED }
     }
 }
 
@@ -94,6 +96,17 @@ impl Dialect {
             at += 2;
         }
         (None, escaped)
+    }
+
+    /// Where the line behind the one at `from` starts. An escaped line break ends no line.
+    pub(crate) fn next_line(&self, text: &[u8], mut from: usize) -> Option<usize> {
+        loop {
+            from += memchr2(b'\n', self.escape.unwrap_or(b'\n'), text.get(from..)?)?;
+            if text[from] == b'\n' {
+                return Some(from + 1);
+            }
+            from += 2;
+        }
     }
 
     /// A text without blanks at its ends, if the dialect trims.

@@ -27,7 +27,9 @@ pub enum HeaderRead {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderReadError {
     /// A quote is never closed.
-    #[error("the header line has a quote that is never closed")]
+    #[error(
+        "the header line has a quote that is never closed; if nothing quotes fields, say quote = \"\""
+    )]
     Unclosed,
     /// It is too long for a header line.
     #[error("the header line is longer than {RECORD_BYTES} bytes")]
@@ -66,11 +68,24 @@ pub fn read_header_in(
     let mut start = if buffer.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK.len() } else { 0 };
     loop {
         let mut spans = Vec::new();
-        let end = match scan_record(buffer, start, dialect, |field| spans.push(field)) {
+        let mut scan = scan_record(buffer, start, dialect, |field| spans.push(field));
+        if let Scan::Malformed(_) = scan {
+            // Text after a quote only changes a name, as long as the header keeps to its line.
+            let line = dialect.next_line(buffer, start);
+            let lenient = Dialect { strict: false, ..*dialect };
+            spans.clear();
+            scan = scan_record(&buffer[..line.unwrap_or(buffer.len())], start, &lenient, |field| {
+                spans.push(field)
+            });
+            if scan == Scan::Open && line.is_some() {
+                return Err(HeaderReadError::Unclosed);
+            }
+        }
+        let end = match scan {
             Scan::Record(end) => end,
             Scan::TextEnd if eof => buffer.len(),
             Scan::TextEnd => return more(false),
-            Scan::Open => return more(true),
+            Scan::Open | Scan::Malformed(_) => return more(true),
         };
         let blank = match spans[..] {
             [] => true,

@@ -82,7 +82,7 @@ struct Quotes {
 impl Quotes {
     /// `None` if other bytes than separators and quotes have a meaning in the dialect.
     fn of(dialect: &Dialect) -> Option<Self> {
-        let Dialect { delimiter, quote, escape, comment, trim, feeds: _ } = *dialect;
+        let Dialect { delimiter, quote, escape, comment, trim, .. } = *dialect;
         let quote = quote.filter(|_| escape.is_none() && comment.is_none() && !trim)?;
         let (inside, opens, closed, returned) = (0, 1, 0, 0);
         Some(Self { delimiter, quote, inside, opens, closed, returned, doubled: false })
@@ -181,6 +181,10 @@ mod tests {
                     Scan::Record(next) => (ends.push(next), at = next).1,
                     Scan::TextEnd => at = text.len(),
                     Scan::Open => (open = true, at = text.len()).1,
+                    Scan::Malformed(_) => {
+                        prop_assert!(whole_records(text, &dialect).is_none() && Quoted::find(text, &dialect).is_none());
+                        return Ok(());
+                    }
                 }
             }
             if let Some(found) = whole_records(text, &dialect) {

@@ -3,9 +3,10 @@
 use std::borrow::Cow;
 
 use super::Dialect;
-use super::scan::{Scan, scan_record};
+use super::scan::{Scan, Scanner};
 
-/// The records of a text with the contents of their fields. Blank lines and comments are left out.
+/// The records of a text with the contents of their fields. Blank lines, comments and malformed records
+/// are left out.
 ///
 /// ```
 /// use cortado_engine::csv::{Dialect, Records};
@@ -13,18 +14,20 @@ use super::scan::{Scan, scan_record};
 /// let records: Vec<_> = Records::new(Dialect::default(), b"a,\"b,c\"\n\n1,2\n3", true).collect();
 /// assert_eq!(records, [vec![&b"a"[..], b"b,c"], vec![b"1", b"2"], vec![b"3"]]);
 /// ```
+#[derive(Clone)]
 pub struct Records<'t> {
     dialect: Dialect,
     text: &'t [u8],
     at: usize,
     whole: bool,
+    scanner: Scanner,
 }
 
 impl<'t> Records<'t> {
     /// The records of a text. Unless it is `whole`, a last record without a line end is left out.
     #[must_use]
     pub fn new(dialect: Dialect, text: &'t [u8], whole: bool) -> Self {
-        Self { dialect, text, at: 0, whole }
+        Self { dialect, text, at: 0, whole, scanner: Scanner::default() }
     }
 }
 
@@ -35,7 +38,7 @@ impl<'t> Iterator for Records<'t> {
         let (text, dialect) = (self.text, self.dialect);
         while self.at < text.len() {
             let (start, mut blank, mut fields) = (self.at, true, Vec::new());
-            let scan = scan_record(text, start, &dialect, |field| {
+            let scan = self.scanner.record((text, self.whole), start, &dialect, |field| {
                 blank &= fields.is_empty() && field.is_blank(start);
                 fields.push(match field.plain() {
                     Some((from, to)) => dialect.trimmed(&text[from..to]).into(),
@@ -50,6 +53,10 @@ impl<'t> Iterator for Records<'t> {
                 Scan::Record(next) => next,
                 Scan::TextEnd if self.whole => text.len(),
                 Scan::TextEnd | Scan::Open => return None,
+                Scan::Malformed(_) => {
+                    blank = true;
+                    dialect.next_line(text, start).unwrap_or(text.len())
+                }
             };
             if !blank {
                 return Some(fields);

@@ -12,7 +12,7 @@ pub(crate) struct Field {
     /// End of the content, before a closing quote.
     pub(crate) end: usize,
     /// Whether the field starts with a quote.
-    quoted: bool,
+    pub(super) quoted: bool,
     /// Whether the content holds doubled quotes or escapes.
     escaped: bool,
     /// End of the text that follows a closing quote; equal to `end` if the field has no quotes and
@@ -57,6 +57,47 @@ pub(crate) enum Scan {
     TextEnd,
     /// The text ended inside quotes.
     Open,
+    /// The record is malformed, which shows at this place. Only a strict dialect has such records.
+    Malformed(usize),
+}
+
+/// Scans the records of a text in their order, in time that is linear in its length.
+///
+/// The lines behind the first one of a malformed record are scanned again. If one of them ends within quotes, the
+/// scan would repeat that of the malformed record from there on. So its record is malformed, too.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Scanner {
+    /// Where the last malformed record showed to be so.
+    malformed_until: usize,
+}
+
+impl Scanner {
+    /// Like [`scan_record`]. If the text `is_whole`, a strict dialect has no [`Scan::Open`].
+    #[inline]
+    pub(crate) fn record(
+        &mut self,
+        (text, is_whole): (&[u8], bool),
+        start: usize,
+        dialect: &Dialect,
+        on_field: impl FnMut(Field),
+    ) -> Scan {
+        let known =
+            text.get(..self.malformed_until.min(text.len())).filter(|known| start < known.len());
+        let line_end = known.and_then(|known| dialect.next_line(known, start));
+        let within = &text[..line_end.unwrap_or(text.len())];
+        let at = match scan_record(within, start, dialect, on_field) {
+            Scan::Malformed(at) => at,
+            Scan::Open if dialect.strict && (is_whole || line_end.is_some()) => within.len(),
+            other => return other,
+        };
+        self.malformed_until = self.malformed_until.max(at);
+        Scan::Malformed(at)
+    }
+
+    /// The text starts so many bytes later from now on.
+    pub(super) fn advance(&mut self, bytes: usize) {
+        self.malformed_until = self.malformed_until.saturating_sub(bytes);
+    }
 }
 
 /// Scans the record that starts at `start` and reports its fields in order. A comment has none.
@@ -92,6 +133,8 @@ pub(crate) fn scan_record(
         if field.quoted {
             if dialect.trimmed(&text[from..end]).is_empty() {
                 field.tail_end = from;
+            } else if dialect.strict && !text[from..end].trim_ascii().is_empty() {
+                return Scan::Malformed(from);
             }
         } else {
             field.end = end;

@@ -81,6 +81,17 @@ impl ColumnReader<'_> {
         }
     }
 
+    /// A column that a file lacks.
+    pub(super) fn nulls(self, rows: usize, on_problem: impl FnMut(usize, ValueProblem)) -> Column {
+        self.values(
+            vec![(0, 0); rows],
+            Texts { payload: &[], side: &[] },
+            true,
+            |_| true,
+            on_problem,
+        )
+    }
+
     /// The numbers of a column of [`fixed`] form, if all fit its type.
     fn fixed(self, spans: &[Span], texts: Texts<'_>) -> Option<Vec<i64>> {
         let (point, scale) = (self.files.spelling().decimal, self.column.ty.ty.scale()?);
@@ -184,6 +195,9 @@ impl ColumnReader<'_> {
         match short.and_then(|(eight, len)| parse_eight::<POINT>(eight, len, scale)) {
             Some(value) => Ok(value),
             None if POINT == b'.' => match parse_decimal(texts.get(span), scale) {
+                Ok(_) if scale == 0 && self.files.doubts(texts.get(span)) => {
+                    Err(ValueProblem::InDoubt.into())
+                }
                 Ok(value) => Ok(value),
                 Err(_) => self.exact(texts.get(span)),
             },

@@ -12,7 +12,7 @@ use crate::types::Type;
 /// different reasons.
 pub(super) const MOST_FIELDS_TOLD: usize = 100;
 
-/// Why a row is rejected. Summaries store it, so variants are only appended.
+/// Why a row is rejected, or is no data. Summaries store it, so variants are only appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Problem {
     /// The row has another number of columns than the header.
@@ -25,9 +25,20 @@ pub(crate) enum Problem {
     Value { column: usize, problem: ValueProblem },
     /// An expression of a stage can't be computed.
     Arithmetic { stage: usize },
+    /// Text follows a closing quote.
+    AfterQuote,
+    /// The record is the header again.
+    Header,
+    /// The record has only delimiters.
+    NoValues,
 }
 
 impl Problem {
+    /// Whether the record is no row of the table, and so no rejected one.
+    pub(crate) const fn is_no_data(self) -> bool {
+        matches!(self, Self::Header | Self::NoValues)
+    }
+
     /// The reason as it appears in receipts and in `cortado rejects`. A receipt is part of a result, so the
     /// words belong to the plan's rules.
     pub(crate) fn reason(self, plan: &Plan, table: &TableSchema) -> String {
@@ -41,6 +52,14 @@ impl Problem {
             Self::Fields { expected, found } => {
                 format!("expected {expected} columns, found {found}")
             }
+            Self::Unclosed if plan.rules().checks_files() => {
+                r#"a quote is never closed (if nothing quotes fields, say quote = "")"#.to_owned()
+            }
+            Self::AfterQuote => {
+                r#"text follows a closing quote (if nothing quotes fields, say quote = ""; if \" is a quote, say escape = '\')"#.to_owned()
+            }
+            Self::Header => "the header again".to_owned(),
+            Self::NoValues => "delimiters only".to_owned(),
             Self::Unclosed => "a quote is never closed".to_owned(),
             Self::TooLong => format!("longer than {RECORD_BYTES} bytes"),
             Self::Value { column, problem } => match table.columns.get(column) {
@@ -66,6 +85,11 @@ fn of_value(problem: ValueProblem, ty: Type) -> String {
         (ValueProblem::NotUtf8, _) => "not valid UTF-8".to_owned(),
         (ValueProblem::OutOfRange, _) => "out of range".to_owned(),
         (ValueProblem::NotFinite, _) => "not a finite number".to_owned(),
+        (ValueProblem::InDoubt, _) => {
+            r#"the point may stand between thousands (say decimal_separator = "." or ",")"#
+                .to_owned()
+        }
+        (ValueProblem::NoPercent, _) => "lacks the percent sign of its column".to_owned(),
         (ValueProblem::TooPrecise, Type::Decimal(scale)) => {
             format!("more than {scale} fractional digits")
         }

@@ -11,6 +11,9 @@ pub(crate) enum ValueProblem {
     TooPrecise,
     OutOfRange,
     NotFinite,
+    /// `1.000` as a whole number.
+    InDoubt,
+    NoPercent,
 }
 
 impl From<NumberError> for ValueProblem {

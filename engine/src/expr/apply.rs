@@ -56,6 +56,7 @@ impl<'a> Arguments<'a> {
             Function::Midnight => times::midnight(one(), rows),
             Function::Truncate(unit) => times::truncate(unit, one(), rows),
             Function::Shift(interval) => times::shift(interval, one(), rows),
+            Function::InZone => times::in_zone(self.take(), rows, texts),
             Function::AddDays => times::add_days(self.take(), rows),
             Function::Difference(unit) => times::difference(unit, self.take(), rows),
             Function::Cast { .. } if ty == Type::Text => {

@@ -43,6 +43,8 @@ pub(crate) enum Function {
     Truncate(Unit),
     /// A time, and what is added to it.
     Shift(Interval),
+    /// What the clocks show at a time in UTC, in the zone that the second operand names.
+    InZone,
     /// A day and a number of days.
     AddDays,
     /// How many starts of a unit lie between two times.

@@ -102,6 +102,11 @@ pub(crate) struct Program {
 }
 
 impl Program {
+    /// Whether it computes `at time zone`.
+    pub(crate) fn has_zones(&self) -> bool {
+        self.nodes.iter().any(|node| matches!(node.op, Op::Call(Function::InZone, _)))
+    }
+
     /// The index of the node; an equal node is reused.
     pub(super) fn add(&mut self, op: Op, ty: ColumnType, fallible: bool) -> NodeId {
         let node = Node { op, ty, fallible };

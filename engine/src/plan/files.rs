@@ -4,17 +4,19 @@
 //!
 //! Nodes get CSV whatever the format is: clients convert the other ones ([`crate::csv::Row`]).
 
+use cortado_protocol::Rules;
+
 use super::document::{PlanError, Table, Value};
 use crate::csv::Dialect;
 use crate::number::Spelling;
 
 /// Most words for null.
 const NULL_WORDS: usize = 64;
-/// Most lines before the header.
+/// Most lines before the header, or behind the rows.
 const SKIPPED: u64 = 10_000;
 
 /// The keys of a table that describe its files.
-pub(super) const KEYS: [&str; 13] = [
+pub(super) const KEYS: [&str; 16] = [
     "format",
     "delimiter",
     "quote",
@@ -28,19 +30,26 @@ pub(super) const KEYS: [&str; 13] = [
     "null",
     "trim",
     "compression",
+    "footer",
+    "sheet",
+    "units",
 ];
 
 /// Keys that have a meaning only in files of CSV.
-const ONLY_CSV: [&str; 8] = [
+const ONLY_CSV: [&str; 9] = [
     "delimiter",
     "quote",
     "escape",
     "comment",
     "skip",
+    "sheet",
     "header",
     "decimal_separator",
     "thousands_separator",
 ];
+
+/// Keys that have no meaning in Parquet files.
+const ONLY_TEXT: [&str; 3] = ["encoding", "compression", "footer"];
 
 /// What the text or the bytes of a file are.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -136,6 +145,14 @@ pub struct FileOptions {
     pub trim: Option<bool>,
     /// How the files are packed; each file's first bytes tell it.
     pub compression: Option<Compression>,
+    /// Lines at the end of each file that are no data; none.
+    pub footer: Option<u64>,
+    /// The sheet of a workbook; the only one with data.
+    pub sheet: Option<String>,
+    /// The currency or percent sign that stands beside the numbers of a column, by its name; none.
+    pub units: Vec<(String, String)>,
+    /// The rules of the job that reads the files.
+    pub rules: Rules,
 }
 
 impl FileOptions {
@@ -152,6 +169,7 @@ impl FileOptions {
             escape: self.escape,
             comment: self.comment,
             trim: self.trims(),
+            strict: self.rules.checks_files(),
             ..usual
         }
     }
@@ -190,7 +208,35 @@ impl FileOptions {
         Spelling {
             decimal: self.decimal_separator.unwrap_or(b'.'),
             thousands: self.thousands_separator,
+            is_lenient: self.rules.checks_files(),
         }
+    }
+
+    /// The unit of a column; `None` if it has none.
+    #[must_use]
+    pub fn unit_of(&self, column: &str) -> Option<&str> {
+        let said = self.units.iter().rfind(|(name, _)| name == column);
+        said.map(|(_, unit)| unit.as_str()).filter(|unit| !unit.is_empty())
+    }
+
+    /// Whether a whole number is one like `1.000`, and nothing says what its point means.
+    #[must_use]
+    pub fn doubts(&self, number: &[u8]) -> bool {
+        let Some(whole) = number.strip_suffix(b".000") else { return false };
+        let is_said = self.decimal_separator.is_some() || self.thousands_separator.is_some();
+        let whole = whole.strip_prefix(b"-").unwrap_or(whole);
+        let is_group = matches!(whole, [b'1'..=b'9', rest @ ..] if rest.len() <= 2);
+        is_group && !is_said && !self.is_converted() && self.rules.checks_files()
+    }
+
+    /// A key that is said, and that nodes with older rules do not know.
+    pub(super) fn key_of_rules_2(&self) -> Option<&'static str> {
+        let said = [
+            ("footer", self.footer.is_some()),
+            ("sheet", self.sheet.is_some()),
+            ("units", !self.units.is_empty()),
+        ];
+        said.into_iter().find(|(_, is_said)| *is_said).map(|(key, _)| key)
     }
 
     /// Reads the keys of a table. What is `given` overrules them, and they overrule what was `sniffed`.
@@ -229,6 +275,13 @@ impl FileOptions {
                 "null" => self.null = Some(null_words(value)?),
                 "trim" => self.trim = Some(value.truth()?),
                 "compression" => self.compression = Some(compression(value)?),
+                "footer" => self.footer = Some(skipped(value)?),
+                "sheet" => self.sheet = Some(value.text()?.text),
+                "units" => {
+                    for (column, value) in value.table()?.entries() {
+                        self.units.push((column.text.clone(), unit(value)?));
+                    }
+                }
                 _ => {}
             }
         }
@@ -239,9 +292,8 @@ impl FileOptions {
     fn check(&mut self, table: &Table<'_>) -> Result<(), PlanError> {
         let format = self.format.unwrap_or_default();
         for (key, value) in table.entries() {
-            let packed =
-                format == Format::Parquet && ["encoding", "compression"].contains(&&*key.text);
-            if packed || (format != Format::Csv && ONLY_CSV.contains(&&*key.text)) {
+            let of_text = format == Format::Parquet && ONLY_TEXT.contains(&&*key.text);
+            if of_text || (format != Format::Csv && ONLY_CSV.contains(&&*key.text)) {
                 let (key, name) = (&key.text, format.name());
                 return Err(value.error(format!("'{key}' has no meaning for files of {name}")));
             }
@@ -276,7 +328,7 @@ fn format(value: &Value<'_>) -> Result<Format, PlanError> {
     let text = value.text()?.text;
     let known = Format::ALL.iter().find(|(key, ..)| *key == text);
     known.map(|(.., format)| *format).ok_or_else(|| {
-        value.error(format!("'{text}' can't be read; expected csv, ndjson or parquet"))
+        value.error(format!("'{text}' can't be read; expected csv, ndjson or parquet. Workbooks and zip archives need no format"))
     })
 }
 
@@ -320,6 +372,15 @@ fn thousands_separator(value: &Value<'_>) -> Result<Option<char>, PlanError> {
             "'{text}' can't separate thousands; expected one character such as \".\", \",\", \" \" or \"'\""
         ))),
     }
+}
+
+fn unit(value: &Value<'_>) -> Result<String, PlanError> {
+    let text = value.text()?.text;
+    if text.contains(|c: char| c.is_ascii_digit() || "+-()".contains(c)) {
+        return Err(value
+            .error(format!("'{text}' is no unit; expected for example \"$\", \"EUR\" or \"%\"")));
+    }
+    Ok(text)
 }
 
 fn null_words(value: &Value<'_>) -> Result<Vec<String>, PlanError> {

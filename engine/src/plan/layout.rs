@@ -1,5 +1,12 @@
 //! The layout of a file: which fields hold a table's columns.
 
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use percent_encoding::percent_decode_str;
+
+use crate::csv::ROW_END;
+
 /// Why a header does not fit a table.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderError {
@@ -28,13 +35,52 @@ pub enum HeaderError {
     },
 }
 
+/// What Hive and Spark write in the name of a folder for null.
+const NULL_FOLDER: &str = "__HIVE_DEFAULT_PARTITION__";
+
+/// What all rows of a file have in a column that the file lacks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Filler {
+    /// Null.
+    Absent,
+    /// The value of a folder `column=value` in its path, which may be null.
+    Folder(Option<String>),
+}
+
+impl Filler {
+    /// What the folders of a path say about a column. The innermost one counts.
+    pub(super) fn of_folders(path: &str, column: &str) -> Self {
+        let text =
+            |encoded| percent_decode_str(encoded).decode_utf8().unwrap_or(Cow::Borrowed(encoded));
+        let mut pairs = path.rsplit('/').skip(1).filter_map(|folder| folder.split_once('='));
+        pairs.find(|(key, _)| is_like(column, &text(key))).map_or(Self::Absent, |(_, value)| {
+            Self::Folder(
+                (!value.is_empty() && value != NULL_FOLDER).then(|| text(value).into_owned()),
+            )
+        })
+    }
+
+    /// The value, unless it is null.
+    #[must_use]
+    pub fn text(&self) -> Option<&str> {
+        match self {
+            Self::Folder(value) => value.as_deref(),
+            Self::Absent => None,
+        }
+    }
+}
+
 /// The fields of a file that hold a table's columns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Layout {
     /// Number of fields of every record.
     pub(crate) fields: usize,
+    /// Number of those that the header names. The others must be empty.
+    pub(crate) named: usize,
     /// Pairs of field and column, in the order of fields.
     pub(crate) wanted: Vec<(usize, usize)>,
+    pub(crate) header: Arc<[String]>,
+    fillers: Vec<(usize, Filler)>,
 }
 
 impl Layout {
@@ -44,12 +90,43 @@ impl Layout {
         &self.wanted
     }
 
-    /// Finds the columns with these names.
-    pub(super) fn bind(columns: &[&str], header: &[String]) -> Result<Self, HeaderError> {
-        let mut wanted = Vec::with_capacity(columns.len());
+    /// The columns that no field holds.
+    #[must_use]
+    pub fn fillers(&self) -> &[(usize, Filler)] {
+        &self.fillers
+    }
+
+    /// Those of them that no folder names either.
+    pub fn absent(&self) -> impl Iterator<Item = usize> {
+        self.fillers
+            .iter()
+            .filter(|(_, filler)| *filler == Filler::Absent)
+            .map(|(column, _)| *column)
+    }
+
+    /// The names of all fields.
+    #[must_use]
+    pub fn header(&self) -> &[String] {
+        &self.header
+    }
+
+    /// Finds the columns with these names. With `has_ends`, [`ROW_END`] stands for a delimiter at the end of rows.
+    /// `filler` says what stands in for a missing one, if anything may.
+    pub(crate) fn bind(
+        columns: &[&str],
+        (header, has_ends): (&Arc<[String]>, bool),
+        filler: impl Fn(usize) -> Option<Filler>,
+    ) -> Result<Self, HeaderError> {
+        let (mut wanted, mut fillers) = (Vec::with_capacity(columns.len()), Vec::new());
         let columns = if header.is_empty() { &[][..] } else { columns };
         for (index, column) in columns.iter().enumerate() {
-            wanted.push((place(column, header)?, index));
+            match place(column, header) {
+                Ok(field) => wanted.push((field, index)),
+                Err(missing @ HeaderError::Missing { .. }) => {
+                    fillers.push((index, filler(index).ok_or(missing)?))
+                }
+                Err(other) => return Err(other),
+            }
         }
         // Two columns that are like one field of the header would both read it.
         for (at, (field, index)) in wanted.iter().enumerate() {
@@ -61,7 +138,15 @@ impl Layout {
             }
         }
         wanted.sort_unstable();
-        Ok(Self { fields: header.len(), wanted })
+        let needed = wanted.last().map_or(1, |(field, _)| field + 1);
+        let ends = header
+            .iter()
+            .skip(needed)
+            .rev()
+            .take_while(|name| has_ends && *name == ROW_END)
+            .count();
+        let (fields, header) = (header.len(), Arc::clone(header));
+        Ok(Self { fields, named: fields - ends, wanted, header, fillers })
     }
 }
 
@@ -73,9 +158,7 @@ fn place(column: &str, header: &[String]) -> Result<usize, HeaderError> {
         [] => {}
         _ => return Err(HeaderError::Twice(column.to_owned())),
     }
-    let folded = fold(column);
-    let is_like = |at: &usize| !folded.is_empty() && fold(&header[*at]) == folded;
-    let like: Vec<_> = (0..header.len()).filter(is_like).collect();
+    let like: Vec<_> = (0..header.len()).filter(|at| is_like(column, &header[*at])).collect();
     let column = column.to_owned();
     match like[..] {
         [place] => Ok(place),
@@ -87,8 +170,10 @@ fn place(column: &str, header: &[String]) -> Result<usize, HeaderError> {
     }
 }
 
-/// A name without what may differ: case, blanks, and underscores in their place.
-fn fold(name: &str) -> String {
-    let kept = name.chars().filter(|c| !c.is_whitespace() && *c != '_');
-    kept.flat_map(char::to_lowercase).collect()
+/// Whether two names differ at most by case, blanks, and underscores in their place.
+pub(super) fn is_like(one: &str, other: &str) -> bool {
+    fn fold(name: &str) -> impl Iterator<Item = char> {
+        name.chars().filter(|c| !c.is_whitespace() && *c != '_').flat_map(char::to_lowercase)
+    }
+    fold(one).next().is_some() && fold(one).eq(fold(other))
 }

@@ -1,9 +1,10 @@
 //! The state of the parser while it reads the queries of a plan.
 
 use super::document::Source;
+use super::names;
 use super::tables::TableSchema;
 use super::types::{Keying, Query, Stage};
-use crate::expr::Program;
+use crate::expr::{Compiler, Program};
 use crate::types::ColumnType;
 
 /// Compiles queries into stages, keyings and the steps after them.
@@ -17,3 +18,15 @@ pub(super) struct QueryParser<'a> {
 }
 
 pub(super) type Columns = Vec<(String, ColumnType)>;
+
+/// Compiles an expression. If it is no SQL, names of columns may lack their quotes in it.
+pub(super) fn with_names<T>(
+    compiler: &mut Compiler<'_>,
+    text: &str,
+    compile: impl Fn(&mut Compiler<'_>, &str) -> Result<T, String>,
+) -> Result<T, String> {
+    compile(compiler, text).or_else(|error| {
+        let quoted = names::quoted(text, compiler.columns.iter().map(|(name, _)| name.as_str()));
+        compile(compiler, &quoted.ok_or(error)?)
+    })
+}

@@ -1,7 +1,8 @@
 //! Parses the queries of a plan.
 
 use super::document::{Located, PlanError, Source, Table, Value};
-use super::parser::{Columns, QueryParser};
+use super::names;
+use super::parser::{Columns, QueryParser, with_names};
 use super::steps::{mentioned_names, renamed};
 use super::tables::TableSchema;
 use super::types::{LIST_LIMIT, NODES, Query, Shape, Stage};
@@ -41,14 +42,14 @@ impl<'a> QueryParser<'a> {
         &mut self,
         table: usize,
         text: &Located,
-        compile: impl FnOnce(&mut Compiler<'_>, &str) -> Result<T, String>,
+        compile: impl Fn(&mut Compiler<'_>, &str) -> Result<T, String>,
     ) -> Result<T, PlanError> {
         let schema = &self.tables[table];
         let columns: Columns =
             schema.columns.iter().map(|column| (column.name.clone(), column.ty)).collect();
         let program = &mut self.programs[table];
         let mut compiler = Compiler { table: &schema.name, columns: &columns, program };
-        let compiled = compile(&mut compiler, &text.text)
+        let compiled = with_names(&mut compiler, &text.text, compile)
             .map_err(|message| self.source.error(text.offset, message))?;
         if self.programs[table].nodes.len() > NODES {
             let message = format!("more than {NODES} different subexpressions over one table");
@@ -96,7 +97,7 @@ impl<'a> QueryParser<'a> {
                 .texts()?
                 .iter()
                 .map(|item| {
-                    let (name, alias) = renamed(item);
+                    let (name, alias) = renamed(item, &columns);
                     Ok((alias.text, self.column(&name, &columns)?))
                 })
                 .collect::<Result<Vec<_>, PlanError>>()?,
@@ -178,7 +179,9 @@ impl<'a> QueryParser<'a> {
         if let Some(named) = query.optional("columns") {
             (nodes, columns) = self.named(table, &named)?;
         } else {
-            let mentioned = mentioned_names(query)?;
+            let mentioned = mentioned_names(query, &|name| {
+                self.tables[first].columns.iter().any(|of| of.name == name)
+            })?;
             let own = &self.tables[table].columns;
             for column in &self.tables[first].columns {
                 let index = own.iter().position(|other| other.name == column.name);
@@ -209,7 +212,10 @@ impl<'a> QueryParser<'a> {
         } else {
             for Located { text: name, offset } in value.texts()? {
                 let schema = &self.tables[table];
-                let own = schema.columns.iter().position(|column| column.name == name);
+                let place =
+                    |name: &str| schema.columns.iter().position(|column| column.name == name);
+                let name = names::name(&name, &|name| place(name).is_some());
+                let own = place(&name);
                 let Some(index) = own.filter(|_| named.iter().all(|(other, _)| *other != name))
                 else {
                     let names: Vec<_> = schema.columns.iter().map(|c| c.name.as_str()).collect();

@@ -1,7 +1,7 @@
 //! Parses the tables of a query, and the condition on its groups.
 
 use super::document::{PlanError, Value};
-use super::parser::{Columns, QueryParser};
+use super::parser::{Columns, QueryParser, with_names};
 use super::types::{Having, LIST_LIMIT, NODES, Shape};
 use crate::expr::{Compiler, Program, State};
 use crate::types::Type;
@@ -71,9 +71,9 @@ impl<'a> QueryParser<'a> {
         }
         let mut program = Program::default();
         let mut compiler = Compiler { table: output, columns: &columns, program: &mut program };
-        let filter = compiler
-            .condition(&text.text)
-            .map_err(|message| self.source.error(text.offset, message))?;
+        let filter =
+            with_names(&mut compiler, &text.text, |compiler, text| compiler.condition(text))
+                .map_err(|message| self.source.error(text.offset, message))?;
         if program.nodes.len() > NODES {
             let message = format!("'having' has more than {NODES} different subexpressions");
             return Err(self.source.error(text.offset, message));

@@ -3,6 +3,7 @@
 use sqlparser::ast::{BinaryOperator, Expr};
 
 use super::document::{Located, PlanError, Table};
+use super::names;
 use super::parser::{Columns, QueryParser};
 use super::types::{Join, Keying, Order, Top};
 use crate::expr::parse_sql;
@@ -10,7 +11,8 @@ use crate::types::ColumnType;
 
 impl<'a> QueryParser<'a> {
     pub(super) fn column(&self, name: &Located, columns: &Columns) -> Result<usize, PlanError> {
-        columns.iter().position(|(column, _)| *column == name.text).ok_or_else(|| {
+        let wanted = names::name(&name.text, &has(columns));
+        columns.iter().position(|(column, _)| *column == wanted).ok_or_else(|| {
             let names: Vec<_> = columns.iter().map(|(name, _)| name.as_str()).collect();
             let mut message = format!(
                 "unknown column '{}'; the query's columns are: {}",
@@ -32,20 +34,16 @@ impl<'a> QueryParser<'a> {
         items: &[Located],
         columns: &Columns,
     ) -> Result<Vec<Order>, PlanError> {
-        split_list(items)
+        split_list(items, columns)
             .iter()
             .map(|item| {
-                let mut words = item.text.split_whitespace();
-                let name = words.next().unwrap_or_default().to_owned();
-                let descending = match (words.next(), words.next()) {
-                    (None | Some("asc"), None) => false,
-                    (Some("desc"), None) => true,
-                    _ => {
-                        let message =
-                            format!("'{}' is no order; expected 'column [asc|desc]'", item.text);
-                        return Err(self.source.error(item.offset, message));
-                    }
-                };
+                let (name, descending) = names::order(&item.text, &has(columns));
+                if !has(columns)(&name) && name.split_whitespace().next().is_some_and(has(columns))
+                {
+                    let message =
+                        format!("'{}' is no order; expected 'column [asc|desc]'", item.text);
+                    return Err(self.source.error(item.offset, message));
+                }
                 let column = self.column(&Located { text: name, offset: item.offset }, columns)?;
                 Ok(Order { column, descending })
             })
@@ -56,7 +54,7 @@ impl<'a> QueryParser<'a> {
         top.only(&["n", "per", "by", "ties"])?;
         let per = match top.optional("per") {
             None => Vec::new(),
-            Some(per) => split_list(&per.texts()?)
+            Some(per) => split_list(&per.texts()?, columns)
                 .iter()
                 .map(|name| self.column(name, columns))
                 .collect::<Result<_, _>>()?,
@@ -112,7 +110,7 @@ impl<'a> QueryParser<'a> {
         });
         let mut picks = Vec::new();
         for item in join.required("columns")?.texts()? {
-            let (name, alias) = renamed(&item);
+            let (name, alias) = renamed(&item, &reference);
             let column = self.column(&name, &reference)?;
             if columns.iter().any(|(other, _)| *other == alias.text) {
                 let message = format!(
@@ -133,41 +131,47 @@ impl<'a> QueryParser<'a> {
     }
 }
 
+fn has(columns: &Columns) -> impl Fn(&str) -> bool {
+    |name| columns.iter().any(|(column, _)| column == name)
+}
+
 /// Parses `name as alias`.
-pub(super) fn renamed(item: &Located) -> (Located, Located) {
-    let words: Vec<_> = item.text.split_whitespace().collect();
-    let at = |text: &str| Located { text: text.to_owned(), offset: item.offset };
-    match words[..] {
-        [name, "as", alias] => (at(name), at(alias)),
-        _ => (item.clone(), item.clone()),
-    }
+pub(super) fn renamed(item: &Located, columns: &Columns) -> (Located, Located) {
+    let (name, alias) = names::renamed(&item.text, &has(columns));
+    (Located { text: name, offset: item.offset }, Located { text: alias, offset: item.offset })
 }
 
 /// Splits `a, b desc` into its items.
-fn split_list(items: &[Located]) -> Vec<Located> {
+fn split_list(items: &[Located], columns: &Columns) -> Vec<Located> {
     let split = |item: &Located| {
-        let offset = item.offset;
-        let located = move |text: &str| Located { text: text.trim().to_owned(), offset };
-        item.text.split(',').map(located).collect::<Vec<_>>()
+        let located = |text: &str| Located { text: text.to_owned(), offset: item.offset };
+        names::items(&item.text, &has(columns)).into_iter().map(located).collect::<Vec<_>>()
     };
     items.iter().flat_map(split).collect()
 }
 
 /// The names on both sides of `a = b`.
 fn equality(text: &str) -> Option<(String, String)> {
-    let Ok(Expr::BinaryOp { left, op: BinaryOperator::Eq, right }) = parse_sql(text) else {
-        return None;
-    };
-    match (*left, *right) {
-        (Expr::Identifier(left), Expr::Identifier(right)) => Some((left.value, right.value)),
-        _ => None,
+    if let Ok(Expr::BinaryOp { left, op: BinaryOperator::Eq, right }) = parse_sql(text)
+        && let (Expr::Identifier(left), Expr::Identifier(right)) = (*left, *right)
+    {
+        return Some((left.value, right.value));
     }
+    let (left, right) = text.split_once('=')?;
+    let is_other = right.contains('=') || left.ends_with(['<', '>', '!']);
+    (!is_other).then(|| (left.trim().to_owned(), right.trim().to_owned()))
 }
 
-/// The names that a query without aggregation uses after `where`; none if it takes every column.
-pub(super) fn mentioned_names(query: &Table<'_>) -> Result<Vec<String>, PlanError> {
+/// The names that a query without aggregation may use after `where`; none if it takes every column. `is_known` tells
+/// the columns of its table.
+pub(super) fn mentioned_names(
+    query: &Table<'_>,
+    is_known: names::Known<'_>,
+) -> Result<Vec<String>, PlanError> {
     let Some(select) = query.optional("select") else { return Ok(Vec::new()) };
     let mut items = select.texts()?;
+    let mut names: Vec<_> =
+        items.iter().map(|item| names::renamed(&item.text, is_known).0).collect();
     items.extend(query.optional("order_by").map(|v| v.texts()).transpose()?.unwrap_or_default());
     if let Some(top) = query.optional("top") {
         let top = top.table()?;
@@ -177,9 +181,18 @@ pub(super) fn mentioned_names(query: &Table<'_>) -> Result<Vec<String>, PlanErro
     }
     if let Some(joins) = query.optional("joins") {
         for join in joins.list()? {
-            items.push(join.table()?.required("on")?.text()?);
+            let on = join.table()?.required("on")?.text()?;
+            names.extend(equality(&on.text).map(|(left, _)| names::name(&left, is_known)));
+            items.push(on);
         }
     }
-    let word = |item: &Located| item.text.split([' ', '=']).next().unwrap_or_default().to_owned();
-    Ok(split_list(&items).iter().map(word).collect())
+    for item in &items {
+        names.extend(
+            names::items(&item.text, is_known).iter().map(|item| names::order(item, is_known).0),
+        );
+        // The columns of a stage are part of what batches map to, so the first word of each item stays among them.
+        let word = |item: &str| item.trim().split([' ', '=']).next().unwrap_or_default().to_owned();
+        names.extend(item.text.split(',').map(word));
+    }
+    Ok(names)
 }

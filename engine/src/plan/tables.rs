@@ -1,11 +1,14 @@
 //! Parses the tables of a plan.
 
+use std::sync::Arc;
+
 use cortado_protocol::limits::TABLES;
 use jiff::tz::TimeZone;
 
 use super::document::{PlanError, Table, Value};
 use super::files::{self, FileOptions};
-use super::layout::{HeaderError, Layout};
+use super::layout::{Filler, HeaderError, Layout, is_like};
+use super::pattern::FilePattern;
 use super::types::LIST_LIMIT;
 use crate::decimal::{self, MAX_DIGITS};
 use crate::float;
@@ -46,7 +49,7 @@ impl ColumnSchema {
     /// is not numeric, or the text is no number of its type.
     #[must_use]
     pub fn number(&self, text: &[u8], decimal: u8, thousands: Option<char>) -> Option<i128> {
-        let spelling = Spelling { decimal, thousands };
+        let spelling = Spelling { decimal, thousands, is_lenient: true };
         match self.ty.ty.scale() {
             Some(scale) => decimal::parse(text, scale, self.digits, spelling).ok(),
             None if self.is_numeric() => float::parse(text, spelling).ok().map(i128::from),
@@ -54,10 +57,31 @@ impl ColumnSchema {
         }
     }
 
+    /// The float nearest to what [`ColumnSchema::number`] gave.
+    #[must_use]
+    pub fn approximate(&self, number: i128) -> f64 {
+        self.ty
+            .ty
+            .scale()
+            .map_or_else(|| float::unpack(number as i64), |scale| float::nearest(number, scale))
+    }
+
     /// Whether the plan says how its times are written.
     #[must_use]
     pub fn has_format(&self) -> bool {
         self.time != TimeFormat::Iso
+    }
+
+    /// Whether the plan says where its times were written.
+    #[must_use]
+    pub fn has_zone(&self) -> bool {
+        self.zone.is_some()
+    }
+
+    /// Whether this is its name in a header, apart from case, blanks and underscores.
+    #[must_use]
+    pub fn is_called(&self, name: &str) -> bool {
+        is_like(&self.name, name)
     }
 
     /// Whether its values are numbers.
@@ -68,45 +92,61 @@ impl ColumnSchema {
 }
 
 impl TableSchema {
-    /// Finds the columns in the header of a file. The empty header of an empty file is accepted.
+    /// Finds all columns in the header of a file. The empty header of an empty file is accepted.
     ///
     /// # Errors
     /// If a column is missing or occurs twice.
     pub fn bind(&self, header: &[String]) -> Result<Layout, HeaderError> {
+        self.layout(&header.into(), |_| None)
+    }
+
+    /// Like [`TableSchema::bind`], for the file with this path below the dataset. Its folders may stand in for
+    /// columns, and it may lack those that can be null.
+    ///
+    /// # Errors
+    /// If another column is missing, if the file has none at all, or if one occurs twice.
+    pub fn bind_file(&self, path: &str, header: &Arc<[String]>) -> Result<Layout, HeaderError> {
+        let checks = self.files.rules.checks_files();
+        let layout = self.layout(header, |column| {
+            let filler = self.filler(path, column);
+            (checks && (column.ty.nullable || filler != Filler::Absent)).then_some(filler)
+        })?;
+        if layout.columns().is_empty() && layout.absent().next().is_some() {
+            return self.bind(header);
+        }
+        Ok(layout)
+    }
+
+    fn layout(
+        &self,
+        header: &Arc<[String]>,
+        filler: impl Fn(&ColumnSchema) -> Option<Filler>,
+    ) -> Result<Layout, HeaderError> {
         let names: Vec<_> = self.columns.iter().map(|column| column.name.as_str()).collect();
-        Layout::bind(&names, header)
+        let has_ends = self.files.rules.checks_files() && !self.files.is_converted();
+        Layout::bind(&names, (header, has_ends), |index| filler(&self.columns[index]))
     }
 
-    /// Whether a path below the dataset's directory (parts separated by `/`) is a file of the
-    /// table. In the pattern `*` stands for any characters except `/`, `?` for one such character.
+    /// What a column has in a file that lacks it.
     #[must_use]
-    pub fn matches(&self, path: &str) -> bool {
-        glob(self.pattern.as_bytes(), path.as_bytes())
-    }
-}
-
-/// Matches with one backtracking point: only the last `*` ever needs another try.
-fn glob(pattern: &[u8], path: &[u8]) -> bool {
-    let (mut p, mut at) = (0, 0);
-    let mut star = None;
-    while at < path.len() {
-        match pattern.get(p) {
-            Some(b'*') => {
-                star = Some((p, at));
-                p += 1;
-            }
-            Some(b'?') if path[at] != b'/' => (p, at) = (p + 1, at + 1),
-            Some(byte) if *byte == path[at] => (p, at) = (p + 1, at + 1),
-            _ => match star {
-                Some((star_p, star_at)) if path[star_at] != b'/' => {
-                    star = Some((star_p, star_at + 1));
-                    (p, at) = (star_p + 1, star_at + 1);
-                }
-                _ => return false,
-            },
+    pub fn filler(&self, path: &str, column: &ColumnSchema) -> Filler {
+        match self.files.rules.checks_files() {
+            true => Filler::of_folders(path, &column.name),
+            false => Filler::Absent,
         }
     }
-    pattern[p..].iter().all(|byte| *byte == b'*')
+
+    /// The pattern of its files.
+    #[must_use]
+    pub fn file_pattern(&self) -> FilePattern {
+        FilePattern::new(&self.pattern, self.files.rules)
+    }
+
+    /// Whether a path below the dataset's directory (parts separated by `/`) matches its [`FilePattern`].
+    #[must_use]
+    pub fn matches(&self, path: &str) -> bool {
+        self.file_pattern().matches(path)
+    }
 }
 
 const TYPES: &str = "int, decimal, decimal(SCALE), decimal(DIGITS, SCALE), float64, bool, uuid, \
@@ -138,6 +178,11 @@ pub(super) fn parse(
             .collect::<Result<_, _>>()?;
         if columns.is_empty() || columns.len() > LIST_LIMIT {
             return Err(columns_value.error(format!("a table has 1 to {LIST_LIMIT} columns")));
+        }
+        let is_numeric = |name: &str| columns.iter().any(|of| of.name == name && of.is_numeric());
+        if let Some((name, _)) = files.units.iter().find(|(name, _)| !is_numeric(name)) {
+            return Err(columns_value
+                .error(format!("'units' names '{name}', which is no column of numbers")));
         }
         let path = pattern.text()?.text;
         if path.is_empty() || path.starts_with('/') || path.split('/').any(|part| part == "..") {
@@ -199,7 +244,9 @@ fn column(name: String, value: &Value<'_>) -> Result<ColumnSchema, PlanError> {
 
 #[cfg(test)]
 mod tests {
-    use super::glob;
+    use cortado_protocol::Rules;
+
+    use super::FilePattern;
 
     #[test]
     fn patterns_stay_within_a_folder() {
@@ -216,7 +263,13 @@ mod tests {
             ("a*b*c", "aXbYbZ", false),
             ("", "", true),
         ] {
-            assert_eq!(glob(pattern.as_bytes(), path.as_bytes()), expected, "{pattern} {path}");
+            for rules in [Rules::V1, Rules::V2] {
+                assert_eq!(
+                    FilePattern::new(pattern, rules).matches(path),
+                    expected,
+                    "{pattern} {path}"
+                );
+            }
         }
     }
 }

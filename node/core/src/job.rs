@@ -52,6 +52,8 @@ impl BoundPlan {
             return Self::of_stream(spec, rules);
         }
         let plan = Plan::parse(&spec.plan_toml).map_err(|error| bad(format!("plan: {error}")))?;
+        let plan = plan.under(rules);
+        plan.check_rules().map_err(bad)?;
         if plan.tables().len() != spec.tables.len() {
             return Err(bad("the file list does not name the plan's tables".to_owned()));
         }
@@ -64,13 +66,14 @@ impl BoundPlan {
                 return Err(bad(format!("table {index} of the file list is not the plan's")));
             }
             let bind = |file: &cortado_protocol::job::FileSpec| {
-                plan.bind_header(index, &file.header)
+                plan.tables()[index]
+                    .bind_file(&file.name, &file.header)
                     .map_err(|error| bad(format!("{}: {error}", file.name)))
             };
             layouts.push(table.files.iter().map(bind).collect::<Result<_, _>>()?);
         }
         let bytes = spec_bytes(&spec);
-        Ok(Self { spec, plan: plan.under(rules), stream: None, layouts, bytes })
+        Ok(Self { spec, plan, stream: None, layouts, bytes })
     }
 
     fn of_stream(spec: JobSpec, rules: Rules) -> Result<Self, ClientError> {

@@ -3,11 +3,14 @@
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::extract::{Extension, Path, State};
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Extension, Path, Query, State};
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use cortado_engine::Plan;
+use cortado_engine::csv::FormulaGuard;
 use cortado_protocol::JobId;
 use cortado_protocol::Rules;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -16,7 +19,7 @@ use cortado_protocol::limits::{CHUNK_BYTES, JOBS_PER_ANSWER};
 use cortado_protocol::listing::JobRow;
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_report::{Job, Rejected};
-use futures_util::stream;
+use futures_util::{TryStreamExt, stream};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -221,11 +224,21 @@ pub(super) async fn delete(
     }
 }
 
+/// The form of a result's file.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct Form {
+    /// Puts an apostrophe before each text that a spreadsheet would run as a formula. The receipt names the bytes
+    /// without them.
+    spreadsheet: Option<bool>,
+}
+
 /// A file of a result: the job's `files` contain its name.
 #[utoipa::path(get, path = "/api/v1/jobs/{id}/results/{file}", tag = "jobs",
     params(
         Named,
         ("file" = String, Path, description = "the file's name, for example `q1.csv`"),
+        Form,
     ),
     responses(
         (status = 200, body = String, content_type = "text/csv"),
@@ -239,7 +252,9 @@ pub(super) async fn result(
     State(site): State<Arc<Site>>,
     Extension(caller): Extension<Caller>,
     Path((id, name)): Path<(String, String)>,
+    form: Result<Query<Form>, QueryRejection>,
 ) -> Result<Response, Refused> {
+    let Query(Form { spreadsheet }) = form.map_err(|error| Refused::bad(error.body_text()))?;
     let id = job_id(&id)?;
     let status = status(&site, id).await?;
     caller.may_with(Right::Look, &status.owner)?;
@@ -252,11 +267,26 @@ pub(super) async fn result(
         return Err(Refused::not_found(format!("job {id} has no file '{name}'")));
     };
     let start = files[..at].iter().map(|file| file.bytes).sum();
-    Ok(download(site, id, &files[at], start))
+    let mut guard = None;
+    if spreadsheet == Some(true) {
+        let text = spec(&site, id).await?.0.plan_toml;
+        let plan =
+            tokio::task::spawn_blocking(move || Plan::parse(&text)).await.ok().and_then(Result::ok);
+        let plan = plan.ok_or_else(|| {
+            Refused::new(StatusCode::CONFLICT, format!("the plan of job {id} can't be read"))
+        })?;
+        guard = FormulaGuard::of_output(&plan, &name);
+    }
+    Ok(download(site, id, (&files[at], start), guard))
 }
 
 /// Sends a file, which begins at a place of the result, chunk by chunk.
-fn download(site: Arc<Site>, job: JobId, file: &ResultFile, start: u64) -> Response {
+fn download(
+    site: Arc<Site>,
+    job: JobId,
+    (file, start): (&ResultFile, u64),
+    mut guard: Option<FormulaGuard>,
+) -> Response {
     let end = start + file.bytes;
     let parts = stream::try_unfold((site, start), move |(site, at)| async move {
         if at >= end {
@@ -285,10 +315,15 @@ fn download(site: Arc<Site>, job: JobId, file: &ResultFile, start: u64) -> Respo
     let name: String = file.name.chars().map(plain).collect();
     let disposition = HeaderValue::from_str(&format!("attachment; filename=\"{name}\""));
     let disposition = disposition.unwrap_or(HeaderValue::from_static("attachment"));
-    let headers = [
-        (CONTENT_TYPE, kind),
-        (CONTENT_LENGTH, HeaderValue::from(file.bytes)),
-        (CONTENT_DISPOSITION, disposition),
-    ];
-    (headers, Body::from_stream(parts)).into_response()
+    let length = guard.is_none().then(|| [(CONTENT_LENGTH, HeaderValue::from(file.bytes))]);
+    let parts = parts.map_ok(move |bytes| match &mut guard {
+        Some(guard) => {
+            let mut safe = Vec::with_capacity(bytes.len());
+            guard.push(&bytes, &mut safe);
+            safe.into()
+        }
+        None => bytes,
+    });
+    ([(CONTENT_TYPE, kind), (CONTENT_DISPOSITION, disposition)], length, Body::from_stream(parts))
+        .into_response()
 }

@@ -65,7 +65,6 @@ for codec, version in [("none", 1), ("snappy", 1), ("gzip", 2), ("zstd", 1), ("z
         data_page_size=256,
         write_page_checksum=True,
     )
-pq.write_table(packed.slice(0, 1), "lz4.parquet", compression="lz4")
 
 # What can't be read, and another writer.
 nested = pa.table({"k": pa.array([[1, 2]]), "s": pa.array([{"a": 1}]), "n": pa.array([1])})

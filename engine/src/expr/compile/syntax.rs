@@ -1,5 +1,5 @@
 //! Compiles what SQL writes with words of its own: `case`, `cast`, `like`, `extract`, `substring`,
-//! `trim`, `floor`, `ceil`.
+//! `trim`, `floor`, `ceil`, `at time zone`.
 
 use sqlparser::ast::{CastKind, Expr};
 
@@ -29,6 +29,7 @@ impl Compiler<'_> {
                 Ok(self.negate_if(*negated, node))
             }
             Expr::Extract { field, expr, .. } => self.extract(&field.to_string(), expr),
+            Expr::AtTimeZone { timestamp, time_zone } => self.in_zone(timestamp, time_zone),
             Expr::Floor { expr, field } => self.floor_or_ceil(Rounding::Floor, expr, field),
             Expr::Ceil { expr, field } => self.floor_or_ceil(Rounding::Ceiling, expr, field),
             Expr::Substring { expr, substring_from, substring_for, .. } => {

@@ -7,6 +7,7 @@ use crate::expr::call::text_literal;
 use crate::expr::function::{ClockPart, Function, Interval, Unit};
 use crate::expr::program::{Arithmetic, DatePart, NodeId, Op};
 use crate::expr::unit::{self, PARTS, Part, UNITS};
+use crate::time_format::TimeFormat;
 use crate::types::Type;
 
 /// Fractional digits of seconds since 1970.
@@ -80,6 +81,28 @@ impl Compiler<'_> {
         let op = Op::Call(Function::Truncate(unit), [node].into());
         // A week can begin before the first year.
         Ok(self.node(op, Type::Timestamp, &[node], unit == Unit::Week))
+    }
+
+    /// Compiles `x at time zone 'Europe/Madrid'`.
+    pub(in crate::expr) fn in_zone(&mut self, time: &Expr, zone: &Expr) -> Compiled {
+        let name = text_literal(zone).ok_or_else(|| {
+            format!("{zone} is no time zone; expected a text such as 'Europe/Madrid'")
+        })?;
+        TimeFormat::Iso.zone(name)?;
+        let (time, zone) = (self.expression(time)?, self.expression(zone)?);
+        if self.ty(time) != Type::Timestamp {
+            return Err(format!(
+                "'at time zone' can't be applied to {}; expected a timestamp",
+                self.ty(time)
+            ));
+        }
+        if matches!(self.program.nodes[time].op, Op::Call(Function::InZone, _)) {
+            return Err("'at time zone' takes a time in UTC, and this is a local one; say it once, and give \
+                        the column a `zone` if its times are local"
+                .to_owned());
+        }
+        let op = Op::Call(Function::InZone, [time, zone].into());
+        Ok(self.node(op, Type::Timestamp, &[time, zone], true))
     }
 
     /// Compiles `date_diff('unit', start, end)`.

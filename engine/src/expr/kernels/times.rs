@@ -1,7 +1,10 @@
 //! Parts of times, and calculations with them.
 
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
 use super::{Operand, checked, map};
-use crate::batch::{Column, VALUE, Values};
+use crate::batch::{Column, Texts, VALUE, Values};
 use crate::calendar::{self, NANOS_PER_DAY, NANOS_PER_SECOND};
 use crate::expr::function::{ClockPart, Interval, Unit};
 use crate::instant;
@@ -72,6 +75,23 @@ pub(in crate::expr) fn shift(interval: Interval, operand: Operand<'_>, rows: usi
         let per_day = i128::from(NANOS_PER_DAY);
         let days = i64::try_from(nanos.div_euclid(per_day)).ok()?;
         Some((day.checked_add(days)?, nanos.rem_euclid(per_day) as i64))
+    })
+}
+
+/// The local times of a zone, whose name is a literal.
+pub(in crate::expr) fn in_zone(
+    [time, zone]: [Operand<'_>; 2],
+    rows: usize,
+    texts: Texts<'_>,
+) -> Column {
+    let name = (rows > 0).then(|| std::str::from_utf8(texts.get(zone.span(0))).ok()).flatten();
+    let zone = name.and_then(|name| TimeZone::get(name).ok());
+    moved(time, rows, |day, nanos| {
+        // The library's times end a day before ours.
+        let second = (day * 86_400 + nanos / NANOS_PER_SECOND).min(Timestamp::MAX.as_second());
+        let offset = zone.as_ref()?.to_offset(Timestamp::from_second(second).ok()?);
+        let nanos = nanos + i64::from(offset.seconds()) * NANOS_PER_SECOND;
+        Some((day + nanos.div_euclid(NANOS_PER_DAY), nanos.rem_euclid(NANOS_PER_DAY)))
     })
 }
 

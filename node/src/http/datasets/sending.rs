@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use cortado_dataset::{Known, Need, TableWork};
-use cortado_protocol::JobId;
 use cortado_protocol::client::{
     BatchOutcome, ClientError, ClientRequest, ClientResponse, ErrorKind,
 };
 use cortado_protocol::job::{BatchHeader, JobSpec, JobState, JobStatus};
+use cortado_protocol::{JobId, Rules};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
@@ -72,9 +72,9 @@ impl Sending {
     }
 
     async fn send(&self) -> Result<(), End> {
-        let spec = match self.ask(&ClientRequest::Spec(self.job)).await? {
-            ClientResponse::Spec(spec) => spec,
-            other => return Err(End::Unreadable(format!("the node answered {other:?}"))),
+        let (spec, rules) = match self.ask_with_tail(&ClientRequest::Spec(self.job)).await? {
+            (ClientResponse::Spec(spec), tail) => (spec, Rules::of_tail(&tail)),
+            (other, _) => return Err(End::Unreadable(format!("the node answered {other:?}"))),
         };
         let mut begun = false;
         loop {
@@ -88,7 +88,7 @@ impl Sending {
                 (_, true) => TableWork::missing(&status),
             };
             if !work.is_empty() {
-                self.pass(&spec, work).await?;
+                self.pass((&spec, rules), work).await?;
                 begun = true;
             }
             tokio::time::sleep(PAUSE).await;
@@ -102,12 +102,16 @@ impl Sending {
         }
     }
 
-    /// Repeats a request until there is an answer.
     async fn ask(&self, request: &ClientRequest) -> Result<ClientResponse, End> {
+        Ok(self.ask_with_tail(request).await?.0)
+    }
+
+    /// Repeats a request until there is an answer.
+    async fn ask_with_tail(&self, request: &ClientRequest) -> Result<(ClientResponse, Bytes), End> {
         let since = Instant::now();
         loop {
             match self.inside.ask(request.clone()).await {
-                Ok((response, _)) => return Ok(response),
+                Ok(answer) => return Ok(answer),
                 Err(ClientError { kind: ErrorKind::Unavailable, .. }) => {}
                 // After a restart this node learns of jobs from others.
                 Err(ClientError { kind: ErrorKind::NotFound, .. }) if since.elapsed() < UNKNOWN => {
@@ -139,11 +143,16 @@ impl Sending {
     }
 
     /// Reads tables once, and sends the wanted batches.
-    async fn pass(&self, spec: &JobSpec, work: Vec<TableWork>) -> Result<(), End> {
+    async fn pass(
+        &self,
+        (spec, rules): (&JobSpec, Rules),
+        work: Vec<TableWork>,
+    ) -> Result<(), End> {
         let _place = self.reads.acquire().await.map_err(|_| End::Over)?;
         let question = Question::Batches {
             folder: self.dataset.path.clone(),
             spec: Box::new(spec.clone()),
+            rules,
             tables: work.iter().map(|work| work.table).collect(),
         };
         let of: HashMap<u16, TableWork> = work.into_iter().map(|work| (work.table, work)).collect();

@@ -48,6 +48,8 @@ pub(in super::super) struct Submitted {
     job: String,
     /// What the files were taken for where the plan does not say it.
     note: String,
+    /// What may be meant otherwise than it is read, such as a last row that looks like a total.
+    warnings: Vec<String>,
 }
 
 /// Submits a job: the body is its plan (TOML). This node sends what the plan names in the dataset, which must not
@@ -121,14 +123,14 @@ async fn begin(
         let message = format!("{part}: send the rest first, or delete it");
         return Err(Refused::new(StatusCode::CONFLICT, message));
     }
-    let files = {
-        let _place = datasets.reads.acquire().await;
-        files(Question::Files { folder: dataset.path.clone(), plan: text }).await?
-    };
     let inside = site.inside()?.of(caller);
     let (slots, rules) = match inside.ask(ClientRequest::Cluster).await? {
         (ClientResponse::Cluster(view), tail) => (view.slots, Versions::decode(&tail).rules()),
         (other, _) => return Err(Refused::unexpected(&other)),
+    };
+    let files = {
+        let _place = datasets.reads.acquire().await;
+        files(Question::Files { folder: dataset.path.clone(), plan: text, rules }).await?
     };
     let spec = JobSpec {
         job,
@@ -153,7 +155,7 @@ async fn begin(
         let reads = Arc::clone(&datasets.reads);
         tokio::spawn(Sending { inside, dataset, job, reads }.run());
     }
-    Ok(Submitted { job: job.to_string(), note: files.note })
+    Ok(Submitted { job: job.to_string(), note: files.note, warnings: files.warnings })
 }
 
 /// The files that the plan names.

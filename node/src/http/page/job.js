@@ -109,14 +109,17 @@ function updateStage(item, stage) {
 }
 
 function updateFile(item, [file, job]) {
-  const [link, say] = item.children;
+  const [link, say, safe] = item.children;
   const path = `/api/v1/jobs/${encodeURIComponent(job.job)}/results/${encodeURIComponent(file.name)}`;
-  set(link, 'href', baseUrl(path));
-  link.onclick = (event) => {
-    if (!hasToken()) return; // The link alone is enough.
-    event.preventDefault();
-    download(path, file.name).catch((error) => text(say, `could not be read: ${error.message}`));
-  };
+  for (const [anchor, target] of [[link, path], [safe, `${path}?spreadsheet=true`]]) {
+    set(anchor, 'href', baseUrl(target));
+    anchor.onclick = (event) => {
+      if (!hasToken()) return; // The link alone is enough.
+      event.preventDefault();
+      download(target, file.name).catch((error) => text(say, `could not be read: ${error.message}`));
+    };
+  }
+  hide(safe, file.name === 'receipt.json');
   const rows = Number.isFinite(file.rows) && file.name !== 'receipt.json' ? `, ${count(file.rows, 'row')}` : '';
   text(say, `${bytes(file.bytes)}${rows}`);
 }
@@ -155,7 +158,8 @@ export function showJob(job, id) {
   text(byId('no-stages'), of.state === 'done' ? 'All stages are complete.' : 'No stage has begun.');
   const files = (of.files ?? []).map((file) => [file, of]);
   keyed(byId('job-files'), files, ([file]) => `${of.job} ${file.name}`,
-    ([file]) => el('li', {}, el('a', { download: file.name }, file.name), el('span', { class: 'soft' })), updateFile);
+    ([file]) => el('li', {}, el('a', { download: file.name }, file.name), el('span', { class: 'soft' }),
+      el('a', { download: file.name, 'aria-label': `${file.name} for spreadsheets`, title: 'Texts that a spreadsheet would run as formulas get an apostrophe' }, 'for spreadsheets')), updateFile);
   showReceipt(of, loaded.receipt);
   showRejects(of);
 }

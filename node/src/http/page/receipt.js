@@ -8,7 +8,8 @@ function sentence(job, receipt) {
   if (job.state !== 'done') return 'There is a receipt when the job is done.';
   if (!receipt) return 'Asking for the receipt.';
   if (receipt.error) return `The receipt can not be read now: ${receipt.error}`;
-  return receipt.summary ?? 'The receipt is among the files.';
+  const leftOut = (receipt.tables ?? []).flatMap((of) => (of.left_out ?? []).map(({ reason, rows }) => `; left out of ${of.name} as no data: ${number(rows)} × ${reason}`));
+  return receipt.summary ? receipt.summary + leftOut.join('') : 'The receipt is among the files.';
 }
 
 function table(title, heads) {

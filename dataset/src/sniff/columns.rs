@@ -1,0 +1,104 @@
+//! Says which columns of a plan do not stand in its files: those that folders name, and those that are null.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use cortado_engine::csv::ROW_END;
+use cortado_engine::{Filler, Format, TableSchema};
+
+use super::sample::{Findings, Sample, counted};
+use crate::listing::some_of;
+use crate::scan::Scanned;
+use crate::{Error, ndjson, scan};
+
+/// Most keys that an error names.
+const KEYS_TOLD: usize = 20;
+
+/// Adds what the headers of all files lack. A header that does not fit is reported by [`scan::scan`].
+pub(super) fn of_headers(root: &Path, table: &TableSchema, names: &[String], found: &mut Findings) {
+    if table.files.format == Some(Format::Ndjson) {
+        return;
+    }
+    let files = scan::headers(root, table, names).unwrap_or_default();
+    let mut lacking: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for file in &files {
+        for (column, filler) in file.layout.fillers() {
+            lacking.entry((*column, *filler == Filler::Absent)).or_default().push(&file.spec.name);
+        }
+    }
+    let words = lacking.into_iter().map(|((column, is_absent), files)| {
+        match (&table.columns[column].name, is_absent) {
+            (column, true) => format!("'{column}' is missing and null in {}", some_of(files)),
+            (column, false) => of_folders(column),
+        }
+    });
+    let empty = files.iter().filter(|file| file.spec.header.is_empty()).count() as u64;
+    found.words.extend(words.chain((empty > 0).then(|| counted(empty, "empty file"))));
+    found
+        .warnings
+        .extend((0..table.columns.len()).filter_map(|column| renamed(table, column, &files)));
+}
+
+/// A warning if a file lacks a column, and has another one in its place.
+fn renamed(table: &TableSchema, column: usize, files: &[Scanned]) -> Option<String> {
+    let field_in = |file: &Scanned| {
+        file.layout.columns().iter().find(|(_, of)| *of == column).map(|(field, _)| *field)
+    };
+    let (usual, field) =
+        files.iter().find_map(|file| Some((file.layout.header(), field_in(file)?)))?;
+    let mut lacking = files.iter().filter(|file| file.layout.absent().any(|of| of == column));
+    let (file, other) = lacking.find_map(|file| {
+        let other = file
+            .layout
+            .header()
+            .get(field)
+            .filter(|other| !usual.contains(other) && *other != ROW_END)?;
+        Some((&file.spec.name, other))
+    })?;
+    let name = &table.columns[column].name;
+    Some(format!(
+        "{file} has '{other}' where other files have '{name}', which is null there; if both are one column, rename it in the file"
+    ))
+}
+
+fn of_folders(column: &str) -> String {
+    format!("'{column}' from the names of folders")
+}
+
+/// What the first lines of files of NDJSON lack.
+///
+/// # Errors
+/// With the keys that are there, if a column may not be null, or if a key differs from it by case only.
+pub(super) fn of_objects(table: &TableSchema, samples: &[Sample]) -> Result<Vec<String>, Error> {
+    let keys: BTreeSet<_> =
+        samples.iter().flat_map(|sample| ndjson::keys(&sample.text, sample.whole)).collect();
+    let found: BTreeSet<_> = samples
+        .iter()
+        .flat_map(|sample| ndjson::found(&sample.text, &sample.name, table))
+        .collect();
+    let mut words = Vec::new();
+    for (_, column) in
+        table.columns.iter().enumerate().filter(|(at, _)| !keys.is_empty() && !found.contains(at))
+    {
+        if samples.iter().any(|sample| table.filler(&sample.name, column) != Filler::Absent) {
+            words.push(of_folders(&column.name));
+        } else if column.ty.nullable
+            && !keys.iter().any(|key| key.eq_ignore_ascii_case(&column.name))
+        {
+            words.push(format!("no '{}' in the first lines", column.name));
+        } else {
+            let mut told: Vec<_> = keys.iter().take(KEYS_TOLD).map(String::as_str).collect();
+            told.extend((keys.len() > KEYS_TOLD).then_some("…"));
+            let (table, column, told) = (&table.name, &column.name, told.join(", "));
+            return Err(Error::BadInput(format!(
+                "table {table}: column '{column}' is missing; the first lines have the keys: {told}"
+            )));
+        }
+    }
+    let has_comments = |sample: &Sample| {
+        ndjson::behind_comments(&sample.text).trim_ascii() != sample.text.trim_ascii()
+    };
+    words
+        .extend(samples.iter().any(has_comments).then(|| "without the comments on top".to_owned()));
+    Ok(words)
+}

@@ -1,0 +1,106 @@
+//! Warns of a last row that looks like the total of the others. It is read all the same: a customer may be called so.
+
+use std::borrow::Cow;
+
+use cortado_engine::csv::Records;
+use cortado_engine::{Layout, TableSchema};
+
+use super::sample::{Sample, without_unit};
+use crate::footer::start_of_last;
+use crate::listing::some_of;
+
+/// What such rows are called, in small letters.
+const LABELS: [&str; 22] = [
+    "total",
+    "totals",
+    "subtotal",
+    "sum",
+    "summe",
+    "gesamt",
+    "gesamtsumme",
+    "gesamtergebnis",
+    "insgesamt",
+    "totale",
+    "totaal",
+    "totalt",
+    "suma",
+    "summa",
+    "somme",
+    "razem",
+    "celkem",
+    "toplam",
+    "итого",
+    "合计",
+    "总计",
+    "合計",
+];
+
+type Record<'t> = Vec<Cow<'t, [u8]>>;
+
+/// The warning about a table's files, if one ends with a total and the table does not say `footer`.
+pub(super) fn warning(table: &TableSchema, samples: &[Sample]) -> Option<String> {
+    let files = samples.iter().filter(|sample| {
+        table.files.footer.is_none() && ends_with_total(table, sample) == Some(true)
+    });
+    let files = some_of(files.map(|sample| &sample.name));
+    (!files.is_empty()).then(|| {
+        format!("the last row of {files} looks like a total, and is read like the others; footer = 1 leaves it out, footer = 0 ends this warning")
+    })
+}
+
+fn ends_with_total(table: &TableSchema, sample: &Sample) -> Option<bool> {
+    let ((layout, body), dialect) = (sample.body(table)?, table.files.dialect());
+    let tail = if sample.whole { body } else { sample.tail.as_deref()? };
+    let (before, last) = tail.split_at(start_of_last(tail, 1));
+    let last = Records::new(dialect, last, true).next()?;
+    let has_digits = |field: &Cow<'_, [u8]>| field.iter().any(u8::is_ascii_digit);
+    let first_word = last.iter().find(|field| !field.trim_ascii().is_empty())?;
+    if is_label(first_word) && last.iter().any(has_digits) {
+        return Some(true);
+    }
+    // Without a label: it lacks what all other rows have, and has their sum.
+    let others = Records::new(dialect, if sample.whole { before } else { body }, false);
+    let others = || {
+        others.clone().filter(|record| {
+            record.len() == last.len() && record.iter().any(|field| !field.is_empty())
+        })
+    };
+    let mut empty = (0..last.len()).filter(|field| last[*field].is_empty());
+    let lacks = empty.any(|field| others().all(|record| !record[field].is_empty()));
+    Some(lacks && has_sum(table, (&layout, sample.whole), &last, &others().collect::<Vec<_>>()))
+}
+
+fn is_label(field: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(field).to_lowercase();
+    let words: Vec<_> = text
+        .split(|c: char| c.is_whitespace() || ":-*".contains(c))
+        .filter(|word| !word.is_empty())
+        .collect();
+    words.len() <= 3 && words.iter().any(|word| LABELS.contains(word))
+}
+
+/// Whether a number of the last row is the sum of the others; or at least that, if these are not `all`.
+fn has_sum(
+    table: &TableSchema,
+    (layout, all): (&Layout, bool),
+    last: &Record<'_>,
+    others: &[Record<'_>],
+) -> bool {
+    let (point, thousands) =
+        (table.files.decimal_separator.unwrap_or(b'.'), table.files.thousands_separator);
+    layout.columns().iter().any(|(field, column)| {
+        let column = &table.columns[*column];
+        let number = |record: &Record<'_>| {
+            let number = column.number(
+                &without_unit(record.get(*field)?.clone(), column, table),
+                point,
+                thousands,
+            )?;
+            Some(column.approximate(number))
+        };
+        let sum: f64 = others.iter().filter_map(number).sum();
+        let is_sum =
+            |total: f64| (total - sum).abs() <= sum.abs() * 1e-9 || !all && total.abs() > sum.abs();
+        others.len() > 1 && sum != 0.0 && number(last).is_some_and(is_sum)
+    })
+}
