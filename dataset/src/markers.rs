@@ -35,9 +35,14 @@ pub(super) fn is_marker(name: &str) -> bool {
 /// The table format to which a folder belongs, if it has one. The log of such a table says which files count, and
 /// others lie beside them.
 pub(super) fn table_format(folder: &Path) -> Option<&'static str> {
+    // Such as `v3.metadata.json` and `00003-UUID.metadata.json`.
+    let is_snapshot = |name: &str| {
+        name.contains(".metadata.json")
+            && name.trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit())
+    };
     let has_snapshots = |metadata| {
         let mut entries = fs::read_dir(metadata).into_iter().flatten().flatten();
-        entries.any(|entry| entry.file_name().to_string_lossy().contains(".metadata.json"))
+        entries.any(|entry| is_snapshot(&entry.file_name().to_string_lossy()))
     };
     if folder.join("_delta_log").is_dir() {
         Some("a Delta table")

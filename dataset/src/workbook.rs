@@ -30,17 +30,17 @@ pub(super) fn open(
     file: File,
     table: &TableSchema,
 ) -> io::Result<(impl Read + Send + use<>, String)> {
-    let mut file = check_parts(file)?;
+    let allowed = packed::most_bytes(file.metadata()?.len());
+    let mut file = check_parts(file, allowed)?;
     file.rewind()?;
     let mut workbook = Workbook::new(file).map_err(damaged)?;
     let sheet = sheet(&mut workbook, table.files.sheet.as_deref())?;
     let (table, name) = (table.clone(), sheet.clone());
-    Ok((piped(move |out| convert(&mut workbook, &name, &table, out))?, sheet))
+    Ok((piped(move |out| convert(&mut workbook, &name, &table, (out, allowed)))?, sheet))
 }
 
 /// Checks that an archive is a workbook, and unpacks within the limits. The crate has none.
-fn check_parts(file: File) -> io::Result<BufReader<File>> {
-    let mut allowed = packed::most_bytes(file.metadata()?.len());
+fn check_parts(file: File, mut allowed: u64) -> io::Result<BufReader<File>> {
     let mut parts = archive::open(file)?;
     let has = |part| parts.index_for_name(part).is_some();
     if has("META-INF/manifest.xml") {
@@ -117,12 +117,18 @@ fn convert(
     workbook: &mut Workbook,
     sheet: &str,
     table: &TableSchema,
-    out: &mut dyn Write,
+    (out, allowed): (&mut dyn Write, u64),
 ) -> io::Result<()> {
     let skip = table.files.skip.unwrap_or(0) as u32;
     let width = width(workbook, sheet, FIRST_ROWS + skip)?;
-    let mut rows =
-        Rows { out, dialect: table.files.dialect(), width, line: Vec::new(), next: (0, 0) };
+    let mut rows = Rows {
+        out,
+        allowed,
+        dialect: table.files.dialect(),
+        width,
+        line: Vec::new(),
+        next: (0, 0),
+    };
     // The plan's column that each column of the sheet holds, as far as its header has shown.
     let mut columns: Vec<Option<&ColumnSchema>> = vec![None; width as usize];
     if !table.files.has_header() {
@@ -174,6 +180,8 @@ fn check_formulas(
 /// Writes cells as lines of CSV. An empty row is a blank line, so that lines have the numbers of rows.
 struct Rows<'o> {
     out: &'o mut dyn Write,
+    /// Bytes that may still be written. Many cells can share one long text.
+    allowed: u64,
     dialect: Dialect,
     width: u32,
     line: Vec<u8>,
@@ -189,6 +197,8 @@ impl Rows<'_> {
         while self.next.0 < row {
             self.end_row()?;
         }
+        let bytes = text.len() as u64 + if self.next.1 == 0 { self.width.into() } else { 0 };
+        self.allowed = self.allowed.checked_sub(bytes).ok_or_else(|| packed::too_much("zip"))?;
         self.move_to(column);
         self.next.1 = column + 1;
         let quote = self

@@ -1,7 +1,6 @@
 //! Reads decimals in any spelling: exponents, up to 38 digits, decimal comma, groups of thousands.
 //! Columns use it for what the fast paths of [`crate::number`] do not read.
 
-use crate::float;
 use crate::number::{NumberError, Spelling, power_of_ten, unusual_negative};
 
 /// Most digits of a decimal: the whole ones and the fractional ones together.
@@ -40,7 +39,9 @@ fn without_noise(field: &[u8], scale: u8, spelling: Spelling) -> Option<String> 
         String::from_iter(digits.map(|byte| char::from(*byte))).trim_matches('0').to_owned()
     };
     let digits = Some(significant(field)).filter(|digits| FLOAT_DIGITS.contains(&digits.len()))?;
-    let value = float::unpack(float::parse(field, spelling).ok()?);
+    let (sign, rest) = unusual_negative(field).map_or((1.0, field), |rest| (-1.0, rest));
+    let value =
+        sign * String::from_utf8(plain_spelling(rest, spelling).ok()?).ok()?.parse::<f64>().ok()?;
     let prints =
         [zmij::Buffer::new().format(value).to_owned(), format!("{value:.*e}", digits.len() - 1)];
     let rounded = format!("{value:.*}", usize::from(scale));

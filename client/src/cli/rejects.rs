@@ -90,7 +90,12 @@ pub(super) fn check(receipt: &Receipt, limit: Option<MaxRejects>, job: JobId) ->
             let why = most.map_or("", |reason| reason.reason.as_str());
             // The values do not show whether the day or the month comes first.
             let is_time = why.ends_with("not a timestamp") || why.ends_with("not a date");
-            let hint = if is_time { " (the plan's column may name its `format`)" } else { "" };
+            let is_number = why.ends_with("not a decimal") || why.ends_with("not an int");
+            let hint = match (is_time, is_number) {
+                (true, _) => " (the plan's column may name its `format`)",
+                (_, true) => " (the plan's table may name `units` and separators)",
+                _ => "",
+            };
             Err(Error::Ended(format!(
                 "table {}: all {} rows were rejected, most of them because of {why}{hint}; see them with: \
                  cortado rejects {job}. --max-rejects 100% allows it",

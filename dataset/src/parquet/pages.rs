@@ -177,4 +177,17 @@ mod tests {
             assert!(error.contains("256 MiB or more"), "{error}");
         }
     }
+
+    #[test]
+    fn lz4_comes_bare_or_with_the_lengths_of_hadoop() {
+        let text = b"abcd".repeat(5_000);
+        let block = lz4_flex::block::compress(&text);
+        let lengths =
+            [text.len(), block.len()].map(|length| (length as u32).to_be_bytes()).concat();
+        let hadoop = [&lengths[..], &block].concat().repeat(2);
+        assert_eq!(unpack(&hadoop.into(), 0, Compression::LZ4).unwrap(), text.repeat(2));
+        for packing in [Compression::LZ4, Compression::LZ4_RAW] {
+            assert_eq!(unpack(&block.clone().into(), 0, packing).unwrap(), text);
+        }
+    }
 }

@@ -186,3 +186,31 @@ fn a_damaged_file_is_an_error_or_gives_the_same_rows() {
         }
     }
 }
+
+#[test]
+fn a_dictionary_offset_of_zero_means_that_the_dictionary_comes_first() {
+    let (path, columns) = (data("snappy-1.parquet"), "k = 'text'");
+    let mut metadata = ParquetMetaDataReader::new()
+        .parse_and_finish(&File::open(&path).unwrap())
+        .unwrap()
+        .into_builder();
+    for group in metadata.take_row_groups() {
+        let moved = |column: &parquet::file::metadata::ColumnChunkMetaData| {
+            let moved = column
+                .clone()
+                .into_builder()
+                .set_data_page_offset(column.dictionary_page_offset().unwrap());
+            moved.set_dictionary_page_offset(Some(0)).build().unwrap()
+        };
+        let columns = group.columns().iter().map(moved).collect();
+        metadata = metadata
+            .add_row_group(group.into_builder().set_column_metadata(columns).build().unwrap());
+    }
+    // A reader takes the last footer.
+    let mut file = tempfile::tempfile().unwrap();
+    io::copy(&mut File::open(&path).unwrap(), &mut file).unwrap();
+    parquet::file::metadata::ParquetMetaDataWriter::new(&mut file, &metadata.build())
+        .finish()
+        .unwrap();
+    assert_eq!(read(file, columns).unwrap(), read(File::open(&path).unwrap(), columns).unwrap());
+}

@@ -35,10 +35,12 @@ pub(super) fn find(table: &mut TableSchema, samples: &[Sample], found: &mut Find
         .iter()
         .any(|(sample, (_, text))| sample.text[..sample.text.len() - text.len()].contains(&quote));
     let may_not_quote = table.files.quote.is_none() && usual.quoted == 0 && !in_header;
+    // Files with commas and semicolons mostly quote, so a single wrong quote there is more likely a damaged one.
+    let has_signs = !b",;".contains(&dialect.delimiter) || usual.bare > 0 || usual.malformed > 1;
     if is_free && is_better(Dialect { escape: Some(BACKSLASH), ..dialect }) && all_escape() {
         table.files.escape = Some(BACKSLASH);
         found.add("escape", "\\", "a backslash escapes");
-    } else if may_not_quote && is_better(Dialect { quote: None, ..dialect }) {
+    } else if may_not_quote && has_signs && is_better(Dialect { quote: None, ..dialect }) {
         table.files.quote = Some(None);
         found.add("quote", "", "nothing quotes");
     } else if may_not_quote && usual.joined > 0 {

@@ -72,8 +72,10 @@ fn number(value: f64, codes: &str, ty: Option<Type>) -> String {
         // Such as postal codes with zeros in front.
         Some(Type::Text) if shown.is_some() && count(codes, "0.%") == codes.len() => {
             let shown = shown.unwrap_or(0);
-            let length =
-                count(whole, "0") + shown + usize::from(shown > 0) + usize::from(stored < 0.0);
+            let length = count(whole, "0").min(2 * DIGITS)
+                + shown
+                + usize::from(shown > 0)
+                + usize::from(stored < 0.0);
             format!("{:0length$.shown$}", rounded(shown))
         }
         _ => stored.to_string(),

@@ -36,6 +36,12 @@ fn lines_that_each_open_a_quote_are_read_once() {
 #[test]
 fn files_that_never_quote_or_escape_with_backslashes_are_found() {
     Case::file("k\tv\n\"a\t1\nb\t2\n").gives("\"\"\"a\",1.00|b,2.00", 0, "nothing quotes");
+    Case::file("k,v\n\"a,1\n7\" b,2\n").gives(
+        "\"\"\"a\",1.00|\"7\"\" b\",2.00",
+        0,
+        "nothing quotes",
+    );
+    Case::file("k,v\n\"a,1\nb,2\n").gives("b,2.00", 1, "never closed");
     Case::file("k,v\n\"say \\\"hi\\\"\",1\n").gives(
         "\"say \"\"hi\"\"\",1.00",
         0,

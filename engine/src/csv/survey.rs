@@ -14,6 +14,8 @@ pub struct Survey {
     pub joined: u64,
     /// The others that have a quoted field.
     pub quoted: u64,
+    /// Fields with a quote in them and none around them. A program that quotes writes no such field.
+    pub bare: u64,
 }
 
 impl Survey {
@@ -26,6 +28,8 @@ impl Survey {
             let scan = scanner.record((text, is_whole), start, dialect, |field| {
                 found += 1;
                 is_quoted |= field.quoted;
+                let has = |quote: u8| text[field.start..field.end].contains(&quote);
+                self.bare += u64::from(!field.quoted && dialect.quote.is_some_and(has));
                 is_blank &= field.is_blank(start);
             });
             let end = match scan {

@@ -134,7 +134,7 @@ impl Layout {
                 let name = |index: usize| columns[index].to_owned();
                 let column =
                     if header[*field] == name(*index) { name(*other) } else { name(*index) };
-                return Err(HeaderError::Missing { column, found: header.to_vec() });
+                return Err(HeaderError::Missing { column, found: named(header) });
             }
         }
         wanted.sort_unstable();
@@ -150,6 +150,11 @@ impl Layout {
     }
 }
 
+/// The names that stand in the header of a file.
+fn named(header: &[String]) -> Vec<String> {
+    header.iter().filter(|name| *name != ROW_END).cloned().collect()
+}
+
 /// The field with this name. Without one, the only field whose name differs by case and blanks.
 fn place(column: &str, header: &[String]) -> Result<usize, HeaderError> {
     let exact: Vec<_> = (0..header.len()).filter(|at| header[*at] == column).collect();
@@ -162,7 +167,7 @@ fn place(column: &str, header: &[String]) -> Result<usize, HeaderError> {
     let column = column.to_owned();
     match like[..] {
         [place] => Ok(place),
-        [] => Err(HeaderError::Missing { column, found: header.to_vec() }),
+        [] => Err(HeaderError::Missing { column, found: named(header) }),
         _ => {
             let found = like.iter().map(|at| header[*at].clone()).collect();
             Err(HeaderError::Ambiguous { column, found })
