@@ -16,7 +16,7 @@ use cortado_transport::NetworkFaults;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::history::History;
+use crate::telemetry::history::History;
 use disk::FaultyDisk;
 pub use switch::Switch;
 

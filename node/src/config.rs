@@ -12,8 +12,8 @@ use cortado_protocol::version::Protocols;
 use cortado_protocol::{NodeId, limits};
 use serde::Deserialize;
 
-use crate::own_address::{OwnName, own_addresses};
-use crate::revive::{self, Reviver};
+use crate::network::own_address::{OwnName, own_addresses};
+use crate::supervision::revive::{self, Reviver};
 
 /// Command line of `cortado-node`.
 #[derive(Debug, clap::Parser)]
@@ -474,14 +474,15 @@ impl Settings {
     #[must_use]
     pub fn memory(&self) -> usize {
         let set = self.memory_mib.map(|mib| mib << 20);
-        let bytes = set.unwrap_or_else(|| crate::machine::memory().map_or(FALLBACK, |all| all / 2));
+        let bytes =
+            set.unwrap_or_else(|| crate::system::machine::memory().map_or(FALLBACK, |all| all / 2));
         usize::try_from(bytes).unwrap_or(usize::MAX)
     }
 
     /// Number of threads that parse and fold.
     #[must_use]
     pub fn threads(&self) -> usize {
-        self.workers.unwrap_or_else(crate::machine::cores).max(1)
+        self.workers.unwrap_or_else(crate::system::machine::cores).max(1)
     }
 
     /// How long a job is kept after its last sign of life.

@@ -20,16 +20,16 @@ use tokio::sync::{oneshot, watch};
 use tracing::Span;
 
 use crate::chaos::Switch;
-use crate::clients::{ClientEvent, Clients};
-use crate::clock::unix_ms;
-use crate::gossip::Gossip;
-use crate::health::Ping;
-use crate::keeper::Keeper;
-use crate::peers::{PeerEvent, Peers};
-use crate::refused::{self, Refused};
-use crate::seldom::Seldom;
-use crate::watch::Beat;
-use crate::webhooks::{Delivered, Webhooks};
+use crate::network::clients::{ClientEvent, Clients};
+use crate::network::gossip::Gossip;
+use crate::network::peers::{PeerEvent, Peers};
+use crate::network::refused::{self, Refused};
+use crate::network::webhooks::{Delivered, Webhooks};
+use crate::storage::state_writer::Keeper;
+use crate::system::clock::unix_ms;
+use crate::telemetry::health::Ping;
+use crate::telemetry::log_throttle::Seldom;
+use crate::telemetry::watch::Beat;
 use crate::workers::{Done, Workers};
 
 /// Appends that are reported to the core at once, so that it sends one message to each peer.
@@ -408,7 +408,7 @@ fn moved_record(moved: Moved) -> MovedRecord {
 
 /// After a failed fsync the page cache can't be trusted: stop at once, restart from what is on disk.
 fn fail_stop(error: &dyn std::error::Error) -> ! {
-    crate::logging::last_words(format!(
+    crate::telemetry::logging::last_words(format!(
         "cortado-node: the log failed; stopping at once, the peers have the rest: {error}"
     ));
     std::process::abort();

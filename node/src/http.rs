@@ -71,7 +71,7 @@ impl Http {
         let listener = std::net::TcpListener::bind(config.bind)?;
         listener.set_nonblocking(true)?;
         let addr = listener.local_addr()?;
-        let places = Places::within(crate::machine::most_files());
+        let places = Places::within(crate::system::machine::most_files());
         let site = Arc::new(Site::new(config, known, places.clone()));
         let (stopping, stop) = watch::channel(false);
         let router = routes::router(Arc::clone(&site));

@@ -17,30 +17,30 @@ use cortado_protocol::{LogId, NodeId};
 use cortado_transport::NodeTls;
 use tokio::sync::{mpsc, watch};
 
-use crate::at_work::{self, Notes};
 use crate::chaos::Chaos;
-use crate::clients::{self, Clients};
-use crate::clock::unix_ms;
 use crate::config::{Settings, TlsFiles};
-use crate::disk::{Disk, NodeState};
 use crate::driver::{Driver, Ended, Inputs, Stop};
-use crate::gossip::{Gossip, GossipConfig, Memory};
-use crate::health::HealthPort;
-use crate::history::History;
 use crate::http::{self, Certificate, Http, HttpConfig, Known};
-use crate::keeper::Keeper;
-use crate::meters::Meters;
-use crate::peers::{self, Peers, PeersConfig};
-use crate::post::{Authorities, Gate, Post};
-use crate::priority::{behind, step_back};
-use crate::refused;
-use crate::scrub::{Pace, Scrub};
-use crate::seldom::Seldom;
-use crate::supervision::{Supervision, Surroundings};
-use crate::traces::Traces;
-use crate::watch::{Beat, Watch};
-use crate::webhooks::Webhooks;
-use crate::words::sentence;
+use crate::network::clients::{self, Clients};
+use crate::network::gossip::{Gossip, GossipConfig, Memory};
+use crate::network::peers::{self, Peers, PeersConfig};
+use crate::network::post::{Authorities, Gate, Post};
+use crate::network::refused;
+use crate::network::webhooks::Webhooks;
+use crate::storage::crash_marker::{self, Notes};
+use crate::storage::disk::{Disk, NodeState};
+use crate::storage::scrub::{Pace, Scrub};
+use crate::storage::state_writer::Keeper;
+use crate::supervision::supervisor::{Supervision, Surroundings};
+use crate::system::clock::unix_ms;
+use crate::system::priority::{behind, step_back};
+use crate::telemetry::error_text::sentence;
+use crate::telemetry::health::HealthPort;
+use crate::telemetry::history::History;
+use crate::telemetry::log_throttle::Seldom;
+use crate::telemetry::meters::Meters;
+use crate::telemetry::traces::Traces;
+use crate::telemetry::watch::{Beat, Watch};
 use crate::workers::{Workers, long_tasks};
 
 /// Appends that may wait for the log's thread before more are refused.
@@ -60,7 +60,7 @@ impl Memory for OnDisk {
 
     fn known(&self, peers: Vec<KnownPeer>) {
         let bytes = cortado_protocol::frame::to_postcard(&peers);
-        self.1.write(crate::disk::PEERS, None, bytes);
+        self.1.write(crate::storage::disk::PEERS, None, bytes);
     }
 }
 
@@ -321,13 +321,13 @@ fn starting_identity(settings: &Settings, generation: u64, http: Option<&Http>) 
 /// next one.
 fn take_notes(settings: &Settings, state: &NodeState, generation: u64) -> anyhow::Result<Notes> {
     let (data, node) = (&settings.data, settings.node);
-    let crashes = at_work::crashes_of_last_run(data, node);
+    let crashes = crash_marker::crashes_of_last_run(data, node);
     for (job, crash) in &crashes {
         let suspects = crash.suspects;
         tracing::error!(%job, suspects, "this node's last process ended while it worked on a job: {crash}");
     }
     state.add_crashes(crashes)?;
-    at_work::forget(data)
+    crash_marker::forget(data)
         .and_then(|()| Notes::start(data, generation))
         .with_context(|| format!("can't write notes in {}", data.display()))
 }

@@ -16,9 +16,9 @@ use tokio::sync::mpsc::UnboundedSender;
 
 pub use self::lanes::long_tasks;
 use self::lanes::{Lanes, Waiting};
-use crate::at_work::AtWork;
-use crate::meters::Meters;
-use crate::priority::step_back;
+use crate::storage::crash_marker::AtWork;
+use crate::system::priority::step_back;
+use crate::telemetry::meters::Meters;
 
 /// A task's number and its output.
 pub type Done = (u64, TaskOutput);

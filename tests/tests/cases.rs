@@ -260,7 +260,8 @@ fn ndjson_is_known_by_its_content_and_bad_lines_are_rejected_rows() {
 #[test]
 fn parquet_is_read_and_results_come_in_each_format() {
     let cluster = Cluster::up(3);
-    let parquet = Path::new(env!("CARGO_MANIFEST_DIR")).join("../dataset/tests/data/parquet");
+    let parquet =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/dataset/tests/data/parquet");
     let bytes = std::fs::read(parquet.join("zstd-2.parquet")).unwrap();
     let case = Case::new(&cluster, "pages", "", &bytes);
     let (found, _, stderr) = result(&cluster, 1, &case.plan, &case.data);

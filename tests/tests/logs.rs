@@ -67,7 +67,7 @@ fn lines_are_json_and_have_the_ids_of_the_request_that_they_belong_to() {
 
 #[test]
 fn a_command_ends_its_connections_so_that_they_need_not_time_out() {
-    let cluster = Cluster::up_with(2, "log = \"info,cortado_node::clients=debug\"");
+    let cluster = Cluster::up_with(2, "log = \"info,cortado_node::network::clients=debug\"");
     let at = cluster.address("node-1");
     // One datagram may be lost.
     wait_for("a client to say that it is done", 20, || {

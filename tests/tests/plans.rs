@@ -24,7 +24,7 @@ fn the_sample_gives_the_reports_that_stand_beside_it() {
     }
 }
 
-#[path = "../../engine/tests/support/mod.rs"]
+#[path = "../../crates/engine/tests/support/mod.rs"]
 mod support;
 
 type Made = fn(&mut support::Random, u64) -> support::Dataset;

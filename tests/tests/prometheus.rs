@@ -19,7 +19,7 @@ const FIGURES: &str = concat!(
     include_str!("../../node/src/http/metrics.rs"),
 );
 const LAG_FILE: &str = include_str!("../../client/src/cli/lag_file.rs");
-const METERS: &str = include_str!("../../node/src/meters.rs");
+const METERS: &str = include_str!("../../node/src/telemetry/meters.rs");
 
 /// Calls that give a metric, and the suffixes that its name gets.
 const CALLS: [(&str, &str, &[&str]); 8] = [

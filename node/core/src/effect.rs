@@ -9,8 +9,8 @@ use cortado_protocol::client::{BatchReply, ClientResponse};
 use cortado_protocol::{JobId, NodeId};
 use cortado_stream::StreamPlan;
 
-use crate::record::Group;
-use crate::task::Task;
+use crate::jobs::task::Task;
+use crate::storage::record::Group;
 
 /// An action that the core requests. The shell carries effects out in order; their results arrive
 /// later, as inputs.

@@ -14,18 +14,18 @@ use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::Seal;
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, META_SLOT, NodeId, Rules, SlotSet};
 
-use crate::absence::Absence;
-use crate::agreement::Agreement;
+use crate::cluster::absence::Absence;
+use crate::cluster::agreement::Agreement;
+use crate::cluster::peers::Peers;
+use crate::cluster::placement::{Members, Placement, Placements};
+use crate::cluster::reach::Reach;
+use crate::cluster::roster::Roster;
 use crate::config::Config;
-use crate::job::{BoundPlan, JobLog};
-use crate::jobs::Jobs;
-use crate::ledger::Ledger;
-use crate::peers::Peers;
-use crate::placement::{Members, Placement, Placements};
-use crate::reach::Reach;
-use crate::record::Located;
-use crate::retention::Retention;
-use crate::roster::Roster;
+use crate::jobs::log::{BoundPlan, JobLog};
+use crate::jobs::registry::Jobs;
+use crate::storage::ledger::Ledger;
+use crate::storage::record::Located;
+use crate::streams::retention::Retention;
 
 /// Time after which all live nodes have the same view. A node that has run for less may see fewer
 /// members than there are.

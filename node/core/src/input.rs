@@ -10,9 +10,9 @@ use cortado_protocol::rights::Caller;
 use cortado_protocol::version::Terms;
 use cortado_protocol::{JobId, NodeId};
 
-use crate::placement::Members;
-use crate::record::{MovedRecord, RecordRef};
-use crate::task::TaskOutput;
+use crate::cluster::placement::Members;
+use crate::jobs::task::TaskOutput;
+use crate::storage::record::{MovedRecord, RecordRef};
 
 /// An input of the core.
 #[derive(Debug)]

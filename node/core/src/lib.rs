@@ -18,14 +18,14 @@
 //! | `slot_tasks` | when slots are complete, and closing their gaps |
 //! | `coordination` | what a job needs next |
 //! | `answers` | what a job's coordinator says to clients, and whether it knows enough for that |
-//! | `streams` | which windows of a stream are closed, and what is published of them |
+//! | `streams::coordinator` | which windows of a stream are closed, and what is published of them |
 //! | `admission` | which jobs may run |
 //! | `forwarding` | where a client's request goes |
 //! | `expiry` | when a job is over |
 //! | `completion` | whose coordinator is asked whether a job is done, so that its batches can be dropped |
 //! | `crashes` | which ends of this node's processes are written into jobs' logs |
-//! | `saving` | which files beside the log have changed, and what waits for them |
-//! | `keeping` | when enough members have written down what a client waits for |
+//! | `storage::state_files` | which files beside the log have changed, and what waits for them |
+//! | `cluster::metadata_quorum` | when enough members have written down what a client waits for |
 //!
 //! Some decisions need no state of their own: `intake` (whether an entry may be stored), `notices` (what a peer
 //! has missed), `views` and `tokens` (answers to clients), and `undeliverable` (messages that a peer can't take).
@@ -36,7 +36,7 @@
 //! |---|---|
 //! | `config` | the node's settings |
 //! | `ledger` | the entries in this node's log, and those on their way into it |
-//! | `jobs` | the jobs' own entries, and this node's agreements |
+//! | `jobs::registry` | the jobs' own entries, and this node's agreements |
 //! | `retention` | this node's promises about windows and publishers of streams, and what is retired |
 //! | `placement` | the members, and the owners of each slot |
 //! | `absence` | the members that are expected back soon, so that their copies are not made anew |
@@ -50,76 +50,38 @@
 //!
 //! | event | order | because |
 //! |---|---|---|
-//! | records are durable here | `ledger`, `jobs`, `handoff`, then for each entry `slot_tasks`, `coordination`, `streams` | slots may fold once the last record is there; a job goes on once the slots do |
-//! | an entry is on W nodes | `replicate`, `jobs`, `streams`, `coordination`, `answers`, `coordination` again | what is acknowledged takes effect before a client is answered, and clients are answered before the job goes on |
-//! | an entry can't be stored | `replicate`, `crashes`, `answers`, `streams`, `coordination` | clients get the reason before the job starts over |
-//! | the members change | facts, `link`, `transfer`, then `replicate`, `forwarding`, `answers`, `coordination`, `streams`, `slot_tasks`, `handoff`, `completion`, `admission` | all see the same owners, and queues to lost peers are dropped before anything is sent |
-//! | a job is forgotten | `ledger`, `jobs`, `coordination`, `streams`, `answers`, `slot_tasks`, `mapper`, `handoff`, `replicate`, `expiry` | entries that fail in `replicate` would start the job over |
+//! | records are durable here | `ledger`, `jobs::registry`, `handoff`, then for each entry `slot_tasks`, `coordination`, `streams::coordinator` | slots may fold once the last record is there; a job goes on once the slots do |
+//! | an entry is on W nodes | `replicate`, `jobs::registry`, `streams::coordinator`, `coordination`, `answers`, `coordination` again | what is acknowledged takes effect before a client is answered, and clients are answered before the job goes on |
+//! | an entry can't be stored | `replicate`, `crashes`, `answers`, `streams::coordinator`, `coordination` | clients get the reason before the job starts over |
+//! | the members change | facts, `link`, `transfer`, then `replicate`, `forwarding`, `answers`, `coordination`, `streams::coordinator`, `slot_tasks`, `handoff`, `completion`, `admission` | all see the same owners, and queues to lost peers are dropped before anything is sent |
+//! | a job is forgotten | `ledger`, `jobs::registry`, `coordination`, `streams::coordinator`, `answers`, `slot_tasks`, `mapper`, `handoff`, `replicate`, `expiry` | entries that fail in `replicate` would start the job over |
 
-mod absence;
-mod admission;
-mod agreement;
-mod answers;
-mod blame;
-mod completion;
+mod clients;
+mod cluster;
 mod config;
-mod coordination;
-mod crashes;
 mod defragment;
 mod effect;
-mod ends;
-mod excerpt;
-mod expiry;
 mod facts;
 mod figures;
-mod forwarding;
-mod handoff;
 mod input;
-mod intake;
-mod job;
 mod jobs;
-mod keeping;
-mod ledger;
-mod link;
-mod mapper;
 mod memory;
-mod notices;
 mod outbox;
 mod packed;
-mod peers;
-mod placement;
-mod progress;
-mod purpose;
-mod reach;
-mod reading;
-mod record;
-mod replicate;
-mod retention;
-mod room;
-mod roster;
 mod router;
-mod saving;
-mod slot_round;
-mod slot_tasks;
-mod stream_log;
-mod stream_task;
+mod storage;
 mod streams;
-pub mod task;
 #[cfg(test)]
 mod testing;
-mod tokens;
-mod transfer;
-mod undeliverable;
-mod views;
-mod vote;
 
+pub use cluster::placement::Members;
 pub use config::{Config, PlantedBug, StreamLimits};
 pub use effect::{Effect, NotTaken, StateFile, Target};
 pub use figures::{DURATION_CLASSES_MS, Durations, Figures, StreamFigures};
 pub use input::Input;
-pub use job::BoundPlan;
+pub use jobs::log::BoundPlan;
+pub use jobs::task;
 pub use memory::Budget;
-pub use placement::Members;
-pub use record::{ENTRY_RECORD, Group, Located, MovedRecord, RecordRef, head_len};
 pub use router::Core;
-pub use stream_log::{StoredSet, StoredSets};
+pub use storage::record::{ENTRY_RECORD, Group, Located, MovedRecord, RecordRef, head_len};
+pub use streams::log::{StoredSet, StoredSets};

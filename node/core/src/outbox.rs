@@ -10,8 +10,8 @@ use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{EntryKey, NodeId};
 
 use crate::effect::Effect;
-use crate::purpose::{Origin, Purpose};
-use crate::task::Task;
+use crate::jobs::purpose::{Origin, Purpose};
+use crate::jobs::task::Task;
 
 /// Shift of the boot in fresh numbers. Boots are at least a millisecond apart, and a node uses far
 /// fewer than 2^16 numbers in a millisecond.

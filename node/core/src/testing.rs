@@ -7,11 +7,11 @@ use cortado_protocol::job::{FileSpec, JobSpec, TableFiles};
 use cortado_protocol::peer::{Hello, PeerMessage};
 use cortado_protocol::{EntryKey, JobId, LogId, NodeId, PROTOCOL_VERSION};
 
+use crate::cluster::placement::Members;
 use crate::facts::Facts;
 use crate::outbox::{Out, Outbox};
-use crate::placement::Members;
-use crate::reading::Records;
-use crate::record::RecordRef;
+use crate::storage::reading::Records;
+use crate::storage::record::RecordRef;
 
 /// A table with one column, and a query that returns its rows.
 const PLAN: &str = "name = 'p'\n[tables.t]\nfiles = 't/*.csv'\n[tables.t.columns]\nn = 'int'\n\
@@ -52,7 +52,7 @@ pub(crate) fn spec_of(job: JobId) -> JobSpec {
 pub(crate) fn restore(facts: &mut Facts, key: EntryKey) {
     let record = RecordRef { segment: 1, offset: key.number as u32, len: 1 };
     let head = Entry::meta(key, Bytes::from_static(b"summary")).head;
-    assert_eq!(facts.ledger.restore(&head, record), crate::ledger::Restored::Held);
+    assert_eq!(facts.ledger.restore(&head, record), crate::storage::ledger::Restored::Held);
 }
 
 /// Empties an outbox; returns the messages that were in it.

@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 use tracing::Instrument;
 
 use super::answer::{Answer, Refused};
-use crate::lock::lock;
+use crate::system::lock::lock;
 
 /// How long an answer is kept that may change.
 pub(super) const SHORT: Duration = Duration::from_millis(500);

@@ -15,7 +15,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::answer::{Answer, Problem, Refused};
 use super::site::Site;
-use crate::health::Health;
+use crate::telemetry::health::Health;
 
 /// How long an answer may wait for events, in seconds.
 const LONGEST_WAIT: u8 = 5;

@@ -12,8 +12,8 @@ use cortado_report::{Line, News, has_lists, strip_lists, text_of};
 use serde_json::{Map, Value};
 use tokio::sync::watch;
 
-use crate::clients::Inside;
-use crate::lock::lock;
+use crate::network::clients::Inside;
+use crate::system::lock::lock;
 
 /// Rows that are kept.
 const ROWS: usize = 2_000;

@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, Weak};
 use cortado_protocol::JobId;
 
 use super::feed::Feed;
-use crate::clients::Inside;
-use crate::lock::lock;
+use crate::network::clients::Inside;
+use crate::system::lock::lock;
 
 /// Feeds by stream and output. A feed ends after a while without readers.
 #[derive(Default)]

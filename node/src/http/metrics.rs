@@ -21,7 +21,7 @@ use super::figures::Sheet;
 use super::site::{Site, Started};
 use super::stream_figures::stream;
 use crate::driver::Snapshot;
-use crate::machine::{self, DiskSpace, Process};
+use crate::system::machine::{self, DiskSpace, Process};
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
 const QUEUE_LENGTH: &str = "What waits in a queue";

@@ -17,8 +17,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use super::answer::Refused;
-use crate::clients::Inside;
-use crate::lock::lock;
+use crate::network::clients::Inside;
+use crate::system::lock::lock;
 
 /// Time until a request to this node has to be answered, or a batch has to be durable.
 const PATIENCE: Duration = Duration::from_secs(30);

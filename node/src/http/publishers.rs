@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use super::answer::Refused;
 use super::publisher::{InsidePort, Post, Publisher};
-use crate::lock::lock;
+use crate::system::lock::lock;
 
 /// How much older an event may be than earlier ones, before its window is published without it.
 const DISORDER_MS: i64 = 5_000;

@@ -11,7 +11,7 @@ use cortado_report::News;
 use tokio::sync::watch;
 
 use super::feed::{Feed, Item, Next, Sent, rows};
-use crate::clients::Inside;
+use crate::network::clients::Inside;
 
 /// See the module's description.
 pub(super) struct Reader {

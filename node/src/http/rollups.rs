@@ -8,7 +8,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::stream::Cursor;
 use serde_json::{Map, Value};
 
-use crate::lock::lock;
+use crate::system::lock::lock;
 
 /// Time without a request after which metrics are dropped.
 const IDLE: Duration = Duration::from_secs(300);

@@ -18,7 +18,7 @@ use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt;
 
 use super::tls::Certificate;
-use crate::machine::RESERVED_FILES;
+use crate::system::machine::RESERVED_FILES;
 
 /// Open connections, if the process may open enough files.
 const CONNECTIONS: usize = 1_500;

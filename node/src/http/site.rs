@@ -26,12 +26,12 @@ use super::publishers::Publishers;
 use super::rollups::Rollups;
 use super::serve::Places;
 use super::tls::Certificate;
-use crate::clients::Inside;
 use crate::config::{Readers, Settings};
 use crate::driver::Snapshot;
-use crate::health::Doctor;
-use crate::history::History;
-use crate::meters::Meters;
+use crate::network::clients::Inside;
+use crate::telemetry::health::Doctor;
+use crate::telemetry::history::History;
+use crate::telemetry::meters::Meters;
 
 /// How long a node that has just started waits for its peers before it refuses a page as that of a
 /// stranger.

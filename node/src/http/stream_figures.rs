@@ -4,7 +4,7 @@ use cortado_core::{DURATION_CLASSES_MS, Durations, StreamFigures};
 use cortado_protocol::stream::{PublisherStatus, StallCause};
 
 use super::figures::Sheet;
-use crate::clock::unix_ms;
+use crate::system::clock::unix_ms;
 
 /// Figures of a stream that this node coordinates.
 pub(super) fn stream(figures: &StreamFigures, sheet: &mut Sheet) {

@@ -9,29 +9,32 @@ use crate::modules::Tree;
 
 /// The components, as in the documentation of the core's root.
 const COMPONENTS: [&str; 16] = [
-    "admission",
-    "answers",
-    "completion",
-    "coordination",
-    "crashes",
-    "expiry",
-    "forwarding",
-    "handoff",
-    "keeping",
-    "link",
-    "mapper",
-    "replicate",
-    "saving",
-    "slot_tasks",
-    "streams",
-    "transfer",
+    "jobs/admission",
+    "clients/answers",
+    "jobs/completion",
+    "jobs/coordination",
+    "jobs/crashes",
+    "jobs/expiry",
+    "clients/forwarding",
+    "storage/handoff",
+    "cluster/metadata_quorum",
+    "cluster/link",
+    "clients/mapper",
+    "storage/replicate",
+    "storage/state_files",
+    "jobs/slot_tasks",
+    "streams/coordinator",
+    "storage/transfer",
 ];
 
 /// Lists the violations of the rules.
 pub(crate) fn wrong(tree: &Tree, imports: &[BTreeSet<usize>]) -> Vec<String> {
     let part = |file: usize| {
         let name = tree.name(file);
-        name.split(['/', '.']).next().unwrap_or_default().to_owned()
+        let is_in =
+            |of: &&&str| name.strip_prefix(**of).is_some_and(|rest| rest.starts_with(['/', '.']));
+        let first = || name.split(['/', '.']).next().unwrap_or_default();
+        COMPONENTS.iter().find(is_in).map_or_else(first, |component| *component).to_owned()
     };
     let parts: Vec<_> = (0..tree.files.len()).map(part).collect();
     let mut wrong = Vec::new();

@@ -4,9 +4,9 @@ use cortado_protocol::access::{Access, AccessRequest};
 use cortado_protocol::peer::Fact;
 
 use super::Core;
+use crate::clients::tokens::{self, Applied};
+use crate::cluster::metadata_quorum::Waiting;
 use crate::effect::{Effect, StateFile};
-use crate::keeping::Waiting;
-use crate::tokens::{self, Applied};
 
 impl Core {
     /// The list, for the shell's start.

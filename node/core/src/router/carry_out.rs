@@ -5,10 +5,10 @@ use cortado_protocol::NodeId;
 use cortado_protocol::peer::PeerMessage;
 
 use super::Core;
+use crate::cluster::link::{Beyond, Pushed};
+use crate::cluster::undeliverable;
 use crate::effect::Effect;
-use crate::link::{Beyond, Pushed};
 use crate::outbox::Out;
-use crate::undeliverable;
 
 impl Core {
     /// Empties the outbox.

@@ -5,8 +5,8 @@ use cortado_protocol::{JobId, NodeId};
 
 use super::Core;
 use crate::effect::Effect;
-use crate::intake;
-use crate::record::Group;
+use crate::storage::intake;
+use crate::storage::record::Group;
 
 impl Core {
     /// Drops the batches of a job whose manifest is durable here. Tasks that still read batches are

@@ -6,9 +6,9 @@ use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::{JobId, LogId, NodeId};
 
 use super::Core;
-use crate::handoff::Have;
-use crate::purpose::Fetch;
-use crate::task::TaskOutput;
+use crate::jobs::purpose::Fetch;
+use crate::jobs::task::TaskOutput;
+use crate::storage::handoff::Have;
 
 impl Core {
     /// A holder offers entries. It is notified first of those that no node needs any more.

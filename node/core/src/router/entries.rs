@@ -12,12 +12,12 @@ use cortado_protocol::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, SlotSet};
 use super::Core;
 use crate::effect::{Effect, StateFile};
 use crate::facts::Facts;
-use crate::job::job_entry;
-use crate::ledger::{Durable, Taken};
-use crate::purpose::Mapping;
-use crate::record::{MovedRecord, RecordRef};
-use crate::replicate::{Asker, Failed};
-use crate::{intake, mapper};
+use crate::jobs::log::job_entry;
+use crate::jobs::purpose::Mapping;
+use crate::storage::ledger::{Durable, Taken};
+use crate::storage::record::{MovedRecord, RecordRef};
+use crate::storage::replicate::{Asker, Failed};
+use crate::{clients::mapper, storage::intake};
 
 impl Core {
     /// A batch was mapped: its entry is replicated.

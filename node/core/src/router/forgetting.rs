@@ -7,12 +7,12 @@ use cortado_protocol::peer::{Fact, PeerMessage};
 use cortado_protocol::{JobId, NodeId};
 
 use super::Core;
+use crate::cluster::metadata_quorum::Waiting;
 use crate::effect::{Effect, StateFile};
-use crate::expiry::{self, Heard};
-use crate::jobs::Agreement;
-use crate::keeping::Waiting;
-use crate::purpose::Origin;
-use crate::saving::Then;
+use crate::jobs::expiry::{self, Heard};
+use crate::jobs::purpose::Origin;
+use crate::jobs::registry::Agreement;
+use crate::storage::state_files::Then;
 
 impl Core {
     /// Time since the last sign of life of a job, if the job is known.

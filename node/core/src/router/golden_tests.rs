@@ -17,12 +17,12 @@ use serde_json::json;
 
 use super::Core;
 use super::restoring::{ExpiryFile, IdleJob};
+use crate::cluster::peers::Peers;
+use crate::cluster::roster::Roster;
 use crate::config::tests::config;
 use crate::effect::{Effect, StateFile};
 use crate::outbox::Out;
-use crate::peers::Peers;
-use crate::retention::Retention;
-use crate::roster::Roster;
+use crate::streams::retention::Retention;
 use crate::testing::{hello, node};
 
 const JOB: JobId = JobId(0x0189_0a5d_ac96_774b_bcce_b302_099a_8057);

@@ -8,10 +8,10 @@ use cortado_protocol::version::{Terms, Versions};
 use cortado_protocol::{Edge, JobId, LogId, NodeId, SlotSet, frame};
 
 use super::Core;
-use crate::answers::status_of;
+use crate::clients::answers::status_of;
+use crate::clients::views;
 use crate::config::PlantedBug;
 use crate::figures::Figures;
-use crate::views;
 
 impl Core {
     /// How often [`crate::Input::Tick`] is wanted. Ticks drive retries and time-outs only; everything

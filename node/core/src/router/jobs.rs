@@ -6,13 +6,13 @@ use cortado_protocol::client::ClientResponse;
 use cortado_protocol::{JobId, NodeId, SlotSet};
 
 use super::Core;
-use crate::answers::{self, answer};
-use crate::coordination;
-use crate::job::{job_log_entry, up_to};
-use crate::notices;
-use crate::purpose::{Asked, Origin};
-use crate::replicate::Asker;
-use crate::slot_tasks::{Kind, Wanted};
+use crate::clients::answers::{self, answer};
+use crate::jobs::coordination;
+use crate::jobs::log::{job_log_entry, up_to};
+use crate::jobs::notices;
+use crate::jobs::purpose::{Asked, Origin};
+use crate::jobs::slot_tasks::{Kind, Wanted};
+use crate::storage::replicate::Asker;
 
 impl Core {
     /// The queue keeper sends the place of a job.

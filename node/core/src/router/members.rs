@@ -8,14 +8,14 @@ use cortado_protocol::client::ClientResponse;
 use cortado_protocol::peer::{Fact, Hello, PeerMessage, RosterNews};
 
 use super::Core;
+use crate::clients::views;
+use crate::cluster::link::{Beyond, Pushed};
+use crate::cluster::metadata_quorum::Waiting;
+use crate::cluster::peers::IdentityChange;
+use crate::cluster::placement::Members;
+use crate::cluster::reach::Link;
 use crate::effect::{Effect, StateFile};
-use crate::keeping::Waiting;
-use crate::link::{Beyond, Pushed};
-use crate::peers::IdentityChange;
-use crate::placement::Members;
-use crate::reach::Link;
-use crate::saving::Then;
-use crate::views;
+use crate::storage::state_files::Then;
 
 impl Core {
     pub(super) fn on_members(&mut self, told: Members) {

@@ -6,10 +6,10 @@ use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{NodeId, frame};
 
 use super::Core;
-use crate::handoff::{self, Have};
-use crate::purpose::{Asked, Fetch};
-use crate::retention::Promised;
-use crate::saving::Question;
+use crate::jobs::purpose::{Asked, Fetch};
+use crate::storage::handoff::{self, Have};
+use crate::storage::state_files::Question;
+use crate::streams::retention::Promised;
 
 impl Core {
     /// Handles a message of a peer, or of this node itself.

@@ -8,13 +8,13 @@ use cortado_protocol::{Edge, JobId, frame};
 
 use super::Core;
 use super::restoring::{ExpiryFile, Restoring};
+use crate::cluster::peers::Peers;
+use crate::cluster::roster::Roster;
 use crate::effect::{Effect, StateFile};
-use crate::job::{JobLog, job_entry};
-use crate::ledger::Restored;
-use crate::peers::Peers;
-use crate::record::{Group, RecordRef};
-use crate::retention::Retention;
-use crate::roster::Roster;
+use crate::jobs::log::{JobLog, job_entry};
+use crate::storage::ledger::Restored;
+use crate::storage::record::{Group, RecordRef};
+use crate::streams::retention::Retention;
 
 impl Core {
     /// Restores a file as it was saved last. Call this before [`Core::restore`].

@@ -7,7 +7,7 @@ use cortado_protocol::{JobId, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::facts::Facts;
-use crate::record::Group;
+use crate::storage::record::Group;
 
 /// The content of [`crate::StateFile::Expiry`].
 #[derive(Default, Serialize, Deserialize)]

@@ -8,8 +8,8 @@ use cortado_protocol::{JobId, NodeId, frame};
 use super::Core;
 use crate::effect::StateFile;
 use crate::facts::Facts;
-use crate::retention::Promised;
-use crate::saving::{Question, Then};
+use crate::storage::state_files::{Question, Then};
+use crate::streams::retention::Promised;
 
 impl Core {
     /// A coordinator wants windows to get no more revisions. This node stores none from now on, and

@@ -5,19 +5,19 @@ use cortado_protocol::{Coverage, Edge, JobId, SlotSet};
 
 use super::Core;
 use crate::effect::NotTaken;
-use crate::purpose::Origin;
-use crate::replicate::Asker;
-use crate::slot_tasks::{Kind, Wanted};
-use crate::streams;
-use crate::streams::requests::Answer;
+use crate::jobs::purpose::Origin;
+use crate::jobs::slot_tasks::{Kind, Wanted};
+use crate::storage::replicate::Asker;
+use crate::streams::coordinator;
+use crate::streams::coordinator::requests::Answer;
 
 impl Core {
     /// Carries out what streams returned.
-    pub(super) fn lead_streams(&mut self, next: streams::Next) {
+    pub(super) fn lead_streams(&mut self, next: coordinator::Next) {
         match next {
-            streams::Next::Nothing => {}
-            streams::Next::Replicate(entry) => self.replicate(*entry, Asker::Coordinator),
-            streams::Next::Gather { job, attempt, needs } => {
+            coordinator::Next::Nothing => {}
+            coordinator::Next::Replicate(entry) => self.replicate(*entry, Asker::Coordinator),
+            coordinator::Next::Gather { job, attempt, needs } => {
                 let wanted = Wanted { job, slots: SlotSet::META, needs, kind: Kind::Gather };
                 self.start_work((self.facts.config.node, attempt), wanted);
             }

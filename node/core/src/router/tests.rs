@@ -12,7 +12,7 @@ use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{JobId, LogId, NodeId, SlotSet, frame};
 
 use crate::config::tests::config;
-use crate::job::job_log_entry;
+use crate::jobs::log::job_log_entry;
 use crate::testing::{hello, node};
 use crate::{Core, Effect, Input, Members, RecordRef};
 

@@ -7,10 +7,10 @@ use cortado_protocol::peer::{EdgeCoverage, Work};
 use cortado_protocol::{JobId, Slot, SlotSet};
 
 use super::Core;
-use crate::answers::{self, answer};
-use crate::purpose::{Purpose, WorkKey};
-use crate::slot_tasks::{self, Wanted};
-use crate::task::TaskOutput;
+use crate::clients::answers::{self, answer};
+use crate::jobs::purpose::{Purpose, WorkKey};
+use crate::jobs::slot_tasks::{self, Wanted};
+use crate::jobs::task::TaskOutput;
 
 impl Core {
     /// A coordinator requests work on slots. If the batches are dropped, it receives the reason instead.

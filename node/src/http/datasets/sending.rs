@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 
 use super::disk::on_disk;
 use super::folder::Dataset;
-use crate::clients::Inside;
+use crate::network::clients::Inside;
 use crate::reading::{self, Question, Told};
 
 /// Batches under way.

@@ -9,7 +9,7 @@ use tokio::sync::Semaphore;
 
 use super::turns::Turns;
 use crate::http::answer::Refused;
-use crate::machine::DiskSpace;
+use crate::system::machine::DiskSpace;
 
 /// Datasets that are read at the same time.
 const READ_AT_ONCE: usize = 2;

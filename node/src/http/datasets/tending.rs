@@ -11,7 +11,7 @@ use super::disk::on_disk;
 use super::folder::{self, KEPT};
 use super::sending::Sending;
 use super::store::Datasets;
-use crate::clients::Inside;
+use crate::network::clients::Inside;
 
 /// Pause between two searches for old datasets.
 const LOOK_EVERY: Duration = Duration::from_secs(10 * 60);

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, Weak};
 
 use tokio::sync::{OwnedMutexGuard, watch};
 
-use crate::lock::lock;
+use crate::system::lock::lock;
 
 /// See the module's description.
 #[derive(Default)]

@@ -6,7 +6,7 @@ use cortado_protocol::peer::NotStored;
 use cortado_protocol::{Coverage, Edge, EntryKey};
 
 use super::*;
-use crate::job::job_log_entry;
+use crate::jobs::log::job_log_entry;
 use crate::{Group, MovedRecord};
 
 fn end(job: JobId) -> Bytes {

@@ -6,7 +6,7 @@ use cortado_protocol::job::{JobEntry, JobState, Manifest};
 
 use super::*;
 use crate::StateFile;
-use crate::job::{job_entry, job_log_entry};
+use crate::jobs::log::{job_entry, job_log_entry};
 
 fn crash(name: &str, generation: u64) -> Crash {
     let (task, suspects, cause) = ("finish".to_owned(), 1, Cause::Memory { taken: 0 });

@@ -5,8 +5,8 @@ use cortado_protocol::limits::PAGE_INTERVALS;
 use cortado_protocol::{Coverage, Edge, EntryKey};
 
 use super::*;
-use crate::answers::coverage;
-use crate::ledger::index::Location;
+use crate::clients::answers::coverage;
+use crate::storage::ledger::index::Location;
 
 /// Every second number, so many that two pages are needed.
 const NUMBERS: u64 = PAGE_INTERVALS as u64 + 1000;
@@ -130,9 +130,9 @@ fn what_is_missing_is_asked_for_page_by_page_before_another_source_is() {
     // All but every second number, of which two pages are.
     let odd: Vec<_> = (0..NUMBERS).map(|n| 2 * n + 1).collect();
     hold(&mut bench.core, odd.iter().copied());
-    let needs = crate::job::up_to(&[2 * NUMBERS]);
-    let kind = crate::slot_tasks::Kind::Gather;
-    let wanted = crate::slot_tasks::Wanted { job: JOB, slots: SlotSet::META, needs, kind };
+    let needs = crate::jobs::log::up_to(&[2 * NUMBERS]);
+    let kind = crate::jobs::slot_tasks::Kind::Gather;
+    let wanted = crate::jobs::slot_tasks::Wanted { job: JOB, slots: SlotSet::META, needs, kind };
     bench.core.start_work((node("b"), 1), wanted);
     bench.input(Input::Tick);
     let mut asked = Vec::new();

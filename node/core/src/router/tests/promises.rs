@@ -9,8 +9,8 @@ use cortado_protocol::peer::RosterNews;
 use cortado_protocol::{Edge, EntryKey, META_SLOT};
 
 use super::*;
-use crate::job::job_log_entry;
-use crate::task::TaskOutput;
+use crate::jobs::log::job_log_entry;
+use crate::jobs::task::TaskOutput;
 
 /// A node `a` that got an entry by another view of the ring: its three owners are other nodes.
 struct Foreign {

@@ -8,7 +8,7 @@ use cortado_protocol::{Coverage, Edge, EntryKey, Slot};
 use cortado_stream::{Cut, OutputBatch};
 
 use super::*;
-use crate::job::job_log_entry;
+use crate::jobs::log::job_log_entry;
 use crate::{Group, StateFile};
 
 const JOB: JobId = JobId(77);

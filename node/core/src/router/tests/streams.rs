@@ -74,7 +74,7 @@ impl Single {
             }
             Effect::Save { ticket, .. } => return Some(Input::Saved(ticket)),
             Effect::Run(id, task) => {
-                return Some(Input::TaskDone(id, crate::task::execute(*task, &self.records)));
+                return Some(Input::TaskDone(id, crate::jobs::task::execute(*task, &self.records)));
             }
             Effect::Reply(_, response, tail) => self.reply = Some((*response, tail)),
             Effect::BatchReply(_, reply) => self.outcome = Some(reply.outcome),

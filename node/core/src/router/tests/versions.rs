@@ -4,7 +4,7 @@ use cortado_protocol::Rules;
 use cortado_protocol::version::{Protocols, Terms};
 
 use super::*;
-use crate::job::job_entry;
+use crate::jobs::log::job_entry;
 use crate::{Config, StateFile};
 
 const OLD: Protocols = Protocols::up_to(22);

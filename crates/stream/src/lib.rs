@@ -1,0 +1,86 @@
+//! What a stream computes: its plan, the validation of events, their facts, windows and outputs. No
+//! I/O, no clock.
+//!
+//! The path of an event: [`map_events`] validates the lines of a batch and turns them into deltas,
+//! one per slot; the slot of an event is a hash of its id, so that all copies of an event meet.
+//! [`WindowFold`] folds what a slot's deltas hold of some windows. [`publish()`] puts the slots'
+//! parts together, proves that nothing is missing, and makes the rows that readers get.
+//!
+//! Published rows depend only on the *cut*, the set of included batches. The order in which batches
+//! arrived, were mapped or folded has no effect.
+
+mod alerts;
+mod counting;
+mod cut;
+mod defect;
+mod delivery;
+mod destinations;
+mod event;
+mod fence;
+mod fold;
+mod glance;
+mod ids;
+mod late;
+mod letters;
+mod map;
+mod outputs;
+mod parts;
+mod plan;
+mod publish;
+mod reason;
+mod recount;
+mod retirement;
+mod rows;
+mod schema;
+mod summary;
+mod sums;
+mod tag;
+mod text_list;
+mod texts;
+mod time;
+mod totals;
+
+pub use alerts::{Recent, group_key};
+pub use counting::Counting;
+pub use cut::Cut;
+pub use defect::Defect;
+pub use delivery::{failed_row, for_readers, key_of};
+pub use destinations::{Destination, Destinations};
+pub use event::stored_events;
+pub use fence::Fence;
+pub use fold::{Share, Wanted, WantedWindow, WindowFold, part_of};
+pub use glance::{Claimed, glance};
+pub use ids::{IdIndex, IdSpan};
+pub use late::{LateEvents, TOO_LATE, late_rows};
+pub use letters::{CodedLetter, DeadLetter, DeadLetters, Kind};
+pub use map::{dead_letters, is_valid, map_events};
+pub use outputs::{OutputBatch, OutputRow, PublishedWindow};
+pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
+pub use plan::{Field, Json, PlanError, Retry, StreamPlan, Webhook, WindowKey, without_secrets};
+pub use publish::{Fresh, Known, Made, Mismatch, Touch, publish};
+pub use reason::Reason;
+pub use recount::{Comparison, Difference, NotValid, Recount, Recounted, RowAt, metric_ids};
+pub use retirement::{Checkpoint, GoneOutput, GoneSource, GoneSpan, LateBatch, Over};
+pub use schema::{SchemaError, SchemaSet};
+pub use summary::{Summary, WindowCount};
+pub use sums::{Span, Tally};
+pub use tag::tag;
+pub use texts::{Interned, SharedTexts, Texts};
+pub use time::{parse_time, time_text};
+pub use totals::join_shares;
+
+/// The plan of the events of public safety.
+pub const EVENTS: &str = include_str!("../../../plans/events.toml");
+/// The schemas of the events of public safety: name and text of each file.
+pub const EVENTS_SCHEMAS: [(&str, &str); 4] = [
+    ("envelope.json", include_str!("../../../data/schemas/envelope.json")),
+    ("migration.case-1.0.json", include_str!("../../../data/schemas/migration.case-1.0.json")),
+    (
+        "security.incident-1.0.json",
+        include_str!("../../../data/schemas/security.incident-1.0.json"),
+    ),
+    (
+        "survey.victimization-1.0.json",
+        include_str!("../../../data/schemas/survey.victimization-1.0.json"),
+    ),
+];

@@ -1,0 +1,492 @@
+//! Handles the requests of clients that a job's coordinator answers.
+
+use std::time::Duration;
+
+use cortado_engine::mebi;
+use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::expiry::Reason;
+use cortado_protocol::job::{JobEntry, JobSpec, JobStatus, Manifest};
+use cortado_protocol::limits::{BATCHES, JOBS_PER_ANSWER};
+use cortado_protocol::rights::{Caller, Right};
+use cortado_protocol::stream::StreamRequest;
+use cortado_protocol::{Edge, JobId, Rules, SlotSet};
+
+use super::catch_up::{finds_all, not_found};
+use super::reply::{answer, answer_spec};
+use super::status::{self, coverage};
+use super::{Answers, Next};
+use crate::cluster::placement::names_of;
+use crate::config::PlantedBug;
+use crate::facts::Facts;
+use crate::jobs::log::{BoundPlan, JobLog, up_to};
+use crate::jobs::progress::{ProgressOf, Step};
+use crate::jobs::purpose::{Asked, Origin, Purpose};
+use crate::jobs::task::Task;
+use crate::outbox::Outbox;
+use crate::storage::record::Located;
+
+/// Most intervals of missing batches that a listing names for each table.
+const MISSING_IN_LISTS: usize = 10;
+/// Limit of the jobs that are kept, including ended ones.
+const JOBS: usize = 10_000;
+
+impl Answers {
+    /// A node passes on a client's request.
+    pub(crate) fn on_ask(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        progress: ProgressOf<'_>,
+        origin: Origin,
+        asked: Asked,
+    ) -> Next {
+        match (&asked.request, asked.request.job()) {
+            (ClientRequest::Jobs { after }, _) => {
+                let jobs = page(facts, &asked.caller, *after);
+                let jobs = jobs.filter_map(|job| status_in_list(facts, progress, job));
+                answer(out, origin, ClientResponse::Jobs(jobs.collect()));
+                Next::Nothing
+            }
+            (ClientRequest::JobStates { after }, _) => {
+                let jobs = page(facts, &asked.caller, *after);
+                let jobs = jobs.filter_map(|job| status::listed(facts, progress, job));
+                answer(out, origin, ClientResponse::JobStates(jobs.collect()));
+                Next::Nothing
+            }
+            (ClientRequest::Drain(node), _) if *node == facts.config.node => Next::Drain(origin),
+            (_, Some(job)) if facts.is_coordinator(job) => {
+                self.on_job_request(facts, out, progress, (origin, job), asked, false)
+            }
+            _ => {
+                let message = "the job's coordinator is moving";
+                answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
+                Next::Nothing
+            }
+        }
+    }
+
+    /// A request about a job that this node coordinates. `searched` says whether a catch-up has
+    /// just ended.
+    pub(crate) fn on_job_request(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        progress: ProgressOf<'_>,
+        (origin, job): (Origin, JobId),
+        asked: Asked,
+        searched: bool,
+    ) -> Next {
+        if let Some(proof) = facts.ledger.tombstone(job) {
+            if matches!(asked.request, ClientRequest::Delete(_)) && proof.reason == Reason::Deleted
+            {
+                return Next::Deleted(job, origin);
+            }
+            answer(out, origin, ClientResponse::error(ErrorKind::NotFound, proof.reason.tell(job)));
+            return Next::Nothing;
+        }
+        let rules = match asked.request {
+            ClientRequest::SubmitUnder(rules, _) => rules,
+            _ => Rules::V1,
+        };
+        if let ClientRequest::Submit(spec) | ClientRequest::SubmitUnder(_, spec) = asked.request {
+            return match submitted(facts, &asked.caller, (spec, rules)) {
+                Ok(entry) => self.record(origin, job, entry),
+                Err(refused) => {
+                    answer(out, origin, ClientResponse::Error(refused));
+                    Next::Nothing
+                }
+            };
+        }
+        if !searched && self.may_be_stale(facts, job) {
+            return self.search(facts, out, (origin, job), asked);
+        }
+        let log = facts.jobs.get(job);
+        let Some((log, brief)) = log.and_then(|log| Some((log, log.brief.as_ref()?))) else {
+            if searched {
+                answer(out, origin, not_found(facts, job));
+                return Next::Nothing;
+            }
+            return self.search(facts, out, (origin, job), asked);
+        };
+        if let Err(refused) = asked.caller.may_with(asked.request.right(), brief.owner()) {
+            answer(out, origin, ClientResponse::Error(refused));
+            return Next::Nothing;
+        }
+        match asked.request {
+            ClientRequest::Spec(_) => {
+                let is_whole = asked.caller.may_with(Right::Change, brief.owner()).is_ok();
+                if let Some(plan) = &log.plan {
+                    answer_spec(out, origin, (plan.spec.clone(), brief.rules), is_whole);
+                    return Next::Nothing;
+                }
+                let read = facts
+                    .located_at(job, Edge::JOB, JobEntry::SPEC)
+                    .map(|record| (Task::Read(vec![record]), Purpose::Spec { origin, is_whole }));
+                let missing = "no live node has the job's specification";
+                let asked = (asked, searched);
+                return self.read_or_search(facts, out, (origin, job), asked, read, missing);
+            }
+            ClientRequest::Rules(_) => {
+                let of_set = log.stream().schemas.last_key_value().map(|(_, set)| set.rules);
+                answer(out, origin, ClientResponse::Rules(of_set.unwrap_or(brief.rules)));
+            }
+            ClientRequest::Stream(..) if !brief.is_stream() => {
+                let message = format!("job {job} is no stream");
+                answer(out, origin, ClientResponse::error(ErrorKind::BadInput, message));
+            }
+            ClientRequest::Stream(_, request) if takes_numbers(&request) && !finds_all(facts) => {
+                let message = format!(
+                    "{} of {} nodes are away, and may have acknowledged what the others lack: publishers \
+                     can't start and schemas can't change until more are back (or cortado forget NODE)",
+                    facts.away(),
+                    facts.expected_members()
+                );
+                answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
+            }
+            ClientRequest::Stream(_, request) => {
+                return Next::Stream { origin, job, request: Box::new(request) };
+            }
+            ClientRequest::Coverage { table, from, .. } => {
+                let coverage = coverage(facts, job, table.into(), from);
+                answer(out, origin, ClientResponse::Coverage(coverage));
+            }
+            ClientRequest::Status { wait_ms, .. } => {
+                let wait = Duration::from_millis(u64::from(wait_ms));
+                self.wait_for_news(facts, out, progress, (origin, job), wait);
+                return Next::Coordinate(job);
+            }
+            ClientRequest::EndTable { table, batches, .. } => {
+                match ended(facts, job, table, batches) {
+                    Ok(()) => {
+                        let entry = JobEntry::TableEnd { table, batches };
+                        return self.record(origin, job, entry);
+                    }
+                    Err(refused) => answer(out, origin, ClientResponse::Error(refused)),
+                }
+            }
+            ClientRequest::Cancel(_) => {
+                if facts.config.planted == Some(PlantedBug::DropCancel) {
+                    self.tell(facts, out, progress, job, vec![origin]);
+                    return Next::Nothing;
+                }
+                // On this disk alone, a cancellation would hide an end that other nodes have.
+                if let Err(reason) = facts.replicas_suffice() {
+                    answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, reason));
+                    return Next::Nothing;
+                }
+                // With a manifest it is too late to cancel. The client then gets the job's outcome
+                // when the manifest is durable.
+                let ended = facts.jobs[job].manifest().map(JobEntry::Manifest);
+                return self.record(origin, job, ended.unwrap_or(JobEntry::Cancel));
+            }
+            // While views differ, another coordinator may have just ended the job.
+            ClientRequest::Delete(_) if !searched && facts.jobs[job].ended().is_none() => {
+                return self.search(facts, out, (origin, job), asked);
+            }
+            ClientRequest::Delete(_) => {
+                return match deletable(facts, progress, job) {
+                    Ok(()) => {
+                        self.clients.entry(job).or_default().deletions.push(origin);
+                        Next::Delete(job)
+                    }
+                    Err(refused) => {
+                        answer(out, origin, ClientResponse::Error(refused));
+                        Next::Nothing
+                    }
+                };
+            }
+            ClientRequest::Result { .. } if !searched && log.may_end_otherwise() => {
+                return self.search(facts, out, (origin, job), asked);
+            }
+            ClientRequest::Result { chunk, .. } => match result(facts, job, chunk) {
+                Ok(record) => {
+                    let read =
+                        record.map(|record| (Task::Read(vec![record]), Purpose::Chunk(origin)));
+                    let missing = "no live node has this part of the result";
+                    let asked = (asked, searched);
+                    return self.read_or_search(facts, out, (origin, job), asked, read, missing);
+                }
+                Err(refused) => answer(out, origin, ClientResponse::Error(refused)),
+            },
+            ClientRequest::Rejects { table, .. } => {
+                let table = usize::from(table);
+                if table >= brief.tables().len() {
+                    answer(out, origin, ClientResponse::Error(no_such_table()));
+                    return Next::Nothing;
+                }
+                if let Some(chunks) = log.manifest().and_then(|manifest| manifest.rejects(table)) {
+                    let chunks = chunks.map(|chunk| facts.located_at(job, Edge::RESULT, chunk));
+                    let chunks: Option<Vec<_>> = chunks.collect();
+                    let read =
+                        chunks.map(|chunks| (Task::KeptRejects(chunks), Purpose::Rejects(origin)));
+                    let missing = "no live node has all of the rejected rows";
+                    let asked = (asked, searched);
+                    return self.read_or_search(facts, out, (origin, job), asked, read, missing);
+                }
+                let Some(plan) = log.plan.clone() else {
+                    let message = "this node can't read the job's plan";
+                    answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
+                    return Next::Nothing;
+                };
+                let batches = up_to(&log.known_ends());
+                let of_table = batches.get(table).into_iter();
+                let summaries = facts.located(job, of_table, SlotSet::META);
+                let task = Task::Rejects { plan, table, summaries };
+                out.run(task, Purpose::Rejects(origin));
+            }
+            ClientRequest::Submit(_)
+            | ClientRequest::SubmitUnder(..)
+            | ClientRequest::Upload(_)
+            | ClientRequest::Cluster
+            | ClientRequest::Jobs { .. }
+            | ClientRequest::JobStates { .. }
+            | ClientRequest::Ring
+            | ClientRequest::Log { .. }
+            | ClientRequest::Chaos(_)
+            | ClientRequest::Forget(_)
+            | ClientRequest::Access(_)
+            | ClientRequest::Drain(_) => {}
+        }
+        Next::Nothing
+    }
+
+    /// Reads entries for a client. If some are not here, this node first asks all members for them.
+    /// If no member has them, the client gets the error `missing`.
+    fn read_or_search(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (origin, job): (Origin, JobId),
+        (asked, searched): (Asked, bool),
+        read: Option<(Task, Purpose)>,
+        missing: &str,
+    ) -> Next {
+        match read {
+            Some((task, purpose)) => out.run(task, purpose),
+            None if searched => {
+                answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, missing));
+            }
+            None => return self.search(facts, out, (origin, job), asked),
+        }
+        Next::Nothing
+    }
+
+    /// Asks the router to write an entry to the job log, and lets the client wait for it.
+    pub(crate) fn record(&mut self, origin: Origin, job: JobId, entry: JobEntry) -> Next {
+        let clients = self.clients.entry(job).or_default();
+        clients.fresh |= entry.number() == JobEntry::SPEC;
+        clients.wait_for_entry(entry.number(), [origin]);
+        Next::Record { job, entry: Box::new(entry) }
+    }
+}
+
+/// The first jobs with an id above `after` that this node knows and the caller may look at.
+fn page(facts: &Facts, caller: &Caller, after: Option<JobId>) -> impl Iterator<Item = JobId> {
+    let sees = |log: &JobLog| log.brief.as_ref().is_some_and(|brief| caller.sees(brief.owner()));
+    let jobs = facts.jobs.after(after).filter(move |(_, log)| sees(log));
+    jobs.take(JOBS_PER_ANSWER).map(|(job, _)| job)
+}
+
+/// The status of a job, with fewer intervals of missing batches than an answer about that job alone has.
+fn status_in_list(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<JobStatus> {
+    let mut status = status::of(facts, progress, job)?;
+    for table in &mut status.tables {
+        let _ = table.missing.split_off(MISSING_IN_LISTS);
+    }
+    Some(status)
+}
+
+/// Whether a request takes the next generation or schema set of a stream, or asks for the next batch number. If
+/// both sides of a cut answered it, they would acknowledge different entries under one number.
+fn takes_numbers(request: &StreamRequest) -> bool {
+    // Set 0 is a part of the stream's start.
+    matches!(
+        request,
+        StreamRequest::Open(_)
+            | StreamRequest::PutSchemas { set: 1.., .. }
+            | StreamRequest::PutSchemasUnder { set: 1.., .. }
+            | StreamRequest::Coverage { whole: false, .. }
+    )
+}
+
+fn no_such_table() -> ClientError {
+    ClientError::new(ErrorKind::NotFound, "the plan has no such table")
+}
+
+/// Checks whether a job can be accepted; returns the entry of its specification, with its owner. A job that
+/// is submitted again keeps the rules that it has.
+fn submitted(
+    facts: &Facts,
+    caller: &Caller,
+    (spec, rules): (JobSpec, Rules),
+) -> Result<JobEntry, ClientError> {
+    let job = spec.job;
+    let spec = match spec.tables.is_empty() {
+        true => JobSpec { plan_name: caller.stream_name(&spec.plan_name), ..spec },
+        false => spec,
+    };
+    let refuse = |kind, message: String| Err(ClientError::new(kind, message));
+    if let Some(brief) = facts.jobs.get(job).and_then(|log| log.brief.as_ref()) {
+        caller.may_with(Right::Submit, brief.owner())?;
+        let spec = JobSpec { owner: brief.owner().to_owned(), ..spec };
+        if brief.is_of(&spec) {
+            // This node has the entry, but perhaps fewer than W nodes: the owners are asked again.
+            return Ok(JobEntry::spec(brief.rules, spec));
+        }
+        let message = format!("job {job} was submitted before with another plan or file list");
+        return refuse(ErrorKind::Conflict, message);
+    }
+    if job == JobId(0) {
+        let message = "the nil UUID stands for no job; choose another id".to_owned();
+        return refuse(ErrorKind::BadInput, message);
+    }
+    let (seen, expected) = (facts.roster.known().len(), facts.expected_members());
+    if seen < expected {
+        let message = format!("the cluster is forming: {seen} of {expected} nodes seen");
+        return refuse(ErrorKind::Unavailable, message);
+    }
+    if let Err(reason) = facts.replicas_suffice() {
+        return refuse(ErrorKind::Unavailable, reason);
+    }
+    facts.admits(rules)?;
+    let spec = JobSpec { owner: caller.name.clone(), ..spec };
+    let bound = BoundPlan::new(spec.clone(), rules)?;
+    check_webhooks(facts, &bound)?;
+    match room_for_a_job(facts, &caller.name, bound.bytes) {
+        Ok(()) => Ok(JobEntry::spec(rules, spec)),
+        Err(message) => refuse(ErrorKind::BadInput, message),
+    }
+}
+
+/// Refuses a stream whose webhooks this node would not send to.
+fn check_webhooks(
+    facts: &Facts,
+    BoundPlan { spec, stream, .. }: &BoundPlan,
+) -> Result<(), ClientError> {
+    let is_admins = Caller::is_admins_stream(&spec.owner, &spec.plan_name);
+    for webhook in stream.iter().flat_map(|plan| plan.webhooks()) {
+        let (host, port) = webhook.host_and_port();
+        facts.config.streams.webhooks.check_unresolved(host, port, is_admins).map_err(|why| {
+            ClientError::new(
+                ErrorKind::Forbidden,
+                format!("the webhook of '{}': {why}", webhook.output),
+            )
+        })?;
+    }
+    Ok(())
+}
+
+/// Checks whether there is room for one more job of an owner. The jobs of one owner may take at most
+/// four times the memory that is then free, so that others find room beside a greedy one (dynamic
+/// thresholds, Choudhury and Hahne, 1998).
+fn room_for_a_job(facts: &Facts, owner: &str, bytes: usize) -> Result<(), String> {
+    let (mut jobs, mut all) = (0, bytes);
+    let (mut own_jobs, mut own) = (0, bytes);
+    for (_, log) in facts.jobs.iter() {
+        let Some(brief) = &log.brief else { continue };
+        let takes = log.bytes();
+        jobs += 1;
+        all += takes;
+        if brief.owner() == owner {
+            own_jobs += 1;
+            own += takes;
+        }
+    }
+    if jobs >= JOBS || own_jobs > 4 * (JOBS - jobs) {
+        return Err(format!(
+            "{jobs} jobs are kept, {own_jobs} of them of '{owner}', who can have no more: `cortado delete` \
+             some, or wait until they are past their time to live"
+        ));
+    }
+    let limit = facts.config.memory.jobs;
+    if all > limit || own > 4 * (limit - all) {
+        return Err(format!(
+            "the plans and file lists of {jobs} jobs and of this one take {}, {} of it those of '{owner}', \
+             and {} are for all: name fewer files, or wait until some jobs are past their time to live",
+            mebi(all),
+            mebi(own),
+            mebi(limit)
+        ));
+    }
+    Ok(())
+}
+
+/// Checks whether a table can end with so many batches.
+fn ended(facts: &Facts, job: JobId, table: u16, batches: u64) -> Result<(), ClientError> {
+    let (ends, table) = (&facts.jobs[job].ends, usize::from(table));
+    match ends.of(table) {
+        _ if table >= ends.tables() => Err(no_such_table()),
+        _ if batches > BATCHES => {
+            let message = format!("a table has at most {BATCHES} batches");
+            Err(ClientError::new(ErrorKind::BadInput, message))
+        }
+        Some(before) if before != batches => {
+            let message = format!(
+                "the table was declared to have {before} batches before, now {batches}: the dataset changed"
+            );
+            Err(ClientError::new(ErrorKind::Conflict, message))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Checks whether a job can be deleted now.
+fn deletable(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Result<(), ClientError> {
+    // If too many members are away, the job may also have ended without this node's knowledge.
+    if let Some(away) = facts.lacks_members() {
+        let message = format!(
+            "a job is deleted when a majority agrees, and one of the holders of all it had; too many \
+             members are away: {}",
+            names_of(&away)
+        );
+        return Err(ClientError::new(ErrorKind::Unavailable, message));
+    }
+    if progress(job).is_some_and(|progress| progress.step == Step::Close) {
+        // Another node may have reported the job as ended already.
+        let message = "the job's end is being written to the replicas";
+        return Err(ClientError::new(ErrorKind::Unavailable, message));
+    }
+    if facts.jobs.closed_by(job).is_some() {
+        // Another coordinator knew that the job has ended.
+        let message = "the job is being dropped";
+        return Err(ClientError::new(ErrorKind::Unavailable, message));
+    }
+    if facts.jobs[job].ended().is_none() {
+        if facts.misses_too_many() {
+            let message =
+                "members that are away, or have lost their logs, may know that the job has ended";
+            return Err(ClientError::new(ErrorKind::Unavailable, message));
+        }
+        let message = format!(
+            "job {job} has not ended, and only an ended one can be deleted: `cortado cancel {job}` \
+             ends it"
+        );
+        return Err(ClientError::new(ErrorKind::Conflict, message));
+    }
+    Ok(())
+}
+
+/// The location of a chunk of the job's result; `None` if it is not here, an error if there is
+/// none.
+fn result(facts: &Facts, job: JobId, chunk: u64) -> Result<Option<Located>, ClientError> {
+    let log = &facts.jobs[job];
+    if log.may_end_otherwise() && !finds_all(facts) {
+        let message = "members that are away, or have lost their logs, may have the job's result";
+        return Err(ClientError::new(ErrorKind::Unavailable, message));
+    }
+    let chunks = match log.manifest() {
+        Some(Manifest::Done { chunks, .. }) => chunks,
+        _ => {
+            let open = || {
+                let message = "the job is not done yet; see `cortado status`";
+                ClientError::new(ErrorKind::Unavailable, message)
+            };
+            return Err(log.ended().unwrap_or_else(open));
+        }
+    };
+    if chunk >= chunks {
+        let message = format!("the result has {chunks} chunks");
+        return Err(ClientError::new(ErrorKind::NotFound, message));
+    }
+    Ok(facts.located_at(job, Edge::RESULT, chunk))
+}

@@ -1,0 +1,471 @@
+//! Mapper: turns clients' batches into entries of deltas for replication. It first asks the job's
+//! coordinator for the job. The router calls it.
+
+use std::collections::{BTreeMap, BTreeSet, btree_map};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_engine::{MapError, Mapped};
+use cortado_protocol::client::{BatchOutcome, ClientError, ErrorKind};
+use cortado_protocol::entry::{Entry, Source};
+use cortado_protocol::expiry::Reason;
+use cortado_protocol::job::{BatchHeader, JobSpec};
+use cortado_protocol::peer::{Admission, PeerMessage, StreamAdmission, StreamNeeds};
+use cortado_protocol::rights::{Caller, Right};
+use cortado_protocol::stream::{SchemaFile, StreamHeader};
+use cortado_protocol::{
+    Edge, EntryKey, JobId, META_SLOT, Rules, SlotSet, client_key, frame, limits,
+};
+use cortado_stream::SchemaSet;
+
+use crate::facts::Facts;
+use crate::jobs::log::{BoundPlan, SEALED, dropped};
+use crate::jobs::purpose::{Mapping, Purpose};
+use crate::jobs::task::Task;
+use crate::outbox::Outbox;
+use crate::storage::ledger::index::JobIndex;
+
+/// How long a batch waits for the coordinator's answer before the client has to send it again.
+const PATIENCE: Duration = Duration::from_secs(3);
+/// Pause between two requests to the coordinator while batches wait.
+const ASK_EVERY: Duration = Duration::from_millis(300);
+/// How long an answer of the coordinator is valid.
+const TRUST_FOR: Duration = Duration::from_secs(2);
+/// Number of compiled schema sets of a stream beyond which they are dropped.
+const COMPILED_SETS: usize = 16;
+
+struct Waiting {
+    ticket: u64,
+    caller: Arc<Caller>,
+    header: BatchHeader,
+    payload: Bytes,
+    since: Duration,
+}
+
+/// Schema sets, as the coordinator sends them.
+type Sets = Vec<(u32, Vec<SchemaFile>)>;
+
+/// What a job's batches are mapped with.
+struct Known {
+    plan: Arc<BoundPlan>,
+    /// The schema sets of a stream.
+    schemas: BTreeMap<u32, Arc<SchemaSet>>,
+    /// The publishers that are known to be opened; `None` if the coordinator does not say.
+    publishers: Option<BTreeSet<Edge>>,
+    /// Why the stream takes no events, if it takes none.
+    held: Option<String>,
+}
+
+#[derive(Default)]
+struct MapperJob {
+    /// The client that sent the last batch.
+    client: u64,
+    known: Option<Known>,
+    running: bool,
+    queued: Option<u32>,
+    ended: Option<ClientError>,
+    /// Whether the last batch had events.
+    has_events: bool,
+    asked_at: Option<Duration>,
+    /// The publishers that the last question was about, if it named any.
+    asked: Option<Vec<Edge>>,
+    told_at: Duration,
+    waiting: Vec<Waiting>,
+}
+
+/// The jobs whose batches this node maps.
+#[derive(Default)]
+pub(crate) struct Mapper {
+    jobs: BTreeMap<JobId, MapperJob>,
+}
+
+impl Mapper {
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.jobs.values().any(|job| !job.waiting.is_empty())
+    }
+
+    /// Batches that wait until their job may run.
+    pub(crate) fn waiting(&self) -> u64 {
+        self.jobs.values().map(|job| job.waiting.len() as u64).sum()
+    }
+}
+
+impl Mapper {
+    /// A client sends a batch.
+    pub(crate) fn on_batch(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        ticket: u64,
+        (job, caller): (JobId, Arc<Caller>),
+        (header, payload): (BatchHeader, Bytes),
+    ) {
+        if let Some(proof) = facts.ledger.tombstone(job) {
+            let error = dropped(job, proof.reason);
+            return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
+        }
+        if let Err(reason) = facts.replicas_suffice() {
+            return out.answer_batch(ticket, &header, BatchOutcome::Retry { reason });
+        }
+        let since = facts.now;
+        let state = self.jobs.entry(job).or_default();
+        (state.client, state.has_events) = (client_key(&caller.name), header.stream.is_some());
+        if let Some(error) = state.ended.clone() {
+            return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
+        }
+        let stale = facts.now >= state.told_at + TRUST_FOR;
+        let mut lacks = false;
+        match &state.known {
+            Some(known) if state.running && known.lacks(&header).is_none() => {
+                map(facts, out, ticket, known, (&caller, header, payload));
+            }
+            known => {
+                lacks = known.is_some();
+                state.waiting.push(Waiting { ticket, caller, header, payload, since });
+            }
+        }
+        if stale || lacks {
+            self.ask_for_job(facts, out, job);
+        }
+    }
+
+    fn ask_for_job(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        let now = facts.now;
+        let state = self.jobs.entry(job).or_default();
+        if state.asked_at.is_some_and(|asked| now < asked + ASK_EVERY) {
+            return;
+        }
+        state.asked_at = Some(now);
+        let needs =
+            (state.has_events && facts.config.protocols.newest >= 23).then(|| state.needs());
+        let tail = needs.as_ref().map(frame::to_postcard).unwrap_or_default();
+        state.asked = needs.map(|needs| needs.publishers);
+        out.send_with(
+            facts.coordinator(job),
+            PeerMessage::JobWanted { job, client: state.client },
+            tail,
+        );
+    }
+
+    /// The coordinator's answer.
+    pub(crate) fn on_job_is(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        admission: Admission,
+        tail: &Bytes,
+    ) {
+        // An owner of the job's log has compiled the plan already.
+        let compiled = facts.plan_of(job);
+        let Some(state) = self.jobs.get_mut(&job) else { return };
+        state.asked_at = None;
+        match admission {
+            Admission::Unknown => return,
+            Admission::Ended(error) => {
+                state.ended = Some(error);
+                state.known = None;
+            }
+            Admission::Queued { position } => {
+                state.queued = Some(position);
+                state.running = false;
+            }
+            Admission::Running => state.runs(job, compiled, tail, (Rules::V1, &[])),
+            Admission::RunningUnder(rules) => state.runs(job, compiled, tail, (rules, &[])),
+            Admission::Stream(StreamAdmission { rules, sets, publishers, held }) => {
+                state.runs(job, compiled, tail, (rules, &sets));
+                if let Some(known) = &mut state.known {
+                    let opened = known.publishers.get_or_insert_default();
+                    opened.retain(|edge| !facts.ledger.is_over(job, *edge));
+                    opened.extend(publishers);
+                    known.held = held;
+                }
+            }
+        }
+        state.told_at = facts.now;
+        self.drain_waiting(facts, out, job);
+    }
+
+    fn drain_waiting(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        let Some(state) = self.jobs.get_mut(&job) else { return };
+        let asked = state.asked.take();
+        let was_asked =
+            |head: &StreamHeader| asked.as_ref().is_none_or(|asked| asked.contains(&head.edge()));
+        for waiting in std::mem::take(&mut state.waiting) {
+            let known = state.known.as_ref().filter(|_| state.running);
+            let outcome =
+                match (&state.ended, known.map(|known| (known, known.lacks(&waiting.header)))) {
+                    (Some(error), _) => BatchOutcome::Refused(error.clone()),
+                    (None, Some((known, None))) => {
+                        let Waiting { ticket, caller, header, payload, .. } = waiting;
+                        map(facts, out, ticket, known, (&caller, header, payload));
+                        continue;
+                    }
+                    // The batch came after the question.
+                    (None, Some(_)) if !waiting.header.stream.as_ref().is_none_or(was_asked) => {
+                        state.waiting.push(waiting);
+                        continue;
+                    }
+                    (None, Some((_, Some(lack)))) => {
+                        BatchOutcome::Retry { reason: lack.to_owned() }
+                    }
+                    (None, None) => {
+                        let reason =
+                            format!("the job is queued: place {}", state.queued.unwrap_or(0));
+                        BatchOutcome::Retry { reason }
+                    }
+                };
+            out.answer_batch(waiting.ticket, &waiting.header, outcome);
+        }
+        if !state.waiting.is_empty() {
+            self.ask_for_job(facts, out, job);
+        }
+    }
+
+    pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
+        let now = facts.now;
+        let mut late = Vec::new();
+        let mut asking = Vec::new();
+        for (job, state) in &mut self.jobs {
+            let over = |waiting: &Waiting| now >= waiting.since + PATIENCE;
+            late.extend(state.waiting.extract_if(.., |waiting| over(waiting)));
+            if !state.waiting.is_empty() {
+                asking.push(*job);
+            }
+        }
+        for Waiting { ticket, header, .. } in late {
+            let reason = "the job's coordinator does not answer".to_owned();
+            out.answer_batch(ticket, &header, BatchOutcome::Retry { reason });
+        }
+        for job in asking {
+            self.ask_for_job(facts, out, job);
+        }
+        // Drops jobs without batches, to free their plans.
+        let idle = Duration::from_secs(60);
+        self.jobs.retain(|job, state| {
+            let done = facts.ledger.job(*job).is_some_and(JobIndex::is_complete);
+            let recent = state.asked_at.is_some() || now < state.told_at + idle;
+            !state.waiting.is_empty() || recent && !done
+        });
+    }
+
+    /// The job was dropped.
+    pub(crate) fn forget(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, reason: Reason) {
+        if let Some(state) = self.jobs.get_mut(&job) {
+            state.ended = Some(dropped(job, reason));
+            self.drain_waiting(facts, out, job);
+            self.jobs.remove(&job);
+        }
+    }
+}
+
+impl MapperJob {
+    /// The job takes batches. `tail` has its specification and schema sets; `of_sets` has the rules of those
+    /// sets that do not have [`Rules::V1`].
+    fn runs(
+        &mut self,
+        job: JobId,
+        compiled: Option<Arc<BoundPlan>>,
+        tail: &[u8],
+        (rules, of_sets): (Rules, &[(u32, Rules)]),
+    ) {
+        let Ok((spec, schemas)) = frame::from_postcard::<(JobSpec, Sets)>(tail) else {
+            return tracing::warn!(%job, "the coordinator sent no specification");
+        };
+        if self.known.is_none() {
+            match compiled.map_or_else(|| BoundPlan::new(spec, rules).map(Arc::new), Ok) {
+                Ok(plan) => self.known = Some(Known::new(plan)),
+                Err(error) => self.ended = Some(error),
+            }
+        }
+        if let Some(known) = &mut self.known {
+            known.add_sets(schemas, of_sets);
+        }
+        self.running = true;
+        self.queued = None;
+    }
+
+    /// What the waiting batches of a stream need and this node lacks.
+    fn needs(&self) -> StreamNeeds {
+        let heads = self.waiting.iter().filter_map(|waiting| waiting.header.stream.as_ref());
+        let known = self.known.as_ref();
+        let sets = heads.clone().map(|head| head.schema_set);
+        let sets = sets.filter(|set| known.is_none_or(|known| !known.schemas.contains_key(set)));
+        let sets: BTreeSet<_> = sets.collect();
+        let publishers: BTreeSet<_> = heads.map(StreamHeader::edge).collect();
+        StreamNeeds {
+            sets: sets.into_iter().collect(),
+            publishers: publishers.into_iter().collect(),
+        }
+    }
+}
+
+impl Known {
+    fn new(plan: Arc<BoundPlan>) -> Self {
+        Self { plan, schemas: BTreeMap::new(), publishers: None, held: None }
+    }
+
+    /// Compiles the sets that are new. Old ones make room; they are fetched again if a batch names them.
+    fn add_sets(&mut self, told: Sets, of_sets: &[(u32, Rules)]) {
+        let Some(stream) = &self.plan.stream else { return };
+        if self.schemas.len() > COMPILED_SETS {
+            self.schemas.retain(|set, _| told.iter().any(|(told, _)| told == set));
+        }
+        for (set, files) in told {
+            let btree_map::Entry::Vacant(place) = self.schemas.entry(set) else { continue };
+            let rules = of_sets.iter().find(|(of, _)| *of == set).map_or(Rules::V1, |of| of.1);
+            match SchemaSet::compile(stream, &files, rules) {
+                Ok(compiled) => drop(place.insert(Arc::new(compiled))),
+                // The schema set was compiled before it was put in force, but a node of another
+                // version may differ.
+                Err(error) => tracing::error!(set, %error, "can't read an accepted schema set"),
+            }
+        }
+    }
+
+    /// What has to happen before a batch can be mapped, if anything has.
+    fn lacks(&self, header: &BatchHeader) -> Option<&'static str> {
+        let head = header.stream.as_ref().filter(|_| self.plan.stream.is_some())?;
+        if !self.schemas.contains_key(&head.schema_set) {
+            return Some("the batch's schema set is not in force yet");
+        }
+        let is_opened = self.publishers.as_ref().is_none_or(|opened| opened.contains(&head.edge()));
+        (!is_opened).then_some("the batch's publisher was not opened")
+    }
+}
+
+fn map(
+    facts: &Facts,
+    out: &mut Outbox,
+    ticket: u64,
+    known: &Known,
+    (caller, header, payload): (&Caller, BatchHeader, Bytes),
+) {
+    let plan = &known.plan;
+    if let Err(refused) = caller.may_with(Right::Change, &plan.spec.owner) {
+        return out.answer_batch(ticket, &header, BatchOutcome::Refused(refused));
+    }
+    if plan.stream.is_some() || header.stream.is_some() {
+        return map_events(facts, out, ticket, known, (header, payload));
+    }
+    let (table, file) = (usize::from(header.table), header.file as usize);
+    if plan.layouts.get(table).is_none_or(|files| file >= files.len()) {
+        let message = "the batch names a table or file that was not submitted".to_owned();
+        return refuse(out, ticket, &header, message);
+    }
+    if header.number >= limits::BATCHES {
+        let message = format!("a table has at most {} batches", limits::BATCHES);
+        return refuse(out, ticket, &header, message);
+    }
+    let end = facts.jobs.get(plan.spec.job).and_then(|log| log.ends.of(table));
+    if let Some(end) = end.filter(|end| header.number >= *end) {
+        let number = header.number;
+        let message = format!("batch {number} is beyond the table's declared end, {end} batches");
+        tracing::warn!(job = %plan.spec.job, table, number, end, "refused a batch beyond the end");
+        return refuse(out, ticket, &header, message);
+    }
+    let mapping = mapping(plan, Edge::table(table), ticket, (&header, &payload));
+    let task = Task::Map { plan: Arc::clone(plan), header, payload };
+    out.run(task, Purpose::Map(mapping));
+}
+
+/// Maps a batch of events, if it is one that the stream takes.
+fn map_events(
+    facts: &Facts,
+    out: &mut Outbox,
+    ticket: u64,
+    known: &Known,
+    (header, payload): (BatchHeader, Bytes),
+) {
+    let plan = &known.plan;
+    let (Some(stream), Some(of)) = (&plan.stream, &header.stream) else {
+        let message = "only a stream takes events, and it takes nothing else".to_owned();
+        return refuse(out, ticket, &header, message);
+    };
+    let Some(schemas) = known.schemas.get(&of.schema_set) else { return };
+    let ahead_ms = of.sent_at_ms.saturating_sub_unsigned(facts.wall_ms);
+    let wrong = if header.number >= limits::NUMBERS {
+        Some(format!("a publisher has at most {} batches", limits::NUMBERS))
+    } else if payload.len() > limits::EVENTS_BATCH_BYTES {
+        Some(format!("a batch of events has at most {} bytes", limits::EVENTS_BATCH_BYTES))
+    } else if of.publisher.is_empty() || of.publisher.len() > limits::NAME_BYTES {
+        Some(format!("the name of a publisher has 1 to {} bytes", limits::NAME_BYTES))
+    } else if ahead_ms > stream.skew_ms() {
+        Some(format!(
+            "the publisher's clock is {ahead_ms} ms ahead of this node's, and {} ms are allowed: set it \
+             right and start the publisher again",
+            stream.skew_ms()
+        ))
+    } else {
+        None
+    };
+    if let Some(message) = wrong {
+        return refuse(out, ticket, &header, message);
+    }
+    if facts.ledger.is_over(plan.spec.job, of.edge()) {
+        let error = ClientError::new(ErrorKind::Ended, SEALED);
+        return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
+    }
+    if facts.is_closed(plan.spec.job, of.edge()) {
+        // The coordinator may not know of the promise, because another coordinator asked for it.
+        let job = plan.spec.job;
+        let ask = PeerMessage::Freeze { job, edge: of.edge(), from: 0, round: 0 };
+        out.send(facts.coordinator(job), ask);
+        let error = ClientError::new(ErrorKind::Ended, SEALED);
+        return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
+    }
+    // The last batch of a publisher passes, so that the stream can end.
+    if let Some(reason) = known.held.clone().filter(|_| !payload.is_empty()) {
+        return out.answer_batch(ticket, &header, BatchOutcome::Retry { reason });
+    }
+    let mapping = mapping(plan, of.edge(), ticket, (&header, &payload));
+    let (slots, schemas) = (usize::from(plan.spec.slots), Arc::clone(schemas));
+    let plan = Arc::clone(stream);
+    let task =
+        Task::MapEvents { key: mapping.key, plan, slots, schemas, header: of.clone(), payload };
+    out.run(task, Purpose::Map(mapping));
+}
+
+/// Refuses a batch that a client must not send.
+fn refuse(out: &mut Outbox, ticket: u64, header: &BatchHeader, message: String) {
+    let error = ClientError::new(ErrorKind::BadInput, message);
+    out.answer_batch(ticket, header, BatchOutcome::Refused(error));
+}
+
+/// What is kept of a batch while it is mapped.
+fn mapping(
+    plan: &BoundPlan,
+    edge: Edge,
+    ticket: u64,
+    (header, payload): (&BatchHeader, &Bytes),
+) -> Mapping {
+    let key = EntryKey { job: plan.spec.job, edge, number: header.number };
+    let source = Source { content: header.content, bytes: payload.len() as u32, rows: 0 };
+    Mapping { ticket, key, slots: plan.spec.slots, source }
+}
+
+/// A batch was mapped: returns its entry, its client's ticket and the number of rejected rows.
+/// Refuses a batch that can't be mapped.
+pub(crate) fn mapped(
+    out: &mut Outbox,
+    mapping: Mapping,
+    mapped: Result<Mapped, MapError>,
+) -> Option<(Entry, u64, u32)> {
+    let Mapping { ticket, key, slots, source } = mapping;
+    let mapped = match mapped {
+        Ok(mapped) => mapped,
+        Err(error) => {
+            let error = ClientError::new(ErrorKind::BadInput, error.to_string());
+            out.refuse_batches(key, &[ticket], &error);
+            return None;
+        }
+    };
+    let slots = SlotSet::first(usize::from(slots)).or(SlotSet::META);
+    let source = Source { rows: mapped.rows, ..source };
+    debug_assert!(mapped.deltas.last().is_some_and(|(slot, _)| *slot == META_SLOT));
+    Some((Entry::new(key, source, slots, &mapped.deltas), ticket, mapped.rejected))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,12 @@
+//! The members: who they are, how they are reached, what they own, and what they agree on.
+
+pub(crate) mod absence;
+pub(crate) mod agreement;
+pub(crate) mod link;
+pub(crate) mod metadata_quorum;
+pub(crate) mod peers;
+pub(crate) mod placement;
+pub(crate) mod reach;
+pub(crate) mod room;
+pub(crate) mod roster;
+pub(crate) mod undeliverable;

@@ -1,0 +1,410 @@
+//! The log of one job, as far as this node has it: specification, ends, cancellation, manifest, and the
+//! time of the last sign of life.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+use cortado_engine::{Layout, Plan};
+use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::entry::Entry;
+use cortado_protocol::expiry::Reason;
+use cortado_protocol::job::{JobEntry, JobSpec, Manifest, TableFiles};
+use cortado_protocol::stream::Floors;
+use cortado_protocol::{
+    Coverage, Edge, EntryKey, JobId, META_SLOT, Rules, content_hash, frame, limits,
+};
+use cortado_stream::StreamPlan;
+
+use crate::config::Config;
+use crate::jobs::blame::Blame;
+use crate::jobs::ends::Ends;
+use crate::packed::Packed;
+use crate::streams::log::StreamLog;
+
+/// A specification with its plan compiled and its headers bound.
+#[derive(Debug)]
+pub struct BoundPlan {
+    /// What was submitted.
+    pub spec: JobSpec,
+    /// The compiled plan; of a stream an empty one.
+    pub plan: Plan,
+    /// The compiled plan of a stream.
+    pub stream: Option<Arc<StreamPlan>>,
+    /// The fields with the needed columns, per table and file.
+    pub layouts: Vec<Vec<Layout>>,
+    /// About how many bytes of memory it takes.
+    pub bytes: usize,
+}
+
+impl BoundPlan {
+    /// Compiles and binds the specification of a job with these rules.
+    ///
+    /// # Errors
+    /// A sentence for the user if the plan is wrong or a header does not fit it.
+    pub fn new(spec: JobSpec, rules: Rules) -> Result<Self, ClientError> {
+        let bad = |message: String| ClientError::new(ErrorKind::BadInput, message);
+        if !has_slots(&spec) {
+            return Err(bad(format!("a job has 1 to {} slots, not {}", limits::SLOTS, spec.slots)));
+        }
+        // A stream has no tables of files.
+        if spec.tables.is_empty() && StreamPlan::is_stream(&spec.plan_toml) {
+            return Self::of_stream(spec, rules);
+        }
+        let plan = Plan::parse(&spec.plan_toml).map_err(|error| bad(format!("plan: {error}")))?;
+        let plan = plan.under(rules);
+        plan.check_rules().map_err(bad)?;
+        if plan.tables().len() != spec.tables.len() {
+            return Err(bad("the file list does not name the plan's tables".to_owned()));
+        }
+        if spec.tables.iter().map(|table| table.files.len()).sum::<usize>() > limits::FILES {
+            return Err(bad(format!("a job has at most {} files", limits::FILES)));
+        }
+        let mut layouts = Vec::with_capacity(spec.tables.len());
+        for (index, table) in spec.tables.iter().enumerate() {
+            if plan.tables()[index].name != table.name {
+                return Err(bad(format!("table {index} of the file list is not the plan's")));
+            }
+            let bind = |file: &cortado_protocol::job::FileSpec| {
+                plan.tables()[index]
+                    .bind_file(&file.name, &file.header)
+                    .map_err(|error| bad(format!("{}: {error}", file.name)))
+            };
+            layouts.push(table.files.iter().map(bind).collect::<Result<_, _>>()?);
+        }
+        let bytes = spec_bytes(&spec);
+        Ok(Self { spec, plan, stream: None, layouts, bytes })
+    }
+
+    fn of_stream(spec: JobSpec, rules: Rules) -> Result<Self, ClientError> {
+        let bad = |message: String| ClientError::new(ErrorKind::BadInput, message);
+        let stream = StreamPlan::parse_under(&spec.plan_toml, rules)
+            .map_err(|error| bad(format!("plan: {error}")))?;
+        if spec.plan_name.is_empty() || spec.plan_name.len() > limits::NAME_BYTES {
+            let message = format!("the name of a stream has 1 to {} bytes", limits::NAME_BYTES);
+            return Err(bad(message));
+        }
+        let (plan, layouts, bytes) = (Plan::none().under(rules), Vec::new(), spec_bytes(&spec));
+        Ok(Self { spec, plan, stream: Some(Arc::new(stream)), layouts, bytes })
+    }
+}
+
+/// Estimated memory of a specification, decoded and bound: its texts, and a little for each file.
+/// Files share their headers.
+fn spec_bytes(spec: &JobSpec) -> usize {
+    let files = spec.tables.iter().flat_map(|table| &table.files);
+    let mut headers = BTreeSet::new();
+    let mut bytes = 0;
+    for file in files {
+        bytes += file.name.len() + 256;
+        if headers.insert(file.header.as_ptr()) {
+            bytes += file.header.iter().map(|name| name.len() + size_of::<String>()).sum::<usize>();
+        }
+    }
+    // The compiled plan is of the order of its text.
+    2 * spec.plan_toml.len() + bytes + 4096
+}
+
+/// Whether a job can have as many slots as the specification says.
+fn has_slots(spec: &JobSpec) -> bool {
+    (1..=limits::SLOTS).contains(&spec.slots.into())
+}
+
+/// Decodes an entry of the job's log. `None` also if it is one that no node accepts from a client:
+/// a peer may send anything.
+pub(crate) fn job_entry(entry: &Entry) -> Option<JobEntry> {
+    if entry.head.key.edge != Edge::JOB {
+        return None;
+    }
+    let bytes = entry.delta(META_SLOT)?;
+    let decoded: JobEntry = frame::from_postcard(&bytes).ok()?;
+    if matches!(&decoded, JobEntry::Spec(spec) | JobEntry::SpecUnder(_, spec) if !has_slots(spec)) {
+        return None;
+    }
+    (decoded.number() == entry.head.key.number).then_some(decoded)
+}
+
+/// Encodes an entry of the job's log; [`job_entry`] decodes it.
+pub(crate) fn job_log_entry(job: JobId, entry: &JobEntry) -> Entry {
+    let key = EntryKey { job, edge: Edge::JOB, number: entry.number() };
+    Entry::meta(key, frame::to_postcard(entry))
+}
+
+/// The coverage of tables with these numbers of batches.
+pub(crate) fn up_to(ends: &[u64]) -> Vec<(Edge, Coverage)> {
+    let table = |(table, end): (usize, &u64)| (Edge::table(table), Coverage::range(0, *end));
+    ends.iter().take(limits::TABLES).enumerate().map(table).collect()
+}
+
+/// Why a batch of a publisher is refused that was silent for too long.
+pub(crate) const SEALED: &str =
+    "the publisher was silent for so long that it was ended: start it again under its name";
+
+/// Why a batch of a job that is done is refused.
+pub(crate) const DONE: &str = "the job is done";
+
+/// Why nothing of a job that was dropped is taken any more.
+pub(crate) fn dropped(job: JobId, reason: Reason) -> ClientError {
+    ClientError::new(ErrorKind::NotFound, reason.tell(job))
+}
+
+/// A sign of life.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Life {
+    /// When it was. `None` stands for the start of this process.
+    pub(crate) seen_at: Option<Duration>,
+    /// How long ago it was at that moment.
+    pub(crate) before: Duration,
+    /// Whether the time is a guess: the entry was moved here, and no node has sent the time yet.
+    pub(crate) guessed: bool,
+}
+
+impl Life {
+    pub(crate) fn now(now: Duration) -> Self {
+        Self { seen_at: Some(now), ..Self::default() }
+    }
+}
+
+/// The parts of a specification that listings show. Of a job that is done, memory holds nothing else
+/// of the specification.
+#[derive(Clone)]
+pub(crate) struct Brief {
+    /// The owner's name and, from byte `plan_name_at` on, the plan's: one allocation for both.
+    names: Box<str>,
+    plan_name_at: usize,
+    pub(crate) slots: u8,
+    pub(crate) rules: Rules,
+    is_stream: bool,
+    tables: Packed<Vec<(String, u64)>>,
+    /// Content hash of the encoded specification.
+    hash: u64,
+}
+
+impl Brief {
+    fn new(spec: &JobSpec, rules: Rules) -> Self {
+        let bytes = |table: &TableFiles| table.files.iter().map(|file| file.bytes).sum();
+        let tables = spec.tables.iter().map(|table| (table.name.clone(), bytes(table)));
+        let names = [&*spec.owner, &spec.plan_name].concat().into();
+        let (slots, tables) = (spec.slots, Packed::new(&tables.collect()));
+        // Only a stream has no tables.
+        let is_stream = spec.tables.is_empty();
+        let plan_name_at = spec.owner.len();
+        Self { names, plan_name_at, slots, rules, is_stream, tables, hash: hash_of(spec) }
+    }
+
+    /// Who submitted it.
+    pub(crate) fn owner(&self) -> &str {
+        &self.names[..self.plan_name_at]
+    }
+
+    /// The name of its plan.
+    pub(crate) fn plan_name(&self) -> &str {
+        &self.names[self.plan_name_at..]
+    }
+
+    /// Whether it is a stream.
+    pub(crate) fn is_stream(&self) -> bool {
+        self.is_stream
+    }
+
+    /// Name and bytes of each table's files.
+    pub(crate) fn tables(&self) -> Vec<(String, u64)> {
+        self.tables.get()
+    }
+
+    /// Whether it was made from this specification.
+    pub(crate) fn is_of(&self, spec: &JobSpec) -> bool {
+        self.hash == hash_of(spec)
+    }
+
+    /// Estimated memory of a job that is done, in bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        1_536 + self.names.len() + self.tables.len()
+    }
+}
+
+fn hash_of(spec: &JobSpec) -> u64 {
+    content_hash(&frame::to_postcard(spec))
+}
+
+/// The job log of one job, as far as this node has it.
+#[derive(Clone, Default)]
+pub(crate) struct JobLog {
+    /// Present when the specification is known.
+    pub(crate) brief: Option<Box<Brief>>,
+    /// Present when the specification is known and the job is not done.
+    pub(crate) plan: Option<Arc<BoundPlan>>,
+    /// A specification whose plan is not compiled yet.
+    pub(crate) uncompiled: Option<Box<JobSpec>>,
+    /// Declared number of batches per table.
+    pub(crate) ends: Ends,
+    pub(crate) cancelled: bool,
+    manifest: Option<Packed<Manifest>>,
+    is_done: bool,
+    /// The ends of nodes' processes that it is likely to have caused.
+    blame: Option<Box<Blame>>,
+    /// What a stream's own entries say. Other jobs spend no memory on it.
+    stream: Option<Box<StreamLog>>,
+    /// The last sign of life.
+    pub(crate) life: Life,
+    /// Segment and offset of its newest record here.
+    pub(crate) newest: (u32, u32),
+    /// Wall clock of the record that holds the specification.
+    pub(crate) submitted_ms: u64,
+}
+
+impl JobLog {
+    /// A job of which only a sign of life is known.
+    pub(crate) fn seen(life: Life) -> Self {
+        Self { life, ..Self::default() }
+    }
+
+    /// What a stream's own entries say; nothing for other jobs.
+    pub(crate) fn stream(&self) -> &StreamLog {
+        static EMPTY: LazyLock<StreamLog> = LazyLock::new(StreamLog::default);
+        self.stream.as_deref().unwrap_or(&EMPTY)
+    }
+
+    /// The same, to be changed.
+    fn stream_mut(&mut self) -> &mut StreamLog {
+        self.stream.get_or_insert_default()
+    }
+
+    /// Forgets a stream's publishers that are over; returns their edges.
+    pub(crate) fn take_over(&mut self, floors: &Floors) -> Vec<Edge> {
+        self.stream.as_mut().map_or_else(Vec::new, |stream| stream.take_over(floors))
+    }
+
+    /// Estimated memory of its specification and its schema sets, in bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        let brief = || self.brief.as_ref().map_or(0, |brief| brief.bytes());
+        self.plan.as_ref().map_or_else(brief, |plan| plan.bytes) + self.stream().schema_bytes()
+    }
+
+    /// Compiles the plan, if there is one to compile.
+    pub(crate) fn compile(&mut self, job: JobId) {
+        let (Some(spec), Some(brief)) = (self.uncompiled.take(), &self.brief) else { return };
+        match BoundPlan::new(*spec, brief.rules) {
+            Ok(bound) => self.plan = Some(Arc::new(bound)),
+            // It was compiled before it was accepted; a node of another version may differ.
+            Err(error) => tracing::error!(%job, %error, "can't read an accepted plan"),
+        }
+    }
+
+    /// Applies an entry. Entries may arrive in any order, and more than once. [`Self::compile`]
+    /// compiles the plan.
+    pub(crate) fn apply(&mut self, entry: JobEntry, wall_ms: u64) {
+        match entry {
+            JobEntry::Spec(spec) => self.specify(spec, Rules::V1, wall_ms),
+            JobEntry::SpecUnder(rules, spec) => self.specify(spec, rules, wall_ms),
+            JobEntry::Cancel => self.cancelled = true,
+            JobEntry::Crash(crash) => self.blame.get_or_insert_default().add(crash),
+            JobEntry::Pardon(crashes) => self.blame.get_or_insert_default().pardon(crashes),
+            JobEntry::Stop => self.stream_mut().stopping = true,
+            JobEntry::Schemas { set, files } => self.stream_mut().add_set(set, files, Rules::V1),
+            JobEntry::SchemasUnder { rules, set, files } => {
+                self.stream_mut().add_set(set, files, rules)
+            }
+            JobEntry::Publisher(publisher) => {
+                self.stream_mut().publishers.entry(publisher.edge()).or_insert(publisher);
+            }
+            JobEntry::Seal { edge, seal } => {
+                self.stream_mut().seals.entry(edge).or_insert(seal);
+            }
+            JobEntry::Manifest(manifest) => {
+                self.manifest = Some(Packed::new(&manifest));
+                self.is_done = matches!(manifest, Manifest::Done { .. });
+                if self.is_done {
+                    (self.plan, self.uncompiled) = (None, None);
+                }
+            }
+            JobEntry::TableEnd { table, batches } => {
+                let table = usize::from(table);
+                if table < limits::TABLES {
+                    self.ends.declare(table, batches);
+                }
+            }
+        }
+    }
+
+    fn specify(&mut self, spec: JobSpec, rules: Rules, wall_ms: u64) {
+        if self.brief.is_none() {
+            self.ends.expect(spec.tables.len());
+            self.submitted_ms = wall_ms;
+            self.brief = Some(Box::new(Brief::new(&spec, rules)));
+            self.uncompiled = (!self.is_done()).then(|| Box::new(spec));
+        }
+    }
+
+    /// Declared number of batches of all tables, once all are declared.
+    pub(crate) fn all_ends(&self) -> Option<Vec<u64>> {
+        self.brief.as_ref()?;
+        self.ends.iter().collect()
+    }
+
+    /// Declared number of batches of each table; of a table whose end is not declared yet, more than
+    /// any table can have.
+    pub(crate) fn known_ends(&self) -> Vec<u64> {
+        self.ends.iter().map(|end| end.unwrap_or(limits::NUMBERS)).collect()
+    }
+
+    /// Slots of the job.
+    pub(crate) fn slots(&self, config: &Config) -> u8 {
+        self.brief.as_ref().map_or(config.slots, |brief| brief.slots)
+    }
+
+    /// Whether its result is complete.
+    pub(crate) fn is_done(&self) -> bool {
+        self.is_done
+    }
+
+    /// Whether there is a manifest.
+    pub(crate) fn has_manifest(&self) -> bool {
+        self.manifest.is_some()
+    }
+
+    /// Its manifest, if there is one.
+    pub(crate) fn manifest(&self) -> Option<Manifest> {
+        self.manifest.as_ref().map(Packed::get)
+    }
+
+    /// Why no more batches are taken, if so.
+    pub(crate) fn ended(&self) -> Option<ClientError> {
+        let ended = |message: &str| Some(ClientError::new(ErrorKind::Ended, message));
+        if self.is_done {
+            return ended(DONE);
+        }
+        match self.manifest() {
+            Some(Manifest::Done { .. }) => ended(DONE),
+            Some(Manifest::Failed { message }) => ended(&message),
+            None if self.cancelled => ended("the job was cancelled"),
+            None => self.verdict().and_then(|message| ended(&message)),
+        }
+    }
+
+    /// Whether the job has ended without a manifest here. Another coordinator may have written one, and
+    /// then that applies.
+    pub(crate) fn may_end_otherwise(&self) -> bool {
+        !self.has_manifest() && self.ended().is_some()
+    }
+
+    /// Whether it is a stream that has not ended.
+    pub(crate) fn is_running_stream(&self) -> bool {
+        let is_stream = self.brief.as_ref().is_some_and(|brief| brief.is_stream());
+        is_stream && !self.cancelled && self.manifest.is_none()
+    }
+
+    /// The ends of processes that it is likely to have caused.
+    pub(crate) fn blame(&self) -> Option<&Blame> {
+        self.blame.as_deref()
+    }
+
+    /// Why the job has failed without a manifest, if so: it has ended processes of nodes. This follows
+    /// from the log alone, like a cancellation. If a coordinator wrote a manifest for it, that could
+    /// contradict a result that another coordinator has just published.
+    pub(crate) fn verdict(&self) -> Option<String> {
+        let is_job = self.brief.as_ref().is_some_and(|brief| !brief.is_stream());
+        let open = is_job && !self.cancelled && self.manifest.is_none();
+        self.blame.as_ref().filter(|_| open)?.verdict()
+    }
+}

@@ -1,0 +1,115 @@
+use std::cell::Cell;
+
+use cortado_protocol::Edge;
+use cortado_protocol::job::{FileSpec, JobSpec, TableFiles};
+
+use super::*;
+use crate::storage::record::RecordRef;
+
+const SLOTS: u8 = 64;
+const KEYS: u64 = 8_000;
+
+/// Records in memory. Counts how often a task lets others run, and the parts that run alone.
+#[derive(Default)]
+struct Tape {
+    records: Vec<Bytes>,
+    pauses: Cell<u32>,
+    alone: Cell<u32>,
+}
+
+impl Records for Tape {
+    fn read(&self, record: RecordRef) -> Option<Bytes> {
+        self.records.get(record.offset as usize).cloned()
+    }
+
+    fn alone(&self, work: &mut dyn FnMut()) {
+        self.alone.set(self.alone.get() + 1);
+        work();
+    }
+
+    fn between(&self) {
+        self.pauses.set(self.pauses.get() + 1);
+    }
+}
+
+/// A job with a table of the columns `n` and `t`, and these queries.
+fn plan(queries: &str) -> Arc<BoundPlan> {
+    let table = "name = 'p'\n[tables.x]\nfiles = 'x*.csv'\ncolumns = { n = 'int', t = 'text' }\n";
+    let header = ["n", "t"].map(str::to_owned).into();
+    let file = FileSpec { name: "x.csv".to_owned(), bytes: 1, header };
+    let spec = JobSpec {
+        job: JobId(1),
+        owner: String::new(),
+        plan_name: "x".to_owned(),
+        plan_toml: format!("{table}{queries}"),
+        slots: SLOTS,
+        tables: vec![TableFiles { name: "x".to_owned(), files: vec![file] }],
+    };
+    Arc::new(BoundPlan::new(spec, cortado_protocol::Rules::NEWEST).unwrap())
+}
+
+fn map_rows(plan: &Arc<BoundPlan>, number: u64, rows: String, tape: &Tape) -> Mapped {
+    let header = BatchHeader {
+        table: 0,
+        number,
+        file: 0,
+        offset: 0,
+        first_line: 1,
+        content: 0,
+        trace: 0,
+        stream: None,
+    };
+    let task = Task::Map { plan: Arc::clone(plan), header, payload: rows.into() };
+    match execute(task, tape) {
+        TaskOutput::Mapped(mapped) => mapped.unwrap(),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn between_the_slices_of_a_fold_short_tasks_run() {
+    let plan = plan(
+        "[[queries]]\noutput = 'q.csv'\nfrom = 'x'\ngroup_by = { n = 'n' }\naggregates = { c = 'count(*)' }\n",
+    );
+    let mut tape = Tape::default();
+    let mut entries = Vec::new();
+    for number in 0..3 {
+        let rows = (0..KEYS).map(|key| format!("{key},a\n")).collect();
+        let mapped = map_rows(&plan, number, rows, &tape);
+        let key = EntryKey { job: JobId(1), edge: Edge::table(0), number };
+        let source = cortado_protocol::entry::Source::default();
+        let all = SlotSet::first(SLOTS.into()).or(SlotSet::META);
+        let offset = tape.records.len() as u32;
+        tape.records.push(Entry::new(key, source, all, &mapped.deltas).encode());
+        entries.push((key, RecordRef { segment: 1, offset, len: 1 }, all));
+    }
+    let fold = |memory| {
+        let (slots, entries) = (SlotSet::first(1), entries.clone());
+        let task =
+            Task::Fold { plan: Arc::clone(&plan), slots, entries, memory, float_sums: false };
+        match execute(task, &tape) {
+            TaskOutput::Outputs(outputs) => (outputs, tape.pauses.take()),
+            TaskOutput::Failed(message) => panic!("{message}"),
+            other => panic!("{other:?}"),
+        }
+    };
+    let (outputs, pauses) = fold(1 << 30);
+    assert_eq!(pauses, 0, "all fits in one slice");
+    // A quarter of the memory is less than one entry.
+    let entry = tape.records[0].len();
+    assert_eq!(fold(3 * entry), (outputs, 3));
+}
+
+#[test]
+fn only_a_batch_that_takes_much_memory_is_mapped_alone() {
+    let columns: Vec<_> = (0..60).map(|column| format!("c{column} = 'n + {column}'")).collect();
+    let columns = columns.join(", ");
+    let plan = plan(&format!(
+        "[[queries]]\noutput = 'q.csv'\nfrom = 'x'\nwhere = 'n > 5'\ncolumns = {{ {columns} }}\n"
+    ));
+    let tape = Tape::default();
+    let few = map_rows(&plan, 0, "1,a\n".repeat(1_000), &tape);
+    assert_eq!((few.rows, tape.alone.get()), (1_000, 0));
+    let many = map_rows(&plan, 1, "1,a\n".repeat(100_000), &tape);
+    assert_eq!((many.rows, tape.alone.get()), (100_000, 1));
+}

@@ -1,0 +1,294 @@
+//! What is offered to this node and fetched by it: one page of one peer at a time, for each job.
+//!
+//! Only a few jobs are fetched from one holder at a time; the others wait for whichever of their holders is
+//! free first. A job's next fetch waits for the disk. So the bytes on their way don't grow with the number of
+//! jobs, and all holders share the work. While clients' new entries arrive, batches are fetched for one job at a
+//! time only: clients wait behind these bytes, on the links and at the disk.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
+use cortado_protocol::{Edge, JobId, NodeId};
+
+use crate::facts::Facts;
+use crate::outbox::Outbox;
+use crate::storage::ledger::index::numbers;
+
+/// How long a fetch may stay unanswered.
+const FETCH_PATIENCE: Duration = Duration::from_secs(5);
+/// How long after a new entry fetches give way to clients.
+const GIVE_WAY_FOR: Duration = Duration::from_millis(50);
+/// A fetch that takes longer than this does not keep those from other holders waiting.
+const SLOW_FETCH: Duration = Duration::from_millis(250);
+
+/// Fetches from one holder that share a limit.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Lane {
+    from: NodeId,
+    /// Whether they are of batches or of long results. The others are short, and there may be thousands.
+    bulk: bool,
+}
+
+impl Lane {
+    fn of(from: NodeId, wanted: &[EdgeCoverage]) -> Self {
+        let is_bulk = |part: &EdgeCoverage| match part.edge {
+            Edge::JOB => false,
+            Edge::RESULT => part.coverage.count() > 2,
+            _ => true,
+        };
+        Self { from, bulk: wanted.iter().any(is_bulk) }
+    }
+
+    /// Most fetches at a time.
+    const fn width(self) -> usize {
+        if self.bulk { 2 } else { 32 }
+    }
+}
+
+/// The parts of a peer's offer of one job that were not checked yet.
+#[derive(Default)]
+struct Offered {
+    round: u64,
+    pages: VecDeque<Vec<EdgeCoverage>>,
+}
+
+/// A fetch of what is missing of one page of an offer.
+struct Fetching {
+    lane: Lane,
+    /// `None` once everything has arrived, until it is durable: the next fetch waits for the disk.
+    round: Option<u64>,
+    since: Duration,
+    /// Numbers missing when it was sent, summed over all slots.
+    missing: u64,
+    /// The round of the offer.
+    offer: u64,
+    page: Vec<EdgeCoverage>,
+}
+
+/// Offers and fetches of all jobs.
+#[derive(Default)]
+pub(super) struct Incoming {
+    offers: BTreeMap<JobId, BTreeMap<NodeId, Offered>>,
+    /// One fetch for each job at most, so that several holders do not send the same.
+    active: BTreeMap<JobId, Fetching>,
+    /// Jobs that found a lane full.
+    waiting: BTreeMap<Lane, BTreeSet<JobId>>,
+    give_way_until: Duration,
+}
+
+impl Incoming {
+    pub(super) fn is_fetching(&self) -> bool {
+        !self.active.is_empty() || !self.waiting.is_empty()
+    }
+
+    /// An entry arrives for which a client waits.
+    pub(super) fn give_way(&mut self, now: Duration) {
+        self.give_way_until = now + GIVE_WAY_FOR;
+    }
+
+    /// A page of an offer: what is missing of it is fetched in its turn. A newer offer takes the place of an
+    /// older one.
+    pub(super) fn offered(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        from: NodeId,
+        job: JobId,
+        (round, page): (u64, Vec<EdgeCoverage>),
+    ) {
+        let offered = self.offers.entry(job).or_default().entry(from).or_default();
+        if offered.round != round {
+            *offered = Offered { round, ..Offered::default() };
+        }
+        offered.pages.push_back(page);
+        self.fetch_offered(facts, out, job);
+    }
+
+    /// Drops offers and fetches of these nodes. The other holders see the change, too, and offer again.
+    pub(super) fn give_up(&mut self, gone: impl Fn(NodeId) -> bool) {
+        self.offers.retain(|_, offers| {
+            offers.retain(|node, _| !gone(*node));
+            !offers.is_empty()
+        });
+        self.active.retain(|_, active| !gone(active.lane.from));
+    }
+
+    pub(super) fn forget(&mut self, job: JobId) {
+        self.offers.remove(&job);
+        self.active.remove(&job);
+    }
+
+    /// Gives up fetches that were not answered in time, and fills the lanes.
+    pub(super) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
+        let late =
+            self.active.extract_if(.., |_, active| facts.now >= active.since + FETCH_PATIENCE);
+        let late: Vec<_> = late.map(|(job, active)| (job, active.lane.from)).collect();
+        self.fill(facts, out);
+        for (job, silent) in late {
+            // Another holder is asked next. This one offers again.
+            self.offers.entry(job).or_default().remove(&silent);
+            self.fetch_offered(facts, out, job);
+        }
+    }
+
+    fn has_room(&self, now: Duration, lane: Lane) -> bool {
+        let flows = |active: &Fetching| active.lane.bulk && now < active.since + SLOW_FETCH;
+        if lane.bulk && now < self.give_way_until && self.active.values().any(flows) {
+            return false;
+        }
+        self.active.values().filter(|active| active.lane == lane).count() < lane.width()
+    }
+
+    /// Gives the room in the lanes to jobs that wait for it, the oldest job first.
+    fn fill(&mut self, facts: &Facts, out: &mut Outbox) {
+        while let Some(job) = self.next_waiting(facts.now) {
+            self.fetch_offered(facts, out, job);
+        }
+    }
+
+    fn next_waiting(&mut self, now: Duration) -> Option<JobId> {
+        self.waiting.retain(|_, jobs| !jobs.is_empty());
+        let free = self.waiting.iter().filter(|(lane, _)| self.has_room(now, **lane));
+        let (&lane, _) = free.min_by_key(|(_, jobs)| jobs.first())?;
+        self.waiting.get_mut(&lane)?.pop_first()
+    }
+
+    /// Fetches what is still missing of a job from the first holder whose lane has room.
+    fn fetch_offered(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        let Some(mut offers) = self.offers.remove(&job) else { return };
+        for (from, offered) in &mut offers {
+            while !self.active.contains_key(&job)
+                && let Some(page) = offered.pages.pop_front()
+            {
+                let wanted = missing_of(facts, job, &page);
+                if wanted.is_empty() {
+                    continue;
+                }
+                let lane = Lane::of(*from, &wanted);
+                if !self.has_room(facts.now, lane) {
+                    offered.pages.push_front(page);
+                    self.waiting.entry(lane).or_default().insert(job);
+                    break;
+                }
+                self.fetch_page(facts, out, job, lane, (offered.round, page), wanted);
+            }
+        }
+        offers.retain(|_, offered| !offered.pages.is_empty());
+        if !offers.is_empty() {
+            self.offers.insert(job, offers);
+        }
+    }
+
+    /// Fetches what is missing of a page of an offer.
+    fn fetch_page(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        lane: Lane,
+        (offer, page): (u64, Vec<EdgeCoverage>),
+        wanted: Vec<EdgeCoverage>,
+    ) {
+        let (missing, since, round) = (numbers(&wanted), facts.now, out.fresh_id());
+        self.active.insert(job, Fetching { lane, round: Some(round), since, missing, offer, page });
+        let wanted = peer::first_page(wanted);
+        out.send(lane.from, PeerMessage::Fetch { job, round, wanted, urgent: false });
+    }
+
+    /// Fetches more of a page if there is room. Otherwise the page waits like a new one, unless a newer offer has
+    /// taken its place.
+    fn again(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        lane: Lane,
+        (round, page): (u64, Vec<EdgeCoverage>),
+        wanted: Vec<EdgeCoverage>,
+    ) {
+        if self.has_room(facts.now, lane) {
+            return self.fetch_page(facts, out, job, lane, (round, page), wanted);
+        }
+        let offers = self.offers.entry(job).or_default();
+        let offered = offers.entry(lane.from).or_insert(Offered { round, ..Offered::default() });
+        if offered.round == round {
+            offered.pages.push_front(page);
+        }
+    }
+
+    /// The peer has sent everything for a fetch.
+    pub(super) fn on_fetched(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, round: u64) {
+        if let Some(active) = self.active.get_mut(&job).filter(|active| active.round == Some(round))
+        {
+            (active.round, active.since) = (None, facts.now);
+            self.go_on(facts, out, job);
+        }
+    }
+
+    /// Continues a fetch once everything that came is durable.
+    pub(super) fn go_on(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        let awaits = |part: &EdgeCoverage| {
+            facts.ledger.edge(job, part.edge).is_some_and(|held| held.awaits(part))
+        };
+        let ready = |_: &JobId, active: &mut Fetching| {
+            active.round.is_none() && !active.page.iter().any(awaits)
+        };
+        let Some((_, active)) = self.active.extract_if(job..=job, ready).next() else { return };
+        let Fetching { lane, missing, offer, page, .. } = active;
+        let wanted = missing_of(facts, job, &page);
+        if !wanted.is_empty() && numbers(&wanted) < missing {
+            // While entries arrive, there may be more of them than one fetch carries.
+            self.again(facts, out, job, lane, (offer, page), wanted);
+        } else {
+            // The peer waits for the numbers that are durable now.
+            say_have(facts, out, lane.from, job, offer, &page, false);
+        }
+        self.fill(facts, out);
+        self.fetch_offered(facts, out, job);
+    }
+}
+
+/// What this node owns of an offer and does not hold.
+fn missing_of(facts: &Facts, job: JobId, offered: &[EdgeCoverage]) -> Vec<EdgeCoverage> {
+    let wanted = owned(facts, job, offered);
+    match facts.ledger.job(job) {
+        Some(held) => held.missing(&wanted),
+        None => wanted,
+    }
+}
+
+/// What this node owns of a page of an offer.
+pub(super) fn owned(facts: &Facts, job: JobId, offered: &[EdgeCoverage]) -> Vec<EdgeCoverage> {
+    let mine = facts.placement(job).slots_of(facts.config.node);
+    let parts = offered.iter().map(|offer| (offer.slots.and(mine), offer));
+    let parts = parts.filter(|(slots, _)| !slots.is_empty());
+    parts.map(|(slots, offer)| EdgeCoverage { slots, ..offer.clone() }).collect()
+}
+
+/// Says what is held durably of a page of an offer, for the first time or again.
+pub(super) fn say_have(
+    facts: &Facts,
+    out: &mut Outbox,
+    to: NodeId,
+    job: JobId,
+    round: u64,
+    offered: &[EdgeCoverage],
+    first: bool,
+) {
+    // This node may drop its copies of other nodes' slots at any time, so it does not confirm them.
+    let mut have = Vec::new();
+    if let Some(held) = facts.ledger.job(job) {
+        for offer in owned(facts, job, offered) {
+            if let Some(edge) = held.edge(offer.edge) {
+                have.extend(edge.held_of(&offer, true));
+            }
+        }
+    }
+    let log = facts.config.log;
+    let mut pages = peer::pages(have);
+    let last = pages.pop().unwrap_or_default();
+    for (held, done) in pages.into_iter().map(|page| (page, false)).chain([(last, first)]) {
+        out.send(to, PeerMessage::Have { job, round, done, log, held });
+    }
+}

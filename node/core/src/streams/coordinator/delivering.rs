@@ -1,0 +1,238 @@
+//! Webhooks: sends the rows of outputs in the order in which they were published, a few at a time. The
+//! positions are written down in output batches, so another coordinator continues from there. Each row is
+//! delivered at least once, or becomes a dead letter.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::rights::Caller;
+use cortado_protocol::stream::{Place, Row, StreamResponse};
+use cortado_protocol::{Coverage, Edge, JobId, content_hash};
+use cortado_stream::OutputBatch;
+
+use super::deliveries::{Deliveries, Delivery, Sending};
+use super::stream::Stream;
+use super::{Streams, reading, requests};
+use crate::effect::{Effect, NotTaken, Target};
+use crate::facts::Facts;
+use crate::jobs::purpose::Purpose;
+use crate::jobs::task::{Task, TaskOutput};
+use crate::outbox::Outbox;
+use crate::streams::task::{StreamOutput, StreamTask};
+
+/// Rows that are sent to a webhook at the same time.
+const AT_ONCE: usize = 16;
+/// Most time between two writes of the positions.
+const SAVE_EVERY: Duration = Duration::from_secs(1);
+/// Time after which an attempt without an answer is given up, whatever the shell reports later.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// Most dead letters in one batch. While so many wait, no more rows are read.
+const LETTERS: usize = 1_024;
+/// Longest pause that a receiver can ask for.
+const LONGEST_PAUSE: Duration = Duration::from_secs(3_600);
+
+impl Stream {
+    /// Continues all deliveries.
+    pub(super) fn deliver(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        let plan = Arc::clone(&self.plan);
+        if plan.webhooks().is_empty() || !self.is_settled_here(facts, job) || self.is_suspended() {
+            return;
+        }
+        if self.deliveries.all.is_empty() {
+            self.deliveries.saved_at = facts.now;
+            self.deliveries.all.extend(plan.webhooks().iter().map(|webhook| {
+                let done = self.state.delivered(&webhook.output);
+                Delivery { ahead: done.clone(), done, ..Delivery::default() }
+            }));
+        }
+        let brief = facts.jobs.get(job).and_then(|log| log.brief.as_ref());
+        let is_admins =
+            brief.is_some_and(|of| Caller::is_admins_stream(of.owner(), of.plan_name()));
+        for (number, webhook) in plan.webhooks().iter().enumerate() {
+            let Deliveries { all, letters, .. } = &mut self.deliveries;
+            let of = &mut all[number];
+            if of.is_gone {
+                let open: Vec<_> = (0..of.rows.len()).filter(|at| !of.rows[*at].is_over).collect();
+                letters.extend(open.into_iter().map(|at| of.give_up(webhook, at)));
+            }
+            of.advance();
+            let target = Target { plan: Arc::clone(&plan), number, is_admins };
+            send_due(facts.now, out, (job, &target), of);
+            if !of.is_reading && of.has_room() && letters.len() < LETTERS {
+                let after = of.ahead.clone();
+                let wanted =
+                    requests::rows(facts, (job, webhook.output.clone()), after, Some(self));
+                // Missing output batches are fetched first.
+                if wanted.runs.iter().any(|run| !run.entries.is_empty()) {
+                    self.deliveries.all[number].is_reading = true;
+                    let task = Task::Stream(job, StreamTask::Rows(Box::new(wanted)));
+                    out.run(task, Purpose::Deliver(job, number));
+                }
+            }
+        }
+    }
+
+    /// Writes down the positions, from time to time and at the end, and dead letters at once. Returns whether
+    /// it writes.
+    pub(super) fn save_deliveries(&mut self, facts: &Facts, job: JobId, is_end: bool) -> bool {
+        let Deliveries { all, letters, saved_at } = &mut self.deliveries;
+        let is_news = all.iter().any(|of| of.is_news);
+        let is_due = is_end || facts.now >= *saved_at + SAVE_EVERY;
+        if letters.is_empty() && !(is_news && is_due) {
+            return false;
+        }
+        *saved_at = facts.now;
+        let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
+        batch.rows = letters.drain(..letters.len().min(LETTERS)).collect();
+        // Until a row's dead letter is written down, the next coordinator has to deliver the row.
+        if letters.is_empty() {
+            all.iter_mut().for_each(|of| of.is_news = false);
+            batch.delivered = self.deliveries.done(&self.plan);
+        }
+        self.write_batch(facts, job, batch);
+        true
+    }
+
+    /// Output batches that have to be delivered and are missing here, because the disk was full when they
+    /// were published.
+    pub(super) fn missing_rows(&self, facts: &Facts, job: JobId) -> Vec<(Edge, Coverage)> {
+        let unread = self.deliveries.all.iter().flat_map(|of| of.unread(&self.state.outputs));
+        unread.filter_map(|unread| reading::lacks(facts, job, unread)).collect()
+    }
+
+    /// A checkpoint contains the positions, even if no row was delivered for long: no later batch may
+    /// contain them. A position behind a dead letter waits until that is written down.
+    pub(super) fn note_deliveries(&mut self) {
+        if self.deliveries.letters.is_empty() {
+            self.state.take_delivered(&self.deliveries.done(&self.plan));
+        }
+    }
+}
+
+impl Streams {
+    /// Rows for a delivery were read.
+    pub(crate) fn on_delivery_rows(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, number): (JobId, usize),
+        output: TaskOutput,
+    ) {
+        let Some(stream) = self.all.get_mut(&job) else { return };
+        let webhooks = stream.plan.webhooks();
+        let Deliveries { all, .. } = &mut stream.deliveries;
+        let (Some(of), Some(webhook)) = (all.get_mut(number), webhooks.get(number)) else { return };
+        of.is_reading = false;
+        // If the rows can't be read, their records count as missing, and are fetched.
+        if let TaskOutput::Stream(StreamOutput::Rows { rows, cursor, gone, .. }) = output {
+            if gone > 0 {
+                let output = &webhook.output;
+                tracing::warn!(%job, output, gone, "batches of rows were retired before delivery");
+                of.error = Some(format!("{gone} batches of rows were retired before delivery"));
+            }
+            of.pieces.add(rows, &cursor);
+            let rows = of.pieces.take().into_iter();
+            of.rows.extend(rows.map(|row| Sending::new(&webhook.output, row, false)));
+            // Without an advance, the next tick asks again.
+            if !of.ahead.reaches(&cursor) {
+                of.ahead.join(&cursor);
+                stream.deliver(facts, out, job);
+            }
+        }
+    }
+
+    /// A row was read that a client wants to have delivered again. Returns the answer.
+    pub(crate) fn on_row_again(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        read: TaskOutput,
+    ) -> ClientResponse {
+        let TaskOutput::Stream(StreamOutput::Row(place, Some(row))) = read else {
+            return ClientResponse::error(ErrorKind::NotFound, "there is no such row");
+        };
+        if self.deliver_again(facts, out, job, (place, &row.output, row.json)) {
+            return ClientResponse::Stream(StreamResponse::Sending);
+        }
+        let message = format!("no webhook of the stream gets rows of '{}'", row.output);
+        ClientResponse::error(ErrorKind::NotFound, message)
+    }
+
+    /// Queues a row for its webhook; returns whether there is one.
+    pub(super) fn deliver_again(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        (place, output, json): (Place, &str, String),
+    ) -> bool {
+        let Some(stream) = self.all.get_mut(&job) else { return false };
+        let at = stream.plan.webhooks().iter().position(|webhook| webhook.output == output);
+        let Some(of) = at.and_then(|at| stream.deliveries.all.get_mut(at)) else { return false };
+        let Place { edge, batch, position: row } = place;
+        of.is_gone = false;
+        of.rows.push_back(Sending::new(output, Row { edge, batch, row, json }, true));
+        stream.deliver(facts, out, job);
+        true
+    }
+
+    /// An attempt to deliver a row has ended.
+    pub(crate) fn on_delivered(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, ticket): (JobId, u64),
+        result: Result<(), NotTaken>,
+    ) {
+        let Some(stream) = self.all.get_mut(&job) else { return };
+        let Deliveries { all, letters, .. } = &mut stream.deliveries;
+        let of = |sending: &Sending| {
+            !sending.is_over && sending.attempt.is_some_and(|(of, _)| of == ticket)
+        };
+        for (webhook, delivery) in stream.plan.webhooks().iter().zip(all) {
+            let Some(at) = delivery.rows.iter().position(of) else { continue };
+            let sending = &mut delivery.rows[at];
+            sending.attempt = None;
+            let Err(NotTaken { why, pause, is_gone }) = result.clone() else {
+                sending.is_over = true;
+                delivery.delivered += 1;
+                delivery.error.take_if(|_| !delivery.is_gone);
+                continue;
+            };
+            sending.failed += 1;
+            sending.due = facts.now + with_jitter(webhook.pause_ms(sending.failed), ticket);
+            let is_last = sending.failed >= webhook.attempts;
+            let paused_until = facts.now + pause.unwrap_or_default().min(LONGEST_PAUSE);
+            delivery.paused_until = delivery.paused_until.max(paused_until);
+            if !delivery.is_gone {
+                (delivery.error, delivery.is_gone) = (Some(why), is_gone);
+            }
+            if is_last {
+                letters.push(delivery.give_up(webhook, at));
+            }
+        }
+        stream.deliver(facts, out, job);
+    }
+}
+
+/// Begins the attempts that are due.
+fn send_due(now: Duration, out: &mut Outbox, (job, target): (JobId, &Target), of: &mut Delivery) {
+    let open = of.rows.iter_mut().filter(|sending| !sending.is_over && now >= of.paused_until);
+    for sending in open.take(AT_ONCE) {
+        sending.attempt.take_if(|(_, since)| now >= *since + PATIENCE);
+        if sending.attempt.is_none() && now >= sending.due {
+            let (ticket, target) = (out.fresh_id(), target.clone());
+            sending.attempt = Some((ticket, now));
+            let (key, body) = (sending.key.clone(), sending.row.json.clone());
+            out.effect(Effect::Deliver { ticket, job, target, key, body });
+        }
+    }
+}
+
+/// A pause that is up to a quarter longer, so that rows that failed together do not return together.
+fn with_jitter(pause_ms: i64, ticket: u64) -> Duration {
+    let pause_ms = pause_ms.unsigned_abs();
+    Duration::from_millis(pause_ms + content_hash(&ticket.to_le_bytes()) % (pause_ms / 4 + 1))
+}

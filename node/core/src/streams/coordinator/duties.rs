@@ -1,0 +1,135 @@
+//! The duties of a stream's coordinator. It does one at a time, and they take turns, so that no load keeps one
+//! from being done.
+
+use std::time::Duration;
+
+use cortado_protocol::crash::Crash;
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::{Coverage, Edge, JobId};
+
+use super::events::Reads;
+use super::stream::{Duty, Step, Stream};
+use super::{Next, reading};
+use crate::facts::Facts;
+use crate::jobs::log::JobLog;
+use crate::jobs::purpose::Purpose;
+use crate::jobs::task::{READ_STREAM, Task};
+use crate::outbox::Outbox;
+use crate::streams::task::StreamTask;
+
+/// Time for which entries are missing before they are fetched from other nodes.
+const MISSING_FOR: Duration = Duration::from_secs(1);
+/// Time without a further crash after which crashes do not count against a stream that advances.
+const PARDON_AFTER: Duration = Duration::from_secs(600);
+
+impl Stream {
+    /// Begins the next duty that has work, or else the end of the stream.
+    pub(super) fn go_on(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, log): (JobId, &JobLog),
+        reads: &mut Reads,
+    ) -> Next {
+        let is_suspended = self.is_suspended();
+        let crashes = log.blame().into_iter().flat_map(|blame| blame.open());
+        if is_suspended && crashes.into_iter().any(|crash| crash.task == READ_STREAM) {
+            return Next::Nothing;
+        }
+        // Outputs come first, so that nothing is published twice.
+        if let Some(task) = reading::published(facts, job, &self.state) {
+            return self.read(out, job, task);
+        }
+        self.committed.look(facts, out, reads, (job, &self.state));
+        let may_write = !is_suspended && self.is_settled_here(facts, job);
+        for _ in Duty::ALL {
+            let duty = self.duty;
+            self.duty = duty.next();
+            if (may_write || matches!(duty, Duty::Read | Duty::Gather))
+                && let Some(next) = self.attend(duty, facts, out, (job, log), reads)
+            {
+                return next;
+            }
+        }
+        if may_write { self.end(facts, out, (job, log)) } else { Next::Nothing }
+    }
+
+    /// Begins a duty; `None` if it has no work.
+    fn attend(
+        &mut self,
+        duty: Duty,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, log): (JobId, &JobLog),
+        reads: &mut Reads,
+    ) -> Option<Next> {
+        let has_begun = match duty {
+            Duty::Read => return self.read_summaries(facts, out, job),
+            Duty::Gather => return self.gather(facts, out, job),
+            Duty::Seal => return self.seal(facts, out, (job, log), reads),
+            Duty::Pardon => return self.pardon(facts, (job, log)),
+            Duty::Round => self.begin_round(facts, out, (job, log)),
+            // An output batch includes all batches that were read, so only a round may follow dead letters.
+            Duty::Late | Duty::Deliveries if self.state.has_letters() => false,
+            Duty::Late => self.read_late(facts, out, job),
+            Duty::Deliveries => self.save_deliveries(facts, job, self.may_close(log.stream())),
+            Duty::Retire => self.retire(facts, out, (job, log)),
+        };
+        has_begun.then(|| self.send_unsent(job))
+    }
+
+    fn read(&mut self, out: &mut Outbox, job: JobId, task: StreamTask) -> Next {
+        self.step = Step::Read;
+        out.run(Task::Stream(job, task), Purpose::Stream(job));
+        Next::Nothing
+    }
+
+    fn read_summaries(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Option<Next> {
+        // A checkpoint needs a moment at which all late events have their rows.
+        let is_sound = !self.stuck && self.trouble.is_none() && self.is_settled_here(facts, job);
+        if is_sound
+            && self.state.has_late()
+            && self.retiring.as_ref().is_some_and(|of| of.waits_for_rows)
+        {
+            return None;
+        }
+        let is_committed = |edge, number| self.committed.has(&self.state, edge, number);
+        let task = reading::summaries(facts, job, &self.state, is_committed)?;
+        Some(self.read(out, job, task))
+    }
+
+    /// Fetches what was missing at the last look, too. Other entries are on their way.
+    fn gather(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Option<Next> {
+        if facts.now < self.gathered_at + MISSING_FOR {
+            return None;
+        }
+        self.gathered_at = facts.now;
+        let mut missing = reading::gaps(facts, job, &self.state);
+        missing.extend(self.missing_outputs(facts, job));
+        missing.extend(self.missing_rows(facts, job));
+        let before = std::mem::replace(&mut self.missing, missing.clone());
+        let is_quiet = facts.now >= self.progress_at + MISSING_FOR;
+        let lasts = |(edge, numbers): &(Edge, Coverage)| {
+            before.iter().any(|(of, before)| of == edge && !before.and(numbers).is_empty())
+        };
+        let needs: Vec<_> = missing.into_iter().filter(|of| is_quiet || lasts(of)).collect();
+        (!needs.is_empty()).then(|| {
+            let attempt = out.fresh_id();
+            self.step = Step::Gather(attempt);
+            Next::Gather { job, attempt, needs }
+        })
+    }
+
+    /// Pardons crashes after which the stream has gone on for long, so that those of a year do not add up.
+    fn pardon(&mut self, facts: &Facts, (job, log): (JobId, &JobLog)) -> Option<Next> {
+        let crashes: Vec<_> = log.blame()?.open().map(Crash::number).collect();
+        if crashes != self.crashes.0 {
+            self.crashes = (crashes, facts.now);
+        }
+        let (crashes, since) = &self.crashes;
+        let is_due = !crashes.is_empty() && self.advanced_at >= *since + PARDON_AFTER;
+        let entry =
+            (is_due && facts.has_protocol_23()).then(|| JobEntry::Pardon(crashes.clone()))?;
+        Some(self.record(job, &entry))
+    }
+}

@@ -1,0 +1,46 @@
+//! Rows of events that came too late for their windows: the owners of all slots are asked for the events
+//! of their batches.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cortado_protocol::{Coverage, JobId, Slot};
+use cortado_stream::LateEvents;
+
+use super::rounds::packing;
+use super::stream::{Folded, Step, Stream};
+use crate::facts::Facts;
+use crate::jobs::purpose::Purpose;
+use crate::jobs::slot_round::SlotRound;
+use crate::jobs::task::Task;
+use crate::outbox::Outbox;
+use crate::streams::task::{StreamTask, Telling};
+
+impl Stream {
+    /// Asks for the events of batches with late events, if there are any; returns whether it does.
+    pub(super) fn read_late(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> bool {
+        let Some(late) = self.state.next_late() else { return false };
+        let numbers: Coverage = late.batches.iter().map(|batch| batch.number).collect();
+        let mut slots = Box::new(SlotRound::events(self.slots, late.edge, &numbers));
+        slots.ask(facts, out, job, &[]);
+        self.step = Step::Fold { slots, then: Folded::Late(late) };
+        true
+    }
+
+    /// Makes the rows of late events.
+    pub(super) fn tell_late(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        late: LateEvents,
+        parts: Vec<(Slot, Bytes)>,
+    ) {
+        let (plan, cut, until_ms) =
+            (Arc::clone(&self.plan), self.state.cut(), self.state.until_ms());
+        let telling =
+            Box::new(Telling { plan, cut, until_ms, late, parts, packing: packing(facts) });
+        self.step = Step::Publish;
+        out.run(Task::Stream(job, StreamTask::Late(telling)), Purpose::Stream(job));
+    }
+}

@@ -1,0 +1,132 @@
+//! Finds out what a coordinator has to read next, and which batches it lacks.
+
+use std::collections::BTreeSet;
+
+use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet};
+
+use super::state::State;
+use crate::facts::Facts;
+use crate::streams::task::{OutputRun, StreamTask};
+
+/// Most entries that one task reads.
+const AT_ONCE: usize = 256;
+
+/// The task that reads the next rounds that were published, if there are any.
+pub(super) fn published(facts: &Facts, job: JobId, state: &State) -> Option<StreamTask> {
+    let whole_from = |edge, first| {
+        let (end, last) = (run_end(facts, job, edge, first), state.round_end(edge, first));
+        (last < end).then(|| (edge, Coverage::range(first, end.min(last + AT_ONCE as u64))))
+    };
+    let wanted: Vec<_> = match awaited_checkpoint(facts, job, state) {
+        Some((edge, first)) => {
+            let only = |(edge, _)| (edge, Coverage::range(first, state.round_end(edge, first) + 1));
+            whole_from(edge, first).map(only).into_iter().collect()
+        }
+        None => {
+            let edges = facts.ledger.edges(job, Edge::is_output);
+            edges.filter_map(|(edge, _)| whole_from(edge, state.read_of(edge))).collect()
+        }
+    };
+    let entries = facts.located(job, wanted.iter(), SlotSet::META);
+    (!entries.is_empty()).then_some(StreamTask::Published(entries))
+}
+
+/// The place of the newest checkpoint, until it was read. Without it nothing behind the floors can be read.
+fn awaited_checkpoint(facts: &Facts, job: JobId, state: &State) -> Option<(Edge, u64)> {
+    let floors = facts.retention.floors(job)?;
+    (state.gone_before() < Some(floors.before_ms)).then_some(floors.checkpoint)
+}
+
+/// The number behind the durable entries of an edge that follow each other from a number on.
+fn run_end(facts: &Facts, job: JobId, edge: Edge, from: u64) -> u64 {
+    let runs = facts.ledger.edge(job, edge).map_or(&[][..], |index| index.meta().intervals());
+    runs.iter().find(|(start, end)| (*start..*end).contains(&from)).map_or(from, |(_, end)| *end)
+}
+
+/// The entries of an edge of outputs from a number on, for a reader. Those from `hidden` on are left out.
+pub(super) fn run(facts: &Facts, job: JobId, edge: Edge, from: u64, hidden: u64) -> OutputRun {
+    let end = run_end(facts, job, edge, from).min(hidden).max(from);
+    let wanted = (edge, Coverage::range(from, end.min(from.saturating_add(AT_ONCE as u64))));
+    let held = facts.ledger.edge(job, edge).map_or(0, |index| index.meta().end());
+    OutputRun { edge, entries: facts.located(job, [&wanted].into_iter(), SlotSet::META), end, held }
+}
+
+/// The task that reads the summaries of the next committed batches, if there are any. Publishers take turns,
+/// beginning with the one that has waited longest, so that none can keep the others from being read.
+pub(super) fn summaries(
+    facts: &Facts,
+    job: JobId,
+    state: &State,
+    is_committed: impl Fn(Edge, u64) -> bool,
+) -> Option<StreamTask> {
+    if state.is_full() || awaited_checkpoint(facts, job, state).is_some() {
+        return None;
+    }
+    let mut entries = Vec::new();
+    for (edge, index) in facts.ledger.edges(job, Edge::is_publisher) {
+        let (seal, mut next) = (facts.seal(job, edge), state.read_of(edge));
+        let heard_at = state.sources.get(&edge).map(|source| source.heard_at);
+        let counting =
+            index.meta_from(next).filter(|(number, _)| seal.is_none_or(|of| of.counts(*number)));
+        for (turn, (number, record)) in counting.take(AT_ONCE).enumerate() {
+            next = seal.map_or(next, |seal| seal.next(next));
+            if number != next || seal.is_none() && !is_committed(edge, number) {
+                break;
+            }
+            next += 1;
+            entries
+                .push(((turn, heard_at), (EntryKey { job, edge, number }, record, SlotSet::META)));
+        }
+    }
+    entries.sort_by_key(|(order, _)| *order);
+    let entries: Vec<_> = entries.into_iter().take(AT_ONCE).map(|(_, located)| located).collect();
+    (!entries.is_empty()).then_some(StreamTask::Summaries(entries))
+}
+
+/// Batches that are missing here, although later ones of their edge are here or some output
+/// includes them.
+pub(super) fn gaps(facts: &Facts, job: JobId, state: &State) -> Vec<(Edge, Coverage)> {
+    let edges = facts.ledger.edges(job, Edge::is_publisher).map(|(edge, _)| edge);
+    let edges: BTreeSet<_> = edges.chain(state.included().edges().map(|(edge, _)| edge)).collect();
+    let gap = |edge: Edge| {
+        let read = state.read_of(edge);
+        let last = facts.ledger.edge(job, edge).map_or(0, |index| index.meta().end());
+        let last = facts.seal(job, edge).map_or(last, |seal| seal.end);
+        let end = last.max(state.included().of(edge));
+        let wanted = facts.not_void(job, edge, Coverage::range(read.min(end), end));
+        lacks(facts, job, (edge, wanted))
+    };
+    edges.into_iter().filter_map(gap).collect()
+}
+
+/// The part of some batches of an edge that is missing here, if any is.
+pub(super) fn lacks(
+    facts: &Facts,
+    job: JobId,
+    (edge, wanted): (Edge, Coverage),
+) -> Option<(Edge, Coverage)> {
+    let missing = match facts.ledger.edge(job, edge) {
+        Some(index) => wanted.minus(index.meta()),
+        None => wanted,
+    };
+    (!missing.is_empty()).then_some((edge, missing))
+}
+
+/// How many batches of an edge are durable here without a gap, and how many behind a gap. Batches that
+/// do not count make no gap.
+pub(super) fn beyond_gap(facts: &Facts, job: JobId, edge: Edge) -> (u64, u64) {
+    let Some(index) = facts.ledger.edge(job, edge) else { return (0, 0) };
+    let here = match facts.seal(job, edge) {
+        None => index.meta().clone(),
+        Some(seal) => {
+            let mut here = index.meta().and(&Coverage::range(0, seal.end));
+            here.union(&seal.void);
+            here
+        }
+    };
+    let prefix = match here.intervals().first() {
+        Some((0, end)) => *end,
+        _ => 0,
+    };
+    (prefix, here.count() - prefix)
+}

@@ -1,0 +1,374 @@
+//! Answers the requests of clients to a stream's coordinator.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cortado_engine::mebi;
+use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::crash::Crash;
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::limits::NAME_BYTES;
+use cortado_protocol::stream::{
+    Cursor, Place, Publisher, SchemaFile, StreamRequest, StreamResponse,
+};
+use cortado_protocol::{Coverage, Edge, JobId, Rules, SlotSet};
+use cortado_stream::SchemaSet;
+
+use super::status::{live_status, summaries};
+use super::stream::Stream;
+use super::{Streams, reading};
+use crate::facts::Facts;
+use crate::figures::StreamFigures;
+use crate::jobs::blame::Blame;
+use crate::jobs::log::JobLog;
+use crate::jobs::purpose::{Origin, Purpose};
+use crate::jobs::task::Task;
+use crate::outbox::Outbox;
+use crate::streams::log::StoredSet;
+use crate::streams::task::{OutputRun, RowsWanted, StreamTask};
+
+/// Most publishers of a stream of which anything is kept, in all generations.
+const PUBLISHERS: usize = 10_000;
+/// Most entries that are searched for the pieces of one row.
+const PIECES: u64 = 1_024;
+
+/// The answer to a request.
+#[must_use]
+pub(crate) enum Answer {
+    /// The answer is known now, with its tail.
+    Now(Box<ClientResponse>, Bytes),
+    /// A task will answer.
+    Later,
+    /// The job's status, once this entry of the job log is durable.
+    Record(Box<JobEntry>),
+}
+
+fn now(response: ClientResponse) -> Answer {
+    Answer::Now(Box::new(response), Bytes::new())
+}
+
+impl Streams {
+    /// Handles a request of a client about a stream that this node coordinates.
+    pub(crate) fn on_request(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (origin, job): (Origin, JobId),
+        request: StreamRequest,
+    ) -> Answer {
+        let log = &facts.jobs[job];
+        let checked = match request {
+            StreamRequest::Status if log.is_done() => {
+                let summaries = summaries(facts, job);
+                if summaries.is_empty() {
+                    let message = "this node lacks the stream's summary";
+                    return now(ClientResponse::error(ErrorKind::Unavailable, message));
+                }
+                out.run(Task::Read(summaries), Purpose::StreamSummary(origin));
+                return Answer::Later;
+            }
+            StreamRequest::Status => return self.status(facts, job),
+            StreamRequest::Schemas => return schemas(log.stream().schemas.last_key_value()),
+            StreamRequest::SchemaSet(set) => {
+                return schemas(log.stream().schemas.get_key_value(&set));
+            }
+            StreamRequest::Resume => pardon(facts, log),
+            StreamRequest::Rows { output, after } => {
+                let known = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
+                if let Some(plan) = known.filter(|plan| plan.outputs().all(|name| name != output)) {
+                    let names = plan.outputs().collect::<Vec<_>>().join(", ");
+                    let message = format!("there is no output '{output}': expected {names}");
+                    return now(ClientResponse::error(ErrorKind::NotFound, message));
+                }
+                let wanted = rows(facts, (job, output), after, self.all.get(&job));
+                out.run(
+                    Task::Stream(job, StreamTask::Rows(Box::new(wanted))),
+                    Purpose::Rows(origin),
+                );
+                return Answer::Later;
+            }
+            StreamRequest::Latest { windows } => {
+                let cursor = self.latest(facts, job, windows.into());
+                let ended = false;
+                let rows = StreamResponse::Rows { ended, cursor, gone: 0 };
+                return now(ClientResponse::Stream(rows));
+            }
+            StreamRequest::Dead(place) | StreamRequest::Deliver(place) => {
+                let Place { edge, batch, position } = place;
+                let Some(located) = facts.located_at(job, edge, batch) else {
+                    let floors = facts.retention.floors(job);
+                    let message = match floors.is_some_and(|floors| floors.is_gone(edge, batch)) {
+                        true => "it is older than the stream's retention: only its row may be left",
+                        false => "there is no such dead letter",
+                    };
+                    return now(ClientResponse::error(ErrorKind::NotFound, message));
+                };
+                let purpose = match request {
+                    StreamRequest::Deliver(_) => Purpose::DeliverAgain(origin, job),
+                    _ => Purpose::Rows(origin),
+                };
+                // An output batch contains rows that were not delivered, and others contain dead
+                // letters.
+                let task = match edge.is_output() {
+                    true => {
+                        let before =
+                            (edge, Coverage::range(batch.saturating_sub(PIECES), batch + 1));
+                        let entries = facts.located(job, [&before].into_iter(), SlotSet::META);
+                        StreamTask::Row { entries, row: position }
+                    }
+                    false => {
+                        StreamTask::Dead { located, position, sets: log.stream().schemas.clone() }
+                    }
+                };
+                out.run(Task::Stream(job, task), purpose);
+                return Answer::Later;
+            }
+            StreamRequest::Events { edge, from, batches } => {
+                let wanted = (edge, from, batches);
+                let answer = self.reads.begin(facts, out, (origin, job), wanted);
+                return answer.map_or(Answer::Later, now);
+            }
+            StreamRequest::Cut { edge, batch } => {
+                let found = facts.located_at(job, edge, batch).filter(|_| edge.is_output());
+                let Some(located) = found else {
+                    let message = "nothing was published under this number";
+                    return now(ClientResponse::error(ErrorKind::NotFound, message));
+                };
+                out.run(Task::Stream(job, StreamTask::Cut(located)), Purpose::Rows(origin));
+                return Answer::Later;
+            }
+            StreamRequest::Coverage { edge, from, whole: true } => {
+                let answer = self.reads.check(facts, out, (origin, job), (edge, from));
+                return answer.map_or(Answer::Later, now);
+            }
+            StreamRequest::Coverage { edge, from, whole: false } => {
+                let coverage = facts.coverage((job, edge), from, None);
+                return now(ClientResponse::Coverage(coverage));
+            }
+            StreamRequest::PutSchemas { set, files } => put(facts, log, (set, files), Rules::V1),
+            StreamRequest::PutSchemasUnder { rules, set, files } => {
+                put(facts, log, (set, files), rules)
+            }
+            StreamRequest::Open(publisher) => {
+                let state = self.all.get(&job).map(|stream| &stream.state);
+                let has_ended =
+                    |before: &Publisher| state.is_some_and(|state| state.has_ended(before));
+                let lowest = facts.retention.generation(job);
+                let may = may_open((log, lowest), &publisher, has_ended);
+                may.map(|()| JobEntry::Publisher(publisher))
+            }
+            // It may have ended before the answer to the first request arrived.
+            StreamRequest::Stop => match log.manifest() {
+                Some(manifest) => Ok(JobEntry::Manifest(manifest)),
+                None => not_ended(log).map(|()| JobEntry::Stop),
+            },
+        };
+        match checked {
+            Ok(entry) => Answer::Record(Box::new(entry)),
+            Err(refused) => now(ClientResponse::Error(refused)),
+        }
+    }
+
+    /// The position before the rows of the newest windows. For a stream that has ended, or that this node has
+    /// just begun to coordinate, it is a position before the newest batches of each coordinator.
+    fn latest(&self, facts: &Facts, job: JobId, windows: usize) -> Cursor {
+        let stream = self.all.get(&job).filter(|stream| stream.is_settled_here(facts, job));
+        if let Some(stream) = stream {
+            return stream.state.latest(windows);
+        }
+        let mut cursor = Cursor::default();
+        for (edge, index) in facts.ledger.edges(job, Edge::is_output) {
+            cursor.advance(edge, index.meta().end().saturating_sub(windows as u64), 0);
+        }
+        cursor
+    }
+
+    /// Figures of the streams that this node coordinates, except those whose earlier outputs are
+    /// still being read.
+    pub(crate) fn figures(&self, facts: &Facts) -> Vec<StreamFigures> {
+        let known = self
+            .all
+            .iter()
+            .filter(|(_, stream)| stream.state.has_caught_up() || stream.is_suspended());
+        let figures = |(job, stream): (&JobId, &Stream)| {
+            let log = facts.jobs.get(*job)?;
+            let brief = log.brief.as_ref()?;
+            let (name, owner) = (brief.plan_name().to_owned(), brief.owner().to_owned());
+            let status = live_status(facts, *job, (log, stream));
+            let dead = stream.state.dead_by_reason();
+            let parts = stream.state.counted_by_part(&stream.plan);
+            let (closing, overdue) = (stream.closing.took(), stream.closing.overdue(facts.now));
+            Some(StreamFigures { name, owner, status, dead, parts, closing, overdue })
+        };
+        known.filter_map(figures).collect()
+    }
+
+    fn status(&self, facts: &Facts, job: JobId) -> Answer {
+        let log = &facts.jobs[job];
+        if let Some(ended) = log.ended() {
+            return now(ClientResponse::Error(ended));
+        }
+        let Some(stream) = self.all.get(&job) else {
+            let message = "the stream's coordinator has just begun";
+            return now(ClientResponse::error(ErrorKind::Unavailable, message));
+        };
+        if !stream.state.has_caught_up() && !stream.is_suspended() {
+            let message = "the stream's coordinator still reads batches that were published before";
+            return now(ClientResponse::error(ErrorKind::Unavailable, message));
+        }
+        let status = live_status(facts, job, (log, stream));
+        let tail = status.tail();
+        Answer::Now(
+            Box::new(ClientResponse::Stream(StreamResponse::Status(Box::new(status)))),
+            tail,
+        )
+    }
+}
+
+/// The rows behind a reader's position. `stream` is what this node knows as coordinator. Rounds that are not on
+/// enough disks yet are left out.
+pub(super) fn rows(
+    facts: &Facts,
+    (job, output): (JobId, String),
+    mut after: Cursor,
+    stream: Option<&Stream>,
+) -> RowsWanted {
+    let (mut gone, mut runs) = (0, Vec::new());
+    for (edge, index) in facts.ledger.edges(job, Edge::is_output) {
+        let (read, floor) = (after.of(edge).0, index.floor());
+        gone += floor.saturating_sub(read);
+        if read < floor {
+            after.advance(edge, floor, 0);
+        }
+        let writes = stream.and_then(Stream::writes).filter(|(of, _)| *of == edge);
+        let awaited = stream.and_then(|stream| stream.state.awaited(edge));
+        let hidden = writes.map(|(_, first)| first).or(awaited).unwrap_or(u64::MAX);
+        runs.push(reading::run(facts, job, edge, read.max(floor), hidden));
+    }
+    let last = |run: &OutputRun| facts.located_at(job, run.edge, run.held.saturating_sub(1));
+    let has_ended = facts.jobs.get(job).is_some_and(JobLog::is_done);
+    let ends = has_ended.then(|| runs.iter().filter_map(last).collect());
+    let fence = stream.and_then(|stream| stream.state.fence());
+    RowsWanted { output, after, gone, runs, ends, fence }
+}
+
+/// The answer with a schema set.
+fn schemas(found: Option<(&u32, &Arc<StoredSet>)>) -> Answer {
+    let Some((set, stored)) = found else {
+        let none =
+            "the stream has no such schema set yet: `cortado events reload` puts one in force";
+        return now(ClientResponse::error(ErrorKind::NotFound, none));
+    };
+    let response = StreamResponse::Schemas { set: *set, files: stored.files.clone() };
+    Answer::Now(Box::new(ClientResponse::Stream(response)), stored.rules.tail())
+}
+
+/// The entry that pardons the crashes of a stream.
+fn pardon(facts: &Facts, log: &JobLog) -> Result<JobEntry, ClientError> {
+    not_ended(log)?;
+    if !facts.has_protocol_23() {
+        let message = "no stream is suspended before all nodes speak protocol 23";
+        return Err(ClientError::new(ErrorKind::BadInput, message));
+    }
+    Ok(JobEntry::Pardon(log.blame().into_iter().flat_map(Blame::open).map(Crash::number).collect()))
+}
+
+/// Checks whether a publisher can be opened with its generation. The publisher's earlier generation must have
+/// ended, so that none of its batches can arrive after the stream's end.
+fn may_open(
+    (log, lowest): (&JobLog, u32),
+    publisher: &Publisher,
+    has_ended: impl Fn(&Publisher) -> bool,
+) -> Result<(), ClientError> {
+    not_ended(log)?;
+    let refuse = |kind, message: String| Err(ClientError::new(kind, message));
+    let Publisher { name, generation, .. } = publisher;
+    if name.is_empty() || name.len() > NAME_BYTES || name.chars().any(char::is_control) {
+        let message = format!(
+            "the name of a publisher has 1 to {NAME_BYTES} bytes, and no control characters"
+        );
+        return refuse(ErrorKind::BadInput, message);
+    }
+    if let Some(known) = log.stream().publishers.get(&publisher.edge()) {
+        if known == publisher {
+            return Ok(());
+        }
+        let message = format!("publisher '{name}' was opened before, with other options");
+        return refuse(ErrorKind::Conflict, message);
+    }
+    if log.stream().stopping {
+        return refuse(ErrorKind::Ended, "the stream is to end".to_owned());
+    }
+    let newest = log.stream().newest_of(name);
+    // A publisher that goes on under newer schemas opens the next generation first, so that no window is closed
+    // in between.
+    let follows = |before: &Publisher| {
+        before.opened_ms == publisher.opened_ms && before.schema_set < publisher.schema_set
+    };
+    if let Some(newest) = newest.filter(|newest| !has_ended(newest) && !follows(newest)) {
+        let message = format!("publisher '{name}' is open: generation {}", newest.generation);
+        return refuse(ErrorKind::Unavailable, message);
+    }
+    let next = newest.map_or(0, |newest| newest.generation + 1).max(lowest);
+    if next >= Edge::GENERATIONS {
+        let message = "the stream has had too many generations of publishers: start another one";
+        return refuse(ErrorKind::BadInput, message.to_owned());
+    }
+    if *generation != next {
+        let message = format!("the next generation of publisher '{name}' is {next}");
+        return refuse(ErrorKind::Conflict, message);
+    }
+    if log.stream().publishers.len() >= PUBLISHERS {
+        let message = format!("a stream has at most {PUBLISHERS} publishers");
+        return refuse(ErrorKind::BadInput, message);
+    }
+    Ok(())
+}
+
+/// Checks whether a schema set can be put in force; returns its entry. A set that is put again keeps the rules
+/// that it has.
+fn put(
+    facts: &Facts,
+    log: &JobLog,
+    (set, files): (u32, Vec<SchemaFile>),
+    rules: Rules,
+) -> Result<JobEntry, ClientError> {
+    not_ended(log)?;
+    let refuse = |kind, message: String| Err(ClientError::new(kind, message));
+    let plan = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
+    let Some(stream) = plan else {
+        return refuse(ErrorKind::Unavailable, "this node can't read the plan".to_owned());
+    };
+    if let Some(known) = log.stream().schemas.get(&set) {
+        if known.files == files {
+            return Ok(JobEntry::schemas(known.rules, set, files));
+        }
+        let message = format!("schema set {set} is there already, with other content");
+        return refuse(ErrorKind::Conflict, message);
+    }
+    let next = log.stream().newest_set().map_or(0, |newest| newest + 1);
+    if set != next {
+        return refuse(ErrorKind::Conflict, format!("the next schema set is {next}"));
+    }
+    facts.admits(rules)?;
+    // The plan may have keys that earlier rules do not know.
+    let rules = log.brief.as_ref().map_or(rules, |brief| rules.max(brief.rules));
+    let (taken, limit) = (log.stream().schema_bytes(), facts.config.memory.jobs / 4);
+    if taken > limit {
+        let message = format!(
+            "the {next} schema sets of the stream take {}, and {} are allowed: raise memory_mib of the nodes",
+            mebi(taken),
+            mebi(limit)
+        );
+        return refuse(ErrorKind::BadInput, message);
+    }
+    match SchemaSet::compile(stream, &files, rules) {
+        Ok(_) => Ok(JobEntry::schemas(rules, set, files)),
+        Err(error) => refuse(ErrorKind::BadInput, error.to_string()),
+    }
+}
+
+/// Refuses requests after the stream's end.
+fn not_ended(log: &JobLog) -> Result<(), ClientError> {
+    log.ended().map_or(Ok(()), Err)
+}

@@ -1,0 +1,217 @@
+//! A round: lets the slots fold closed windows, makes the rows, and writes them part by part.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_protocol::entry::Entry;
+use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::{EntryKey, JobId, Slot, SlotSet, frame};
+use cortado_stream::{EncodedRound, Known, OutputBatch, Touch};
+
+use super::RETRY_AFTER;
+use super::state::rounds::Round;
+use super::stream::{Folded, Step, Stream};
+use crate::config::PlantedBug;
+use crate::facts::Facts;
+use crate::jobs::log::JobLog;
+use crate::jobs::purpose::Purpose;
+use crate::jobs::slot_round::SlotRound;
+use crate::jobs::task::Task;
+use crate::outbox::Outbox;
+use crate::streams::log::StreamLog;
+use crate::streams::task::{Making, Packing, PublishedBatch, StreamTask};
+
+/// Pause between two rounds. The rest of a sweep does not wait for it, nor does the first revision of a window.
+const ROUND_EVERY: Duration = Duration::from_millis(100);
+/// A round of several parts is followed by as many pauses, up to this number. Otherwise a trickle of late events
+/// would write a large window again and again.
+const MOST_PAUSES: u64 = 20;
+
+/// How rounds are encoded now.
+pub(super) fn packing(facts: &Facts) -> Packing {
+    if facts.has_protocol_23() {
+        Packing::Parts(facts.config.memory.round_part)
+    } else {
+        Packing::Whole
+    }
+}
+
+impl Stream {
+    /// Begins a round, if anything can be published; returns whether it does.
+    pub(super) fn begin_round(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, log): (JobId, &JobLog),
+    ) -> bool {
+        let is_early = facts.now < self.round_at && !self.may_hurry(log.stream());
+        if is_early && facts.now + ROUND_EVERY < self.round_at {
+            return false;
+        }
+        let (watermark, frozen) = self.note_closable(facts, job, log.stream());
+        if is_early && self.state.closable(&self.plan, watermark, frozen).next().is_none() {
+            return false;
+        }
+        let Some(round) = self.state.next_round(&self.plan, watermark, frozen) else {
+            if !self.state.has_late() {
+                self.advanced_at = facts.now;
+            }
+            return false;
+        };
+        if round.wanted.windows.is_empty() {
+            self.publish(facts, out, job, round, Vec::new());
+            return true;
+        }
+        let mut slots = Box::new(SlotRound::windows(self.slots, frame::to_postcard(&round.wanted)));
+        slots.ask(facts, out, job, &[]);
+        self.step = Step::Fold { slots, then: Folded::Round(round) };
+        true
+    }
+
+    /// Whether the next round needs no pause: the last one could not take all, or no more events will come.
+    fn may_hurry(&self, log: &StreamLog) -> bool {
+        self.state.is_behind() || log.stopping && self.state.have_ended(log)
+    }
+
+    /// Notes which windows can be closed now. Returns the watermark, and the time by which windows get no
+    /// more revisions.
+    pub(super) fn note_closable(
+        &mut self,
+        facts: &Facts,
+        job: JobId,
+        log: &StreamLog,
+    ) -> (Option<i64>, Option<i64>) {
+        let watermark = self.state.watermark(log, &self.plan, facts.now);
+        let frozen = facts.retention.promised(job);
+        self.closing.expect(facts.now, self.state.closable(&self.plan, watermark, frozen));
+        (watermark, frozen)
+    }
+
+    /// Makes the rows when every slot has answered.
+    pub(super) fn folded(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        if !matches!(&self.step, Step::Fold { slots, .. } if slots.open.is_empty()) {
+            return;
+        }
+        if let Step::Fold { slots, then } = std::mem::replace(&mut self.step, Step::Idle) {
+            let parts = slots.done.into_iter().collect();
+            match then {
+                Folded::Round(round) => self.publish(facts, out, job, round, parts),
+                Folded::Late(late) => self.tell_late(facts, out, job, late, parts),
+            }
+        }
+    }
+
+    fn publish(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        round: Round,
+        parts: Vec<(Slot, Bytes)>,
+    ) {
+        let fresh = facts.located(job, round.fresh.iter(), SlotSet::META);
+        let batches = round.fresh.iter().map(|(_, coverage)| coverage.count()).sum::<u64>();
+        if fresh.len() as u64 != batches {
+            return self.start_over(facts.now, job, "batches with dead letters are missing here");
+        }
+        let Round { cut, wanted, known, .. } = round;
+        let (plan, packing) = (Arc::clone(&self.plan), packing(facts));
+        let sets = facts.jobs.get(job).map(|log| log.stream().schemas.clone()).unwrap_or_default();
+        self.make(
+            out,
+            job,
+            Box::new(Making { plan, cut, wanted, parts, fresh, sets, known, packing }),
+        );
+    }
+
+    /// Some windows of the round affect others that were published without the new events. They wait
+    /// until those are published again; the rest of the round continues.
+    pub(super) fn leave_out(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        (touches, mut making): (&[Touch], Box<Making>),
+    ) {
+        let mut keys: Vec<_> = making.wanted.windows.iter().map(|window| window.key).collect();
+        let ignores = facts.config.planted == Some(PlantedBug::IgnoreTouches);
+        let waiting = if ignores { BTreeSet::new() } else { self.state.touch(&keys, touches) };
+        keys.retain(|key| !waiting.contains(key));
+        if keys.is_empty() && making.fresh.is_empty() {
+            self.resume_at = facts.now + ROUND_EVERY;
+            return;
+        }
+        making.known = Known { left_out: Some(waiting), ..self.state.known(&self.plan, &keys) };
+        self.make(out, job, making);
+    }
+
+    fn make(&mut self, out: &mut Outbox, job: JobId, making: Box<Making>) {
+        self.step = Step::Publish;
+        out.run(Task::Stream(job, StreamTask::Publish(making)), Purpose::Stream(job));
+    }
+
+    /// Starts the round over, after a pause.
+    pub(super) fn start_over(&mut self, now: Duration, job: JobId, why: &str) {
+        tracing::warn!(%job, why, "a round could not be published; trying again");
+        self.step = Step::Idle;
+        self.trouble = Some(why.to_owned());
+        self.resume_at = now + RETRY_AFTER;
+    }
+
+    /// Encodes and writes a batch that no task has made.
+    pub(super) fn write_batch(&mut self, facts: &Facts, job: JobId, batch: OutputBatch) {
+        // Readers find the mark of the end in one entry.
+        let packing = if batch.end.is_some() { Packing::Whole } else { packing(facts) };
+        match packing.pack(batch) {
+            Ok(round) => self.write(job, round),
+            Err(why) => self.start_over(facts.now, job, &why),
+        }
+    }
+
+    /// Writes a round as the next entries of this node's edge.
+    pub(super) fn write(&mut self, job: JobId, EncodedRound { batch, entries }: EncodedRound) {
+        let (first, mut rest) = (self.state.read_of(self.edge), entries.into_iter());
+        let key = EntryKey { job, edge: self.edge, number: first };
+        let entry = Entry::meta(key, rest.next().unwrap_or_default());
+        self.step = Step::Write { entry, first, rest, batch, sent: false };
+    }
+
+    /// The entry that was being written is on W disks: goes on with the next part, or takes the round in.
+    pub(super) fn written(&mut self, facts: &Facts, out: &mut Outbox) {
+        let Step::Write { entry, first, mut rest, batch, .. } =
+            std::mem::replace(&mut self.step, Step::Idle)
+        else {
+            return;
+        };
+        let (key, now) = (entry.head.key, facts.now);
+        self.trouble = None;
+        if let Some(part) = rest.next() {
+            let entry = Entry::meta(EntryKey { number: key.number + 1, ..key }, part);
+            self.step = Step::Write { entry, first, rest, batch, sent: false };
+            return;
+        }
+        self.marked = batch.end.is_some();
+        self.stuck &= batch.windows.is_empty() && batch.late.is_empty();
+        if !batch.windows.is_empty() || !batch.late.is_empty() || self.state.has_letters() {
+            self.advanced_at = now;
+        }
+        if !batch.windows.is_empty() || self.state.has_letters() {
+            self.round_at = now + ROUND_EVERY * (key.number + 1 - first).min(MOST_PAUSES) as u32;
+        }
+        self.closing.published(now, batch.windows.iter().map(|window| window.key));
+        if let Some(left) = &batch.retired {
+            tracing::info!(job = %key.job, before_ms = left.before_ms, "windows are retired");
+            let retired =
+                PeerMessage::Retired { job: key.job, floors: left.floors((key.edge, first)) };
+            out.send_to_all(facts.roster.known(), &retired);
+            self.retired_at = now;
+        }
+        self.state.published(
+            now,
+            &self.plan,
+            PublishedBatch::new(key.edge, first..=key.number, batch),
+        );
+    }
+}

@@ -1,0 +1,427 @@
+//! What a coordinator knows of a stream: the positions of its publishers, the batches of each
+//! window, and what was published. All of it can be read again from the ledgers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cortado_protocol::stream::{Cursor, EventCounts, Publisher, Seal};
+use cortado_protocol::{Coverage, Edge};
+use cortado_stream::{Checkpoint, Cut, Fence, SharedTexts, StreamPlan, Tally, WindowKey};
+
+use source::Source;
+use span::SpanSum;
+
+use super::age::{Age, Held};
+use crate::streams::log::StreamLog;
+use crate::streams::task::{Brief, LETTERS_BYTES, Reasons};
+
+use span::OutputsRead;
+
+mod figures;
+mod late;
+mod near;
+mod published;
+mod retirement;
+pub(super) mod rounds;
+mod source;
+mod span;
+mod sums;
+
+/// Number of batches with unpublished late events beyond which no more summaries are read.
+const LATE_BATCHES: usize = 4_096;
+
+/// The state of one window.
+#[derive(Debug, Default)]
+struct Window {
+    /// The batches that have events in it.
+    batches: BTreeMap<Edge, Coverage>,
+    /// Number of valid events in it, with copies.
+    valid: u64,
+    /// Its last published revision.
+    published: Option<Published>,
+}
+
+/// A published revision of a window.
+#[derive(Debug)]
+struct Published {
+    /// The batches that were included.
+    cut: Arc<Cut>,
+    counted: u64,
+    duplicates: u64,
+    conflicts: u64,
+    /// What it adds to roll-ups: by path.
+    paths: Tally,
+    /// Its counts, by group, if the plan has alerts over it.
+    groups: Tally,
+    /// The groups for which there is an alert.
+    alerts: Box<[(u16, Vec<String>)]>,
+    /// The first output batch of its round.
+    place: (Edge, u64),
+    /// How many batches of each edge of outputs its coordinator had read.
+    outputs: OutputsRead,
+}
+
+impl Window {
+    /// Whether the window has batches that its last revision does not include, or is affected by
+    /// others.
+    fn is_dirty(&self, touched: Option<&Cut>) -> bool {
+        let Some(Published { cut, .. }) = &self.published else { return true };
+        if touched.is_some_and(|touched| !cut.contains(touched)) {
+            return true;
+        }
+        let has = |(edge, batches): (&Edge, &Coverage)| batches.end() <= cut.of(*edge);
+        !self.batches.iter().all(has)
+    }
+
+    /// The batches of an edge that its last revision does not include.
+    fn unpublished(&self, edge: Edge) -> Coverage {
+        let Some(batches) = self.batches.get(&edge) else { return Coverage::default() };
+        let included = self.published.as_ref().map_or(0, |published| published.cut.of(edge));
+        batches.minus(&Coverage::range(0, included))
+    }
+}
+
+/// Events of a batch that came too late, and for which there are no rows yet.
+#[derive(Debug, Default)]
+struct Late {
+    /// Their number by start of the window, if it is known.
+    windows: BTreeMap<i64, Option<u64>>,
+    /// Bytes of the whole batch as it was sent; an upper limit if they are not known.
+    bytes: u64,
+}
+
+/// See the module's description.
+#[derive(Debug, Default)]
+pub(super) struct State {
+    pub(super) sources: BTreeMap<Edge, Source>,
+    windows: BTreeMap<WindowKey, Window>,
+    /// Windows whose last revision lacks batches, or that are affected by others.
+    dirty: BTreeSet<WindowKey>,
+    /// The closed windows that the next rounds take, by their ends; see [`rounds`].
+    sweep: BTreeSet<(i64, WindowKey)>,
+    /// The next retirement: its time, and the windows that are published before it.
+    due: Option<(i64, BTreeSet<WindowKey>)>,
+    /// Published windows that need another revision, with at least these batches.
+    touched: BTreeMap<WindowKey, Cut>,
+    /// The batches of retired windows that still decide what counts in others, by start of the window.
+    behind: BTreeMap<i64, BTreeMap<Edge, Coverage>>,
+    /// Batches with dead letters that no output includes yet, with the bytes of memory for these letters.
+    dead: BTreeMap<(Edge, u64), u64>,
+    /// Dead letters of the batches that were read, by class of their reasons.
+    reasons: Reasons,
+    /// What all outputs together include.
+    included: Cut,
+    /// Positions of the deliveries to webhooks, by output.
+    delivered: BTreeMap<String, Cursor>,
+    /// Output batches that were read, by edge: a gap-free prefix.
+    pub(super) outputs: BTreeMap<Edge, u64>,
+    /// The last numbers of rounds that lack parts here, by their edges and first numbers.
+    unfinished: BTreeMap<(Edge, u64), u64>,
+    /// The rounds that the checkpoint has ruled out, and the first one that was met on each edge.
+    fence: Option<Arc<Fence>>,
+    void: BTreeMap<Edge, u64>,
+    /// The age of the output batches.
+    ages: BTreeMap<Edge, Age>,
+    /// Sealed publishers whose seals were applied.
+    sealed: BTreeSet<Edge>,
+    /// The checkpoint of the retired windows.
+    gone: Option<Box<Checkpoint>>,
+    /// Number of events that came too late for retired windows, and that the checkpoint does not
+    /// include.
+    late: u64,
+    /// Batches with such events, with the starts of their windows; those with rows and those without.
+    late_batches: BTreeMap<(Edge, u64), Late>,
+    told_late: BTreeSet<(Edge, u64, i64)>,
+    /// The batches that were read contain no later event.
+    until_ms: i64,
+    /// Window rows published.
+    pub(super) rows: u64,
+    /// The paths of roll-ups, and the texts by which windows group.
+    texts: SharedTexts,
+    /// The sums over the last revisions of the windows, by span of a roll-up.
+    spans: BTreeMap<WindowKey, SpanSum>,
+}
+
+impl State {
+    /// Adds the summaries of the next batches. With `drop_late`, published windows get no more
+    /// revisions: a fault that the simulator has to find.
+    pub(super) fn read(
+        &mut self,
+        (now, drop_late): (Duration, bool),
+        plan: &StreamPlan,
+        briefs: Vec<Brief>,
+        seals: Option<&BTreeMap<Edge, Seal>>,
+    ) {
+        for brief in briefs {
+            let (edge, number) = (brief.edge, brief.number);
+            if self.is_over(edge) {
+                continue;
+            }
+            let source = self.sources.entry(edge).or_insert_with(|| Source::new(now));
+            let seal = seals.and_then(|seals| seals.get(&edge));
+            if seal.map_or(source.read, |seal| seal.next(source.read)) != number {
+                continue;
+            }
+            source.take(now, plan, &brief);
+            for (reason, letters) in &brief.reasons {
+                *self.reasons.entry(*reason).or_default() += letters;
+            }
+            self.until_ms = self.until_ms.max(source.until_ms);
+            for count in brief.windows {
+                if self.is_gone(plan, count.key) {
+                    self.came_late(count, (edge, number), brief.bytes);
+                    let batch = Coverage::range(number, number + 1);
+                    self.keep_behind(plan, count.key, [(edge, batch)]);
+                    continue;
+                }
+                let window = self.windows.entry(count.key).or_default();
+                window.batches.entry(edge).or_default().insert(number);
+                window.valid += u64::from(count.events);
+                let touched = self.touched.get(&count.key);
+                if window.is_dirty(touched) && !(drop_late && window.published.is_some()) {
+                    self.dirty.insert(count.key);
+                }
+            }
+            if brief.dead > 0 && !self.included.has(edge, number) {
+                self.dead.insert((edge, number), brief.letters_bytes);
+            }
+        }
+    }
+
+    /// Takes in the positions of deliveries to webhooks.
+    pub(super) fn take_delivered(&mut self, delivered: &[(String, Cursor)]) {
+        for (output, cursor) in delivered {
+            self.delivered.entry(output.clone()).or_default().join(cursor);
+        }
+    }
+
+    /// The position of the deliveries of an output to its webhook.
+    pub(super) fn delivered(&self, output: &str) -> Cursor {
+        self.delivered.get(output).cloned().unwrap_or_default()
+    }
+
+    /// The position before the rows of the newest windows.
+    pub(super) fn latest(&self, windows: usize) -> Cursor {
+        let published =
+            |(key, window): (&WindowKey, &Window)| Some((key.1, window.published.as_ref()?.place));
+        let mut newest: Vec<_> = self.windows.iter().filter_map(published).collect();
+        newest.sort_unstable_by_key(|(start, _)| std::cmp::Reverse(*start));
+        let mut first = self.outputs.clone();
+        for (_, (edge, batch)) in newest.into_iter().take(windows) {
+            first.entry(edge).and_modify(|first| *first = batch.min(*first)).or_insert(batch);
+        }
+        let mut cursor = Cursor::default();
+        first.into_iter().for_each(|(edge, batch)| cursor.advance(edge, batch, 0));
+        cursor
+    }
+
+    /// How many batches of a publisher or of an output were read. For a publisher that is over, this is
+    /// more than any publisher has.
+    pub(super) fn read_of(&self, edge: Edge) -> u64 {
+        let of_output = self.outputs.get(&edge).copied();
+        let read = of_output.or_else(|| Some(self.sources.get(&edge)?.read));
+        read.or_else(|| Some(self.gone.as_ref()?.cut.of(edge))).unwrap_or_default()
+    }
+
+    /// Whether a publisher has ended and nothing of it is kept. The job log may still contain it for a
+    /// moment.
+    pub(super) fn is_over(&self, edge: Edge) -> bool {
+        self.gone.as_ref().is_some_and(|gone| gone.cut.is_over(edge))
+    }
+
+    /// The publishers that are not over.
+    pub(super) fn publishers<'l>(
+        &'l self,
+        log: &'l StreamLog,
+    ) -> impl Iterator<Item = &'l Publisher> {
+        let publishers = log.publishers.iter().filter(|(edge, _)| !self.is_over(**edge));
+        publishers.map(|(_, publisher)| publisher)
+    }
+
+    /// No event of the batches that were read is later, in milliseconds since the Unix epoch.
+    pub(super) fn until_ms(&self) -> i64 {
+        self.until_ms
+    }
+
+    /// What all outputs together include.
+    pub(super) fn included(&self) -> &Cut {
+        &self.included
+    }
+
+    /// Whether all batches were read that any output includes. A coordinator that has just begun may
+    /// have read outputs before their batches.
+    pub(super) fn has_caught_up(&self) -> bool {
+        self.cut().contains(&self.included)
+    }
+
+    /// Whether so many dead letters or late events wait for publication that no more batches are read. Batches
+    /// that an output includes are always read: until then nothing is published.
+    pub(super) fn is_full(&self) -> bool {
+        let is_much = self.dead.values().sum::<u64>() >= LETTERS_BYTES
+            || self.late_batches.len() >= LATE_BATCHES;
+        is_much && self.has_caught_up()
+    }
+
+    /// Whether dead letters wait for their rows.
+    pub(super) fn has_letters(&self) -> bool {
+        !self.dead.is_empty()
+    }
+
+    /// Whether events that came too late wait for their rows.
+    pub(super) fn has_late(&self) -> bool {
+        !self.late_batches.is_empty()
+    }
+
+    /// The end of the newest window with an event of a publisher that imports no old data.
+    pub(super) fn newest_ms(&self, log: &StreamLog) -> Option<i64> {
+        let live = self.publishers(log).filter(|publisher| !publisher.backfill);
+        live.filter_map(|publisher| self.sources.get(&publisher.edge())?.newest_ms).max()
+    }
+
+    /// Windows that end by this time can be closed; `None` if some publisher has sent nothing yet.
+    /// Publishers that have ended, import old data or are idle do not delay windows. If there is no
+    /// other publisher, all windows can be closed, and later events make revisions.
+    pub(super) fn watermark(
+        &self,
+        log: &StreamLog,
+        plan: &StreamPlan,
+        now: Duration,
+    ) -> Option<i64> {
+        let (mut lowest, newest_ms) = (Some(i64::MAX), self.newest_ms(log));
+        let mut any = self.gone.as_ref().is_some_and(|gone| gone.over.publishers > 0);
+        for publisher in self.publishers(log) {
+            any = true;
+            let source = self.sources.get(&publisher.edge());
+            if publisher.backfill
+                || source.is_some_and(|source| source.ended || source.is_idle(plan, now, newest_ms))
+            {
+                continue;
+            }
+            lowest = lowest.min(source.and_then(|source| source.watermark_ms));
+        }
+        lowest.filter(|_| any)
+    }
+
+    /// Begins to wait for publishers of which nothing was read yet. A sealed publisher has ended once all
+    /// its batches that count were read.
+    pub(super) fn expect(&mut self, now: Duration, log: &StreamLog) {
+        let fresh = log
+            .seals
+            .iter()
+            .filter(|(edge, _)| !self.sealed.contains(edge) && !self.is_over(**edge));
+        let unread = |(edge, seal): (&Edge, &Seal)| {
+            let read = Coverage::range(0, self.read_of(*edge));
+            !read.and(&seal.void).is_empty()
+        };
+        // A batch was read that does not count: everything is read again, without it.
+        if fresh.into_iter().any(unread) {
+            let fence = self.fence.take();
+            *self = self
+                .gone
+                .take()
+                .map_or_else(Self::default, |left| Self::resumed(now, *left, fence));
+        }
+        let known: Vec<_> = self.publishers(log).map(Publisher::edge).collect();
+        for edge in known {
+            self.sources.entry(edge).or_insert_with(|| Source::new(now));
+        }
+        for (edge, seal) in &log.seals {
+            if self.is_over(*edge) {
+                continue;
+            }
+            self.sealed.insert(*edge);
+            let source = self.sources.entry(*edge).or_insert_with(|| Source::new(now));
+            if seal.next(source.read) >= seal.end {
+                source.age.pass(seal.end.saturating_sub(source.read));
+                source.read = source.read.max(seal.end);
+                source.ended = true;
+            }
+        }
+    }
+
+    /// Whether the last revision of some window lacks batches of a publisher, or late batches of the
+    /// publisher still decide what counts in other windows.
+    pub(super) fn has_unpublished(&self, edge: Edge) -> bool {
+        let open = self.dirty.iter().filter_map(|key| self.windows.get(key));
+        !self.late_of(edge).is_empty()
+            || !self.untold_of(edge).is_empty()
+            || open.into_iter().any(|window| !window.unpublished(edge).is_empty())
+    }
+
+    /// Batches of a publisher that were read and have events in windows, but that no published window
+    /// includes.
+    pub(super) fn unpublished(&self, edge: Edge) -> Coverage {
+        let (mut published, mut open) = (Coverage::default(), self.late_of(edge));
+        open.union(&self.untold_of(edge));
+        for window in self.windows.values() {
+            let Some(batches) = window.batches.get(&edge) else { continue };
+            let unpublished = window.unpublished(edge);
+            published.union(&batches.minus(&unpublished));
+            open.union(&unpublished);
+        }
+        open.minus(&published)
+    }
+
+    /// The batches that were read.
+    pub(super) fn cut(&self) -> Cut {
+        let gone = self.gone.as_ref().map(|gone| &gone.cut);
+        let (generation, over) = gone.map_or((0, 0), |cut| (cut.generation(), cut.over()));
+        Cut::new(generation, over, self.sources.iter().map(|(edge, source)| (*edge, source.read)))
+    }
+
+    /// Whether everything read was published.
+    pub(super) fn is_settled(&self) -> bool {
+        self.dirty.is_empty() && self.dead.is_empty() && self.late_batches.is_empty()
+    }
+
+    /// Whether all publishers have ended.
+    pub(super) fn have_ended(&self, log: &StreamLog) -> bool {
+        self.publishers(log).all(|publisher| self.has_ended(publisher))
+    }
+
+    /// Whether a publisher has ended: its last batch and all before it are durable.
+    pub(super) fn has_ended(&self, publisher: &Publisher) -> bool {
+        let edge = publisher.edge();
+        self.is_over(edge) || self.sources.get(&edge).is_some_and(|source| source.ended)
+    }
+
+    /// Numbers of events by outcome. An event lies in one window of each kind; only windows of the
+    /// plan's first kind are counted.
+    pub(super) fn counts(&self) -> EventCounts {
+        let mut counts = EventCounts { retired: self.late, ..EventCounts::default() };
+        if let Some(gone) = &self.gone {
+            counts.counted += gone.counted;
+            counts.duplicates += gone.duplicates;
+            counts.dead += gone.conflicts;
+            counts.retired += gone.late;
+            counts.received += gone.over.received;
+            counts.dead += gone.over.dead;
+        }
+        for source in self.sources.values() {
+            counts.received += source.received;
+            counts.dead += source.dead;
+        }
+        for window in self.windows.range(..(1, i64::MIN)).map(|(_, window)| window) {
+            let mut settled = 0;
+            if let Some(published) = &window.published {
+                counts.counted += published.counted;
+                counts.duplicates += published.duplicates;
+                counts.dead += published.conflicts;
+                settled = published.counted + published.duplicates + published.conflicts;
+            }
+            counts.open += window.valid.saturating_sub(settled);
+        }
+        counts
+    }
+
+    /// The numbers of unpublished and published windows.
+    pub(super) fn window_counts(&self) -> (u64, u64) {
+        let published = self.windows.values().filter(|w| w.published.is_some()).count() as u64;
+        let gone = self.gone.as_ref().map_or(0, |gone| gone.windows);
+        (self.windows.len() as u64 - published, published + gone)
+    }
+}
+
+#[cfg(test)]
+mod tests;

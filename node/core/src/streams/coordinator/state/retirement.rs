@@ -1,0 +1,311 @@
+//! Windows whose time of retention is over, and their checkpoint.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cortado_protocol::Edge;
+use cortado_protocol::stream::{Publisher, Retirement};
+use cortado_stream::{
+    Checkpoint, Cut, Fence, GoneOutput, GoneSource, GoneSpan, Span, StreamPlan, WindowCount,
+    WindowKey,
+};
+
+use super::span::SpanSum;
+use super::{Age, Held, Source, State};
+use crate::streams::log::StreamLog;
+
+impl State {
+    /// Whether a window is retired.
+    pub(super) fn is_gone(&self, plan: &StreamPlan, window: WindowKey) -> bool {
+        self.gone.as_ref().is_some_and(|gone| plan.end_of(window) <= gone.before_ms)
+    }
+
+    /// Windows that end by this time are retired.
+    pub(crate) fn gone_before(&self) -> Option<i64> {
+        self.gone.as_ref().map(|gone| gone.before_ms)
+    }
+
+    /// What is retired, for clients.
+    pub(crate) fn retirement(&self, plan: &StreamPlan) -> Option<Retirement> {
+        let gone = self.gone.as_ref()?;
+        Some(Retirement {
+            before_ms: plan.last_end_by(gone.before_ms),
+            counted: gone.counted,
+            publishers: gone.over.publishers,
+            batches: gone.cut.over(),
+            known_below: gone.cut.generation(),
+        })
+    }
+
+    /// The lowest generation for new publishers. Because of it, publishers that have ended can be dropped.
+    pub(crate) fn next_generation(&self) -> u32 {
+        let ended = self.sources.iter().filter(|(_, source)| source.ended);
+        let next = ended.filter_map(|(edge, _)| Some(edge.generation()? + 1)).max();
+        self.gone.as_ref().map(|gone| gone.generation).max(next).unwrap_or_default()
+    }
+
+    /// Whether nothing is kept of a publisher that is in the last checkpoint.
+    pub(crate) fn has_nothing_of(&self, edge: Edge) -> bool {
+        let source = self.sources.get(&edge);
+        self.gone.is_some() && source.is_some_and(|source| source.age.floor == source.read)
+    }
+
+    /// A batch has events in a retired window. If the checkpoint does not include the batch, they came too
+    /// late to count. An event lies in one window of the plan's first kind.
+    pub(super) fn came_late(
+        &mut self,
+        count: WindowCount,
+        (edge, number): (Edge, u64),
+        bytes: u64,
+    ) {
+        let settled = self.gone.as_ref().is_some_and(|gone| gone.cut.has(edge, number));
+        if count.key.0 == 0 && !settled {
+            let events = u64::from(count.events);
+            self.late += events;
+            self.note_late((edge, number), (count.key.1, Some(events)), bytes);
+        }
+    }
+
+    /// Windows that end by this time have to be retired now, by the watermark. When all publishers are
+    /// silent or have ended, the watermark is that of the last one.
+    pub(crate) fn retires_before(
+        &self,
+        log: &StreamLog,
+        plan: &StreamPlan,
+        now: Duration,
+    ) -> Option<i64> {
+        let watermark = self.watermark(log, plan, now)?;
+        let reached = |backfill: bool| {
+            let publishers = self.publishers(log).filter(|of| backfill || !of.backfill);
+            publishers.filter_map(|of| self.sources.get(&of.edge())?.reached_ms).max()
+        };
+        let reached = reached(false).or_else(|| reached(true))?;
+        let at = watermark.min(reached);
+        plan.retires_before(at).max(self.retires_for_size(plan, at))
+    }
+
+    /// The same, so that the kept events do not exceed the plan's limit of bytes.
+    fn retires_for_size(&self, plan: &StreamPlan, watermark_ms: i64) -> Option<i64> {
+        let mut over = self.kept_bytes().checked_sub(plan.retention_bytes()?)?;
+        if over == 0 {
+            return None;
+        }
+        let mut by_time: Vec<_> =
+            self.sources.values().flat_map(|source| source.age.by_time()).collect();
+        by_time.sort_unstable();
+        let mut until_ms = i64::MIN;
+        for (at_ms, bytes) in by_time {
+            until_ms = at_ms;
+            over = over.saturating_sub(bytes);
+            if over == 0 {
+                break;
+            }
+        }
+        plan.retires_for_size(until_ms, watermark_ms)
+    }
+
+    /// Bytes of the kept events, as they were sent.
+    pub(crate) fn kept_bytes(&self) -> u64 {
+        self.sources.values().map(|source| source.age.bytes()).sum()
+    }
+
+    /// The time by which windows are retired now, if any are due. Those that wait for a round when they become due
+    /// are published first.
+    pub(crate) fn next_retirement(
+        &mut self,
+        log: &StreamLog,
+        plan: &StreamPlan,
+        now: Duration,
+    ) -> Option<i64> {
+        let gone = self.gone_before();
+        let Some(latest_ms) = self.retires_before(log, plan, now).filter(|at| Some(*at) > gone)
+        else {
+            self.due = None;
+            return None;
+        };
+        self.due.take_if(|(before_ms, _)| *before_ms > latest_ms || Some(*before_ms) <= gone);
+        let (before_ms, awaited) = self.due.get_or_insert_with(|| {
+            (
+                latest_ms,
+                self.dirty.iter().copied().filter(|key| plan.end_of(*key) <= latest_ms).collect(),
+            )
+        });
+        awaited.retain(|key| self.dirty.contains(key));
+        awaited.is_empty().then_some(*before_ms)
+    }
+
+    /// The checkpoint of the windows that end by a time. Everything that was published of them was read.
+    /// `generation` is the lowest one of new publishers, if all members have promised that.
+    pub(crate) fn checkpoint(
+        &self,
+        (log, plan): (&StreamLog, &StreamPlan),
+        before_ms: i64,
+        generation: Option<u32>,
+    ) -> Checkpoint {
+        let mut left = self.gone.as_deref().cloned().unwrap_or_default();
+        left.before_ms = before_ms;
+        let delivered = self.delivered.iter();
+        left.delivered = delivered.map(|(output, at)| (output.clone(), at.clone())).collect();
+        left.late += self.late;
+        let mut sums = self.spans.clone();
+        for (key, window) in &self.windows {
+            let published = window.published.as_ref();
+            if plan.end_of(*key) > before_ms {
+                for (span, of) in plan.spans_of(*key).filter_map(|span| Some((span, published?))) {
+                    sums.entry(span).or_default().remove(span, &of.paths);
+                }
+                continue;
+            }
+            if key.0 == 0 {
+                let settled = published.map_or(0, |of| of.counted + of.duplicates + of.conflicts);
+                left.late += window.valid.saturating_sub(settled);
+                left.counted += published.map_or(0, |of| of.counted);
+                left.duplicates += published.map_or(0, |of| of.duplicates);
+                left.conflicts += published.map_or(0, |of| of.conflicts);
+            }
+            left.windows += u64::from(published.is_some());
+        }
+        let before: BTreeMap<_, _> = left.sources.iter().map(|of| (of.edge, of)).collect();
+        let kept_ms = before_ms.saturating_sub(plan.reach_ms());
+        let source = |(edge, source): (&Edge, &Source)| {
+            let (floor, Held { rows: received, dead, .. }) = source.age.after(kept_ms);
+            let (ended, watermark_ms) = match source.ended && floor == source.read {
+                true => (true, source.watermark_ms),
+                false => (false, source.reached_ms.map(|at| at.min(before_ms))),
+            };
+            let known = before.get(edge);
+            let received = received + known.map_or(0, |of| of.received);
+            let dead = dead + known.map_or(0, |of| of.dead);
+            GoneSource { edge: *edge, floor, received, dead, watermark_ms, ended }
+        };
+        // All members had promised this before the last checkpoint, so all publishers before that generation
+        // are known.
+        let known_below = left.generation;
+        left.generation = generation.unwrap_or(known_below);
+        let leaves = |of: &GoneSource| {
+            let is_known = of.edge.generation().is_some_and(|of| of < known_below);
+            is_known && of.ended && of.floor == self.read_of(of.edge)
+        };
+        let sources: Vec<_> = self.sources.iter().map(source).collect();
+        // The generation after a sealed one sends its uncounted batches, and a later generation has to know
+        // both.
+        let of_publisher = |of: &Publisher| (of.name.clone(), of.opened_ms);
+        let publisher = |of: &GoneSource| log.publishers.get(&of.edge).map(of_publisher);
+        let staying = sources.iter().filter(|of| !leaves(of));
+        let staying: BTreeSet<_> = staying.filter_map(publisher).collect();
+        let stays = |of: &GoneSource| publisher(of).is_some_and(|of| staying.contains(&of));
+        let (over, sources): (Vec<_>, Vec<_>) =
+            sources.into_iter().partition(|of| leaves(of) && !stays(of));
+        let mut batches = left.cut.over();
+        for GoneSource { floor, received, dead, .. } in over {
+            batches += floor;
+            left.over.publishers += 1;
+            left.over.received += received;
+            left.over.dead += dead;
+        }
+        let read = sources.iter().map(|of| (of.edge, self.read_of(of.edge)));
+        left.cut = Cut::new(known_below, batches, read);
+        let before: BTreeMap<_, _> = left.outputs.iter().map(|of| (of.edge, of.rows)).collect();
+        let output = |edge: &Edge| {
+            let age = self.ages.get(edge);
+            let (mut floor, held) = age.map_or_else(Default::default, |age| age.after(before_ms));
+            let mut rows = held.rows;
+            // Rows are kept until they are delivered.
+            if plan.webhooks().iter().any(|of| self.delivered(&of.output).of(*edge).0 < floor) {
+                (floor, rows) = (age.map_or(0, |age| age.floor), 0);
+            }
+            let rows = rows + before.get(edge).copied().unwrap_or_default();
+            GoneOutput { edge: *edge, floor, rows }
+        };
+        let outputs = self.outputs.keys().map(output).collect();
+        (left.sources, left.outputs) = (sources, outputs);
+        let kept = |(span, sum): &(WindowKey, SpanSum)| {
+            plan.span_end(*span) > before_ms && sum.windows > 0
+        };
+        let sums = sums.into_iter().filter(kept);
+        let span = |(key, sum): (WindowKey, SpanSum)| {
+            let paths = sum.paths.iter().filter(|(_, count)| **count > 0);
+            let paths = paths.map(|(path, count)| (path.to_string(), *count)).collect();
+            GoneSpan { key, windows: sum.windows, paths }
+        };
+        left.spans = sums.map(span).collect();
+        left
+    }
+
+    /// Windows are retired. The coordinator that made the checkpoint keeps its knowledge of the other
+    /// windows. Every other node reads again from the floors, because another coordinator may have
+    /// read other batches.
+    pub(super) fn take_checkpoint(
+        &mut self,
+        now: Duration,
+        plan: &StreamPlan,
+        left: Checkpoint,
+        fence: Option<Arc<Fence>>,
+    ) {
+        if self.gone.as_ref().is_some_and(|gone| gone.before_ms >= left.before_ms) {
+            return;
+        }
+        let own = self.cut();
+        let has_other_rounds =
+            fence.as_ref().is_some_and(|fence| fence.read() != self.counted_outputs());
+        if own.batches() != left.cut.batches() || !left.cut.contains(&own) || has_other_rounds {
+            *self = Self::resumed(now, left, fence);
+            return;
+        }
+        let before_ms = left.before_ms;
+        (self.gone, self.fence) = (Some(Box::new(left.clone())), fence);
+        let kept_ms = before_ms.saturating_sub(plan.reach_ms());
+        self.behind.retain(|start, _| plan.end_of((0, *start)) > kept_ms);
+        let retired = self.windows.extract_if(.., |key, _| plan.end_of(*key) <= before_ms);
+        for (key, window) in retired.collect::<Vec<_>>() {
+            self.keep_behind(plan, key, window.batches);
+        }
+        self.touched.retain(|key, _| plan.end_of(*key) > before_ms);
+        self.dirty.retain(|key| plan.end_of(*key) > before_ms);
+        self.spans.retain(|span, _| plan.span_end(*span) > before_ms);
+        self.sources.retain(|edge, _| !left.cut.is_over(*edge));
+        self.sealed.retain(|edge| !left.cut.is_over(*edge));
+        self.sources.values_mut().for_each(|source| source.age.retire(kept_ms));
+        for GoneOutput { edge, floor, .. } in &left.outputs {
+            let age = self.ages.get_mut(edge);
+            if let Some(age) = age.filter(|age| *floor > age.floor) {
+                age.retire(before_ms);
+            }
+            self.void.retain(|of, first| of != edge || *first >= *floor);
+        }
+        self.late = 0;
+        self.late_batches.clear();
+        self.told_late.clear();
+        self.texts.drop_unused();
+    }
+
+    /// The state that begins with a checkpoint. Reading continues from the floors.
+    pub(super) fn resumed(now: Duration, left: Checkpoint, fence: Option<Arc<Fence>>) -> Self {
+        let (included, until_ms) = (left.cut.clone(), left.before_ms);
+        let mut state = Self { included, until_ms, fence, ..Self::default() };
+        state.take_delivered(&left.delivered);
+        for of in &left.sources {
+            let GoneSource { edge, floor, received, dead, watermark_ms, ended } = *of;
+            let mut source = Source::new(now);
+            (source.read, source.received, source.dead) = (floor, received, dead);
+            (source.ended, source.watermark_ms) = (ended, watermark_ms);
+            source.reached_ms = watermark_ms.map(|at| at.min(until_ms));
+            source.age = Age::from(floor);
+            state.sources.insert(edge, source);
+        }
+        for GoneOutput { edge, floor, rows } in &left.outputs {
+            state.outputs.insert(*edge, *floor);
+            state.ages.insert(*edge, Age::from(*floor));
+            state.rows += rows;
+        }
+        for GoneSpan { key, windows, paths } in &left.spans {
+            let paths = paths.iter().filter(|(path, _)| Span::has_path(*key, path));
+            let paths = paths.map(|(path, count)| (state.texts.share(path), *count));
+            let sum = SpanSum::new(*windows, paths.collect());
+            state.spans.insert(*key, sum);
+        }
+        state.gone = Some(Box::new(left));
+        state
+    }
+}

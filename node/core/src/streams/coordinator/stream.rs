@@ -1,0 +1,221 @@
+//! What a coordinator knows of one stream, and its current step.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_protocol::entry::Entry;
+use cortado_protocol::stream::StallCause;
+use cortado_protocol::{Coverage, Edge, SlotSet};
+use cortado_stream::{LateEvents, OutputBatch, StreamPlan};
+use tracing::Span;
+
+use super::closing::Closing;
+use super::committed::Committed;
+use super::deliveries::Deliveries;
+use super::promises::{Retiring, Sealing};
+use super::refusals::Refusals;
+use super::state::State;
+use super::state::rounds::Round;
+use crate::jobs::slot_round::SlotRound;
+
+/// One stream.
+pub(super) struct Stream {
+    pub(super) plan: Arc<StreamPlan>,
+    /// All its slots.
+    pub(super) slots: SlotSet,
+    pub(super) state: State,
+    /// Which batches of publishers may be read.
+    pub(super) committed: Committed,
+    pub(super) step: Step,
+    /// The duty whose turn is next.
+    pub(super) duty: Duty,
+    /// The edge that this node publishes on.
+    pub(super) edge: Edge,
+    /// When this node began to coordinate it.
+    pub(super) since: Duration,
+    /// No step is taken before this time.
+    pub(super) resume_at: Duration,
+    /// When a batch was last durable here.
+    pub(super) progress_at: Duration,
+    /// When missing entries were last looked for, and which ones were missing.
+    pub(super) gathered_at: Duration,
+    pub(super) missing: Vec<(Edge, Coverage)>,
+    /// No round begins before this time, unless windows wait.
+    pub(super) round_at: Duration,
+    /// When a round was last published, or nothing waited for one.
+    pub(super) advanced_at: Duration,
+    /// When windows were last retired, or none were due.
+    pub(super) retired_at: Duration,
+    /// Bytes of memory that the state took at the last count, and how many it may take.
+    pub(super) bytes: usize,
+    pub(super) share: usize,
+    /// Why it takes no events, if it takes none.
+    pub(super) held: Option<Held>,
+    /// The crashes that count against it, and since when there has been no further one.
+    pub(super) crashes: (Vec<u64>, Duration),
+    /// Why the last round could not be published, if so.
+    pub(super) trouble: Option<String>,
+    /// Whether all members were asked for missing entries of the job log since the last change of
+    /// members.
+    pub(super) asked: bool,
+    /// Whether the batch that ends the stream is durable.
+    pub(super) marked: bool,
+    /// Whether no owner could complete some slot of the last round.
+    pub(super) stuck: bool,
+    /// The sealing in progress.
+    pub(super) sealing: Option<Sealing>,
+    /// The retirement in progress.
+    pub(super) retiring: Option<Retiring>,
+    /// The deliveries to webhooks.
+    pub(super) deliveries: Deliveries,
+    /// How long windows wait to be published.
+    pub(super) closing: Closing,
+    /// The nodes that have no room for batches of publishers.
+    pub(super) refusals: Refusals,
+    /// What is logged about it has this span's fields.
+    pub(super) span: Span,
+}
+
+/// Why a stream takes no events.
+pub(super) struct Held {
+    pub(super) cause: StallCause,
+    /// The details and what to do, as a sentence.
+    pub(super) why: String,
+    pub(super) since: Duration,
+}
+
+/// A duty. They follow each other in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Duty {
+    /// Read the summaries of new batches.
+    Read,
+    /// Fetch entries that are missing here.
+    Gather,
+    Seal,
+    /// Publish closed windows and dead letters.
+    Round,
+    /// Publish the rows of events that came too late.
+    Late,
+    /// Write down how far webhooks are.
+    Deliveries,
+    Retire,
+    Pardon,
+}
+
+impl Duty {
+    pub(super) const ALL: [Self; 8] = [
+        Self::Read,
+        Self::Gather,
+        Self::Seal,
+        Self::Round,
+        Self::Late,
+        Self::Deliveries,
+        Self::Retire,
+        Self::Pardon,
+    ];
+
+    pub(super) fn next(self) -> Self {
+        Self::ALL[(self as usize + 1) % Self::ALL.len()]
+    }
+}
+
+/// The current step.
+pub(super) enum Step {
+    Idle,
+    /// A task reads.
+    Read,
+    /// Gaps are being closed, under this attempt number.
+    Gather(u64),
+    /// All members are asked for entries of the job log that are missing here, under this attempt
+    /// number.
+    Ask(u64),
+    /// Slots fold.
+    Fold {
+        slots: Box<SlotRound>,
+        then: Folded,
+    },
+    /// A task makes rows.
+    Publish,
+    /// An entry of a round is replicated. The round begins with the number `first`, and `rest` follows.
+    Write {
+        entry: Entry,
+        first: u64,
+        rest: std::vec::IntoIter<Bytes>,
+        batch: OutputBatch,
+        sent: bool,
+    },
+    /// An entry of the job log is replicated: a seal or a pardon.
+    Record {
+        entry: Entry,
+        sent: bool,
+    },
+    /// The summary is replicated, and then the manifest.
+    Close {
+        summary: Entry,
+        written: bool,
+        sent: bool,
+    },
+}
+
+/// The purpose of a fold.
+pub(super) enum Folded {
+    /// Windows are published.
+    Round(Round),
+    /// Rows are made for events that came too late.
+    Late(LateEvents),
+}
+
+impl Stream {
+    pub(super) fn new(
+        now: Duration,
+        edge: Edge,
+        (plan, slots): (Arc<StreamPlan>, SlotSet),
+        span: Span,
+    ) -> Self {
+        Self {
+            plan,
+            slots,
+            state: State::default(),
+            committed: Committed::default(),
+            step: Step::Idle,
+            duty: Duty::Read,
+            edge,
+            since: now,
+            resume_at: now,
+            progress_at: now,
+            gathered_at: now,
+            missing: Vec::new(),
+            round_at: now,
+            advanced_at: now,
+            retired_at: now,
+            bytes: 0,
+            share: usize::MAX,
+            held: None,
+            crashes: (Vec::new(), now),
+            trouble: None,
+            asked: false,
+            marked: false,
+            stuck: false,
+            sealing: None,
+            retiring: None,
+            deliveries: Deliveries::default(),
+            closing: Closing::default(),
+            refusals: Refusals::default(),
+            span,
+        }
+    }
+
+    /// The edge and the first number of the round that is not on enough disks yet.
+    pub(super) fn writes(&self) -> Option<(Edge, u64)> {
+        match &self.step {
+            Step::Write { entry, first, .. } => Some((entry.head.key.edge, *first)),
+            _ => None,
+        }
+    }
+
+    /// Whether it folds and publishes nothing, because it has crashed nodes.
+    pub(super) fn is_suspended(&self) -> bool {
+        self.held.as_ref().is_some_and(|held| held.cause == StallCause::Suspended)
+    }
+}

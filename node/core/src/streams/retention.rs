@@ -1,0 +1,216 @@
+//! Retention: what this node has promised about the windows of streams, and which batches of a
+//! stream are retired.
+//!
+//! When a window's time of retention is over, it gets one last revision, the same on all nodes, and then
+//! its events are dropped. No single node decides that: another coordinator may be about to publish a
+//! revision. So the coordinator asks all known members to *promise* that they store no revision of
+//! windows that end by a given time. A member writes the promise down and answers with the outputs that
+//! it holds. Once a quorum has promised (a majority, and at least N − W + 1 members), no other revision can reach W members any more, and the coordinator
+//! knows all revisions that were stored. It reads these and publishes a checkpoint: what is left of the
+//! windows. As soon as the checkpoint is durable, all members drop the batches below its floors.
+//!
+//! ```text
+//! coordinator                          member
+//!  │ Retire {before} ──────────────────▶ │ write the promise down; take no revision from here on
+//!  │ ◀──────── Retiring {before, outputs} │
+//!  │ a quorum? read their outputs,       │
+//!  │ write the checkpoint on W nodes     │
+//!  │ Retired {floors} ─────────────────▶ │ write the floors down, drop what is below them
+//! ```
+//!
+//! Publishers are dropped, too, once they have ended and nothing of them is kept. Their names are forgotten
+//! then, so an old batch of a dropped publisher must not count for a new publisher with the same name.
+//! Therefore each edge contains its generation, and the floors name all edges of earlier generations that are
+//! still kept; every other one is over ([`Floors::is_over`]). For that a coordinator has to know all
+//! publishers of these generations. So members also promise to accept only publishers of later generations,
+//! and list those that they know. A checkpoint relies on the promises made before the previous checkpoint: an
+//! entry that was being moved between members then has arrived since.
+//!
+//! A publisher that is gone is *sealed* in the same way: members promise to take no new batch of it, and
+//! from then on their copies of its batches do not change. A batch that is complete in all slots is copied
+//! to W members and counts; any other one never does ([`crate::streams::coordinator`]).
+//!
+//! Promises only grow: a member keeps the latest time that it was asked for. Two quorums may know different
+//! revisions that never reached W disks, so the time is also a ballot, as in Paxos: a coordinator counts only
+//! promises that are new, and asks for a millisecond more if another one was first. Members refuse a checkpoint
+//! whose time is not the latest ([`cortado_stream::Fence`]). Seals have ballots of their own ([`crate::streams::vote`]).
+//! Publishers are dropped only by a promise of all members. A node that joins later receives the promises before it gets the
+//! job's log, and without that log it neither coordinates the stream nor takes batches of clients.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::stream::Floors;
+use cortado_protocol::{Coverage, Edge, JobId, frame};
+use serde::{Deserialize, Serialize};
+
+use crate::streams::vote::{Proposal, Vote};
+
+/// The promises of this node about one stream.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Kept {
+    /// Windows that end by this time get no revision any more.
+    promised_ms: Option<i64>,
+    /// Only publishers with this generation or a later one are accepted.
+    generation: u32,
+    /// What is retired.
+    floors: Option<Floors>,
+    /// Publishers of which no new batch is taken.
+    frozen: BTreeSet<Edge>,
+}
+
+/// The promise of a member, and the entries that it holds and the coordinator has to read before
+/// windows are retired.
+pub(crate) struct Promised {
+    /// Windows that end by this time get no revision any more.
+    pub(crate) before_ms: i64,
+    /// Only publishers with this generation or a later one are accepted.
+    pub(crate) generation: u32,
+    /// For each edge of outputs, the number behind the last batch.
+    pub(crate) outputs: Vec<(Edge, u64)>,
+    /// Entries of the job log that open publishers.
+    pub(crate) publishers: Coverage,
+    /// The time that was asked for, if the member had not promised as much before.
+    pub(crate) granted_ms: Option<i64>,
+}
+
+/// See the module's description.
+#[derive(Debug, Default)]
+pub(crate) struct Retention {
+    streams: BTreeMap<JobId, Kept>,
+    /// Votes on the seals of publishers.
+    votes: BTreeMap<(JobId, Edge), Vote>,
+}
+
+impl Retention {
+    /// Windows that end by this time get no revision any more.
+    pub(crate) fn promised(&self, job: JobId) -> Option<i64> {
+        self.streams.get(&job)?.promised_ms
+    }
+
+    /// Promises to store no revision of windows that end by a time, and to accept only publishers of a
+    /// generation or later ones. Earlier promises that go further stay.
+    pub(crate) fn promise(&mut self, job: JobId, before_ms: i64, generation: u32) {
+        let kept = self.streams.entry(job).or_default();
+        kept.promised_ms = kept.promised_ms.max(Some(before_ms));
+        kept.generation = kept.generation.max(generation);
+    }
+
+    /// The lowest generation with which publishers are accepted.
+    pub(crate) fn generation(&self, job: JobId) -> u32 {
+        self.streams.get(&job).map_or(0, |kept| kept.generation)
+    }
+
+    /// Asks another node to promise the same about the stream's windows, if anything was promised.
+    pub(crate) fn request(&self, job: JobId) -> Option<PeerMessage> {
+        let before_ms = self.promised(job)?;
+        Some(PeerMessage::Retire { job, before_ms, generation: self.generation(job) })
+    }
+
+    /// From now on, no new batch of a publisher is taken.
+    pub(crate) fn freeze(&mut self, job: JobId, edge: Edge) {
+        self.streams.entry(job).or_default().frozen.insert(edge);
+    }
+
+    /// Takes in a coordinator's proposal about the seal of a publisher.
+    pub(crate) fn consider(&mut self, job: JobId, edge: Edge, proposal: Proposal) {
+        let vote = Vote::after(self.votes.remove(&(job, edge)), proposal);
+        self.votes.insert((job, edge), vote);
+    }
+
+    /// This node's vote on the seal of a publisher.
+    pub(crate) fn vote(&self, job: JobId, edge: Edge) -> Option<&Vote> {
+        self.votes.get(&(job, edge))
+    }
+
+    /// Whether no new batch of a publisher is taken.
+    pub(crate) fn is_frozen(&self, job: JobId, edge: Edge) -> bool {
+        self.streams.get(&job).is_some_and(|kept| kept.frozen.contains(&edge))
+    }
+
+    /// Publishers of which no new batch is taken.
+    pub(crate) fn frozen(&self, job: JobId) -> impl Iterator<Item = Edge> {
+        self.streams.get(&job).into_iter().flat_map(|kept| kept.frozen.iter().copied())
+    }
+
+    /// What of a stream is retired.
+    pub(crate) fn floors(&self, job: JobId) -> Option<&Floors> {
+        self.streams.get(&job)?.floors.as_ref()
+    }
+
+    /// What of all streams is retired.
+    pub(crate) fn all_floors(&self) -> impl Iterator<Item = (JobId, &Floors)> {
+        self.streams.iter().filter_map(|(job, kept)| Some((*job, kept.floors.as_ref()?)))
+    }
+
+    /// Takes floors that are later than the known ones; returns whether they are. Floors contain the
+    /// promises, too.
+    pub(crate) fn retire(&mut self, job: JobId, floors: Floors) -> bool {
+        let kept = self.streams.entry(job).or_default();
+        if kept.floors.as_ref().is_some_and(|known| known.before_ms >= floors.before_ms) {
+            return false;
+        }
+        kept.promised_ms = kept.promised_ms.max(Some(floors.before_ms));
+        kept.generation = kept.generation.max(floors.generation);
+        kept.frozen.retain(|edge| !floors.is_over(*edge));
+        self.votes.retain(|(of, edge), _| *of != job || !floors.is_over(*edge));
+        kept.floors = Some(floors);
+        true
+    }
+
+    /// The job was dropped; returns whether anything was known.
+    pub(crate) fn forget(&mut self, job: JobId) -> bool {
+        self.votes.retain(|(of, _), _| *of != job);
+        self.streams.remove(&job).is_some()
+    }
+
+    /// The content of the file. The votes follow as a second value, if there are any.
+    pub(crate) fn encode(&self) -> Bytes {
+        match self.votes.is_empty() {
+            true => frame::to_postcard(&self.streams),
+            false => frame::to_postcard(&(&self.streams, &self.votes)),
+        }
+    }
+
+    /// Reads the file.
+    ///
+    /// # Errors
+    /// If it is not what [`Self::encode`] wrote.
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, frame::FrameError> {
+        let without_votes =
+            |_| frame::from_postcard(bytes).map(|streams| (streams, BTreeMap::new()));
+        let (streams, votes) = frame::from_postcard(bytes).or_else(without_votes)?;
+        Ok(Self { streams, votes })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cortado_protocol::Edge;
+
+    use super::*;
+
+    const JOB: JobId = JobId(1);
+
+    #[test]
+    fn promises_and_floors_only_grow_and_survive_a_restart() {
+        let mut retention = Retention::default();
+        assert_eq!(retention.promised(JOB), None);
+        retention.promise(JOB, 20, 2);
+        retention.promise(JOB, 10, 1);
+        let (live, over) = (Edge::publisher("p", 0), Edge::publisher("q", 0));
+        let floors = |before_ms| {
+            let checkpoint = (Edge::output("a".parse().unwrap(), 1), 7);
+            Floors { before_ms, checkpoint, generation: 1, floors: vec![(live, 3)] }
+        };
+        [live, over].into_iter().for_each(|edge| retention.freeze(JOB, edge));
+        assert!(retention.retire(JOB, floors(30)));
+        assert!(!retention.retire(JOB, floors(30)) && !retention.retire(JOB, floors(5)));
+        let retention = Retention::decode(&retention.encode()).unwrap();
+        assert_eq!(retention.promised(JOB), Some(30), "what is gone gets no revision either");
+        assert_eq!(retention.floors(JOB), Some(&floors(30)));
+        assert_eq!((retention.all_floors().count(), retention.generation(JOB)), (1, 2));
+        assert!(retention.is_frozen(JOB, live) && !retention.is_frozen(JOB, over));
+    }
+}

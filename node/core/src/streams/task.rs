@@ -1,0 +1,196 @@
+//! Tasks of a stream's coordinator: reads summaries and outputs, and makes the rows of a round.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cortado_protocol::{META_SLOT, Slot};
+use cortado_stream::{
+    Cut, DeadLetter, DeadLetters, Fresh, LateEvents, Made, OutputBatch, Reason, StreamPlan,
+    Summary, late_rows, publish,
+};
+
+use crate::storage::reading::{Records, Stop, for_each};
+use crate::storage::record::Located;
+use crate::streams::log::{StoredSet, StoredSets};
+
+mod outputs;
+pub(crate) mod slots;
+mod values;
+
+pub(crate) use outputs::{OutputRun, RowsWanted};
+pub(crate) use values::{
+    Brief, Making, Packing, PublishedBatch, Reasons, StreamOutput, Unfinished,
+};
+
+/// Bytes of memory for unpublished dead letters beyond which no more summaries are read.
+pub(crate) const LETTERS_BYTES: u64 = 8 << 20;
+/// About the bytes of a dead letter's row beside its line.
+const LETTER_BYTES: u64 = 400;
+
+/// Work of a stream's coordinator.
+#[derive(Debug)]
+pub enum StreamTask {
+    /// Read the summaries of batches.
+    Summaries(Vec<Located>),
+    /// Read what was published.
+    Published(Vec<Located>),
+    /// Make the rows of a round.
+    Publish(Box<Making>),
+    /// Make the rows of events that came too late.
+    Late(Box<Telling>),
+    /// Read the rows of an output for a reader.
+    Rows(Box<RowsWanted>),
+    /// Read which batches an output batch includes.
+    Cut(Located),
+    /// Read an event that is not counted.
+    Dead {
+        /// Its batch.
+        located: Located,
+        /// Its line in the batch.
+        position: u32,
+        /// The stream's schema sets.
+        sets: StoredSets,
+    },
+    /// Read a row, for a client or to deliver it again.
+    Row {
+        /// The batches that may have pieces of it; the last one has its place.
+        entries: Vec<Located>,
+        /// Its number in that batch.
+        row: u32,
+    },
+}
+
+/// The input for the rows of events that came too late.
+#[derive(Debug)]
+pub struct Telling {
+    /// The stream.
+    pub plan: Arc<StreamPlan>,
+    /// The batches that were read.
+    pub cut: Cut,
+    /// No event of them is later, in milliseconds since the Unix epoch.
+    pub until_ms: i64,
+    /// The batches with these events.
+    pub late: LateEvents,
+    /// The output of each slot for these batches.
+    pub parts: Vec<(Slot, Bytes)>,
+    /// How the rows are encoded.
+    pub packing: Packing,
+}
+
+fn reasons_of(dead: &DeadLetters) -> Reasons {
+    let mut reasons = Reasons::new();
+    Reason::of(dead).into_iter().for_each(|reason| *reasons.entry(reason).or_default() += 1);
+    reasons
+}
+
+/// Does a task of a coordinator.
+pub(crate) fn execute(task: StreamTask, records: &dyn Records) -> Result<StreamOutput, Stop> {
+    match task {
+        StreamTask::Summaries(wanted) => summaries(&wanted, records),
+        StreamTask::Published(wanted) => outputs::published(&wanted, records),
+        StreamTask::Publish(making) => round(making, records),
+        StreamTask::Late(telling) => late(*telling),
+        StreamTask::Cut(located) => outputs::cut(&located, records),
+        StreamTask::Dead { located, position, sets } => dead((located, position), &sets, records),
+        StreamTask::Row { entries, row } => outputs::row_at(&entries, row, records),
+        StreamTask::Rows(wanted) => outputs::rows(*wanted, records),
+    }
+}
+
+fn round(making: Box<Making>, records: &dyn Records) -> Result<StreamOutput, Stop> {
+    let Making { plan, cut, wanted, parts, fresh, sets, known, packing } = &*making;
+    let (fresh, packing) = (read_fresh(fresh, sets, records)?, *packing);
+    let made = publish(plan, cut, wanted, parts, (&fresh, known));
+    match made.map_err(|mismatch| Stop::Mismatch(mismatch.to_string()))? {
+        Made::Touched(touches) => Ok(StreamOutput::Touched(touches, making)),
+        Made::Batch(batch) => {
+            drop((making, fresh));
+            packing.pack(batch).map(StreamOutput::Output).map_err(Stop::Failed)
+        }
+    }
+}
+
+fn late(telling: Telling) -> Result<StreamOutput, Stop> {
+    let Telling { plan, cut, until_ms, late, parts, packing } = telling;
+    let rows = late_rows(&plan, &cut, &late, &parts);
+    let rows = rows.map_err(|mismatch| Stop::Mismatch(mismatch.to_string()))?;
+    let late = late.batches.into_iter().map(|batch| (late.edge, batch)).collect();
+    let batch = OutputBatch { rows, late, ..OutputBatch::new(cut, until_ms) };
+    packing.pack(batch).map(StreamOutput::Output).map_err(Stop::Failed)
+}
+
+fn read_fresh(
+    fresh: &[Located],
+    sets: &StoredSets,
+    records: &dyn Records,
+) -> Result<Vec<Fresh>, Stop> {
+    let mut all = Vec::with_capacity(fresh.len());
+    for_each(fresh, records, |entry, _| {
+        let Summary { header, dead, .. } = summary_of(&entry.delta(META_SLOT).unwrap_or_default())?;
+        let (key, dead) = (entry.head.key, explained(dead, sets.get(&header.schema_set))?);
+        all.push(Fresh { edge: key.edge, number: key.number, header, dead });
+        Ok(())
+    })?;
+    Ok(all)
+}
+
+/// Dead letters with sentences. A node may hold a batch a moment before the schema set that the batch names;
+/// then the task is repeated, so that all nodes say the same.
+fn explained(dead: DeadLetters, set: Option<&Arc<StoredSet>>) -> Result<Vec<DeadLetter>, Stop> {
+    match (dead, set) {
+        (DeadLetters::Explained(letters), _) => Ok(letters),
+        (coded, Some(set)) => Ok(coded.explain(set.compiled())),
+        (_, None) => Err(Stop::Unreadable(Vec::new())),
+    }
+}
+
+fn summary_of(delta: &[u8]) -> Result<Summary, Stop> {
+    Summary::decode(delta)
+        .map_err(|error| Stop::Failed(format!("the summary of a batch can't be read: {error}")))
+}
+
+fn summaries(wanted: &[Located], records: &dyn Records) -> Result<StreamOutput, Stop> {
+    let mut all: Vec<Brief> = Vec::with_capacity(wanted.len());
+    let letters_bytes = std::cell::Cell::new(0);
+    for_each(
+        wanted.iter().take_while(|_| letters_bytes.get() < LETTERS_BYTES),
+        records,
+        |entry, _| {
+            let delta = entry.delta(META_SLOT).unwrap_or_default();
+            let (key, summary) = (entry.head.key, summary_of(&delta)?);
+            let dead = summary.dead.count() as u64;
+            let brief = Brief {
+                edge: key.edge,
+                number: key.number,
+                publisher: summary.header.publisher,
+                low_watermark_ms: summary.header.low_watermark_ms,
+                sent_at_ms: summary.header.sent_at_ms,
+                last: summary.header.last,
+                received: u64::from(summary.received),
+                dead,
+                letters_bytes: if dead > 0 { dead * LETTER_BYTES + delta.len() as u64 } else { 0 },
+                bytes: u64::from(summary.bytes),
+                reasons: reasons_of(&summary.dead),
+                windows: summary.windows,
+            };
+            letters_bytes.set(letters_bytes.get() + brief.letters_bytes);
+            all.push(brief);
+            Ok(())
+        },
+    )?;
+    Ok(StreamOutput::Summaries(all))
+}
+
+fn dead(
+    (located, position): (Located, u32),
+    sets: &StoredSets,
+    records: &dyn Records,
+) -> Result<StreamOutput, Stop> {
+    let mut found = None;
+    for_each([&located], records, |entry, _| {
+        let summary = summary_of(&entry.delta(META_SLOT).unwrap_or_default())?;
+        found = explained(summary.dead.at(position), sets.get(&summary.header.schema_set))?.pop();
+        Ok(())
+    })?;
+    Ok(StreamOutput::Dead(found))
+}

@@ -1,0 +1,152 @@
+//! One client's connection: accepts its streams and serves a request on each.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::frame;
+use cortado_protocol::limits::CLIENT_FRAME_BYTES;
+use cortado_protocol::rights::Caller;
+use cortado_transport::{
+    FrameReader, FrameWriter, Handshake, Identity, ReadError, Refusal, fingerprint,
+    peer_certificate,
+};
+use quinn::{RecvStream, SendStream};
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+
+use crate::chaos;
+
+use super::share::Share;
+use super::shared::{ClientEvent, Ended, FRAME_TIMEOUT, Shared, Waiting, next_ticket, report};
+use super::upload::{self, Upload};
+use super::versions;
+use crate::system::lock::lock;
+
+/// Serves one client from its first packet to its end.
+pub(super) async fn serve(shared: Arc<Shared>, handshake: Handshake) {
+    let remote = handshake.remote_address();
+    // A failed handshake was counted and logged already.
+    let Ok((connection, identity)) = handshake.complete().await else { return };
+    // The port for clients has checked both.
+    let (Identity::Client { caller, .. }, Ok(certificate)) =
+        (&identity, peer_certificate(&connection))
+    else {
+        return;
+    };
+    tracing::debug!(%remote, %identity, "client connected");
+    let (caller, share) = (Arc::new(caller.clone()), shared.shares.of(&caller.name));
+    let Some(_connected) = share.connect() else {
+        let what = "this client has too many connections";
+        shared.endpoint.refusals().note(Refusal::Busy, remote, &what);
+        return connection.close(Refusal::Busy.code(), what.as_bytes());
+    };
+    let (certificate, mut barred) = (fingerprint(&certificate), shared.register.news());
+    let mut streams = JoinSet::new();
+    loop {
+        if shared.register.is_barred(certificate) {
+            let refusals = shared.endpoint.refusals();
+            refusals.note(Refusal::Revoked, remote, &"the certificate was revoked");
+            connection.close(Refusal::Revoked.code(), b"the certificate was revoked");
+            break;
+        }
+        tokio::select! {
+            // The register lives as long as this node.
+            Ok(()) = barred.changed() => {}
+            stream = connection.accept_bi() => match stream {
+                Ok((send, recv)) => {
+                    let who = (Arc::clone(&caller), Arc::clone(&share));
+                    streams.spawn(request(shared.clone(), who, send, recv));
+                }
+                Err(reason) => {
+                    tracing::debug!(%remote, %identity, %reason, "client disconnected");
+                    break;
+                }
+            },
+            Some(ended) = streams.join_next() => match ended {
+                Ok(Err(Ended::Misbehaved(what))) => {
+                    let refusals = shared.endpoint.refusals();
+                    refusals.note(Refusal::Misbehaved, remote, &what);
+                    connection.close(Refusal::Misbehaved.code(), what.as_bytes());
+                    break;
+                }
+                Ok(_) => {}
+                Err(error) => tracing::error!(%error, "client request failed"),
+            },
+        }
+    }
+    // The streams fail with their connection; their tasks end and report it.
+    while streams.join_next().await.is_some() {}
+}
+
+/// Serves one request.
+async fn request(
+    shared: Arc<Shared>,
+    (caller, share): (Arc<Caller>, Arc<Share>),
+    send: SendStream,
+    recv: RecvStream,
+) -> Result<(), Ended> {
+    let mut reader = FrameReader::with_buffers(recv, CLIENT_FRAME_BYTES, shared.buffers.clone());
+    let writer = FrameWriter::new(send);
+    let gone = writer.unwanted();
+    tokio::pin!(gone);
+    let Some(bytes) = reader.peek_len().await? else { return Ok(()) };
+    let room = tokio::select! {
+        room = shared.requests.enter_behind(&share.requests, bytes) => room,
+        () = &mut gone => return Err(Ended::ClientLeft),
+    };
+    let frame = tokio::time::timeout(FRAME_TIMEOUT, reader.next()).await;
+    let Some(frame) = frame.map_err(|_| Ended::ClientLeft)?? else { return Ok(()) };
+    let request = versions::read(&frame, shared.protocols).map_err(ReadError::from)?;
+    drop(frame);
+    let request = match request.and_then(|request| caller.may(request.right()).map(|()| request)) {
+        Ok(request) => request,
+        Err(refused) => {
+            return answer(writer, frame::encode(&ClientResponse::Error(refused), b"")).await;
+        }
+    };
+    if let ClientRequest::Upload(job) = request {
+        drop(room);
+        return upload::serve(&shared, Upload { job, caller, share }, reader, writer).await;
+    }
+    if let ClientRequest::Log { boot, after, wait_ms } = request {
+        drop(room);
+        let wait = Duration::from_millis(wait_ms.into());
+        let response = tokio::select! {
+            response = shared.history.after(boot, after, wait) => response,
+            () = &mut gone => return Err(Ended::ClientLeft),
+        };
+        return answer(writer, frame::encode(&response, b"")).await;
+    }
+    if let ClientRequest::Chaos(order) = request {
+        let response = chaos::obey(shared.chaos.as_ref(), order, &shared.history);
+        return answer(writer, frame::encode(&response, b"")).await;
+    }
+    let ticket = next_ticket(&shared);
+    let (sender, answered) = oneshot::channel();
+    lock(&shared.waiting).insert(ticket, Waiting::Request(sender));
+    let caller = Caller::clone(&caller);
+    let job = request.job().map(tracing::field::display);
+    let span = tracing::error_span!("client", request = ticket, job, client = caller.name);
+    report(&shared, ClientEvent::Request { ticket, caller, request, span }).await?;
+    tokio::select! {
+        frame = answered => {
+            // The sender is dropped only after an answer, or when the node stops.
+            answer(writer, frame.map_err(|_| Ended::Stopped)?).await
+        }
+        () = &mut gone => {
+            if lock(&shared.waiting).remove(&ticket).is_some() {
+                report(&shared, ClientEvent::ClientLeft { ticket }).await?;
+            }
+            Err(Ended::ClientLeft)
+        }
+    }
+}
+
+/// Writes the only answer on a stream.
+async fn answer(mut writer: FrameWriter, frame: Bytes) -> Result<(), Ended> {
+    writer.write(frame).await.map_err(|_| Ended::ClientLeft)?;
+    writer.finish();
+    Ok(())
+}

@@ -1,0 +1,128 @@
+//! Requests from within this process: those that arrive over HTTP. They have a gate of their own,
+//! so they take no room from clients.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use bytes::Bytes;
+use cortado_protocol::JobId;
+use cortado_protocol::client::{
+    ANSWER_TIMEOUT, BatchOutcome, ClientError, ClientRequest, ClientResponse, ErrorKind,
+};
+use cortado_protocol::job::BatchHeader;
+use cortado_protocol::rights::{Caller, Role};
+use tokio::sync::oneshot;
+
+use super::gate::Gate;
+use super::shared::{ClientEvent, InsideBatch, Shared, Waiting, next_ticket, report};
+use crate::system::lock::lock;
+
+/// Requests under way.
+const REQUESTS: usize = 64;
+/// What a request may take of the gate's bytes.
+const REQUEST_BYTES: usize = 64 << 10;
+
+/// Sends requests to this node as a client does.
+#[derive(Clone, Debug)]
+pub struct Inside {
+    shared: Arc<Shared>,
+    gate: Gate,
+    caller: Caller,
+}
+
+impl Inside {
+    pub(super) fn new(shared: Arc<Shared>) -> Self {
+        let gate = Gate::new(REQUESTS, REQUESTS * REQUEST_BYTES);
+        // HTTP checks the right to read before it sends a request.
+        Self { shared, gate, caller: Caller::new("", Role::Reader) }
+    }
+
+    /// The same, for a caller of this name and role.
+    #[must_use]
+    pub fn of(&self, caller: Caller) -> Self {
+        Self { caller, ..self.clone() }
+    }
+
+    /// Requests under way, and how many may be.
+    #[must_use]
+    pub fn load(&self) -> (usize, usize) {
+        (self.gate.taken(), REQUESTS)
+    }
+
+    /// Sends a request, and waits for the answer and its tail. An error response is returned as an
+    /// error.
+    ///
+    /// # Errors
+    /// The error response of the node, or a timeout.
+    pub async fn ask(
+        &self,
+        request: ClientRequest,
+    ) -> Result<(ClientResponse, Bytes), ClientError> {
+        let _room = self.gate.enter(REQUEST_BYTES).await;
+        let (sender, answered) = oneshot::channel();
+        let (ticket, caller) = (next_ticket(&self.shared), self.caller.clone());
+        // Below that of the request over HTTP, which has its id.
+        let span = tracing::error_span!("inside", job = request.job().map(tracing::field::display));
+        let event = ClientEvent::Request { ticket, caller, request, span };
+        match self.report(ticket, Waiting::Inside(sender), event, answered).await? {
+            (ClientResponse::Error(error), _) => Err(error),
+            answer => Ok(answer),
+        }
+    }
+
+    /// Sends a batch, and waits for its outcome.
+    ///
+    /// # Errors
+    /// A timeout. The batch may still be durable.
+    pub async fn send(
+        &self,
+        job: JobId,
+        header: BatchHeader,
+        payload: Bytes,
+    ) -> Result<BatchOutcome, ClientError> {
+        let (answer, answered) = oneshot::channel();
+        let (ticket, caller) = (next_ticket(&self.shared), Arc::new(self.caller.clone()));
+        let (since, bytes, of) = (Instant::now(), payload.len(), (job, header.trace));
+        let waiting = Waiting::InsideBatch(InsideBatch { answer, since, bytes, of });
+        let event = ClientEvent::Batch { ticket, job, caller, header, payload };
+        self.report(ticket, waiting, event, answered).await
+    }
+
+    async fn report<T>(
+        &self,
+        ticket: u64,
+        waiting: Waiting,
+        event: ClientEvent,
+        answered: oneshot::Receiver<T>,
+    ) -> Result<T, ClientError> {
+        lock(&self.shared.waiting).insert(ticket, waiting);
+        let mut asked = Asked { shared: Arc::clone(&self.shared), ticket, is_over: false };
+        let unavailable = |message: &str| ClientError::new(ErrorKind::Unavailable, message);
+        report(&self.shared, event).await.map_err(|_| unavailable("the node stops"))?;
+        match tokio::time::timeout(ANSWER_TIMEOUT, answered).await {
+            Ok(Ok(answer)) => {
+                asked.is_over = true;
+                Ok(answer)
+            }
+            Ok(Err(_)) => Err(unavailable("the node stops")),
+            Err(_) => Err(unavailable("no answer in time")),
+        }
+    }
+}
+
+/// A request under way. If its requester gives up, the core is notified.
+struct Asked {
+    shared: Arc<Shared>,
+    ticket: u64,
+    is_over: bool,
+}
+
+impl Drop for Asked {
+    fn drop(&mut self) {
+        if self.is_over || lock(&self.shared.waiting).remove(&self.ticket).is_none() {
+            return;
+        }
+        let (shared, ticket) = (Arc::clone(&self.shared), self.ticket);
+        tokio::spawn(async move { report(&shared, ClientEvent::ClientLeft { ticket }).await });
+    }
+}

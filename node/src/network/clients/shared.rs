@@ -1,0 +1,176 @@
+//! The state that the tasks of all clients share, and the events that they report to the core.
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use cortado_protocol::JobId;
+use cortado_protocol::client::{BatchOutcome, ClientRequest, ClientResponse};
+use cortado_protocol::job::BatchHeader;
+use cortado_protocol::rights::Caller;
+use cortado_protocol::version::Protocols;
+use cortado_transport::{BufferPool, Endpoint, ReadError, Register};
+use tokio::sync::{mpsc, oneshot};
+use tracing::Span;
+
+use super::gate::{Gate, Room};
+use super::share::Shares;
+use crate::chaos::Chaos;
+use crate::telemetry::history::History;
+use crate::telemetry::meters::Meters;
+
+/// Batches read and not yet answered.
+pub(super) const BATCHES: usize = 64;
+/// How long a frame may take from its first byte to its last: it occupies room meanwhile.
+pub(super) const FRAME_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Why a stream ends early.
+#[derive(Debug)]
+pub(super) enum Ended {
+    /// The client has left, or wants no answer.
+    ClientLeft,
+    /// The client broke the protocol.
+    Misbehaved(String),
+    /// The node stops.
+    Stopped,
+}
+
+impl From<Stopped> for Ended {
+    fn from(_: Stopped) -> Self {
+        Self::Stopped
+    }
+}
+
+impl From<ReadError> for Ended {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::Frame(error) => Self::Misbehaved(error.to_string()),
+            ReadError::Lost(_) => Self::ClientLeft,
+        }
+    }
+}
+
+/// What clients send to the core.
+#[derive(Debug)]
+pub enum ClientEvent {
+    /// A request; answer with [`super::Clients::reply`].
+    Request {
+        /// Its ticket.
+        ticket: u64,
+        /// The client.
+        caller: Caller,
+        /// The request. Uploads, `Log` and `Chaos` are handled in this module and never get here.
+        request: ClientRequest,
+        /// The span for log lines about it.
+        span: Span,
+    },
+    /// A batch, whose payload matches the hash in its header; answer with
+    /// [`super::Clients::batch_reply`].
+    Batch {
+        /// Its ticket.
+        ticket: u64,
+        /// Its job.
+        job: JobId,
+        /// The client.
+        caller: Arc<Caller>,
+        /// Its header.
+        header: BatchHeader,
+        /// Its bytes.
+        payload: Bytes,
+    },
+    /// The client has left, and does not need this answer any more.
+    ClientLeft {
+        /// The request's or batch's ticket.
+        ticket: u64,
+    },
+}
+
+impl ClientEvent {
+    /// The span in which it is handled.
+    #[must_use]
+    pub fn span(&self) -> Span {
+        match self {
+            Self::Request { span, .. } => span.clone(),
+            Self::Batch { job, header, .. } => {
+                // All nodes that log something about the batch have its trace id.
+                let trace = format_args!("{:016x}", header.trace);
+                tracing::error_span!("batch", request = %trace, %job)
+            }
+            Self::ClientLeft { .. } => Span::none(),
+        }
+    }
+}
+
+/// State shared by the tasks of all clients.
+pub(super) struct Shared {
+    pub(super) endpoint: Endpoint,
+    pub(super) register: Register,
+    /// The versions that this node speaks.
+    pub(super) protocols: Protocols,
+    pub(super) events: mpsc::Sender<ClientEvent>,
+    pub(super) history: History,
+    pub(super) chaos: Option<Chaos>,
+    pub(super) meters: Arc<Meters>,
+    pub(super) waiting: Mutex<HashMap<u64, Waiting>>,
+    pub(super) next_ticket: AtomicU64,
+    pub(super) requests: Gate,
+    pub(super) batches: Gate,
+    pub(super) shares: Shares,
+    pub(super) buffers: BufferPool,
+}
+
+/// The receiver of an answer.
+pub(super) enum Waiting {
+    Request(oneshot::Sender<Bytes>),
+    /// The answer and its tail, for a part of this process.
+    Inside(oneshot::Sender<(ClientResponse, Bytes)>),
+    Batch(WaitingBatch),
+    /// The outcome of a batch, for a part of this process.
+    InsideBatch(InsideBatch),
+}
+
+/// A batch of a part of this process that waits for its answer.
+pub(super) struct InsideBatch {
+    pub(super) answer: oneshot::Sender<BatchOutcome>,
+    /// When it arrived.
+    pub(super) since: Instant,
+    /// Its size.
+    pub(super) bytes: usize,
+    /// Its job, and its trace id.
+    pub(super) of: (JobId, u64),
+}
+
+/// A batch that waits for its answer.
+pub(super) struct WaitingBatch {
+    pub(super) answers: mpsc::UnboundedSender<(Bytes, Room)>,
+    /// Given back when the answer is written.
+    pub(super) room: Room,
+    /// When it arrived.
+    pub(super) since: Instant,
+    /// Its size.
+    pub(super) bytes: usize,
+    /// Its job, and its trace id.
+    pub(super) of: (JobId, u64),
+}
+
+impl std::fmt::Debug for Shared {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "clients of {:?}", self.endpoint.local_addr())
+    }
+}
+
+/// A new ticket for a request or batch.
+pub(super) fn next_ticket(shared: &Shared) -> u64 {
+    shared.next_ticket.fetch_add(1, Ordering::Relaxed)
+}
+
+/// The core takes no more events.
+#[derive(Debug)]
+pub(super) struct Stopped;
+
+/// Reports an event to the core; waits while the core is behind.
+pub(super) async fn report(shared: &Shared, event: ClientEvent) -> Result<(), Stopped> {
+    shared.events.send(event).await.map_err(|_| Stopped)
+}

@@ -1,0 +1,6 @@
+//! The data folder: the log, the state files, and the search for damage.
+
+pub mod crash_marker;
+pub mod disk;
+pub mod scrub;
+pub mod state_writer;

@@ -1,0 +1,188 @@
+//! Nodes as processes of this machine, each with a folder beside the others' (`cortado local`).
+
+use std::collections::BTreeMap;
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use cortado_local::{By, NodeDir, ProcessId, Start};
+use cortado_membership::Evidence;
+use cortado_protocol::NodeId;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
+use tokio::sync::mpsc;
+
+use super::reviver::{Action, ENDS, Reviver};
+use crate::telemetry::health::{self, Health};
+
+/// Pause between two looks for processes that were started.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// Starts nodes whose folders lie beside this one's.
+#[derive(Debug)]
+pub struct ProcessReviver {
+    folder: PathBuf,
+    daemon: PathBuf,
+}
+
+impl ProcessReviver {
+    /// Revives nodes with folders beside `own`, with the program of this process.
+    ///
+    /// # Errors
+    /// If `own` has no parent folder, or the system does not name the running program.
+    pub fn beside(own: &Path) -> anyhow::Result<Self> {
+        let own = std::path::absolute(own)?;
+        let folder = own.parent().with_context(|| format!("{} has no parent", own.display()))?;
+        let daemon = std::env::current_exe().context("can't tell which program this is")?;
+        Ok(Self::new(folder, &daemon))
+    }
+
+    /// Revives nodes with a folder in `folder`, with the program `daemon`.
+    #[must_use]
+    pub fn new(folder: &Path, daemon: &Path) -> Self {
+        Self { folder: folder.to_owned(), daemon: daemon.to_owned() }
+    }
+
+    /// The folder of a node. A name of dots only is no node's folder.
+    fn node_dir(&self, node: NodeId) -> Option<NodeDir> {
+        let name = node.as_str();
+        let named = name.bytes().any(|byte| byte != b'.');
+        named.then(|| NodeDir::new(self.folder.join(name))).filter(NodeDir::is_node)
+    }
+
+    /// Runs a blocking action on the node's folder in another thread.
+    fn with<T: Send + 'static>(
+        &self,
+        node: NodeId,
+        act: impl FnOnce(Option<NodeDir>, PathBuf) -> T + Send + 'static,
+        failed: impl FnOnce() -> T + Send + 'static,
+    ) -> Action<'static, T> {
+        let (node_dir, daemon) = (self.node_dir(node), self.daemon.clone());
+        let acting = tokio::task::spawn_blocking(move || act(node_dir, daemon));
+        Box::pin(async move { acting.await.unwrap_or_else(|_| failed()) })
+    }
+
+    fn act(
+        &self,
+        node: NodeId,
+        act: impl FnOnce(&NodeDir, &Path) -> std::io::Result<Start> + Send + 'static,
+    ) -> Action<'static, Result<(), String>> {
+        let acted = move |node_dir: Option<NodeDir>, daemon: PathBuf| {
+            let node_dir = node_dir.ok_or_else(|| format!("{node} has no folder here"))?;
+            match act(&node_dir, &daemon) {
+                Ok(Start::Started | Start::Running) => Ok(()),
+                Ok(Start::Retired) => Err("it was stopped on purpose".to_owned()),
+                Err(error) => Err(error.to_string()),
+            }
+        };
+        self.with(node, acted, || Err("the attempt failed".into()))
+    }
+
+    /// All nodes beside this one that run, with their processes.
+    fn running(&self) -> BTreeMap<NodeId, ProcessId> {
+        let entries = std::fs::read_dir(&self.folder).into_iter().flatten().flatten();
+        let names = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+        names.filter_map(|node| Some((node, self.node_dir(node)?.process()?))).collect()
+    }
+}
+
+impl Reviver for ProcessReviver {
+    fn name(&self) -> &'static str {
+        "process"
+    }
+
+    fn inspect(&self, node: NodeId) -> Action<'_, Evidence> {
+        let inspect = |node_dir: Option<NodeDir>, _| {
+            let Some(node_dir) = node_dir else { return Evidence::Unknown };
+            if node_dir.process().is_none() {
+                return if node_dir.is_retired() { Evidence::Retired } else { Evidence::Exited };
+            }
+            let Some(data) = data_folder(&node_dir) else { return Evidence::Unknown };
+            match health::check(&data) {
+                Health::Ok => Evidence::Healthy,
+                Health::Starting => Evidence::Starting,
+                Health::Ill(_) => Evidence::Ill,
+            }
+        };
+        self.with(node, inspect, || Evidence::Unknown)
+    }
+
+    fn start(&self, node: NodeId) -> Action<'_, Result<(), String>> {
+        self.act(node, |node_dir, daemon| node_dir.start(daemon, By::Peer))
+    }
+
+    fn restart(&self, node: NodeId) -> Action<'_, Result<(), String>> {
+        self.act(node, |node_dir, daemon| node_dir.restart(daemon, By::Peer))
+    }
+
+    fn retire(&self, me: NodeId) {
+        if let Some(node_dir) = self.node_dir(me)
+            && let Err(error) = node_dir.retire()
+        {
+            tracing::warn!(%error, "peers may start this node again: can't note that it ends");
+        }
+    }
+
+    fn ends(self: Arc<Self>) -> mpsc::Receiver<NodeId> {
+        let (ends, ended) = mpsc::channel(ENDS);
+        // Read before this function returns, so that an end right after the call is noticed.
+        let mut watched = Watched::default();
+        watched.add(self.running());
+        let watching =
+            std::thread::Builder::new().name("process-ends".to_owned()).spawn(move || {
+                while !ends.is_closed() {
+                    for node in watched.next_ends(LOOK_EVERY) {
+                        // If the queue is full, the failure detector still notices the end.
+                        let _ = ends.try_send(node);
+                    }
+                    watched.add(self.running());
+                }
+            });
+        if let Err(error) = watching {
+            tracing::warn!(%error, "dead nodes are noticed later: can't start a thread that awaits their ends");
+        }
+        ended
+    }
+}
+
+/// Processes whose ends are awaited, each with its pidfd.
+#[derive(Default)]
+struct Watched(BTreeMap<NodeId, (ProcessId, OwnedFd)>);
+
+impl Watched {
+    /// Awaits the ends of these processes, too.
+    fn add(&mut self, runs: BTreeMap<NodeId, ProcessId>) {
+        for (node, process) in runs {
+            if self.0.get(&node).is_none_or(|(known, _)| *known != process)
+                && let Some(handle) = process.open()
+            {
+                self.0.insert(node, (process, handle));
+            }
+        }
+    }
+
+    /// Waits until processes end, but no longer than `limit`; returns their nodes.
+    fn next_ends(&mut self, limit: Duration) -> Vec<NodeId> {
+        let handles = self.0.values().map(|(_, handle)| PollFd::new(handle, PollFlags::IN));
+        let mut handles: Vec<_> = handles.collect();
+        let timeout =
+            Timespec { tv_sec: limit.as_secs() as i64, tv_nsec: limit.subsec_nanos().into() };
+        // A signal may interrupt it, which does no harm.
+        if poll(&mut handles, Some(&timeout)).is_err_and(|error| error != Errno::INTR) {
+            std::thread::sleep(limit);
+        }
+        let ended = self.0.keys().zip(&handles).filter(|(_, handle)| !handle.revents().is_empty());
+        let ended: Vec<_> = ended.map(|(node, _)| *node).collect();
+        ended.iter().for_each(|node| drop(self.0.remove(node)));
+        ended
+    }
+}
+
+/// A node's data folder, as its configuration names it.
+fn data_folder(node_dir: &NodeDir) -> Option<PathBuf> {
+    let text = std::fs::read_to_string(node_dir.config()).ok()?;
+    let config: toml::Table = text.parse().ok()?;
+    Some(node_dir.path().join(config.get("data")?.as_str()?))
+}

@@ -1,0 +1,6 @@
+//! What a node takes from its operating system: time, locks, memory and processors.
+
+pub mod clock;
+pub(crate) mod lock;
+pub mod machine;
+pub mod priority;

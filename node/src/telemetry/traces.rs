@@ -1,0 +1,243 @@
+//! Traces: how long the steps of jobs take, on all nodes, for a collector of OpenTelemetry (OTLP 1.x over
+//! HTTP, in JSON). Nothing is traced unless the configuration names a collector.
+//!
+//! All steps of a job are one trace with the job's id, so nodes need not send each other trace ids. The span
+//! of a batch at the node that received it is the parent of its mapping. Spans that the collector refuses,
+//! or that can't be sent fast enough, are dropped and counted in the log: no job waits for them.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use cortado_protocol::{JobId, NodeId, content_hash};
+use serde_json::{Value, json};
+use tokio::sync::mpsc::{self, Receiver, Sender};
+use tokio::task::JoinHandle;
+
+use cortado_core::NotTaken;
+
+use crate::network::post::Post;
+use crate::telemetry::log_throttle::Seldom;
+
+/// Spans that may wait to be sent.
+const WAITING: usize = 8_192;
+/// Spans in one request.
+const BATCH: usize = 512;
+/// How long spans are collected before they are sent.
+const GATHER: Duration = Duration::from_millis(500);
+/// Time limit for the last spans when the node ends.
+const END: Duration = Duration::from_secs(1);
+
+/// A step of a job.
+#[derive(Clone, Debug)]
+struct Span {
+    job: JobId,
+    id: u64,
+    parent: Option<u64>,
+    name: &'static str,
+    ended: Duration,
+    took: Duration,
+    fields: Vec<(&'static str, Value)>,
+}
+
+/// Receives spans. Cheap to clone. The default drops them.
+#[derive(Clone, Debug, Default)]
+pub struct Traces(Option<On>);
+
+#[derive(Clone, Debug)]
+struct On {
+    node: NodeId,
+    spans: Sender<Span>,
+    /// Spans that were dropped because too many waited.
+    overflown: Arc<AtomicU64>,
+}
+
+/// Sends the spans that [`Traces`] receives.
+#[derive(Debug)]
+pub struct Exporter(JoinHandle<()>);
+
+impl Traces {
+    /// Sends the spans of a node to a collector. Must be called within a tokio runtime.
+    #[must_use]
+    pub fn start((post, url): (Post, String), (cluster, node): (&str, NodeId)) -> (Self, Exporter) {
+        let (spans, waiting) = mpsc::channel(WAITING);
+        let overflown = Arc::new(AtomicU64::new(0));
+        let lost = Arc::clone(&overflown);
+        let resource = resource(cluster, node);
+        let exporter = Exporter(tokio::spawn(export((post, url), resource, waiting, lost)));
+        (Self(Some(On { node, spans, overflown })), exporter)
+    }
+
+    /// Whether spans are sent.
+    #[must_use]
+    pub fn is_on(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// A batch with this trace id was answered.
+    pub fn batch(&self, (job, trace): (JobId, u64), outcome: &str, bytes: usize, took: Duration) {
+        let Some(on) = &self.0 else { return };
+        let fields = vec![("outcome", outcome.into()), ("bytes", bytes.into())];
+        on.note(job, (on.of_batch(trace), None), "batch", took, fields);
+    }
+
+    /// A worker has run a task of a job. If the task was for a batch, `trace` is the batch's trace
+    /// id.
+    pub fn task(&self, name: &'static str, (job, trace): (JobId, Option<u64>), took: Duration) {
+        let Some(on) = &self.0 else { return };
+        let parent = trace.map(|trace| on.of_batch(trace));
+        on.note(job, (rand::random::<u64>().max(1), parent), name, took, Vec::new());
+    }
+}
+
+impl On {
+    /// The id of the span of a batch. If another node receives the batch again, its span has
+    /// another id.
+    fn of_batch(&self, trace: u64) -> u64 {
+        let bytes = [&trace.to_be_bytes()[..], self.node.as_str().as_bytes()].concat();
+        content_hash(&bytes).max(1)
+    }
+
+    fn note(
+        &self,
+        job: JobId,
+        (id, parent): (u64, Option<u64>),
+        name: &'static str,
+        took: Duration,
+        fields: Vec<(&'static str, Value)>,
+    ) {
+        let ended = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        if self.spans.try_send(Span { job, id, parent, name, ended, took, fields }).is_err() {
+            self.overflown.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Exporter {
+    /// Waits until the last spans are sent, for a second at most.
+    pub async fn end(mut self) {
+        if tokio::time::timeout(END, &mut self.0).await.is_err() {
+            self.0.abort();
+        }
+    }
+}
+
+impl Drop for Exporter {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+async fn export(
+    (post, url): (Post, String),
+    resource: Value,
+    mut waiting: Receiver<Span>,
+    overflown: Arc<AtomicU64>,
+) {
+    let mut lost = Seldom::default();
+    let mut batch = Vec::new();
+    while waiting.recv_many(&mut batch, BATCH).await > 0 {
+        if batch.len() < BATCH && !waiting.is_closed() {
+            tokio::time::sleep(GATHER).await;
+            let room = BATCH - batch.len();
+            batch.extend(std::iter::from_fn(|| waiting.try_recv().ok()).take(room));
+        }
+        let dropped = overflown.swap(0, Ordering::Relaxed);
+        if dropped > 0 {
+            tracing::warn!(url, dropped, "spans came faster than they are sent; they are lost");
+        }
+        let body = encode(&resource, &batch).to_string();
+        if let Err(NotTaken { why: error, .. }) = post.json(&url, &[], body.into()).await
+            && let Some(requests) = lost.one_more(Instant::now())
+        {
+            tracing::warn!(
+                url,
+                error,
+                requests,
+                "the collector did not take traces; they are lost"
+            );
+        }
+        batch.clear();
+    }
+}
+
+/// The attributes that all spans of a node have.
+fn resource(cluster: &str, node: NodeId) -> Value {
+    json!({ "attributes": [
+        attribute("service.name", &"cortado-node".into()),
+        attribute("service.namespace", &cluster.into()),
+        attribute("service.instance.id", &node.as_str().into()),
+        attribute("service.version", &env!("CARGO_PKG_VERSION").into()),
+    ] })
+}
+
+fn attribute(key: &str, value: &Value) -> Value {
+    // Numbers of 64 bits are text (protobuf's JSON mapping).
+    let value = match value {
+        Value::String(text) => json!({ "stringValue": text }),
+        other => json!({ "intValue": other.to_string() }),
+    };
+    json!({ "key": key, "value": value })
+}
+
+fn encode(resource: &Value, spans: &[Span]) -> Value {
+    let spans: Vec<_> = spans.iter().map(span).collect();
+    let scope = json!({ "name": "cortado" });
+    json!({ "resourceSpans": [{
+        "resource": resource,
+        "scopeSpans": [{ "scope": scope, "spans": spans }],
+    }] })
+}
+
+fn span(of: &Span) -> Value {
+    let Span { job, id, parent, name, ended, took, fields } = of;
+    let attributes: Vec<_> = fields.iter().map(|(key, value)| attribute(key, value)).collect();
+    json!({
+        "traceId": format!("{:032x}", job.0),
+        "spanId": format!("{id:016x}"),
+        "parentSpanId": parent.map_or_else(String::new, |parent| format!("{parent:016x}")),
+        "name": name,
+        // Within the node.
+        "kind": 1,
+        "startTimeUnixNano": ended.saturating_sub(*took).as_nanos().to_string(),
+        "endTimeUnixNano": ended.as_nanos().to_string(),
+        "attributes": attributes,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_batch_and_its_mapping_are_one_trace() {
+        let (spans, mut taken) = mpsc::channel(2);
+        let node: NodeId = "node-1".parse().unwrap();
+        let overflown = Arc::new(AtomicU64::new(0));
+        let lost = Arc::clone(&overflown);
+        let traces = Traces(Some(On { node, spans, overflown }));
+        let (job, took) = (JobId(0xabc), Duration::from_nanos(1_500));
+        traces.task("map", (job, Some(7)), took);
+        traces.batch((job, 7), "durable", 100, took * 2);
+        // Tasks do not wait for the collector, and lost spans are counted.
+        traces.task("fold", (job, None), took);
+        assert_eq!(lost.load(Ordering::Relaxed), 1);
+        let spans = [taken.recv().await.unwrap(), taken.recv().await.unwrap()];
+        assert!(taken.try_recv().is_err());
+        let sent = encode(&resource("c", node), &spans);
+        let of = &sent["resourceSpans"][0];
+        assert_eq!(of["resource"]["attributes"][2]["value"]["stringValue"], "node-1");
+        let [map, batch] = [0, 1].map(|n| &of["scopeSpans"][0]["spans"][n]);
+        assert_eq!(
+            (&map["traceId"], &map["name"]),
+            (&json!(format!("{:032x}", 0xabc)), &json!("map"))
+        );
+        assert_eq!((&batch["traceId"], &batch["parentSpanId"]), (&map["traceId"], &json!("")));
+        assert_eq!(map["parentSpanId"], batch["spanId"]);
+        assert_ne!(map["spanId"], batch["spanId"]);
+        let bytes = json!({ "key": "bytes", "value": { "intValue": "100" } });
+        assert_eq!(batch["attributes"][1], bytes);
+        let at = |of: &Value, name: &str| of[name].as_str().unwrap().parse::<u128>().unwrap();
+        assert_eq!(at(batch, "endTimeUnixNano") - at(batch, "startTimeUnixNano"), 3_000);
+    }
+}
