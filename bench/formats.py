@@ -1,5 +1,7 @@
 """The tables of the coffee chain as other programs export them: the same rows in other files."""
 
+import csv
+import io
 import subprocess
 from pathlib import Path
 
@@ -7,7 +9,11 @@ MIB = 1 << 20
 
 
 def quoted(lines: bytes) -> bytes:
-    # No field has a comma, a quote or a line break.
+    # No field has a line break, and only the stores have quotes.
+    if b'"' in lines:
+        text = io.StringIO()
+        csv.writer(text, quoting=csv.QUOTE_ALL, lineterminator="\n").writerows(csv.reader(lines.decode().splitlines()))
+        return text.getvalue().encode()
     rows = lines.replace(b",", b'","').split(b"\n")
     return b"\n".join(b'"' + row + b'"' if row else row for row in rows)
 
