@@ -59,7 +59,6 @@
 mod clients;
 mod cluster;
 mod config;
-mod defragment;
 mod effect;
 mod facts;
 mod figures;
@@ -67,7 +66,6 @@ mod input;
 mod jobs;
 mod memory;
 mod outbox;
-mod packed;
 mod router;
 mod storage;
 mod streams;

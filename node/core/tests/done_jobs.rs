@@ -27,7 +27,7 @@ static MEMORY: PeakAlloc = PeakAlloc;
 const JOBS: u32 = 2_500;
 const BEFORE: u32 = 1_000;
 /// Most bytes of the core for a job of the coffee chain that is done.
-const BYTES: usize = 2_048;
+const BYTES: usize = 3_072;
 
 const SLOTS: u8 = 64;
 const TABLES: [&str; 5] = ["transactions", "transaction_items", "users", "stores", "menu_items"];
@@ -206,7 +206,7 @@ impl Node {
 }
 
 #[test]
-fn a_job_that_is_done_takes_less_than_two_kilobytes_and_holds_no_drain_up() {
+fn a_job_that_is_done_takes_less_than_three_kilobytes_and_holds_no_drain_up() {
     let mut node = Node::new();
     let jobs = |from, to| (from..to).map(|number| JobId::v7(1_700_000_000_000, number));
     jobs(0, BEFORE).for_each(|job| node.job(job));

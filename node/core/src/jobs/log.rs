@@ -19,7 +19,6 @@ use cortado_stream::StreamPlan;
 use crate::config::Config;
 use crate::jobs::blame::Blame;
 use crate::jobs::ends::Ends;
-use crate::packed::Packed;
 use crate::streams::log::StreamLog;
 
 /// A specification with its plan compiled and its headers bound.
@@ -175,7 +174,7 @@ pub(crate) struct Brief {
     pub(crate) slots: u8,
     pub(crate) rules: Rules,
     is_stream: bool,
-    tables: Packed<Vec<(String, u64)>>,
+    tables: Box<[(String, u64)]>,
     /// Content hash of the encoded specification.
     hash: u64,
 }
@@ -185,7 +184,7 @@ impl Brief {
         let bytes = |table: &TableFiles| table.files.iter().map(|file| file.bytes).sum();
         let tables = spec.tables.iter().map(|table| (table.name.clone(), bytes(table)));
         let names = [&*spec.owner, &spec.plan_name].concat().into();
-        let (slots, tables) = (spec.slots, Packed::new(&tables.collect()));
+        let (slots, tables) = (spec.slots, tables.collect());
         // Only a stream has no tables.
         let is_stream = spec.tables.is_empty();
         let plan_name_at = spec.owner.len();
@@ -209,7 +208,7 @@ impl Brief {
 
     /// Name and bytes of each table's files.
     pub(crate) fn tables(&self) -> Vec<(String, u64)> {
-        self.tables.get()
+        self.tables.to_vec()
     }
 
     /// Whether it was made from this specification.
@@ -219,7 +218,7 @@ impl Brief {
 
     /// Estimated memory of a job that is done, in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        1_536 + self.names.len() + self.tables.len()
+        2_560 + self.names.len() + self.tables.iter().map(|(name, _)| name.len()).sum::<usize>()
     }
 }
 
@@ -239,7 +238,7 @@ pub(crate) struct JobLog {
     /// Declared number of batches per table.
     pub(crate) ends: Ends,
     pub(crate) cancelled: bool,
-    manifest: Option<Packed<Manifest>>,
+    manifest: Option<Manifest>,
     is_done: bool,
     /// The ends of nodes' processes that it is likely to have caused.
     blame: Option<Box<Blame>>,
@@ -312,8 +311,8 @@ impl JobLog {
                 self.stream_mut().seals.entry(edge).or_insert(seal);
             }
             JobEntry::Manifest(manifest) => {
-                self.manifest = Some(Packed::new(&manifest));
                 self.is_done = matches!(manifest, Manifest::Done { .. });
+                self.manifest = Some(manifest);
                 if self.is_done {
                     (self.plan, self.uncompiled) = (None, None);
                 }
@@ -365,7 +364,7 @@ impl JobLog {
 
     /// Its manifest, if there is one.
     pub(crate) fn manifest(&self) -> Option<Manifest> {
-        self.manifest.as_ref().map(Packed::get)
+        self.manifest.clone()
     }
 
     /// Why no more batches are taken, if so.

@@ -8,7 +8,6 @@ use std::time::Duration;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::{JobId, NodeId};
 
-use crate::defragment::Defragmenter;
 use crate::jobs::log::{JobLog, Life};
 use crate::storage::record::RecordRef;
 
@@ -16,7 +15,6 @@ use crate::storage::record::RecordRef;
 #[derive(Default)]
 pub(crate) struct Jobs {
     logs: BTreeMap<JobId, Box<JobLog>>,
-    defragmenter: Defragmenter,
     /// Agreements that a job is over, by job and proposer: the number of the proposal, and whether
     /// the agreement is on disk.
     agreed: BTreeMap<JobId, BTreeMap<NodeId, (u64, bool)>>,
@@ -69,12 +67,8 @@ impl Jobs {
     pub(crate) fn apply(&mut self, job: JobId, now: Duration, wall_ms: u64, entry: JobEntry) {
         self.seen(job, now, true);
         let log = self.logs.entry(job).or_default();
-        let was_done = log.is_done();
         log.apply(entry, wall_ms);
         log.compile(job);
-        if log.is_done() && !was_done {
-            self.defragmenter.done(job, &mut self.logs);
-        }
     }
 
     /// A record of the job has this place in the log.

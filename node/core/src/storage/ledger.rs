@@ -13,7 +13,6 @@ use cortado_protocol::stream::Floors;
 use cortado_protocol::{Edge, EntryKey, JobId, NodeId, SlotSet};
 
 use crate::config::{Config, PlantedBug};
-use crate::defragment::Defragmenter;
 use crate::effect::Effect;
 use crate::jobs::log::job_entry;
 use crate::outbox::Outbox;
@@ -39,7 +38,6 @@ const PRESSES_FOR: Duration = Duration::from_secs(5);
 #[derive(Default)]
 pub(crate) struct Ledger {
     jobs: BTreeMap<JobId, JobIndex>,
-    defragmenter: Defragmenter,
     /// Jobs that are forgotten for good, and why.
     tombstones: BTreeMap<JobId, Forgotten>,
     /// Those of them whose id is no UUIDv7.
@@ -284,7 +282,6 @@ impl Ledger {
     /// for a batch to be durable receive a refusal.
     pub(crate) fn complete(&mut self, out: &mut Outbox, job: JobId) {
         self.job_mut(job).complete();
-        self.defragmenter.done(job, &mut self.jobs);
         self.pressing.remove(&(false, job));
         let of_batches = |key: &EntryKey| key.job == job && key.edge.is_upload();
         let waiting = self.waiting.extract_if(.., |key, _| of_batches(key));
