@@ -6,7 +6,7 @@ metadata:
   name: node
 spec:
   serviceName: nodes
-  # The number given to `cortado init`; to change it, see docs/operations.md.
+  # The number given to `cortado init`; to change it, see docs/deploy.md.
   replicas: 5
   ordinals:
     start: 1

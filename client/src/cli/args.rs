@@ -100,7 +100,7 @@ pub(super) struct GlobalArguments {
     /// Size of batches, for measurements. `resume` needs the same size, and `verify --recompute` the default
     #[arg(long, global = true, value_name = "BYTES", hide = true)]
     pub(super) batch_bytes: Option<usize>,
-    /// Print JSON (see docs/cli-json.md)
+    /// Print JSON (see docs/cli.md)
     #[arg(long, global = true)]
     pub(super) json: bool,
 }

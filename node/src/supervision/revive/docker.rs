@@ -1,7 +1,7 @@
 //! Nodes as containers of a Docker engine, identified by two labels: `cortado.cluster` and
 //! `cortado.node`. Other containers are never touched.
 //!
-//! Access to the engine gives the rights of root on its host; docs/operations.md says how to
+//! Access to the engine gives the rights of root on its host; docs/security.md says how to
 //! restrict it.
 
 mod socket;
