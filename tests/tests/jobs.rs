@@ -253,9 +253,7 @@ fn a_deleted_job_is_forgotten_everywhere_and_stays_so() {
     let cluster = Cluster::up(3);
     let data = Coffee::new(Shape::TINY);
     let (job, other) = (job_id(1), job_id(2));
-    let slow = Coffee::new(Shape::MIDDLE);
-    let run = cluster.run_coffee(slow.dir(), &other, "other").upload_rate(Shape::SLOW).spawn();
-    cluster.await_upload(&other, 5);
+    data.submit_only(&cluster, &other);
     let _ = cluster.cortado(&["delete", &other]).run().exits(2, &["has not ended", "cancel"]);
     cluster.run_coffee(data.dir(), &job, "out").run().ok();
     assert_eq!(cluster.json(&["delete", &job])["deleted"], true);
@@ -268,7 +266,8 @@ fn a_deleted_job_is_forgotten_everywhere_and_stays_so() {
     };
     gone(&cluster);
     assert_eq!(cluster.json(&["cancel", &other])["state"], "cancelled");
-    run.wait().exits(1, &["cancelled"]);
+    let resume = ["resume", &other, "--data", &path_text(data.dir())];
+    let _ = cluster.cortado(&resume).run().exits(1, &["cancelled"]);
     cluster.cortado(&["delete", &other]).run().ok();
     assert_eq!(cluster.json(&["jobs"]), Value::Array(Vec::new()));
     // No disk has anything of the job, and no node restores it. A node that learns of the end only after a

@@ -1,5 +1,5 @@
 //! Plans: the tables of a job and the queries over them. A plan is data (TOML); no code here or
-//! below knows any particular plan. [`Plan`] describes the format. Client and nodes parse the same
+//! below knows any particular plan. `docs/plans.md` describes the format. Client and nodes parse the same
 //! text.
 //!
 //! A plan compiles into *stages* (what is computed over one table and folded slot by slot),
@@ -41,79 +41,13 @@ const PLAN_BYTES: usize = 256 << 10;
 
 /// A parsed and checked plan. Cloning is cheap.
 ///
-/// # The format
-/// Unknown keys are errors; the order of keys is the order of columns.
+/// `docs/plans.md` describes the format.
 /// ```
-/// let plan = cortado_engine::Plan::parse(r#"
-/// name = "sample"
-///
-/// [tables.sales]
-/// files = "sales/*.csv"          # below the dataset; '*' and '?' stay within a folder, '**' does not
-/// [tables.sales.columns]         # the needed columns; a row in which one can't be read is rejected
-/// id = "text"                    # or int, decimal, float64, bool, uuid, date, timestamp
-/// shop = "int?"                  # '?' if the field may be empty (null)
-/// paid = "decimal(2)"            # decimal(SCALE) or decimal(DIGITS, SCALE), exact
-/// at = "timestamp"               # 2024-01-31 10:06:50, also with 'T', a fraction or an offset
-///
-/// [tables.shops]
-/// files = "shops.csv"
-/// columns = { id = "int", name = "text" }
-///
-/// [[queries]]
-/// output = "best.csv"
-/// from = "sales"                 # or several tables with the same columns: ["sales", "old_sales"]
-/// where = "year(at) = 2024"      # rows for which it is false or null are left out
-/// group_by = { month = "year_month(at)", shop = "shop" }
-/// aggregates = { total = "sum(paid)", mean = "avg(paid)" }
-/// having = "total > 100"         # over keys and aggregates
-/// top = { n = 3, per = ["month"], by = "total desc", ties = "shop" }   # or ties = "all"
-/// joins = [{ table = "shops", on = "shop = id", columns = ["name as shop_name"] }]
-/// select = ["month", "shop_name", "total as sum"]
-/// order_by = ["month", "total desc"]
-/// limit = 1000
-/// "#).unwrap();
-/// assert_eq!(plan.outputs().next(), Some("best.csv"));
+/// let plan = cortado_engine::Plan::parse(cortado_engine::COFFEE).unwrap();
+/// assert_eq!(plan.outputs().next(), Some("q1.csv"));
 /// let error = cortado_engine::Plan::parse("name = 'x'\ncolour = 1").unwrap_err();
 /// assert_eq!(error.line, 2);
 /// ```
-/// A query with neither `group_by` nor `aggregates` makes one row of each row: from the expressions
-/// in `columns = { name = "expression" }`, or otherwise from the table's columns that it mentions.
-/// `group_by` and `columns` may also be lists of the table's columns: `group_by = ["shop"]`.
-/// The steps are applied in the order above. A join is `kind = "left"` (the default: a row without
-/// a match gets nulls, which are empty fields) or `"inner"`; every match makes a row. Nulls sort
-/// last. Rows with equal order keys are ordered by all their columns, so that every result has
-/// exactly one order.
-///
-/// # Files
-/// A table may say how its files are written; [`FileOptions`] has the keys, and `docs/formats.md` the
-/// rules. A column is a type or `{ type = "timestamp", format = "%d/%m/%Y %H:%M" }`. The section
-/// `[sniffed.TABLE]` has what the client found out instead.
-///
-/// # Expressions
-/// SQL over the columns of the table; `docs/expressions.md` lists all operators and functions with their
-/// types, nulls and errors. Text literals are compared with dates and times in the spelling of these.
-/// Arithmetic is exact: a product has the fractional digits of both sides together, a quotient those of
-/// the longer side but at least 6, an average 6 more than its values (but then at most 18); quotients and
-/// averages are rounded half to even. What can't be computed for a row, such as a whole number beyond 64
-/// bits, a decimal beyond 38 digits or a division by zero, rejects the row for this query.
-///
-/// A calculation or comparison with a `float64` turns the other side into the nearest one, and rounds as
-/// IEEE 754 does. There is no infinity and no NaN: such a result rejects the row, too.
-///
-/// # Aggregates
-/// Nulls do not count. No result depends on the order of rows or on how they were cut into batches.
-/// - `sum(x)`, `avg(x)`: exact for `int` and `decimal`. Of `float64` the float nearest to the exact sum
-///   or average: it is rounded once, at the end.
-/// - `count(*)`, `count(x)`, `count(distinct x)`: rows, values, different values. The last one keeps all
-///   different values of a group in memory until the job is done.
-/// - `min(x)`, `max(x)`
-/// - `first(x order by y)`, `last(x order by y)`, each also with `desc`: the value of the first or last
-///   row in this order. Rows with equal `y` are ordered by `x`, ascending. Rows where `x` or `y` is null
-///   do not count.
-/// - `variance(x)`, `stddev(x)` of a sample (null for a single value), `var_pop(x)`, `stddev_pop(x)` of
-///   all values: the `float64` nearest to the exact result, for every kind of number.
-///
-/// A result beyond 38 digits or beyond all floats fails the job.
 #[derive(Clone, Debug)]
 pub struct Plan {
     compiled: Arc<Compiled>,

@@ -47,67 +47,10 @@ pub type WindowKey = (u16, i64);
 
 /// A parsed and checked plan of a stream. Cloning is cheap.
 ///
-/// # The format
-/// Unknown keys are errors.
+/// `docs/plans.md` describes the format.
 /// ```
-/// let plan = cortado_stream::StreamPlan::parse(r#"
-/// name = "clicks"
-///
-/// [stream]
-/// id = "click_id"            # field of an event that is its id; or ["source", "id"]; or false: it has none
-/// time = "at"                # field with its time; or { field = "at", format = "…", zone = "…" }; or { arrival = true }
-/// events_at = "batch"        # where the events are in a body that wraps them; may be left out
-/// lateness = "2s"            # how long after its end a window is closed, in event time; default 0s
-/// idle = "10s"               # windows do not wait for a publisher that has brought nothing new so long
-/// skew = "1m"                # a publisher's clock may be ahead of a node's by so much
-/// future = "1m"              # an event may be later than its batch was sent by so much
-/// seal = "10m"               # a publisher that is silent so long, with a batch missing, is ended
-/// horizon = "10m"            # events with one id contradict each other if they are at most so far apart
-/// retention = "7d"           # how long events and rows are kept, in event time; default: for ever
-/// retention_bytes = 50_000_000_000   # the oldest go earlier if events have more bytes than that
-///
-/// [schemas]                  # may be left out: then every JSON object with id and time is valid
-/// envelope = "click.json"    # JSON Schema of an event
-/// payload = { field = "data", file = "{kind}-{version}.json" }   # of a field, chosen by others
-///
-/// [[windows]]
-/// output = "clicks.window"
-/// every = "10s"
-/// group_by = ["page", "data.button"]
-/// stats = "by_page"          # the field of the row that holds the counts; default: stats
-/// ids = true                 # whether rows name the events; default: false
-///
-/// [[rollups]]                # sums of the windows of the first kind
-/// output = "clicks.daily"
-/// every = "1d"               # a multiple of the windows' length
-/// per = ["page"]             # a row for each
-/// by = "kind"                # and in it a part for each
-/// [rollups.metrics."buy"]    # what a part has beside its count: how often each text of a field,
-/// by_size = "data.size"      # or the share of events in which a field is true
-/// gift_rate = "rate(data.gift)"
-///
-/// [[alerts]]                 # counts of a window that are far above those of the windows before it
-/// output = "clicks.anomaly"
-/// window = "clicks.window"
-/// history = 60               # windows before it that it is compared with; default: 60
-/// least = 12                 # there is no alert before so many windows; default: 12
-/// probability = 0.0001       # an alert's count is at most as likely as this; default: 0.0001
-///
-/// [audit]                    # may be left out; what the table of events in an audit file has
-/// columns = ["page", "kind"] # fields with columns of their own
-/// payload = "data"           # the field that is kept as JSON; default: the whole event
-///
-/// [[webhooks]]               # rows of an output that are sent with POST, too, at least once each
-/// output = "clicks.anomaly"
-/// webhook = "http://alarms.example:8080/clicks"
-/// secret = "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="   # signs requests; may be left out
-/// headers = { Authorization = "Bearer 0123" }                     # may be left out
-/// retry = "exponential"      # or "linear", or "fixed": pauses between attempts; default: exponential
-/// first = "1s"               # the first pause
-/// longest = "1m"             # and the longest
-/// attempts = 8               # then the row is a dead letter
-/// "#).unwrap();
-/// assert_eq!(plan.outputs().next(), Some("clicks.window"));
+/// let plan = cortado_stream::StreamPlan::parse(cortado_stream::EVENTS).unwrap();
+/// assert_eq!(plan.outputs().next(), Some("analytics.window"));
 /// let error = cortado_stream::StreamPlan::parse("name = 'x'\ncolour = 1").unwrap_err();
 /// assert_eq!(error.line, 2);
 /// ```

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use cortado::job::{PlanSource, send_missing, submit};
 use cortado::{Cluster, Observer, Progress, Target, dataset};
+use cortado_protocol::job::JobSpec;
 
 use super::{Client, Coffee, alongside, job_id, path_text};
 
@@ -66,6 +67,17 @@ impl Observer for Watch {
     }
 }
 
+/// A connection that uploads at most so many bytes per second; 0 is no limit.
+fn connect(client: &Client, rate: u64) -> Arc<Cluster> {
+    let target = Target {
+        profile: Some(client.dir()),
+        patience: Some(PATIENCE),
+        upload_rate: NonZeroU64::new(rate),
+        ..Target::default()
+    };
+    Arc::new(Cluster::new(&target).expect("the cluster has a profile"))
+}
+
 impl Coffee {
     /// Uploads this dataset with at most so many bytes per second, and checks the result.
     ///
@@ -73,20 +85,11 @@ impl Coffee {
     /// If the result does not come or is wrong.
     #[must_use]
     pub fn upload_watched(&self, client: &Client, job: &str, rate: u64) -> Watched {
-        let target = Target {
-            profile: Some(client.dir()),
-            patience: Some(PATIENCE),
-            upload_rate: NonZeroU64::new(rate),
-            ..Target::default()
-        };
-        let cluster = Arc::new(Cluster::new(&target).expect("the cluster has a profile"));
-        let source = PlanSource::load("coffee").expect("it is built in");
-        let tables = dataset::scan(self.dir(), &source.plan).expect("a dataset can be read");
-        let id = job.parse().expect("a job's id");
+        let cluster = connect(client, rate);
         let watch = Watch::default();
         let runtime = tokio::runtime::Runtime::new().expect("a runtime can be made");
         let uploaded = runtime.block_on(async {
-            let spec = Arc::new(submit(&cluster, id, &source, tables).await?);
+            let spec = self.submit(&cluster, job).await;
             send_missing(&cluster, &spec, self.dir(), &watch).await
         });
         uploaded.unwrap_or_else(|error| panic!("job {job}: {error}"));
@@ -94,6 +97,22 @@ impl Coffee {
         let _ = client.cortado(&["resume", job, "--data", &dir, "--out", &out]).run().ok();
         self.check(client, job, job);
         watch.0.into_inner().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Submits a job over this dataset, and sends nothing. So the job stays open until the test resumes or cancels it.
+    ///
+    /// # Panics
+    /// If the cluster does not take the job.
+    pub fn submit_only(&self, client: &Client, job: &str) {
+        let runtime = tokio::runtime::Runtime::new().expect("a runtime can be made");
+        runtime.block_on(self.submit(&connect(client, 0), job));
+    }
+
+    async fn submit(&self, cluster: &Cluster, job: &str) -> Arc<JobSpec> {
+        let source = PlanSource::load("coffee").expect("it is built in");
+        let tables = dataset::scan(self.dir(), &source.plan).expect("a dataset can be read");
+        let submitted = submit(cluster, job.parse().expect("a job's id"), &source, tables).await;
+        Arc::new(submitted.unwrap_or_else(|error| panic!("job {job}: {error}")))
     }
 
     /// Uploads this dataset repeatedly while `during` runs; prints the longest stall.

@@ -1,0 +1,118 @@
+//! The manual is true: its links resolve, its tutorial runs, its plans parse, and its limits are the constants.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use cortado_engine::Plan;
+use cortado_protocol::limits;
+use cortado_stream::StreamPlan;
+use tests::cluster::{Cortado, path_text, program};
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
+fn read(page: &str) -> String {
+    fs::read_to_string(root().join(page)).unwrap()
+}
+
+/// The blocks of code in a language.
+fn blocks<'p>(page: &'p str, language: &str) -> Vec<&'p str> {
+    let fenced = page.split("\n```").skip(1).step_by(2);
+    fenced.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n')).collect()
+}
+
+/// The lines outside blocks of code.
+fn prose(page: &str) -> impl Iterator<Item = &str> {
+    page.split("\n```").step_by(2).flat_map(str::lines)
+}
+
+/// The anchor that a heading gets.
+fn anchor(line: &str) -> Option<String> {
+    let title = line.strip_prefix('#')?.trim_start_matches('#').trim().to_lowercase();
+    Some(title.replace(|c: char| !c.is_alphanumeric() && !" -_".contains(c), "").replace(' ', "-"))
+}
+
+#[test]
+fn links_resolve() {
+    let entries = ["", "docs", "results"]
+        .into_iter()
+        .flat_map(|folder| fs::read_dir(root().join(folder)).unwrap());
+    let pages = entries.map(|entry| entry.unwrap().path());
+    let (mut links, mut broken) = (0, Vec::new());
+    for page in pages.filter(|path| path.extension().is_some_and(|end| end == "md")) {
+        let text = fs::read_to_string(&page).unwrap();
+        let targets = prose(&text).flat_map(|line| line.split("](").skip(1));
+        for target in
+            targets.filter_map(|rest| rest.split(')').next()).filter(|to| !to.contains("://"))
+        {
+            let (file, heading) = target.split_once('#').unwrap_or((target, ""));
+            let file = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
+            let has_heading = || {
+                prose(&fs::read_to_string(&file).unwrap())
+                    .filter_map(anchor)
+                    .any(|of| of == heading)
+            };
+            links += 1;
+            if !file.exists() || !heading.is_empty() && !has_heading() {
+                broken.push(format!("{}: {target}", page.file_name().unwrap().display()));
+            }
+        }
+    }
+    assert!(links > 100 && broken.is_empty(), "of {links} links: {broken:#?}");
+}
+
+#[test]
+fn the_tutorial_runs_and_prints_what_it_shows() {
+    let (page, folder) = (read("docs/tutorial.md"), tempfile::tempdir().unwrap());
+    let path =
+        format!("{}:{}", program().parent().unwrap().display(), std::env::var("PATH").unwrap());
+    // The cluster stops also if a command fails.
+    let start = "exec 2>&1\ncd \"$0\"\nunset CORTADO_REVIVER\ntrap 'cortado local down --dir cluster || true' EXIT";
+    let script = format!("{start}\n{}", blocks(&page, "sh").join("\n"));
+    let arguments = ["-euo", "pipefail", "-c", &script, &path_text(folder.path())];
+    let printed = Cortado::of(Path::new("bash"), &arguments).env("PATH", path).run().ok().stdout;
+    let shown: Vec<_> = blocks(&page, "text").into_iter().flat_map(str::lines).collect();
+    assert!(shown.len() > 10);
+    for line in shown {
+        let is_like = |own: &str| {
+            line.split('…').try_fold(own, |rest, part| Some(rest.split_once(part)?.1)).is_some()
+        };
+        assert!(printed.lines().any(is_like), "{line}\nis not in\n{printed}");
+    }
+}
+
+#[test]
+fn the_plans_parse() {
+    let page = read("docs/plans.md");
+    let is_whole = |block: &&str| block.lines().any(|line| line.starts_with("name ="));
+    let (streams, jobs): (Vec<_>, Vec<_>) = blocks(&page, "toml")
+        .into_iter()
+        .filter(is_whole)
+        .partition(|text| StreamPlan::is_stream(text));
+    assert!(!streams.is_empty() && !jobs.is_empty());
+    streams.into_iter().for_each(|text| drop(StreamPlan::parse(text).unwrap()));
+    jobs.into_iter().for_each(|text| drop(Plan::parse(text).unwrap()));
+}
+
+#[test]
+fn the_stated_limits_are_the_constants() {
+    macro_rules! constants {
+        ($($name:ident)*) => { vec![$((stringify!($name), limits::$name as u64)),*] };
+    }
+    let constants = constants!(
+        MEMBERS NODE_ID_BYTES TABLES FILES SLOTS BATCHES BATCH_TARGET_BYTES RECORD_BYTES REJECTS_KEPT
+        EVENT_BYTES EVENTS_PER_BATCH EVENTS_BATCH_BYTES NAME_BYTES EVENTS_KEPT
+    );
+    let page = read("docs/limits.md");
+    let rows = page.lines().skip_while(|line| *line != "| limit | value | constant |").skip(2);
+    let stated = rows.take_while(|line| line.starts_with('|')).map(|row| {
+        let cells: Vec<_> = row.split('|').map(str::trim).collect();
+        let (number, unit) = cells[2].split_once(' ').unwrap_or((cells[2], ""));
+        let shift = 10 * ["", "KiB", "MiB", "GiB"].iter().position(|of| *of == unit).unwrap();
+        (cells[3].trim_matches('`'), number.replace(',', "").parse::<u64>().unwrap() << shift)
+    });
+    assert_eq!(stated.collect::<Vec<_>>(), constants);
+}
