@@ -7,15 +7,15 @@
 # If the base image can't be downloaded, scripts/image.sh makes the same image with the local
 # toolchain.
 
-FROM rust:1-slim-bookworm AS build
+FROM rust:1.95-slim-bookworm AS build
 WORKDIR /src
 COPY . .
 # With --target, only the programs are linked statically; build scripts and macros can't be.
 RUN target="$(rustc -vV | sed -n 's/^host: //p')" \
     && RUSTFLAGS='-C target-feature=+crt-static' \
-       cargo build --release --locked --bin cortado-node --bin cortado --target "$target" \
+       cargo build --profile dist --locked --bin cortado-node --bin cortado --target "$target" \
     && mkdir -p /image/data \
-    && cp "target/$target/release/cortado-node" "target/$target/release/cortado" /image/ \
+    && cp "target/$target/dist/cortado-node" "target/$target/dist/cortado" /image/ \
     && install -D -m 644 /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ca-certificates.crt \
     && chmod 1777 /image/data
 

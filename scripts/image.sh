@@ -39,8 +39,8 @@ else
     command -v cargo >/dev/null || missing cargo
     target=$(rustc -vV | sed -n 's/^host: //p')
     RUSTFLAGS='-C target-feature=+crt-static' \
-        cargo build --release --locked "${programs[@]/#/--bin=}" --target "$target"
-    cp "${programs[@]/#/${CARGO_TARGET_DIR:-target}/$target/release/}" "$context/image/"
+        cargo build --profile dist --locked "${programs[@]/#/--bin=}" --target "$target"
+    cp "${programs[@]/#/${CARGO_TARGET_DIR:-target}/$target/dist/}" "$context/image/"
 fi
 install -D -m 644 "$authorities" "$context/image/etc/ssl/certs/ca-certificates.crt"
 # The container may run as any user, so all may write here; a volume takes the mode from the image.
