@@ -42,13 +42,13 @@ elif [[ -z ${BENCH_BIN:-} ]]; then
     fi
 fi
 if [[ " $* " == *" --profile "* && ! -x $work/tools/bin/inferno-flamegraph ]]; then
-    cargo install -q inferno --locked --no-default-features --features cli --root "$work/tools"
+    cargo install -q inferno@0.12.8 --locked --no-default-features --features cli --root "$work/tools"
 fi
 if [[ ! -x $python ]]; then
     mkdir -p "$work"
     python3 -m venv "$work/venv"
 fi
 if [[ " $* " != *" --events "* ]] && ! "$python" -c 'import duckdb, polars' 2>/dev/null; then
-    "$python" -m pip install -q duckdb polars
+    "$python" -m pip install -q duckdb==2.0.1 polars==2.2.0
 fi
 exec "$python" bench/bench.py --bin "${BENCH_BIN:-$target/release}" --work "$work" "$@"

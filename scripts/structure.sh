@@ -4,4 +4,5 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # With the whole workspace: alone its dependencies would have other features, and be built again.
-cargo run -q --bin structure -- .
+cargo build -q --workspace --bin structure
+"${CARGO_TARGET_DIR:-target}/debug/structure" .

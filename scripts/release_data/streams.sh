@@ -3,7 +3,7 @@
 
 # Builds the webhook's server, unless WEBHOOK_BIN names it.
 use_webhook() {
-    [[ -n ${WEBHOOK_BIN:-} ]] || cargo build --bin webhook
+    [[ -n ${WEBHOOK_BIN:-} ]] || cargo build --workspace --bin webhook
     webhook_bin=$(realpath "${WEBHOOK_BIN:-$target/debug/webhook}")
 }
 
