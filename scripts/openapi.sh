@@ -29,7 +29,7 @@ trap 'exit 130' INT
 trap 'exit 143' TERM
 
 if ! venv=$(scripts/python.sh "schemathesis==$version"); then
-    echo "schemathesis can't be had here (Python with venv, and PyPI): the description was not checked with it"
+    echo "skipped: schemathesis can't be had here (Python with venv, and PyPI)"
     exit 0
 fi
 

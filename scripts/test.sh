@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs all checks that must pass before a change is merged: formatting, lints, documentation,
 # all tests, documentation examples, and a batch of simulated clusters. Needs cargo and a C
-# compiler; leaves no process behind.
+# compiler; leaves no process behind. The last lines name each check that failed or was skipped.
 #
 #   scripts/test.sh
 #   scripts/test.sh --quick             without processes, containers and fuzzing
@@ -25,10 +25,10 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 seeds=${SEEDS:-0..300}
 fuzz_seconds=${FUZZ_SECONDS:-6}
 bin=${CARGO_TARGET_DIR:-target}/debug
-log=$(mktemp)
-beside_log=$(mktemp)
+scratch=$(realpath "$(mktemp -d)")
+log=$scratch/log beside_log=$scratch/beside step_log=$scratch/step
 beside=''
-failed=()
+failed=() skipped=()
 
 # All processes of this run inherit this mark, so that leftovers can be identified.
 export CORTADO_TEST_RUN=$$-$(date +%s)
@@ -55,12 +55,20 @@ finish() {
     pids=$(leftovers)
     # shellcheck disable=SC2086 # a list of numbers
     [[ -z $pids ]] || kill -KILL $pids 2>/dev/null || true
-    rm -f "$log" "$beside_log"
+    rm -rf "$scratch"
     exit "$code"
 }
 trap finish EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
+
+# skips NAME: what a step has left out. A script or a test says that in a line "skipped: WHY". The comparison
+# with DuckDB is skipped among the tests because it is a step of its own.
+skips() {
+    awk -v step="$1" '
+        /^---- .* stdout ----$/ { test = $2 ": " }
+        /^(skipped|SKIPPED): / && !/DUCKDB_PYTHON/ { print step ": " test substr($0, 10) }' "$step_log"
+}
 
 # step NAME COMMAND...: runs the command, prints its name and duration, and keeps its output for the
 # summary. After a failure the next steps still run.
@@ -68,10 +76,12 @@ step() {
     local name=$1 TIMEFORMAT="-- $1: %0R s, %P %% of a core"
     shift
     printf '\n== %s\n' "$name"
-    { time "$@" 2>&1 | tee -a "$log"; } 2>&1 || {
+    { time "$@" 2>&1 | tee "$step_log"; } 2>&1 || {
         failed+=("$name")
         echo "-- $name FAILED"
     }
+    cat "$step_log" >>"$log"
+    mapfile -t -O "${#skipped[@]}" skipped < <(skips "$name")
 }
 
 # extra NAME COMMAND...: a step that looks for more of what tests look for. It is left out on a machine that has
@@ -79,7 +89,7 @@ step() {
 within_minutes=${EXTRA_WITHIN_MINUTES:-40}
 extra() {
     if [[ $SECONDS -gt $((60 * within_minutes)) ]]; then
-        printf '\n== %s\nskipped: too many minutes have passed (EXTRA_WITHIN_MINUTES)\n' "$1"
+        step "$1" echo 'skipped: too many minutes have passed (EXTRA_WITHIN_MINUTES)'
     else
         step "$@"
     fi
@@ -99,6 +109,7 @@ end_extras() {
     wait "$beside" || code=$?
     beside=''
     tee -a "$log" <"$beside_log"
+    mapfile -t -O "${#skipped[@]}" skipped < <(sed -n 's/^SKIPPED: //p' "$beside_log")
     [[ $code -eq 0 ]] || failed+=("beside the tests: $(sed -n 's/^FAILED: //p' "$beside_log" | paste -sd,)")
 }
 
@@ -130,10 +141,11 @@ if ! command -v cc >/dev/null; then
     fi
 fi
 
-# The tests unpack the data folders of the releases, and shellcheck reads the scripts.
+# The tests unpack the data folders of the releases, and shellcheck reads the scripts. With micromamba,
+# scripts/lint.sh installs its own.
 missing=()
 command -v xz >/dev/null || missing+=(xz-utils)
-command -v shellcheck >/dev/null || missing+=(shellcheck)
+command -v shellcheck >/dev/null || command -v micromamba >/dev/null || missing+=(shellcheck)
 if [[ ${#missing[@]} -gt 0 ]]; then
     if command -v apt-get >/dev/null && [[ $(id -u) -eq 0 ]]; then
         apt-get update -q >/dev/null
@@ -162,12 +174,26 @@ fi
 
 # ---- the checks ---------------------------------------------------------------------------------
 
+# A test that skips itself passes, and nextest hides its output. The JUnit report has it.
 tests() {
-    if cargo nextest --version >/dev/null 2>&1; then
-        cargo nextest run --workspace --no-fail-fast
-    else
-        cargo test --workspace --no-fail-fast --lib --bins --tests
+    if ! cargo nextest --version >/dev/null 2>&1; then
+        cargo test --workspace --no-fail-fast --lib --bins --tests -- --show-output
+        return
     fi
+    local code=0 report=$scratch/junit.xml
+    printf '[profile.default.junit]\npath = "%s"\nstore-success-output = true\n' "$report" >"$scratch/nextest.toml"
+    cargo nextest run --workspace --no-fail-fast --tool-config-file "cortado:$scratch/nextest.toml" || code=$?
+    if [[ -f $report ]]; then
+        awk -F'"' '
+            /^ *<testcase name=/ { test = $2 }
+            sub(/^( *<system-(out|err)>)?(skipped|SKIPPED): /, "") {
+                sub(/<\/system-.*/, "")
+                print "skipped: " test ": " $0
+            }' "$report" | sed "s/&apos;/'/g"'; s/&quot;/"/g; s/&lt;/</g; s/&gt;/>/g; s/&amp;/\&/g'
+    else
+        echo 'skipped: the list of skipped tests, because nextest wrote no report'
+    fi
+    return "$code"
 }
 
 # The tests that run in one process: without daemons, containers and kernel faults. They are chosen by their
@@ -189,11 +215,12 @@ summary() {
     printf '\n== %d min %d s\n' $((SECONDS / 60)) $((SECONDS % 60))
     grep -E '^ *Summary |^test result: .* [1-9][0-9]* (passed|failed)|seeds passed' "$log" |
         sed 's/^ *//' | awk '!seen[$0]++' || true
+    [[ ${#skipped[@]} -eq 0 ]] || printf 'SKIPPED: %s\n' "${skipped[@]}"
     if [[ ${#failed[@]} -gt 0 ]]; then
         printf 'FAILED: %s\n' "${failed[@]}"
         exit 1
     fi
-    echo 'all passed'
+    echo "all passed${skipped[0]+, except what was skipped}"
     exit 0
 }
 
@@ -225,9 +252,9 @@ dependencies() {
         echo 'skipped: cargo-deny is missing; cargo install --locked cargo-deny'
     elif ! cargo deny fetch >/dev/null 2>&1; then
         echo 'skipped: advisories, whose data base can not be reached'
-        cargo deny --log-level error check bans licenses sources || missing=1
+        cargo deny --workspace --log-level error check bans licenses sources || missing=1
     else
-        cargo deny --log-level error check || missing=1
+        cargo deny --workspace --log-level error check || missing=1
     fi
     return "$missing"
 }
@@ -263,7 +290,7 @@ if [[ -n $extras ]]; then
 fi
 step 'lock file' locked
 step 'format' cargo fmt --all --check
-step 'shell scripts' shellcheck --external-sources scripts/release_data.sh scripts/release_data/*.sh
+step 'lints of scripts' scripts/lint.sh
 # With the tests, so that crates have the same features in both and are built once.
 step 'build' cargo build --workspace --bins --tests -q
 step 'structure' scripts/structure.sh
@@ -271,6 +298,7 @@ if [[ -n $quick ]]; then
     lints
     step 'tests without processes' quick_tests
     step 'simulation, seeds 0..100' "$bin/simulate" --seeds 0..100
+    skipped+=('processes, containers, documentation examples, comparisons, fuzzing, dependencies: --quick')
     summary
 fi
 begin_extras
