@@ -48,7 +48,7 @@ spec:
         - name: node
           image: cortado
           imagePullPolicy: IfNotPresent
-          args: [--config, /etc/cortado/node.toml]
+          args: [--config, '/etc/cortado/$(POD_NAME)/node.toml']
           env:
             - name: POD_NAME
               valueFrom:
@@ -93,7 +93,8 @@ spec:
               cpu: 250m
               memory: 256Mi
             limits:
-              memory: 1Gi
+              # Half is for jobs, and an eighth for each process that reads a client's files.
+              memory: 2Gi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -102,10 +103,10 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /data
-            # Only the node's own folder, so that no node can read the key of another.
+            # The whole volume, because Kubernetes never updates a mounted part of one. So each pod can
+            # read the keys of all nodes; see docs/security.md.
             - name: nodes
               mountPath: /etc/cortado
-              subPathExpr: $(POD_NAME)
               readOnly: true
       volumes:
         - name: nodes

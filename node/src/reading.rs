@@ -23,10 +23,15 @@ use rustix::process::{Resource, Rlimit, setrlimit};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
+use crate::system::machine;
+
 /// The command by which the program reads a dataset.
 pub const COMMAND: &str = "read-dataset";
 /// Most address space of the process, its program included.
 const MEMORY: u64 = 1 << 30;
+/// Where the kernel would end the node too, the process gets one of this many parts of the memory. Jobs
+/// take half of it by default, several such processes run at once, and the node needs some for itself.
+const PARTS: u64 = 8;
 /// Largest message: the files of a dataset, or a batch.
 const MESSAGE_BYTES: usize = 16 << 20;
 /// Batches that are read ahead.
@@ -166,7 +171,7 @@ impl Process {
         io::Error::other(format!(
             "the process that reads the files {how}: they are damaged, or take more than {} MiB of memory; \
              unpack or convert them, or use `cortado run`",
-            MEMORY >> 20
+            memory() >> 20
         ))
     }
 }
@@ -179,11 +184,34 @@ impl Drop for Process {
     }
 }
 
+/// Most memory of the process, in bytes.
+fn memory() -> u64 {
+    memory_below(Path::new("/"), machine::memory())
+}
+
+/// `all` is the memory of the node and its processes together.
+fn memory_below(root: &Path, all: Option<u64>) -> u64 {
+    all.filter(|_| ends_as_a_group(root)).map_or(MEMORY, |all| MEMORY.min(all / PARTS))
+}
+
+/// Whether the kernel ends all processes of this control group when it ends one for lack of memory, as in
+/// Kubernetes (kernel documentation, admin-guide/cgroup-v2, `memory.oom.group`).
+fn ends_as_a_group(root: &Path) -> bool {
+    let groups = std::fs::read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
+    let own = groups.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or_default();
+    Path::new(own).ancestors().any(|group| {
+        let file = root.join("sys/fs/cgroup").join(group).join("memory.oom.group");
+        std::fs::read_to_string(file).is_ok_and(|value| value.trim() == "1")
+    })
+}
+
 /// The main function of the process: answers the question on standard input.
 pub fn answer() -> ExitCode {
-    let limit = Rlimit { current: Some(MEMORY), maximum: Some(MEMORY) };
+    let limit = |bytes| Rlimit { current: Some(bytes), maximum: Some(bytes) };
     // If memory runs out all the same, the kernel has to end this process and not the node.
-    let last = setrlimit(Resource::As, limit)
+    let last = setrlimit(Resource::As, limit(MEMORY))
+        // Unlike the address space, this does not count the program, which the node has loaded anyway.
+        .and_then(|()| setrlimit(Resource::Data, limit(memory())))
         .map_err(io::Error::from)
         .and_then(|()| std::fs::write("/proc/self/oom_score_adj", "1000"))
         .and_then(|()| {
@@ -281,4 +309,30 @@ fn tell_batches(
         tell(&Told::End { table, batches: reader.count() }, &[])?;
     }
     Ok(Told::All)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_process_gets_a_part_of_a_group_that_ends_as_a_whole() {
+        let root = tempfile::tempdir().unwrap();
+        let write = |file: &str, text: &str| {
+            let path = root.path().join(file);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, text).unwrap();
+        };
+        let mib = |all: u64| memory_below(root.path(), Some(all << 20)) >> 20;
+        assert_eq!(mib(2048), 1024, "without groups of version 2");
+        // A container sees its group at the top.
+        write("proc/self/cgroup", "0::/\n");
+        write("sys/fs/cgroup/memory.oom.group", "1\n");
+        assert_eq!((mib(2048), mib(65_536)), (256, 1024));
+        write("sys/fs/cgroup/memory.oom.group", "0\n");
+        assert_eq!(mib(2048), 1024, "the kernel ends only the process");
+        write("proc/self/cgroup", "0::/slice/service\n");
+        write("sys/fs/cgroup/slice/memory.oom.group", "1\n");
+        assert_eq!(mib(2048), 256);
+    }
 }
