@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::Context;
 use bytes::Bytes;
 use cortado_core::NotTaken;
-use http_body_util::{BodyExt, Full, Limited};
+use http_body_util::{BodyExt, Collected, Full, Limited};
 use hyper::header::{CONTENT_TYPE, RETRY_AFTER};
 use hyper::{Method, Request, StatusCode};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
@@ -58,6 +58,17 @@ pub struct Post {
     connections: Arc<OnceCell<Connections>>,
 }
 
+/// What a server has answered.
+#[derive(Debug)]
+pub struct Answer {
+    /// Its status.
+    pub status: StatusCode,
+    /// How long the server wants no requests (`Retry-After`).
+    pub pause: Option<Duration>,
+    /// Its body; empty if that is too long or breaks off.
+    pub body: Bytes,
+}
+
 /// The connections to servers.
 struct Connections {
     client: Client<HttpsConnector<Gate>, Full<Bytes>>,
@@ -82,11 +93,29 @@ impl Post {
         headers: &[(String, String)],
         body: Bytes,
     ) -> Result<(), NotTaken> {
+        let Answer { status, pause, .. } = self.exchange(url, headers, body).await?;
+        if status.is_success() {
+            return Ok(());
+        }
+        let is_gone = status == StatusCode::GONE;
+        Err(NotTaken { why: format!("the answer was {status}"), pause, is_gone })
+    }
+
+    /// Sends a body, and returns the answer whatever its status.
+    ///
+    /// # Errors
+    /// Why there is no answer, without the path of the URL.
+    pub async fn exchange(
+        &self,
+        url: &str,
+        headers: &[(String, String)],
+        body: Bytes,
+    ) -> Result<Answer, String> {
         let new = async || Connections::new(self.authorities.roots().await?, self.gate.clone());
         let connections = self.connections.get_or_try_init(new).await;
         let connections = connections.map_err(|error| format!("{error:#}"))?;
         let sent = tokio::time::timeout(ANSWER, connections.send(url, headers, body)).await;
-        sent.unwrap_or_else(|_| Err(format!("no answer within {ANSWER:?}").into()))
+        sent.unwrap_or_else(|_| Err(format!("no answer within {ANSWER:?}")))
     }
 }
 
@@ -109,11 +138,11 @@ impl Connections {
         url: &str,
         headers: &[(String, String)],
         body: Bytes,
-    ) -> Result<(), NotTaken> {
+    ) -> Result<Answer, String> {
         if !self.trusts && url.starts_with("https:") {
             let why = "this node knows no authority that vouches for servers: set webhook_ca in its \
                        configuration, or install the system's (ca-certificates)";
-            return Err(why.to_owned().into());
+            return Err(why.to_owned());
         }
         let mut request = Request::builder()
             .method(Method::POST)
@@ -127,12 +156,8 @@ impl Connections {
         let status = answer.status();
         let pause = answer.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok());
         let pause = pause.and_then(|value| pause_of(value, SystemTime::now()));
-        let _ = Limited::new(answer.into_body(), ANSWER_BYTES).collect().await;
-        if status.is_success() {
-            return Ok(());
-        }
-        let is_gone = status == StatusCode::GONE;
-        Err(NotTaken { why: format!("the answer was {status}"), pause, is_gone })
+        let body = Limited::new(answer.into_body(), ANSWER_BYTES).collect().await;
+        Ok(Answer { status, pause, body: body.map(Collected::to_bytes).unwrap_or_default() })
     }
 }
 

@@ -2,19 +2,19 @@
 //! HTTP, in JSON). Nothing is traced unless the configuration names a collector.
 //!
 //! All steps of a job are one trace with the job's id, so nodes need not send each other trace ids. The span
-//! of a batch at the node that received it is the parent of its mapping. Spans that the collector refuses,
-//! or that can't be sent fast enough, are dropped and counted in the log: no job waits for them.
+//! of a batch at the node that received it is the parent of its mapping. A request is repeated a few times
+//! if the collector is busy or away. Spans that it still refuses, or that can't be sent fast enough, are
+//! dropped and counted in the log: no job waits for them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use bytes::Bytes;
 use cortado_protocol::{JobId, NodeId, content_hash};
 use serde_json::{Value, json};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::JoinHandle;
-
-use cortado_core::NotTaken;
 
 use crate::network::post::Post;
 use crate::telemetry::log_throttle::Seldom;
@@ -25,6 +25,14 @@ const WAITING: usize = 8_192;
 const BATCH: usize = 512;
 /// How long spans are collected before they are sent.
 const GATHER: Duration = Duration::from_millis(500);
+/// How often one request is sent at most.
+const TRIES: u32 = 5;
+/// Longest pause before the second try. It doubles with each further one.
+const FIRST_PAUSE: Duration = Duration::from_millis(500);
+/// Longest pause that a collector can ask for.
+const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+/// Characters of a collector's message that are logged.
+const MESSAGE_CHARS: usize = 200;
 /// Time limit for the last spans when the node ends.
 const END: Duration = Duration::from_secs(1);
 
@@ -147,7 +155,7 @@ async fn export(
             tracing::warn!(url, dropped, "spans came faster than they are sent; they are lost");
         }
         let body = encode(&resource, &batch).to_string();
-        if let Err(NotTaken { why: error, .. }) = post.json(&url, &[], body.into()).await
+        if let Err(error) = deliver((&post, &url), body.into(), FIRST_PAUSE).await
             && let Some(requests) = lost.one_more(Instant::now())
         {
             tracing::warn!(
@@ -159,6 +167,50 @@ async fn export(
         }
         batch.clear();
     }
+}
+
+/// Sends one request, and repeats it where the protocol says so ("OTLP/HTTP Response" in its
+/// specification). The error says why some or all spans are lost.
+async fn deliver((post, url): (&Post, &str), body: Bytes, first: Duration) -> Result<(), String> {
+    let mut tries = 0;
+    loop {
+        let (why, asked) = match post.exchange(url, &[], body.clone()).await {
+            Ok(answer) if answer.status.is_success() => {
+                return rejection(&answer.body).map_or(Ok(()), Err);
+            }
+            Ok(answer) => {
+                let why = format!("the answer was {}", answer.status);
+                if !matches!(answer.status.as_u16(), 429 | 502 | 503 | 504) {
+                    return Err(why);
+                }
+                (why, answer.pause)
+            }
+            Err(why) => (why, None),
+        };
+        tries += 1;
+        if tries == TRIES {
+            return Err(why);
+        }
+        tokio::time::sleep(pause(first, tries, asked)).await;
+    }
+}
+
+/// The pause after this many tries, from 1. A random part keeps the nodes from trying all at once.
+fn pause(first: Duration, tries: u32, asked: Option<Duration>) -> Duration {
+    let own = (first * (1 << (tries - 1))).mul_f64(rand::random_range(0.5..=1.0));
+    own.max(asked.unwrap_or_default()).min(LONGEST_PAUSE)
+}
+
+/// What the body of a successful answer says about rejected spans. These must not be sent again.
+fn rejection(body: &[u8]) -> Option<String> {
+    let answer: Value = serde_json::from_slice(body).ok()?;
+    let partial = answer.get("partialSuccess")?;
+    // Text or a number (protobuf's JSON mapping).
+    let spans = partial.get("rejectedSpans")?;
+    let spans = spans.as_u64().or_else(|| spans.as_str()?.parse().ok())?;
+    let message = partial.get("errorMessage").and_then(Value::as_str).unwrap_or("no reason given");
+    let message: String = message.chars().take(MESSAGE_CHARS).collect();
+    (spans > 0).then(|| format!("it rejected {spans} of the spans: {message}"))
 }
 
 /// The attributes that all spans of a node have.
@@ -207,7 +259,69 @@ fn span(of: &Span) -> Value {
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
     use super::*;
+    use crate::network::post::{Authorities, Gate};
+
+    /// Delivers to a collector that gives these statuses in turn, each with the same body. Returns the
+    /// outcome and the number of requests.
+    async fn deliver_to(statuses: &[u16], body: &str) -> (Result<(), String>, usize) {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/v1/traces", listener.local_addr().unwrap());
+        let post = Post::new(&Authorities::new(None).unwrap(), Gate::open());
+        let mut requests = 0;
+        let collector = async {
+            for status in statuses.iter().cycle() {
+                let (mut connection, _) = listener.accept().await.unwrap();
+                let mut request = Vec::new();
+                while !request.ends_with(b"\r\n\r\n{}") {
+                    request.push(connection.read_u8().await.unwrap());
+                }
+                requests += 1;
+                let head = format!("connection: close\r\ncontent-length: {}", body.len());
+                let answer = format!("HTTP/1.1 {status} X\r\n{head}\r\n\r\n{body}");
+                connection.write_all(answer.as_bytes()).await.unwrap();
+            }
+        };
+        let outcome = tokio::select! {
+            outcome = deliver((&post, &url), "{}".into(), Duration::ZERO) => outcome,
+            () = collector => unreachable!("it answers for ever"),
+        };
+        (outcome, requests)
+    }
+
+    #[tokio::test]
+    async fn only_a_busy_collector_is_asked_again_and_not_for_ever() {
+        assert_eq!(deliver_to(&[429, 502, 503, 504, 200], "").await, (Ok(()), 5));
+        for (status, expected) in [(503, 5), (400, 1), (500, 1)] {
+            let (outcome, requests) = deliver_to(&[status], "").await;
+            assert!(outcome.unwrap_err().contains(&status.to_string()));
+            assert_eq!(requests, expected, "{status}");
+        }
+    }
+
+    #[tokio::test]
+    async fn rejected_spans_are_reported_and_not_sent_again() {
+        for spans in [json!("3"), json!(3)] {
+            let body =
+                json!({ "partialSuccess": { "rejectedSpans": spans, "errorMessage": "old" } });
+            let lost = Err("it rejected 3 of the spans: old".to_owned());
+            assert_eq!(deliver_to(&[200], &body.to_string()).await, (lost, 1));
+        }
+        let none = r#"{"partialSuccess":{"rejectedSpans":"0"}}"#;
+        for body in ["", "[]", "{}", r#"{"partialSuccess":{}}"#, none] {
+            assert_eq!(rejection(body.as_bytes()), None, "{body}");
+        }
+    }
+
+    #[test]
+    fn pauses_grow_and_follow_the_collector_within_a_limit() {
+        let seconds = Duration::from_secs;
+        assert!((seconds(4)..=seconds(8)).contains(&pause(seconds(1), 4, None)));
+        assert_eq!(pause(seconds(1), 1, Some(seconds(7))), seconds(7));
+        assert_eq!(pause(seconds(1), 1, Some(Duration::MAX)), LONGEST_PAUSE);
+    }
 
     #[tokio::test]
     async fn a_batch_and_its_mapping_are_one_trace() {
