@@ -1,14 +1,16 @@
 //! Nodes as containers of a Docker engine, identified by two labels: `cortado.cluster` and
-//! `cortado.node`. Other containers are never touched.
+//! `cortado.node`. Other containers are never touched, nor are those of `compose run` or of another
+//! Compose project.
 //!
 //! Access to the engine gives the rights of root on its host; docs/security.md says how to
 //! restrict it.
 
+mod choice;
 mod socket;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bollard::Docker;
@@ -51,6 +53,10 @@ const RECONNECT: Duration = Duration::from_secs(1);
 pub struct DockerReviver {
     host: String,
     cluster: String,
+    /// The id of the container that this node runs in, if it is known.
+    own: Option<String>,
+    /// The members whose container was not found at the last search. The log has said so.
+    unfound: Mutex<BTreeSet<NodeId>>,
     look_limit: Duration,
     revive_limit: Duration,
 }
@@ -61,7 +67,9 @@ impl DockerReviver {
     #[must_use]
     pub fn new(host: &str, cluster: &str) -> Self {
         let (host, cluster) = (host.to_owned(), cluster.to_owned());
-        Self { host, cluster, look_limit: LOOK_LIMIT, revive_limit: REVIVE_LIMIT }
+        let mounts = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
+        let (own, unfound) = (choice::own_container(&mounts).map(str::to_owned), Mutex::default());
+        Self { host, cluster, own, unfound, look_limit: LOOK_LIMIT, revive_limit: REVIVE_LIMIT }
     }
 
     /// Makes a new client for each use: the engine may have been restarted or upgraded.
@@ -86,17 +94,20 @@ impl DockerReviver {
 
     /// The id of the node's container.
     async fn find(&self, engine: &Docker, node: NodeId) -> Result<String, String> {
-        let labels =
-            vec![format!("{CLUSTER_LABEL}={}", self.cluster), format!("{NODE_LABEL}={node}")];
+        let labels = vec![format!("{CLUSTER_LABEL}={}", self.cluster)];
         let filters = HashMap::from([("label".to_owned(), labels)]);
         let options = ListContainersOptionsBuilder::default().all(true).filters(&filters).build();
         let found = engine.list_containers(Some(options)).await.map_err(|e| said(&e))?;
-        let mut ids = found.into_iter().filter_map(|container| container.id);
-        match (ids.next(), ids.next()) {
-            (Some(id), None) => Ok(id),
-            (None, _) => Err(format!("no container is labelled {NODE_LABEL}={node}")),
-            _ => Err(format!("several containers are labelled {NODE_LABEL}={node}")),
+        let chosen = choice::container_of(node, &found, self.own.as_deref());
+        let mut unfound = self.unfound.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Err(why) = &chosen {
+            if unfound.insert(node) {
+                tracing::warn!(%node, "a node can't be brought back: {why}");
+            }
+        } else {
+            unfound.remove(&node);
         }
+        chosen
     }
 
     async fn state(&self, engine: &Docker, id: &str) -> Result<ContainerState, String> {
