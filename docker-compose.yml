@@ -3,13 +3,16 @@
 #
 #   docker compose up     or docker-compose up, from 1.29
 #
+# The live page of node-N is at the port HTTP_PORT_N of this host, by default from 5000 on. If a
+# port is taken, set its variable before the first start, in the environment or in the file .env.
+#
 # The service init makes certificates, configurations and the profile for clients in ./compose,
 # unless they exist, prints what it did, and ends. The nodes bring each other back through the
 # engine's socket, which gives the rights of root on this host; see docs/security.md.
 
 x-cortado: &cortado
   image: cortado
-  build: .
+  pull_policy: never
   read_only: true
   cap_drop: [ALL]
   security_opt: ['no-new-privileges:true']
@@ -28,8 +31,10 @@ x-node: &node
 services:
   init:
     <<: *cortado
+    # Builds the image of all services if it is missing. Several builds of one tag would collide.
+    build: .
     entrypoint: [/cortado, init, --once, --dir, /compose, --seen-as, './compose']
-    command: ['--name', 'cortado', '--nodes', '5', '--data', '/data', '--timing', 'auto', '--reviver', 'docker', '--node-group', '65532', --published, '127.0.0.1:17402,127.0.0.1:17412,127.0.0.1:17422,127.0.0.1:17432,127.0.0.1:17442', --published-http, '127.0.0.1:5000,127.0.0.1:5001,127.0.0.1:5002,127.0.0.1:5003,127.0.0.1:5004']
+    command: ['--name', 'cortado', '--nodes', '5', '--data', '/data', '--timing', 'auto', '--reviver', 'docker', '--node-group', '65532', --published, '127.0.0.1:17402,127.0.0.1:17412,127.0.0.1:17422,127.0.0.1:17432,127.0.0.1:17442', --published-http, '127.0.0.1:${HTTP_PORT_1:-5000},127.0.0.1:${HTTP_PORT_2:-5001},127.0.0.1:${HTTP_PORT_3:-5002},127.0.0.1:${HTTP_PORT_4:-5003},127.0.0.1:${HTTP_PORT_5:-5004}']
     # Writes as root into the folder of the user who calls compose, and gives that user all files.
     user: '0:0'
     network_mode: none
@@ -41,7 +46,7 @@ services:
     <<: *node
     hostname: node-1
     labels: {cortado.cluster: 'cortado', cortado.node: node-1}
-    ports: ['127.0.0.1:17402:7402/udp', '127.0.0.1:5000:7403']
+    ports: ['127.0.0.1:17402:7402/udp', '127.0.0.1:${HTTP_PORT_1:-5000}:7403']
     volumes:
       - './compose/node-1:/etc/cortado:ro'
       - 'data-1:/data'
@@ -51,7 +56,7 @@ services:
     <<: *node
     hostname: node-2
     labels: {cortado.cluster: 'cortado', cortado.node: node-2}
-    ports: ['127.0.0.1:17412:7402/udp', '127.0.0.1:5001:7403']
+    ports: ['127.0.0.1:17412:7402/udp', '127.0.0.1:${HTTP_PORT_2:-5001}:7403']
     volumes:
       - './compose/node-2:/etc/cortado:ro'
       - 'data-2:/data'
@@ -61,7 +66,7 @@ services:
     <<: *node
     hostname: node-3
     labels: {cortado.cluster: 'cortado', cortado.node: node-3}
-    ports: ['127.0.0.1:17422:7402/udp', '127.0.0.1:5002:7403']
+    ports: ['127.0.0.1:17422:7402/udp', '127.0.0.1:${HTTP_PORT_3:-5002}:7403']
     volumes:
       - './compose/node-3:/etc/cortado:ro'
       - 'data-3:/data'
@@ -71,7 +76,7 @@ services:
     <<: *node
     hostname: node-4
     labels: {cortado.cluster: 'cortado', cortado.node: node-4}
-    ports: ['127.0.0.1:17432:7402/udp', '127.0.0.1:5003:7403']
+    ports: ['127.0.0.1:17432:7402/udp', '127.0.0.1:${HTTP_PORT_4:-5003}:7403']
     volumes:
       - './compose/node-4:/etc/cortado:ro'
       - 'data-4:/data'
@@ -81,7 +86,7 @@ services:
     <<: *node
     hostname: node-5
     labels: {cortado.cluster: 'cortado', cortado.node: node-5}
-    ports: ['127.0.0.1:17442:7402/udp', '127.0.0.1:5004:7403']
+    ports: ['127.0.0.1:17442:7402/udp', '127.0.0.1:${HTTP_PORT_5:-5004}:7403']
     volumes:
       - './compose/node-5:/etc/cortado:ro'
       - 'data-5:/data'

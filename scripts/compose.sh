@@ -32,14 +32,19 @@ node_id=65532
 [[ $nodes =~ ^[1-9][0-9]*$ ]] || { echo 'usage: scripts/compose.sh [N]' >&2; exit 2; }
 
 port() { echo "127.0.0.1:$((first_port + 10 * ($1 - 1)))"; }
-http() { echo "127.0.0.1:$((http_port + $1 - 1))"; }
+# Compose can't add numbers, so each node has a variable of its own.
+http() { echo "127.0.0.1:\${HTTP_PORT_$1:-$((http_port + $1 - 1))}"; }
 
 image() {
     echo "  image: ${IMAGE:-cortado}"
-    # Compose builds the image if it is missing. A compose file elsewhere needs the path to here.
-    if [[ -z ${IMAGE:-} ]]; then
-        [[ $file == */* ]] && echo "  build: '$PWD'" || echo '  build: .'
-    fi
+    [[ -n ${IMAGE:-} ]] || echo '  pull_policy: never'
+}
+
+build() {
+    [[ -z ${IMAGE:-} ]] || return 0
+    echo '    # Builds the image of all services if it is missing. Several builds of one tag would collide.'
+    # A compose file elsewhere needs the path to here.
+    [[ $file == */* ]] && echo "    build: '$PWD'" || echo '    build: .'
 }
 
 options=(--name "$name" --nodes "$nodes" --data /data --timing auto --reviver "$reviver")
@@ -53,6 +58,9 @@ write() {
 # instead of editing this file.
 #
 #   docker compose up     or docker-compose up, from 1.29
+#
+# The live page of node-N is at the port HTTP_PORT_N of this host, by default from $http_port on. If a
+# port is taken, set its variable before the first start, in the environment or in the file .env.
 #
 # The service init makes certificates, configurations and the profile for clients in $dir,
 # unless they exist, prints what it did, and ends. The nodes bring each other back through the
@@ -84,6 +92,9 @@ YAML
 services:
   init:
     <<: *cortado
+YAML
+    build
+    cat <<YAML
     entrypoint: [/cortado, init, --once, --dir, /compose, --seen-as, '$dir']
     command: [$(printf "'%s', " "${options[@]}" --node-group "$node_id")--published, '$published', --published-http, '$published_http']
     # Writes as root into the folder of the user who calls compose, and gives that user all files.

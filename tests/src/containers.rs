@@ -18,6 +18,6 @@ mod repository;
 
 pub use healing::Hit;
 use nodes::WHOLE;
-pub use nodes::{Containers, State, compose_files};
+pub use nodes::{Containers, State, compose_config, compose_files};
 pub use own_engine::OwnEngine;
 pub use repository::repository;

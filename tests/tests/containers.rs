@@ -8,7 +8,7 @@
 use std::time::{Duration, Instant};
 
 use tests::cluster::{Coffee, Http, Shape, job_id, path_text, wait_for};
-use tests::containers::{Containers, Hit, compose_files};
+use tests::containers::{Containers, Hit, compose_config, compose_files, repository};
 
 /// Time limit for a supervisor to be elected, in seconds.
 const SUPERVISOR: u64 = 60;
@@ -36,6 +36,35 @@ fn kill(cluster: &Containers, what: &'static str, names: &[&str]) {
 fn the_compose_file_is_what_the_script_writes() {
     let [written, kept] = compose_files(5);
     assert_eq!(written, kept, "run scripts/compose.sh");
+}
+
+#[test]
+fn one_service_builds_the_image_and_a_variable_moves_a_page() {
+    let Some(config) = compose_config(&[("HTTP_PORT_1", "5010"), ("HTTP_PORT_2", "")]) else {
+        return;
+    };
+    // The current Compose also prints the file's templates.
+    let services = config.split("\nx-").next().unwrap();
+    assert_eq!(services.matches(" build:").count(), 1, "{config}");
+    assert!(services.contains("127.0.0.1:5010,127.0.0.1:5001,"), "{config}");
+    // Once as the published port, and once as the address that the node announces.
+    let ports = services.lines().filter(|line| !line.contains("context:"));
+    assert_eq!(ports.filter(|line| line.contains("5010")).count(), 2, "{config}");
+}
+
+#[test]
+fn a_service_outlives_its_reading_process_and_a_pod_gets_new_secrets() {
+    let read = |file| std::fs::read_to_string(repository().join("deploy").join(file)).unwrap();
+    assert!(read("systemd/cortado-node.service").lines().any(|line| line == "OOMPolicy=continue"));
+    assert!(!read("kubernetes/nodes.yaml").contains("subPath"), "such a mount is never updated");
+}
+
+#[test]
+fn a_node_is_revived_although_other_containers_have_its_labels() {
+    let Some(cluster) = Containers::up(3) else { return };
+    cluster.run_once("node-2");
+    let _other = cluster.other_checkout("node-2");
+    kill(&cluster, "a node with namesakes is killed", &["node-2"]);
 }
 
 #[test]

@@ -39,6 +39,18 @@ pub fn compose_files(nodes: usize) -> [String; 2] {
     [written, kept.expect("the repository has a compose file").trim_end().to_owned()]
 }
 
+/// The repository's compose file as Compose reads it with these variables; `None` if there is no engine.
+///
+/// # Panics
+/// If Compose refuses the file.
+#[must_use]
+pub fn compose_config(variables: &[(&str, &str)]) -> Option<String> {
+    let mut compose = Engine::find()?.compose();
+    compose.args(["--file", "docker-compose.yml"]);
+    compose.args(["--profile", "events", "config"]).envs(variables.iter().copied());
+    Some(run(compose.current_dir(repository())).unwrap_or_else(|why| panic!("{why}")))
+}
+
 /// Lines of each node's log that a failed test prints.
 const LOG_LINES: &str = "40";
 /// Published ports lie below those of local clusters and those that the system gives to outgoing sockets.
@@ -166,6 +178,21 @@ impl Containers {
         let _ = self.compose(&["--profile", "events", "up", "-d"]);
     }
 
+    /// Leaves a second container with the labels of a node, as `docker compose run` does.
+    pub fn run_once(&self, name: &str) {
+        let _ = self.compose(&["run", "-T", "--no-deps", name, "--version"]);
+    }
+
+    /// Makes the container of a node in another project, as a second checkout does. It is
+    /// not started, and is removed when the result is dropped.
+    #[must_use]
+    pub fn other_checkout(&self, name: &str) -> impl Sized + use<> {
+        let project = format!("{}-other", self.name);
+        let janitor = Janitor::of(&project);
+        let _ = self.compose(&["--project-name", &project, "up", "--no-start", "--no-deps", name]);
+        janitor
+    }
+
     /// The text that `docker compose up` prints before the nodes start.
     #[must_use]
     pub fn greeting(&self) -> String {
@@ -201,7 +228,11 @@ impl Containers {
     #[must_use]
     pub fn states(&self) -> BTreeMap<String, State> {
         let ours = format!("label=cortado.cluster={}", self.name);
-        let ids = docker(&["ps", "-aq", "--no-trunc", "--filter", &ours]);
+        let project = format!("label=com.docker.compose.project={}", self.name);
+        let filters = [&*ours, &*project, "label=com.docker.compose.oneoff=False"];
+        let filters = filters.into_iter().flat_map(|filter| ["--filter", filter]);
+        let list: Vec<_> = ["ps", "-aq", "--no-trunc"].into_iter().chain(filters).collect();
+        let ids = docker(&list);
         let inspect: Vec<_> = std::iter::once("inspect").chain(ids.lines()).collect();
         if inspect.len() == 1 {
             return BTreeMap::new();
