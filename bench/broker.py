@@ -11,7 +11,7 @@ from pathlib import Path
 
 HERE = Path(__file__).parent
 SCHEMAS = HERE.parent / "data" / "schemas"
-PACKAGES = ["aio-pika", "jsonschema-rs", "orjson", "uvloop"]
+PACKAGES = ["aio-pika==10.2.1", "jsonschema-rs==0.66.1", "orjson==3.13.0", "uvloop==0.24.0"]
 SERVER = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")
 PATIENCE = 600
 

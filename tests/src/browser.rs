@@ -35,7 +35,9 @@ impl Browser {
             .stderr(Stdio::null())
             .spawn();
         let Ok(mut driver) = started else {
-            eprintln!("chromedriver is not installed: the page is not tested in a browser");
+            eprintln!(
+                "skipped: chromedriver is not installed: the page is not tested in a browser"
+            );
             return None;
         };
         let stdout = driver.stdout.take().expect("it is piped");

@@ -306,7 +306,7 @@ fn metrics_say_what_happened() {
         .stderr(Stdio::piped())
         .spawn()
     else {
-        eprintln!("promtool is not installed: the format is not checked with it");
+        eprintln!("skipped: promtool is not installed: the format is not checked with it");
         return;
     };
     promtool.stdin.take().unwrap().write_all(texts[0].as_bytes()).unwrap();

@@ -162,7 +162,7 @@ fn every_alert_has_a_case_that_fires_and_one_that_does_not() {
 fn promtool_accepts_the_files_and_the_cases_hold() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/prometheus");
     if Command::new("promtool").arg("--version").output().is_err() {
-        println!("promtool is not installed: the files for Prometheus are not checked");
+        println!("skipped: promtool is not installed: the files for Prometheus are not checked");
         return;
     }
     for arguments in [

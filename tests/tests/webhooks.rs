@@ -192,7 +192,7 @@ fn requests_are_signed_and_have_the_plans_headers_and_wait_as_long_as_the_receiv
     let letter = wait_for("a dead letter", 30, || cluster.rows("deadletter.processing").pop());
     assert_eq!((&letter["attempts"], webhook.requests().len()), (&json!(1), 3), "{letter}");
 
-    let Some(python) = Python::with(&["standardwebhooks"]) else { return };
+    let Some(python) = Python::with(&["standardwebhooks==1.4.2"]) else { return };
     let given = json!([SECRET, second.body, second.headers]).to_string();
     let script = format!(
         "import json, standardwebhooks\nsecret, body, headers = json.loads({given:?})\n\
