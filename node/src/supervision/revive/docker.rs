@@ -26,13 +26,12 @@ use futures_util::StreamExt;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
+use self::choice::NODE_LABEL;
 use super::reviver::{Action, ENDS, Reviver};
 use crate::system::clock::unix_ms;
 
 /// The label with the name of a container's cluster.
 const CLUSTER_LABEL: &str = "cortado.cluster";
-/// The label with the name of a container's node.
-const NODE_LABEL: &str = "cortado.node";
 /// Time limit of the engine for the beginning of an answer, in seconds.
 const ANSWER_SECONDS: u64 = 20;
 /// Time limit for finding out a node's health, which takes three small requests. An engine that

@@ -4,8 +4,8 @@
 use bollard::models::ContainerSummary;
 use cortado_protocol::NodeId;
 
-use super::NODE_LABEL;
-
+/// The label with the name of a container's node.
+pub(super) const NODE_LABEL: &str = "cortado.node";
 /// The label with the name of a container's Compose project.
 const PROJECT_LABEL: &str = "com.docker.compose.project";
 /// The label that is `True` for a container of `compose run`.
