@@ -191,18 +191,7 @@ fn memory() -> u64 {
 
 /// `all` is the memory of the node and its processes together.
 fn memory_below(root: &Path, all: Option<u64>) -> u64 {
-    all.filter(|_| ends_as_a_group(root)).map_or(MEMORY, |all| MEMORY.min(all / PARTS))
-}
-
-/// Whether the kernel ends all processes of this control group when it ends one for lack of memory, as in
-/// Kubernetes (kernel documentation, admin-guide/cgroup-v2, `memory.oom.group`).
-fn ends_as_a_group(root: &Path) -> bool {
-    let groups = std::fs::read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
-    let own = groups.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or_default();
-    Path::new(own).ancestors().any(|group| {
-        let file = root.join("sys/fs/cgroup").join(group).join("memory.oom.group");
-        std::fs::read_to_string(file).is_ok_and(|value| value.trim() == "1")
-    })
+    all.filter(|_| machine::ends_as_a_group(root)).map_or(MEMORY, |all| MEMORY.min(all / PARTS))
 }
 
 /// The main function of the process: answers the question on standard input.

@@ -38,7 +38,8 @@ pub(super) async fn finish(
         Some(folder) => folder,
         None => &mut none,
     };
-    let mut formulas = Formulas::new(sink, &plan, to.reports.spreadsheet);
+    let mut formulas =
+        Formulas::new(sink, to.writes_csv().then_some(&plan), to.reports.spreadsheet);
     let mut heads = Heads::new(&mut formulas);
     let receipt = result::fetch(cluster, status.job, &finished, &mut heads).await?;
     let heads = to.shown().map(|count| heads.rows(count)).transpose()?;
@@ -49,9 +50,7 @@ pub(super) async fn finish(
         folder.convert(to.format(), &plan)?;
         files = folder.commit()?;
     }
-    if to.writes_csv() {
-        tell_formulas(&formulas, &mut files, to.reports.spreadsheet);
-    }
+    tell_formulas(&formulas, &mut files, to.reports.spreadsheet);
     for table in receipt.tables.iter().filter(|table| table.rows_in == 0) {
         output::warn(&format!(
             "table {} has no rows, so nothing is counted in it or found by a join",

@@ -10,15 +10,19 @@ use crate::Error;
 /// Passes a result on, and looks at the texts of its reports.
 pub(crate) struct Formulas<'s> {
     sink: &'s mut (dyn Sink + Send),
-    plan: &'s Plan,
+    plan: Option<&'s Plan>,
     defuses: bool,
     files: Vec<(String, Option<FormulaGuard>)>,
     safe: Vec<u8>,
 }
 
 impl<'s> Formulas<'s> {
-    /// Looks at the reports of a plan. Unless it `defuses` them, they are passed on as they are.
-    pub(crate) fn new(sink: &'s mut (dyn Sink + Send), plan: &'s Plan, defuses: bool) -> Self {
+    /// Looks at the reports of a plan, if there is one. Unless it `defuses` them, they are passed on as they are.
+    pub(crate) fn new(
+        sink: &'s mut (dyn Sink + Send),
+        plan: Option<&'s Plan>,
+        defuses: bool,
+    ) -> Self {
         Self { sink, plan, defuses, files: Vec::new(), safe: Vec::new() }
     }
 
@@ -32,7 +36,8 @@ impl<'s> Formulas<'s> {
 
 impl Sink for Formulas<'_> {
     fn begin(&mut self, file: &ResultFile) -> Result<(), Error> {
-        self.files.push((file.name.clone(), FormulaGuard::of_output(self.plan, &file.name)));
+        let guard = self.plan.and_then(|plan| FormulaGuard::of_output(plan, &file.name));
+        self.files.push((file.name.clone(), guard));
         self.sink.begin(file)
     }
 

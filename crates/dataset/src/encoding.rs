@@ -58,11 +58,11 @@ pub(super) fn check_sample(path: &Path, sample: &[u8], whole: bool) -> Result<()
     if zeros > sample.len() / 4 && zeros < sample.len() * 3 / 4 {
         let first = sample.iter().position(|byte| *byte == 0).unwrap_or(0);
         let name = if first % 2 == 1 { "utf-16le" } else { "utf-16be" };
-        return Err(Error::BadInput(format!(
-            "{}: this looks like UTF-16 without a byte-order mark; if it is, say encoding = \"{name}\" in \
-             the plan",
-            path.display()
-        )));
+        let problem = format!(
+            "this looks like UTF-16 without a byte-order mark; if it is, say encoding = \"{name}\" in \
+             the plan"
+        );
+        return Err(Error::in_file(path, problem));
     }
     // The last character may be cut.
     let cut = match std::str::from_utf8(sample) {

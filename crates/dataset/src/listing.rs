@@ -49,6 +49,16 @@ impl Listing {
         }
         Ok(search.found)
     }
+
+    /// What to say about the folders that a pattern does not reach into.
+    pub(super) fn advice_on_folders(&self, pattern: &str) -> String {
+        let deep = if pattern.ends_with("/*") || pattern == "*" {
+            format!("{pattern}*")
+        } else {
+            format!("{pattern}/**")
+        };
+        format!("files in folders ({}) are read with files = \"{deep}\"", some_of(&self.folders))
+    }
 }
 
 /// A folder that is searched.
@@ -225,18 +235,6 @@ impl Search<'_> {
             message.push_str(&format!("; {}", self.found.advice_on_folders(pattern)));
         }
         Error::BadInput(message)
-    }
-}
-
-impl Listing {
-    /// What to say about the folders that a pattern does not reach into.
-    pub(super) fn advice_on_folders(&self, pattern: &str) -> String {
-        let deep = if pattern.ends_with("/*") || pattern == "*" {
-            format!("{pattern}*")
-        } else {
-            format!("{pattern}/**")
-        };
-        format!("files in folders ({}) are read with files = \"{deep}\"", some_of(&self.folders))
     }
 }
 

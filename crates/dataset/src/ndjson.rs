@@ -12,6 +12,7 @@ use serde::de::IgnoredAny;
 
 use self::columns::Columns;
 use super::encoding;
+use crate::error::invalid;
 
 /// Bytes that are converted at once.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -74,7 +75,7 @@ impl<R: Read> Lines<R> {
         if !self.encoded
             && let Some(problem) = encoding::problem(lines, self.offset, self.lines + 1)
         {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
+            return Err(invalid(problem));
         }
         for line in lines.split_inclusive(|byte| *byte == b'\n') {
             if !self.too_long {

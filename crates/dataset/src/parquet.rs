@@ -15,6 +15,7 @@ use parquet::errors::ParquetError;
 use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader, RowGroupMetaData};
 use parquet::schema::types::SchemaDescriptor;
 
+use crate::error::invalid;
 use values::Column;
 
 /// Rows whose values are read at once.
@@ -130,7 +131,7 @@ impl Read for Rows {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.at == self.rows.len() {
             let more = self.convert();
-            if !more.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, damaged(&error)))? {
+            if !more.map_err(|error| invalid(damaged(&error)))? {
                 return Ok(0);
             }
         }

@@ -71,7 +71,7 @@ impl Prologue {
         table: &TableSchema,
     ) -> Arc<[String]> {
         let (mut header, options) = (self.fields, &table.files);
-        if !options.rules.checks_files() || options.is_converted() || header.is_empty() {
+        if !options.checks_csv() || header.is_empty() {
             return header.into();
         }
         let records =

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use cortado_engine::{Compression, Format, Plan, TableSchema};
-use encoding_rs::UTF_8;
+use encoding_rs::{Encoding, UTF_8};
 
 use self::sample::{Findings, Sample};
 use super::encoding;
@@ -131,6 +131,8 @@ struct Files {
 impl Files {
     fn look(root: &Path, schema: &TableSchema, names: &[String]) -> Result<Self, Error> {
         let (mut samples, mut kinds, mut budget) = (Vec::new(), BTreeSet::new(), TAIL_BYTES);
+        let label = schema.files.encoding.as_deref();
+        let said = label.and_then(|label| Encoding::for_label(label.as_bytes()));
         let mut in_utf8 = Vec::new();
         // The format of the first file that is not empty.
         let mut first: Option<(&str, Format)> = None;
@@ -156,18 +158,15 @@ impl Files {
             if encoding::is_checked(&schema.files) {
                 encoding::check_sample(&path, text, whole)?;
             }
-            let said = schema
-                .files
-                .encoding
-                .as_deref()
-                .and_then(|label| encoding_rs::Encoding::for_label(label.as_bytes()));
             if said.is_some_and(|said| said != UTF_8) && source.kind.encoding == UTF_8 && !is_sheet
             {
                 in_utf8.push(name);
             }
             kinds.extend(kind_words(&source.kind));
             let text = text.to_vec();
-            let tail = (format == Some(Format::Csv)).then(|| source.tail(&mut budget)).flatten();
+            // The last row serves only the warning about a total, which `footer` ends.
+            let needs_tail = format == Some(Format::Csv) && schema.files.footer.is_none();
+            let tail = needs_tail.then(|| source.tail(&mut budget)).flatten();
             samples.push(Sample { name: name.clone(), text, whole, tail, is_sheet });
         }
         kinds.extend((!in_utf8.is_empty()).then(|| format!("UTF-8 in {}", some_of(in_utf8))));

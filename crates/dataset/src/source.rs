@@ -174,8 +174,7 @@ impl Source {
         table: &TableSchema,
         said: &'static Encoding,
     ) -> io::Result<()> {
-        let (options, mut head) = (&table.files, Vec::new());
-        (&mut file).take(SAMPLE_BYTES as u64).read_to_end(&mut head)?;
+        let (options, mut head) = (&table.files, first_bytes(&mut file, SAMPLE_BYTES)?);
         file.rewind()?;
         if options.rules.checks_files() && archive::is_zip(&head) {
             let (text, sheet) = workbook::open(file, table)?;
@@ -351,11 +350,11 @@ pub(super) fn without_mark(
 /// The encoding with this label.
 fn encoding(label: &str, path: &Path) -> Result<&'static Encoding, Error> {
     Encoding::for_label(label.as_bytes()).ok_or_else(|| {
-        Error::BadInput(format!(
-            "{}: the plan says encoding = \"{label}\", which is no encoding; expected a WHATWG label such as \
-             utf-8, utf-16le, latin1, windows-1252, iso-8859-15 or shift_jis",
-            path.display()
-        ))
+        let problem = format!(
+            "the plan says encoding = \"{label}\", which is no encoding; expected a WHATWG label such as \
+             utf-8, utf-16le, latin1, windows-1252, iso-8859-15 or shift_jis"
+        );
+        Error::in_file(path, problem)
     })
 }
 

@@ -4,6 +4,8 @@ use std::io::{self, Read};
 
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 
+use crate::error::invalid;
+
 /// Bytes that are decoded at once.
 const CHUNK_BYTES: usize = 64 << 10;
 
@@ -109,7 +111,7 @@ impl<R: Read> Transcoded<R> {
                 at + 1,
                 self.encoding.name()
             );
-            return Err(io::Error::new(io::ErrorKind::InvalidData, message));
+            return Err(invalid(message));
         }
         Ok(())
     }

@@ -10,6 +10,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 mod group;
 
 pub use group::MemoryKills;
+pub(crate) use group::ends_as_a_group;
 
 /// Enough for the segments that the log keeps open, and for all sockets but HTTP connections.
 pub(crate) const RESERVED_FILES: u16 = 512;

@@ -23,12 +23,7 @@ impl<'a> NoData<'a> {
         payload: &'a [u8],
     ) -> Option<Self> {
         let (files, dialect) = (&table.files, table.files.dialect());
-        (files.rules.checks_files() && !files.is_converted()).then_some(Self {
-            table,
-            layout,
-            dialect,
-            payload,
-        })
+        files.checks_csv().then_some(Self { table, layout, dialect, payload })
     }
 
     /// Finds them among the rows that could pass for data; returns their numbers. The needed fields rule nearly

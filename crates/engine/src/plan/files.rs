@@ -180,6 +180,12 @@ impl FileOptions {
         self.format.unwrap_or_default() != Format::Csv
     }
 
+    /// Whether the files are CSV as their writers left it, and the job's rules check such files.
+    #[must_use]
+    pub fn checks_csv(&self) -> bool {
+        self.rules.checks_files() && !self.is_converted()
+    }
+
     /// Whether anything is said that has a meaning only in files of CSV.
     #[must_use]
     pub fn says_csv(&self) -> bool {
@@ -226,7 +232,7 @@ impl FileOptions {
         let is_said = self.decimal_separator.is_some() || self.thousands_separator.is_some();
         let whole = whole.strip_prefix(b"-").unwrap_or(whole);
         let is_group = matches!(whole, [b'1'..=b'9', rest @ ..] if rest.len() <= 2);
-        is_group && !is_said && !self.is_converted() && self.rules.checks_files()
+        is_group && !is_said && self.checks_csv()
     }
 
     /// A key that is said, and that nodes with older rules do not know.

@@ -123,7 +123,7 @@ impl TableSchema {
         filler: impl Fn(&ColumnSchema) -> Option<Filler>,
     ) -> Result<Layout, HeaderError> {
         let names: Vec<_> = self.columns.iter().map(|column| column.name.as_str()).collect();
-        let has_ends = self.files.rules.checks_files() && !self.files.is_converted();
+        let has_ends = self.files.checks_csv();
         Layout::bind(&names, (header, has_ends), |index| filler(&self.columns[index]))
     }
 

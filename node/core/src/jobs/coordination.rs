@@ -327,7 +327,7 @@ impl Coordination {
                 tracing::warn!(%job, "another coordinator has ended the job with another manifest");
                 round.phase = Phase::Collect { gather: None };
             }
-            (Phase::Close, Some(manifest)) => return self.close(facts, job, manifest),
+            (Phase::Close, Some(manifest)) => return self.close(facts, job, manifest.clone()),
             (Phase::Write { .. } | Phase::Close, _) => {
                 tracing::warn!(%job, %error, "could not write the result; trying again");
                 self.start_over(facts.now, job);

@@ -207,8 +207,8 @@ impl Brief {
     }
 
     /// Name and bytes of each table's files.
-    pub(crate) fn tables(&self) -> Vec<(String, u64)> {
-        self.tables.to_vec()
+    pub(crate) fn tables(&self) -> &[(String, u64)] {
+        &self.tables
     }
 
     /// Whether it was made from this specification.
@@ -239,7 +239,6 @@ pub(crate) struct JobLog {
     pub(crate) ends: Ends,
     pub(crate) cancelled: bool,
     manifest: Option<Manifest>,
-    is_done: bool,
     /// The ends of nodes' processes that it is likely to have caused.
     blame: Option<Box<Blame>>,
     /// What a stream's own entries say. Other jobs spend no memory on it.
@@ -311,9 +310,8 @@ impl JobLog {
                 self.stream_mut().seals.entry(edge).or_insert(seal);
             }
             JobEntry::Manifest(manifest) => {
-                self.is_done = matches!(manifest, Manifest::Done { .. });
                 self.manifest = Some(manifest);
-                if self.is_done {
+                if self.is_done() {
                     (self.plan, self.uncompiled) = (None, None);
                 }
             }
@@ -354,7 +352,7 @@ impl JobLog {
 
     /// Whether its result is complete.
     pub(crate) fn is_done(&self) -> bool {
-        self.is_done
+        matches!(self.manifest, Some(Manifest::Done { .. }))
     }
 
     /// Whether there is a manifest.
@@ -363,19 +361,16 @@ impl JobLog {
     }
 
     /// Its manifest, if there is one.
-    pub(crate) fn manifest(&self) -> Option<Manifest> {
-        self.manifest.clone()
+    pub(crate) fn manifest(&self) -> Option<&Manifest> {
+        self.manifest.as_ref()
     }
 
     /// Why no more batches are taken, if so.
     pub(crate) fn ended(&self) -> Option<ClientError> {
         let ended = |message: &str| Some(ClientError::new(ErrorKind::Ended, message));
-        if self.is_done {
-            return ended(DONE);
-        }
         match self.manifest() {
             Some(Manifest::Done { .. }) => ended(DONE),
-            Some(Manifest::Failed { message }) => ended(&message),
+            Some(Manifest::Failed { message }) => ended(message),
             None if self.cancelled => ended("the job was cancelled"),
             None => self.verdict().and_then(|message| ended(&message)),
         }

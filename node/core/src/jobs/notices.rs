@@ -145,5 +145,5 @@ pub(crate) fn ended_to_all(facts: &Facts, out: &mut Outbox, job: JobId) {
 fn manifest_of(facts: &Facts, job: JobId) -> Option<Bytes> {
     let manifest = facts.jobs.get(job)?.manifest();
     let done = manifest.filter(|manifest| matches!(manifest, Manifest::Done { .. }))?;
-    Some(job_log_entry(job, &JobEntry::Manifest(done)).encode())
+    Some(job_log_entry(job, &JobEntry::Manifest(done.clone())).encode())
 }

@@ -57,6 +57,14 @@ pub(super) fn limit(root: &Path) -> Option<u64> {
     limits.filter_map(|text| text.trim().parse().ok()).min()
 }
 
+/// Whether the kernel ends all processes of this group when it ends one for lack of memory, as in Kubernetes.
+/// Only version 2 can do that.
+pub(crate) fn ends_as_a_group(root: &Path) -> bool {
+    let [version_2, _] = &HIERARCHIES;
+    let read = |folder: PathBuf| std::fs::read_to_string(folder.join("memory.oom.group")).ok();
+    folders(root, version_2).into_iter().filter_map(read).any(|value| value.trim() == "1")
+}
+
 /// Longest time between two counts that can concern one process, in seconds. If a node stayed away for
 /// longer, it was stopped on purpose, or other processes may have run out of memory meanwhile.
 const TELLS_FOR: u64 = 120;

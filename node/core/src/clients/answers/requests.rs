@@ -176,7 +176,7 @@ impl Answers {
                 }
                 // With a manifest it is too late to cancel. The client then gets the job's outcome
                 // when the manifest is durable.
-                let ended = facts.jobs[job].manifest().map(JobEntry::Manifest);
+                let ended = facts.jobs[job].manifest().cloned().map(JobEntry::Manifest);
                 return self.record(origin, job, ended.unwrap_or(JobEntry::Cancel));
             }
             // While views differ, another coordinator may have just ended the job.
@@ -475,7 +475,7 @@ fn result(facts: &Facts, job: JobId, chunk: u64) -> Result<Option<Located>, Clie
         return Err(ClientError::new(ErrorKind::Unavailable, message));
     }
     let chunks = match log.manifest() {
-        Some(Manifest::Done { chunks, .. }) => chunks,
+        Some(Manifest::Done { chunks, .. }) => *chunks,
         _ => {
             let open = || {
                 let message = "the job is not done yet; see `cortado status`";

@@ -16,10 +16,10 @@ pub(crate) fn of(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<
     let progress = progress(job);
     let progress = progress.as_ref();
     let (state, manifest) = (state(log, progress), log.manifest());
-    let names = brief.tables().into_iter().enumerate();
-    let tables = names.map(|of| table(facts, job, (log, manifest.as_ref()), progress, of));
+    let names = brief.tables().iter().cloned().enumerate();
+    let tables = names.map(|of| table(facts, job, (log, manifest), progress, of));
     let tables: Vec<_> = tables.collect();
-    let manifest = manifest.filter(|_| !is_closing(progress));
+    let manifest = manifest.filter(|_| !is_closing(progress)).cloned();
     let waits_for = waits_for(facts, job, &state, &tables, progress);
     let coordinator = facts.coordinator(job);
     Some(JobStatus {
@@ -57,14 +57,10 @@ fn is_closing(progress: Option<&Progress>) -> bool {
 
 fn state(log: &JobLog, progress: Option<&Progress>) -> JobState {
     let closing = is_closing(progress);
-    // Most jobs of a list are done, and their manifests need not be decoded.
-    if log.is_done() && !closing {
-        return JobState::Done;
-    }
     let verdict = log.verdict().filter(|_| !closing);
     match log.manifest().filter(|_| !closing) {
         Some(Manifest::Done { .. }) => JobState::Done,
-        Some(Manifest::Failed { message }) => JobState::Failed { message },
+        Some(Manifest::Failed { message }) => JobState::Failed { message: message.clone() },
         None if log.cancelled => JobState::Cancelled,
         None if log.brief.as_ref().is_some_and(|brief| brief.is_stream()) => JobState::Running,
         None if verdict.is_some() => JobState::Failed { message: verdict.unwrap_or_default() },

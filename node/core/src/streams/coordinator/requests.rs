@@ -159,7 +159,7 @@ impl Streams {
             }
             // It may have ended before the answer to the first request arrived.
             StreamRequest::Stop => match log.manifest() {
-                Some(manifest) => Ok(JobEntry::Manifest(manifest)),
+                Some(manifest) => Ok(JobEntry::Manifest(manifest.clone())),
                 None => not_ended(log).map(|()| JobEntry::Stop),
             },
         };
