@@ -5,8 +5,8 @@
 mod cluster;
 mod fault;
 mod machines;
-mod weather;
+mod schedule;
 
 pub use cluster::Chaos;
 pub use fault::{Fault, Kind, Way};
-pub use weather::{Act, Weather};
+pub use schedule::{Act, Weather};

@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use cortado_core::{
-    Core, ENTRY_RECORD, Effect, Figures, Group, Input, Members, MovedRecord, RecordRef,
+    Core, ENTRY_RECORD, Effect, Metrics, Group, Input, Members, MovedRecord, RecordRef,
 };
 use cortado_log::{Append, AppendError, Collected, CommitQueue, Committed, Moved};
 use cortado_membership::{Lead, MemberState, View};
@@ -55,16 +55,16 @@ pub struct Inputs {
     pub delivered: UnboundedReceiver<Delivered>,
     /// Health checks, which ask whether the loop turns.
     pub pings: Receiver<Ping>,
-    /// Requests for figures.
+    /// Requests for metrics.
     pub snapshots: Receiver<oneshot::Sender<Snapshot>>,
     /// Orders of the operator.
     pub stop: watch::Receiver<Stop>,
 }
 
-/// Figures of the node at one moment.
+/// Metrics of the node at one moment.
 pub struct Snapshot {
-    /// Figures of the core.
-    pub figures: Figures,
+    /// Metrics of the core.
+    pub metrics: Metrics,
     /// Refused connections and datagrams, by port and kind.
     pub refused: refused::Totals,
     /// Queues: their names, lengths and limits.
@@ -248,7 +248,7 @@ impl Driver {
 
     fn snapshot(&self, inputs: &Inputs) -> Snapshot {
         let core = self.core.lock().unwrap_or_else(PoisonError::into_inner);
-        let figures = core.figures();
+        let metrics = core.metrics();
         drop(core);
         let mut load = self.clients.load().to_vec();
         let (clients, peers) = (&inputs.clients, &inputs.peers);
@@ -256,7 +256,7 @@ impl Driver {
         load.push(("peer_events", peers.len(), peers.max_capacity()));
         let (length, limit) = self.log.load();
         load.push(("log", length, limit));
-        Snapshot { figures, refused: self.refused(), load }
+        Snapshot { metrics, refused: self.refused(), load }
     }
 
     /// What all ports have refused since the start.

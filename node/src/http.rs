@@ -15,7 +15,6 @@ mod data;
 mod datasets;
 mod feed;
 mod feeds;
-mod figures;
 mod guard;
 mod jobs;
 mod metrics;
@@ -31,7 +30,6 @@ mod rollups;
 mod routes;
 mod serve;
 mod site;
-mod stream_figures;
 mod streams;
 #[cfg(test)]
 mod tests;
@@ -46,7 +44,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 
-use datasets::tending::tend;
+use datasets::cleanup::clean_up;
 use serve::Places;
 use site::Site;
 pub use site::{HttpConfig, Known, Started};
@@ -108,7 +106,7 @@ impl Http {
         let inside = started.inside.clone();
         self.site.started(started);
         if let Ok(datasets) = self.site.datasets() {
-            self.runtime.spawn(tend(datasets, inside));
+            self.runtime.spawn(clean_up(datasets, inside));
         }
     }
 }

@@ -90,12 +90,12 @@ pub(crate) fn dataset(seed: u64) -> Coffee {
     Coffee::new(Shape { transactions_per_month: 15_000, users: 10_000, seed })
 }
 
-/// Lets clients upload until `weather` returns, and returns the results of both. If a client fails,
-/// it sets the flag that `weather` gets, and the run ends early.
+/// Lets clients upload until `faults` returns, and returns the results of both. If a client fails,
+/// it sets the flag that `faults` gets, and the run ends early.
 pub(crate) fn upload_during<W: Send>(
     clients: &[Client<'_>],
     began: Instant,
-    weather: impl FnOnce(&AtomicBool) -> W + Send,
+    faults: impl FnOnce(&AtomicBool) -> W + Send,
 ) -> (W, Vec<ClientReport>) {
     let over = &AtomicBool::new(false);
     std::thread::scope(|scope| {
@@ -107,7 +107,7 @@ pub(crate) fn upload_during<W: Send>(
             }));
         }
         let _ends = EndsWith(over);
-        let seen = weather(over);
+        let seen = faults(over);
         over.store(true, Ordering::Relaxed);
         let join = |upload: std::thread::ScopedJoinHandle<'_, _>| {
             upload.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))

@@ -15,7 +15,7 @@ const ALERTS: &str = include_str!("../../deploy/prometheus/alerts.yml");
 const CASES: &str = include_str!("../../deploy/prometheus/alerts_test.yml");
 const DASHBOARD: &str = include_str!("../../deploy/grafana/dashboard.json");
 const FIGURES: &str = concat!(
-    include_str!("../../node/src/http/stream_figures.rs"),
+    include_str!("../../node/src/http/metrics/streams.rs"),
     include_str!("../../node/src/http/metrics.rs"),
 );
 const LAG_FILE: &str = include_str!("../../client/src/cli/lag_file.rs");

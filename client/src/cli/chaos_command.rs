@@ -74,7 +74,7 @@ pub(super) async fn run(
                 Error::BadInput(format!("--minutes {minutes}: expected a positive number"))
             })?;
             let kinds = if only.is_empty() { Kind::ALL.to_vec() } else { only };
-            weather(&chaos, &Weather { duration, seed, kinds }, output).await
+            run_schedule(&chaos, &Weather { duration, seed, kinds }, output).await
         }
     }
 }
@@ -92,14 +92,14 @@ async fn inflict(
 }
 
 /// Makes random faults. Ctrl-C ends all of them and the command.
-async fn weather(chaos: &Chaos, weather: &Weather, output: Output) -> Result<(), Error> {
+async fn run_schedule(chaos: &Chaos, schedule: &Weather, output: Output) -> Result<(), Error> {
     let mut closed = None;
     let tell = |act: &Act| {
         let line = if output.json { act_json(act).to_string() } else { act_text(act) };
         closed = closed.take().or(output.line(&line).err());
     };
     let acts = tokio::select! {
-        acts = weather.run(chaos, tell) => acts?,
+        acts = schedule.run(chaos, tell) => acts?,
         () = interrupt() => {
             chaos.heal(&chaos.nodes()).await?;
             return Err(Error::Unreachable("interrupted; everything is healed".into()));

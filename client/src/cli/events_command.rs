@@ -12,7 +12,7 @@ use super::args::{DeadCommand, EventsCommand};
 use super::events_text;
 use super::lag_file::LagFile;
 use super::output::{self, Output, grouped, table};
-use super::second_count::{self, Wanted};
+use super::second_count::{self, Selection};
 use super::{audit_command, audit_export, dead_letters, publish_command};
 use crate::publish::now_ms;
 use crate::stream::{self, POLL_EVERY, StreamSource};
@@ -117,8 +117,8 @@ pub(super) async fn run(
         EventsCommand::Replay { from, to, publisher, from_batch, out, stream } => {
             let job = stream::find(&cluster, &stream.stream).await?;
             let wanted = match publisher {
-                Some(name) => Wanted::Publisher(name, from_batch),
-                None => Wanted::Times(from.unwrap_or(i64::MIN)..to.unwrap_or(i64::MAX)),
+                Some(name) => Selection::Publisher(name, from_batch),
+                None => Selection::Times(from.unwrap_or(i64::MIN)..to.unwrap_or(i64::MAX)),
             };
             second_count::replay(&cluster, job, wanted, out.as_deref(), output).await
         }

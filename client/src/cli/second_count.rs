@@ -210,7 +210,7 @@ pub(super) async fn trace(
 }
 
 /// The windows that are counted a second time.
-pub(super) enum Wanted {
+pub(super) enum Selection {
     /// Those that start within these times.
     Times(Range<i64>),
     /// Those that contain events of a publisher, from a batch on.
@@ -221,14 +221,14 @@ pub(super) enum Wanted {
 pub(super) async fn replay(
     cluster: &Arc<Cluster>,
     job: JobId,
-    wanted: Wanted,
+    wanted: Selection,
     out: Option<&Path>,
     output: Output,
 ) -> Result<(), Error> {
     let plan = history::plan(cluster, job).await?;
     let range = match wanted {
-        Wanted::Times(range) => range,
-        Wanted::Publisher(name, from) => {
+        Selection::Times(range) => range,
+        Selection::Publisher(name, from) => {
             let status = stream::status(cluster, job).await?;
             let of_name = status.publishers.iter().map(|of| &of.publisher);
             let of_name = of_name.filter(|publisher| publisher.name == name);

@@ -21,7 +21,7 @@ const PROFILE: [&str; 4] = ["profile.toml", "ca.pem", "client.pem", "client.key"
 /// The options of the user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Wanted {
+pub(super) struct Settings {
     /// The cluster's name.
     pub(super) cluster: String,
     /// Copies aimed at, if there are enough nodes.
@@ -49,7 +49,7 @@ fn nobody() -> String {
 /// A local cluster's folder.
 pub struct Folder {
     path: PathBuf,
-    pub(super) wanted: Wanted,
+    pub(super) wanted: Settings,
     /// Commands that make, grow or wipe a cluster wait for this lock.
     lock: Option<File>,
 }
@@ -90,7 +90,7 @@ impl Folder {
 
     /// Makes a cluster in a folder that is empty or does not exist. If another command makes one there
     /// at the same time, this waits for it and opens that one.
-    pub(super) fn create(path: &Path, wanted: Wanted) -> Result<Self, Error> {
+    pub(super) fn create(path: &Path, wanted: Settings) -> Result<Self, Error> {
         let path = absolute(path)?;
         fs::create_dir_all(&path).map_err(|source| Error::io("create", &path, source))?;
         let lock = lock(&path)?;
@@ -211,8 +211,8 @@ fn lock(path: &Path) -> Result<File, Error> {
 mod tests {
     use super::*;
 
-    fn wanted() -> Wanted {
-        Wanted {
+    fn wanted() -> Settings {
+        Settings {
             cluster: "local".into(),
             replicas: 3,
             min_copies: 2,

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView, MemberState};
 use cortado_protocol::{NodeId, limits};
 
-use super::folder::Wanted;
+use super::folder::Settings;
 use super::grow::{grow, seed};
 use super::{Durability, Folder, NodeFolder};
 use crate::authorities::Authorities;
@@ -97,7 +97,7 @@ pub async fn up(path: &Path, options: &Options<impl NodeCount>) -> Result<UpRepo
     } else {
         let nodes = options.nodes.of_new();
         check(nodes, options)?;
-        let wanted = Wanted {
+        let wanted = Settings {
             cluster: format!("local-{:08x}", seed() as u32),
             replicas: options.replicas,
             min_copies: options.min_copies,

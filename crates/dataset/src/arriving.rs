@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicU64;
 use cortado_engine::Compression;
 use encoding_rs::{Encoding, UTF_8};
 
-use super::packed::{self, Frames};
+use super::compressed::{self, Frames};
 use super::source::{Counted, without_mark};
 use super::text::Transcoded;
 
@@ -57,10 +57,10 @@ pub fn unpack(
             break;
         }
     }
-    let compression = compression.unwrap_or_else(|| packed::of(&head));
+    let compression = compression.unwrap_or_else(|| compressed::of(&head));
     let consumed = Arc::new(AtomicU64::new(0));
     let raw = Counted { file: Cursor::new(head).chain(raw), bytes: Arc::clone(&consumed) };
-    packed::open(compression, raw, &consumed)
+    compressed::open(compression, raw, &consumed)
 }
 
 /// Unpacks zstd. A frame whose window has more than `window_bytes` is an error.

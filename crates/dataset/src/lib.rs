@@ -17,7 +17,7 @@ mod foreign;
 mod listing;
 mod markers;
 mod ndjson;
-mod packed;
+mod compressed;
 mod parquet;
 mod piped;
 mod prologue;

@@ -17,7 +17,7 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
 use super::footer::WithoutFooter;
 use super::text::{LineFeeds, Transcoded, has_only_returns};
-use super::{archive, foreign, ndjson, packed, parquet, workbook};
+use super::{archive, foreign, ndjson, compressed, parquet, workbook};
 use crate::Error;
 
 /// Bytes of the text that are looked at before anything else.
@@ -163,8 +163,8 @@ impl Source {
         self.bytes = packed;
         self.consumed.store(packed, Ordering::Relaxed);
         let (head, raw) =
-            peek(packed::limited(Box::new(raw), "zip", &self.consumed), SAMPLE_BYTES)?;
-        self.kind.compression = options.compression.unwrap_or_else(|| packed::of(&head));
+            peek(compressed::limited(Box::new(raw), "zip", &self.consumed), SAMPLE_BYTES)?;
+        self.kind.compression = options.compression.unwrap_or_else(|| compressed::of(&head));
         self.unpack(raw, options, said)
     }
 
@@ -182,7 +182,7 @@ impl Source {
             self.consumed.store(self.bytes, Ordering::Relaxed);
             return self.take_text(Box::new(text), options);
         }
-        self.kind.compression = options.compression.unwrap_or_else(|| packed::of(&head));
+        self.kind.compression = options.compression.unwrap_or_else(|| compressed::of(&head));
         let (encoding, mark) = Encoding::for_bom(&head).unwrap_or((said, 0));
         let is_plain = self.kind.compression == Compression::None
             && encoding == UTF_8
@@ -208,7 +208,7 @@ impl Source {
     ) -> io::Result<()> {
         let checks = options.rules.checks_files();
         let (head, bytes) =
-            peek(packed::open(self.kind.compression, raw, &self.consumed)?, foreign::HEAD_BYTES)?;
+            peek(compressed::open(self.kind.compression, raw, &self.consumed)?, foreign::HEAD_BYTES)?;
         if checks {
             foreign::check(&head)?;
         }

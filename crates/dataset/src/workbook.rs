@@ -12,7 +12,7 @@ use cortado_engine::{ColumnSchema, TableSchema};
 
 use crate::error::invalid;
 use crate::piped::piped;
-use crate::{archive, foreign, packed};
+use crate::{archive, foreign, compressed};
 
 /// Rows whose widest one says how many fields all have. Cells further right have no header.
 const FIRST_ROWS: u32 = 100;
@@ -30,7 +30,7 @@ pub(super) fn open(
     file: File,
     table: &TableSchema,
 ) -> io::Result<(impl Read + Send + use<>, String)> {
-    let allowed = packed::most_bytes(file.metadata()?.len());
+    let allowed = compressed::most_bytes(file.metadata()?.len());
     let mut file = check_parts(file, allowed)?;
     file.rewind()?;
     let mut workbook = Workbook::new(file).map_err(damaged)?;
@@ -57,7 +57,7 @@ fn check_parts(file: File, mut allowed: u64) -> io::Result<BufReader<File>> {
         let mut part = parts.by_index(index).map_err(archive::unreadable)?.take(allowed + 1);
         let bytes = io::copy(&mut part, &mut io::sink())
             .map_err(|error| archive::unreadable(error.into()))?;
-        allowed = allowed.checked_sub(bytes).ok_or_else(|| packed::too_much("zip"))?;
+        allowed = allowed.checked_sub(bytes).ok_or_else(|| compressed::too_much("zip"))?;
     }
     Ok(parts.into_inner())
 }
@@ -198,7 +198,7 @@ impl Rows<'_> {
             self.end_row()?;
         }
         let bytes = text.len() as u64 + if self.next.1 == 0 { self.width.into() } else { 0 };
-        self.allowed = self.allowed.checked_sub(bytes).ok_or_else(|| packed::too_much("zip"))?;
+        self.allowed = self.allowed.checked_sub(bytes).ok_or_else(|| compressed::too_much("zip"))?;
         self.move_to(column);
         self.next.1 = column + 1;
         let quote = self

@@ -15,7 +15,7 @@ mod floats;
 mod function;
 mod functions;
 mod kernels;
-mod made;
+mod arena;
 mod numbers;
 mod parse;
 mod pattern;

@@ -24,7 +24,7 @@ mod fold;
 mod group;
 mod having;
 mod instant;
-mod issue;
+mod receipt_builder;
 mod lookup;
 mod map;
 mod names;
@@ -42,7 +42,7 @@ mod time_reader;
 mod types;
 pub mod unit;
 mod wire;
-mod words;
+mod bool_uuid;
 
 pub use budget::{MAP_BYTES, MapError, largest_of_stages, largest_query, mebi};
 pub use calendar::{parse_date, parse_time, write_date, write_time};

@@ -6,7 +6,7 @@
 use std::fmt;
 
 use crate::decimal::MAX_DIGITS;
-use crate::{calendar, float, instant, number, words};
+use crate::{calendar, float, instant, number, bool_uuid};
 
 /// The type of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -150,9 +150,9 @@ impl Type {
             Self::Time => (calendar::parse_time(text), "06:00:00"),
             Self::YearMonth => (calendar::parse_year_month(text), "2024-01"),
             Self::YearHalf => (calendar::parse_year_half(text), "2024-H1"),
-            Self::Bool => (words::parse_bool(text).map(i64::from), "true"),
+            Self::Bool => (bool_uuid::parse_bool(text).map(i64::from), "true"),
             Self::Uuid => {
-                return Some((words::parse_uuid(text), "f81d4fae-7dec-11d0-a765-00a0c91e6bf6"));
+                return Some((bool_uuid::parse_uuid(text), "f81d4fae-7dec-11d0-a765-00a0c91e6bf6"));
             }
             Self::Int | Self::Decimal(_) | Self::Float | Self::Text => return None,
         };
@@ -171,8 +171,8 @@ impl Type {
             Self::Time => calendar::write_time(small, out),
             Self::YearMonth => calendar::write_year_month(small, out),
             Self::YearHalf => calendar::write_year_half(small, out),
-            Self::Bool => words::write_bool(value != 0, out),
-            Self::Uuid => words::write_uuid(value, out),
+            Self::Bool => bool_uuid::write_bool(value != 0, out),
+            Self::Uuid => bool_uuid::write_uuid(value, out),
         }
     }
 }

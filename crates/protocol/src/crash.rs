@@ -14,7 +14,7 @@ pub struct Crash {
     pub node: NodeId,
     /// The generation of the process that ended.
     pub generation: u64,
-    /// What it did for the job, as figures name it: `fold`, `finish`, `map`, …
+    /// What it did for the job, as metrics name it: `fold`, `finish`, `map`, …
     pub task: String,
     /// Number of jobs that may be the cause, with this one: those that had taken most memory.
     pub suspects: u16,

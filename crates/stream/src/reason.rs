@@ -1,4 +1,4 @@
-//! The classes of the reasons for which events become dead letters. Figures have a class as a label,
+//! The classes of the reasons for which events become dead letters. Metrics have a class as a label,
 //! because the reasons themselves contain parts of events and are unlimited in number.
 
 use cortado_protocol::limits::EVENT_BYTES;
@@ -78,7 +78,7 @@ impl Reason {
         }
     }
 
-    /// Its name in figures.
+    /// Its name in metrics.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

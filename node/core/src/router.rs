@@ -35,7 +35,7 @@ use crate::jobs::slot_tasks::SlotTasks;
 use crate::outbox::Outbox;
 use crate::storage::handoff::Handoff;
 use crate::storage::replicate::Replicator;
-use crate::storage::state_files::Saving;
+use crate::storage::state_files::StateFiles;
 use crate::storage::transfer::Transfers;
 use crate::streams::coordinator::Streams;
 
@@ -82,7 +82,7 @@ pub struct Core {
     queue: Queue,
     forwarding: Forwarding,
     expiry: Expiry,
-    saving: Saving,
+    state_files: StateFiles,
     keeping: Keeping,
     /// The state that is needed only until the log was read.
     restoring: Restoring,
@@ -118,7 +118,7 @@ impl Core {
             queue: Queue::default(),
             forwarding: Forwarding::default(),
             expiry: Expiry::default(),
-            saving: Saving::default(),
+            state_files: StateFiles::default(),
             keeping: Keeping::default(),
             restoring: Restoring::default(),
             tasks: BTreeMap::new(),
@@ -205,7 +205,7 @@ impl Core {
             Input::AppendRefused(ticket) => self.on_append_refused(ticket),
             Input::Certified(node, certificates) => {
                 if self.facts.roster.certified(node, certificates) {
-                    self.saving.save(StateFile::Members, None);
+                    self.state_files.save(StateFile::Members, None);
                 }
             }
             Input::Saved(ticket) => self.on_saved(ticket),

@@ -216,7 +216,7 @@ fn a_job_that_is_done_takes_less_than_three_kilobytes_and_holds_no_drain_up() {
         node.now += Duration::from_secs(1);
         node.input(Input::Tick);
     }
-    assert_eq!(node.core.figures().held, u64::from(JOBS));
+    assert_eq!(node.core.metrics().held, u64::from(JOBS));
     let each = MEMORY.current_usage().saturating_sub(before) / (JOBS - BEFORE) as usize;
     println!("{each} bytes for each job that is done");
     assert!(each <= BYTES, "{each} bytes for each job");

@@ -64,7 +64,7 @@ pub(super) async fn ring(
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(super) struct Wanted {
+pub(super) struct LogQuery {
     /// `BOOT.NUMBER` of the last event that is known; all events without it.
     #[param(pattern = "^[0-9]{1,19}\\.[0-9]{1,19}$")]
     after: Option<String>,
@@ -83,14 +83,14 @@ pub(super) struct Log {
 }
 
 /// What this node saw happen since it started.
-#[utoipa::path(get, path = "/api/v1/log", tag = "cluster", params(Wanted), responses(
+#[utoipa::path(get, path = "/api/v1/log", tag = "cluster", params(LogQuery), responses(
     (status = 200, body = Log),
     (status = 400, body = Problem, description = "a parameter is wrong"),
 ))]
 pub(super) async fn log(
     State(site): State<Arc<Site>>,
     headers: HeaderMap,
-    wanted: Result<Query<Wanted>, axum::extract::rejection::QueryRejection>,
+    wanted: Result<Query<LogQuery>, axum::extract::rejection::QueryRejection>,
 ) -> Result<Response, Refused> {
     let Query(wanted) = wanted.map_err(|error| Refused::bad(error.body_text()))?;
     let known = |text: &str| {

@@ -21,14 +21,14 @@ use super::streams::{plan, seen_streams, status_of};
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(super) struct Wanted {
+pub(super) struct DataQuery {
     /// Its name; `events` without it, or the only stream that there is.
     stream: Option<String>,
 }
 
 /// The newest window of a stream; `windows`: the newest ones, oldest first; `totals`: its events by what
 /// became of them.
-#[utoipa::path(get, path = "/data", tag = "streams", params(Wanted), responses(
+#[utoipa::path(get, path = "/data", tag = "streams", params(DataQuery), responses(
     (status = 200, body = Object),
     (status = 400, body = Problem, description = "a parameter is wrong"),
     (status = 404, body = Problem, description = "there is no such stream"),
@@ -38,7 +38,7 @@ pub(super) struct Wanted {
 pub(super) async fn data(
     State(site): State<Arc<Site>>,
     Extension(caller): Extension<Caller>,
-    wanted: Result<Query<Wanted>, QueryRejection>,
+    wanted: Result<Query<DataQuery>, QueryRejection>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
     let Query(wanted) = wanted.map_err(|error| Refused::bad(error.body_text()))?;

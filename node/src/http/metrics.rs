@@ -1,4 +1,7 @@
-//! `/metrics`: counts and figures in the text format of Prometheus.
+//! `/metrics`, in the text format of Prometheus.
+
+mod sheet;
+mod streams;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -16,20 +19,20 @@ use cortado_protocol::rights::Caller;
 use prometheus_client::encoding::prometheus_text;
 use tokio::sync::oneshot;
 
+use self::sheet::Sheet;
+use self::streams::stream;
 use super::answer::{Answer, Refused};
-use super::figures::Sheet;
 use super::site::{Site, Started};
-use super::stream_figures::stream;
 use crate::driver::Snapshot;
 use crate::system::machine::{self, DiskSpace, Process};
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
 const QUEUE_LENGTH: &str = "What waits in a queue";
 const QUEUE_LIMIT: &str = "What may wait in a queue";
-/// Time limit for the figures of the node's loop; without them, the others are still sent.
+/// Time limit for the metrics of the node's loop; without them, the others are still sent.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// Counts and figures of this node, for Prometheus.
+/// The metrics of this node, for Prometheus.
 #[utoipa::path(get, path = "/metrics", tag = "node", responses(
     (status = 200, body = String, content_type = "text/plain"),
 ))]
@@ -57,12 +60,12 @@ async fn text(site: &Site, caller: &Caller) -> String {
         let snapshot = snapshot(started).await;
         sheet.one(
             "loop_answers",
-            "Whether the node's loop gave its figures in time",
+            "Whether the node's loop gave its metrics in time",
             snapshot.is_some(),
         );
         if let Some(snapshot) = snapshot {
-            figures(&snapshot, &mut sheet);
-            for of in snapshot.figures.streams.iter().filter(|of| caller.sees(&of.owner)) {
+            core_metrics(&snapshot, &mut sheet);
+            for of in snapshot.metrics.streams.iter().filter(|of| caller.sees(&of.owner)) {
                 stream(of, &mut sheet);
             }
         }
@@ -170,19 +173,19 @@ async fn snapshot(started: &Started) -> Option<Snapshot> {
     tokio::time::timeout(PATIENCE, ask).await.ok().flatten()
 }
 
-fn figures(snapshot: &Snapshot, sheet: &mut Sheet) {
-    let figures = &snapshot.figures;
+fn core_metrics(snapshot: &Snapshot, sheet: &mut Sheet) {
+    let metrics = &snapshot.metrics;
     for state in ["queued", "uploading", "running", "finishing", "done", "failed", "cancelled"] {
-        let jobs = figures.jobs.get(state).copied().unwrap_or_default();
+        let jobs = metrics.jobs.get(state).copied().unwrap_or_default();
         let help = "Jobs that this node coordinates, by state";
         sheet.set("jobs", help, &[("state", state.to_owned())], jobs);
     }
-    sheet.one("jobs_held", "Jobs whose records are on this node's disk", figures.held);
-    sheet.one("entries_replicating", "Entries on their way to enough disks", figures.replicating);
-    sheet.one("batches_waiting", "Batches that wait until their job may run", figures.mapping);
-    sheet.one("tasks", "Tasks of the workers that are under way or wait", figures.tasks);
-    sheet.one("entries_moving", "Entries still to be moved to their owners", figures.moving);
-    for (part, bytes, limit) in figures.memory {
+    sheet.one("jobs_held", "Jobs whose records are on this node's disk", metrics.held);
+    sheet.one("entries_replicating", "Entries on their way to enough disks", metrics.replicating);
+    sheet.one("batches_waiting", "Batches that wait until their job may run", metrics.mapping);
+    sheet.one("tasks", "Tasks of the workers that are under way or wait", metrics.tasks);
+    sheet.one("entries_moving", "Entries still to be moved to their owners", metrics.moving);
+    for (part, bytes, limit) in metrics.memory {
         let labels = [("part", part.to_owned())];
         let help = "Memory that jobs take";
         sheet.set("job_memory_bytes", help, &labels, bytes as u64);
@@ -205,7 +208,7 @@ fn figures(snapshot: &Snapshot, sheet: &mut Sheet) {
     }
 }
 
-/// The system's figures of this process.
+/// The system's metrics of this process.
 fn process() -> Sheet {
     let mut sheet = Sheet::default();
     if let Some(process) = Process::now() {

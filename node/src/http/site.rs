@@ -93,7 +93,7 @@ pub struct Started {
     pub views: watch::Receiver<View>,
     /// The supervisor.
     pub leaders: watch::Receiver<Lead>,
-    /// Requests the figures of the node's loop.
+    /// Requests the metrics of the node's loop.
     pub snapshots: mpsc::Sender<oneshot::Sender<Snapshot>>,
     /// Tokens.
     pub access: watch::Receiver<Access>,

@@ -118,7 +118,7 @@ pub(super) async fn status(
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(super) struct Wanted {
+pub(super) struct MetricsQuery {
     /// Only of this region.
     region: Option<String>,
     /// Only of this day, for example `2026-01-31`.
@@ -129,7 +129,7 @@ pub(super) struct Wanted {
 
 /// The current daily metrics: the last revision of each.
 #[utoipa::path(get, path = "/api/v1/streams/{name}/metrics", tag = "streams",
-    params(("name" = String, Path, description = "the stream's name"), Wanted),
+    params(("name" = String, Path, description = "the stream's name"), MetricsQuery),
     responses(
         (status = 200, body = [Object]),
         (status = 400, body = Problem, description = "a parameter is wrong"),
@@ -142,10 +142,10 @@ pub(super) async fn metrics(
     State(site): State<Arc<Site>>,
     Extension(caller): Extension<Caller>,
     Path(name): Path<String>,
-    wanted: Result<Query<Wanted>, QueryRejection>,
+    wanted: Result<Query<MetricsQuery>, QueryRejection>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let Query(Wanted { region, date, source }) =
+    let Query(MetricsQuery { region, date, source }) =
         wanted.map_err(|error| Refused::bad(error.body_text()))?;
     let job = find(&site, &caller, &name, Right::Look).await?;
     let ask = metric_rows(Arc::clone(&site), job);

@@ -5,7 +5,7 @@
 
 mod driver;
 mod links;
-mod saving;
+mod generation_writer;
 mod seeds;
 #[cfg(test)]
 mod tests;

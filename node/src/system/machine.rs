@@ -79,7 +79,7 @@ impl DiskSpace {
     }
 }
 
-/// The system's figures of this process.
+/// The system's metrics of this process.
 #[derive(Clone, Copy, Debug)]
 pub struct Process {
     /// Its processor time.

@@ -10,7 +10,7 @@ use cortado_membership::ring;
 use cortado_protocol::Coverage;
 
 use crate::actor::Actor;
-use crate::dials::Outcome;
+use crate::scenario::Outcome;
 use crate::event::Event;
 use crate::world::World;
 
@@ -45,7 +45,7 @@ impl World {
 
     /// When all nodes run and clients ask nothing any more, all nodes drop every job.
     fn expire(&mut self) -> Result<(), String> {
-        let Some(ttl) = self.dials.job_ttl else { return Ok(()) };
+        let Some(ttl) = self.scenario.job_ttl else { return Ok(()) };
         self.wait_until_none(ttl + EXPIRE, |world| world.job_left(|_| true))
     }
 

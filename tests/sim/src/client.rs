@@ -89,7 +89,7 @@ pub(crate) struct SimClient {
     next_at: Duration,
     /// Number of the process: answers to an earlier one are dropped.
     pub(crate) life: u64,
-    /// See [`super::Dials::quick`].
+    /// See [`super::Scenario::quick`].
     quick: bool,
     /// Batches that two nodes have.
     hedged: BTreeSet<(usize, u64)>,

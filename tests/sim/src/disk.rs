@@ -25,7 +25,7 @@ impl World {
         (bytes, head): (&Bytes, usize),
     ) {
         let (unix_ms, boot) = (self.unix_ms(node), self.nodes[node].boot);
-        let delay = self.delay(100, self.dials.sync_ms * 1_000);
+        let delay = self.delay(100, self.scenario.sync_ms * 1_000);
         let Some(process) = &mut self.nodes[node].process else { return };
         let (head, rest) = bytes.split_at(head.min(bytes.len()));
         let (group, payload) = (group.number(), [head, rest]);
@@ -78,7 +78,7 @@ impl World {
     /// Reclaims space of the node's log, and reports the moved records.
     fn collect(&mut self, node: usize) -> Vec<Input> {
         let mut inputs = Vec::new();
-        let is_idle = self.dials.idle_logs > 0.0 && self.rng.random_bool(self.dials.idle_logs);
+        let is_idle = self.scenario.idle_logs > 0.0 && self.rng.random_bool(self.scenario.idle_logs);
         loop {
             let Some(process) = &mut self.nodes[node].process else { return Vec::new() };
             let collected = match process.log.collect() {
@@ -144,7 +144,7 @@ impl World {
                 self.violation.get_or_insert(message);
             }
         }
-        let delay = self.delay(100, self.dials.sync_ms * 1_000);
+        let delay = self.delay(100, self.scenario.sync_ms * 1_000);
         let boot = self.nodes[node].boot;
         let Some(process) = &mut self.nodes[node].process else { return };
         if process.log.forget(group.number()).is_err() {

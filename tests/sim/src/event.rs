@@ -11,7 +11,7 @@ use cortado_protocol::version::Terms;
 use cortado_protocol::{JobId, frame};
 
 use crate::client::Sent;
-use crate::dials::Fault;
+use crate::scenario::Fault;
 
 /// Large contents are boxed, since events are moved often.
 pub(crate) enum Event {

@@ -11,7 +11,7 @@ use cortado_protocol::Rules;
 use cortado_protocol::health::Illness;
 
 use crate::actor::Actor;
-use crate::dials::Fault;
+use crate::scenario::Fault;
 use crate::event::Event;
 use crate::node::SimNode;
 use crate::world::World;
@@ -120,7 +120,7 @@ impl World {
         progress.waits = self.absent.is_none() && self.now < ABSENT_BY;
         match self.absent {
             Some(node) if doubts || progress.is_seen() => {
-                self.dials.absence = false;
+                self.scenario.absence = false;
                 self.plan(Duration::ZERO, Event::Start(node));
             }
             None if progress.waits && is_ready && has_begun => {

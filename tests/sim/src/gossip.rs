@@ -35,12 +35,12 @@ impl World {
 
     pub(crate) fn send_datagram(&mut self, from: usize, to: SocketAddr, data: Bytes) {
         let Some(to) = index_of(to).filter(|to| *to < self.nodes.len()) else { return };
-        if self.rng.random_bool(self.dials.datagram_loss) {
+        if self.rng.random_bool(self.scenario.datagram_loss) {
             return;
         }
         let clogged = self.net.clogged.get(&(from, to)).copied().unwrap_or_default();
         let at = (self.now + self.delay(200, 2_000)).max(clogged);
-        if self.rng.random_bool(self.dials.repeats) {
+        if self.rng.random_bool(self.scenario.repeats) {
             let again = at + self.delay(0, 2_000_000);
             self.plan_at(again, Event::Datagram { from, to, data: data.clone() });
         }

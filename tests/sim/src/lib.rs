@@ -14,7 +14,7 @@ mod checks;
 mod client;
 mod copies;
 mod data;
-mod dials;
+mod scenario;
 mod disk;
 mod event;
 mod faults;
@@ -30,7 +30,7 @@ mod versions;
 mod world;
 
 pub use data::Dataset;
-pub use dials::{Dials, Fault, Lasting, Outcome, Retention};
+pub use scenario::{Scenario, Fault, Lasting, Outcome, Retention};
 pub use shrink::{Shrunk, shrink};
 pub use versions::Upgraded;
 pub use world::World;

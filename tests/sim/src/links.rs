@@ -60,7 +60,7 @@ impl World {
 
     /// When the next frame arrives at the listener.
     pub(crate) fn forward(&mut self, from: usize, to: usize) -> Duration {
-        let at = self.now + self.delay(200, self.dials.travel_us);
+        let at = self.now + self.delay(200, self.scenario.travel_us);
         let at = at.max(self.net.data_passes_at(from, to));
         let Some(link) = self.net.links.get_mut(&(from, to)) else { return at };
         link.forward = link.forward.max(at);
@@ -69,7 +69,7 @@ impl World {
 
     /// When the next frame arrives at the dialler.
     pub(crate) fn backward(&mut self, from: usize, to: usize) -> Duration {
-        let at = self.now + self.delay(200, self.dials.travel_us);
+        let at = self.now + self.delay(200, self.scenario.travel_us);
         let at = at.max(self.net.data_passes_at(to, from));
         let Some(link) = self.net.links.get_mut(&(from, to)) else { return at };
         link.backward = link.backward.max(at);
@@ -84,7 +84,7 @@ impl World {
         let at = self.forward(from, to);
         self.frames += 1;
         // A transport does not repeat frames; should one come twice all the same, it counts once.
-        if self.rng.random_bool(self.dials.repeats) {
+        if self.rng.random_bool(self.scenario.repeats) {
             let again = at + self.delay(0, 100_000);
             self.plan_at(again, Event::Frame { from, to, conn, bytes: bytes.clone() });
         }

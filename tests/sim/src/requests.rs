@@ -20,7 +20,7 @@ impl World {
     pub(crate) fn client(&mut self, client: usize) {
         let running: Vec<_> =
             (0..self.nodes.len()).filter(|n| self.nodes[*n].process.is_some()).collect();
-        let awake = |node: &&usize| !self.dials.quick || self.is_awake(**node);
+        let awake = |node: &&usize| !self.scenario.quick || self.is_awake(**node);
         let live: Vec<_> = running.iter().filter(awake).map(|n| self.nodes[*n].id).collect();
         for (to, sent) in self.clients[client].poll(self.now, &live) {
             let any = running.get(self.rng.random_range(0..running.len().max(1))).copied();
@@ -72,15 +72,15 @@ impl World {
         }
         let (life, sent) = (self.clients[client].life(), Box::new(sent));
         // An impatient client sends a batch again, to the same node or to another one.
-        if let (Sent::Batch { .. }, true) = (&*sent, self.rng.random_bool(self.dials.repeats)) {
+        if let (Sent::Batch { .. }, true) = (&*sent, self.rng.random_bool(self.scenario.repeats)) {
             let delay = self.delay(100, 1_000_000);
             let other = self.rng.random_range(0..self.nodes.len());
             self.plan(delay, Event::Ask { client, life, node: other, sent: sent.clone() });
         }
         if let Sent::Batch { table, .. } = *sent
             && let Some(number) = self.clients[client].beyond_end(table)
-            && self.dials.beyond_end > 0.0
-            && self.rng.random_bool(self.dials.beyond_end)
+            && self.scenario.beyond_end > 0.0
+            && self.rng.random_bool(self.scenario.beyond_end)
         {
             let (delay, node) =
                 (self.delay(100, 1_000_000), self.rng.random_range(0..self.nodes.len()));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::dials::Dials;
+use crate::scenario::Scenario;
 use crate::world::World;
 
 /// What is left of a failing run.
@@ -18,18 +18,18 @@ pub struct Shrunk {
 /// Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", IEEE TSE 2002).
 /// Returns `None` if the run does not fail.
 #[must_use]
-pub fn shrink(seed: u64, dials: &Dials, limit: Duration) -> Option<Shrunk> {
+pub fn shrink(seed: u64, scenario: &Scenario, limit: Duration) -> Option<Shrunk> {
     let failure = |kept: &[usize]| {
-        let dials =
-            Dials { faults: kept.iter().map(|at| dials.faults[*at]).collect(), ..dials.clone() };
-        let run = std::panic::AssertUnwindSafe(|| World::new(seed, dials).run(limit).err());
+        let scenario =
+            Scenario { faults: kept.iter().map(|at| scenario.faults[*at]).collect(), ..scenario.clone() };
+        let run = std::panic::AssertUnwindSafe(|| World::new(seed, scenario).run(limit).err());
         std::panic::catch_unwind(run).unwrap_or_else(|panic| {
             let text = panic.downcast_ref::<String>().map(String::as_str);
             let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
             Some(format!("panicked: {}", text.unwrap_or("without a message")))
         })
     };
-    let mut kept: Vec<usize> = (0..dials.faults.len()).collect();
+    let mut kept: Vec<usize> = (0..scenario.faults.len()).collect();
     let mut message = failure(&kept)?;
     let mut size = kept.len().div_ceil(2);
     while size > 0 {

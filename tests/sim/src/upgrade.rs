@@ -61,7 +61,7 @@ impl World {
     /// may, until the members have heard its terms.
     pub(crate) fn check_readable(&mut self, to: usize, message: &PeerMessage, tail: &Bytes) {
         let node = &self.nodes[to];
-        if node.protocols != OLD || to >= self.dials.nodes {
+        if node.protocols != OLD || to >= self.scenario.nodes {
             return;
         }
         let is_record = matches!(message, PeerMessage::Store | PeerMessage::Moved);

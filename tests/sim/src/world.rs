@@ -19,7 +19,7 @@ use crate::agenda::Agenda;
 use crate::client::SimClient;
 use crate::copies::Copies;
 use crate::data::Dataset;
-use crate::dials::{Dials, Fault, Outcome};
+use crate::scenario::{Scenario, Fault, Outcome};
 use crate::event::Event;
 use crate::net::Net;
 use crate::node::{SimNode, SimRecords};
@@ -30,7 +30,7 @@ use crate::versions::{OLD, Upgraded};
 pub struct World {
     pub(crate) now: Duration,
     pub(crate) rng: StdRng,
-    pub(crate) dials: Dials,
+    pub(crate) scenario: Scenario,
     pub(crate) config: Config,
     pub(crate) nodes: Vec<SimNode>,
     /// When each node's pause ends.
@@ -70,42 +70,42 @@ const SHORT: Duration = Duration::from_millis(500);
 /// No entry and no message of the simulated jobs has more bytes: a queue below its limit takes one more.
 const LARGEST: usize = 64 << 10;
 
-fn memory(dials: &Dials) -> Budget {
+fn memory(scenario: &Scenario) -> Budget {
     let usual = Budget::of(1 << 30, 1);
-    let (appends, link) = dials.queues.map_or((usual.appends, usual.link), |queue| (queue, queue));
-    let (round_part, fold) = dials.crowded.unwrap_or((usual.round_part, usual.fold));
-    Budget { round_part, fold, outputs: dials.outputs, index: dials.index, appends, link, ..usual }
+    let (appends, link) = scenario.queues.map_or((usual.appends, usual.link), |queue| (queue, queue));
+    let (round_part, fold) = scenario.crowded.unwrap_or((usual.round_part, usual.fold));
+    Budget { round_part, fold, outputs: scenario.outputs, index: scenario.index, appends, link, ..usual }
 }
 
 /// The clients of a stream: its publishers, those that send dead letters again, and its owner.
-fn of_stream(seed: u64, dials: &Dials, job: JobId) -> Vec<Actor> {
+fn of_stream(seed: u64, scenario: &Scenario, job: JobId) -> Vec<Actor> {
     let feed = |number| {
-        let wrong = dials.wrong_clocks.then(|| Clock::drawn(seed, number));
-        let clock = wrong.unwrap_or_default().running(dials.running_clocks);
-        Feed::drawn(seed, number, dials).by(clock)
+        let wrong = scenario.wrong_clocks.then(|| Clock::drawn(seed, number));
+        let clock = wrong.unwrap_or_default().running(scenario.running_clocks);
+        Feed::drawn(seed, number, scenario).by(clock)
     };
-    let mut feeds: Vec<_> = (0..dials.publishers).map(feed).collect();
-    let (leaving, after) = dials.leaving;
+    let mut feeds: Vec<_> = (0..scenario.publishers).map(feed).collect();
+    let (leaving, after) = scenario.leaving;
     let publisher = |(number, feed): (usize, &Feed)| {
         let leaves = (number < leaving).then_some(after);
-        let begins = if dials.short { number as u32 * SHORT } else { Duration::ZERO };
+        let begins = if scenario.short { number as u32 * SHORT } else { Duration::ZERO };
         let publisher = SimPublisher::new(job, feed.clone(), leaves, begins);
-        publisher.resting(dials.rests).watching(!dials.schemas.is_empty())
+        publisher.resting(scenario.rests).watching(!scenario.schemas.is_empty())
     };
     let mut publishers: Vec<_> = feeds.iter().enumerate().map(publisher).collect();
-    for (number, begins) in dials.replays.iter().enumerate() {
+    for (number, begins) in scenario.replays.iter().enumerate() {
         let feed = Feed::replay(number);
         publishers.push(SimPublisher::replaying(job, feed.clone(), *begins));
         feeds.push(feed);
     }
-    let progress = dials.lasting.map(|load| Progress::new(load, dials.retention));
+    let progress = scenario.lasting.map(|load| Progress::new(load, scenario.retention));
     if let Some(feed) = progress.clone().map(Feed::lasting) {
         publishers.push(SimPublisher::new(job, feed.clone(), None, Duration::ZERO));
         feeds.push(feed);
     }
-    let mut owner = StreamOwner::new(job, feeds, 8, dials.retention, leaving.min(dials.publishers));
+    let mut owner = StreamOwner::new(job, feeds, 8, scenario.retention, leaving.min(scenario.publishers));
     owner.progress = progress;
-    let owner = Actor::Owner(Box::new(owner.reloading(dials.schemas.clone())));
+    let owner = Actor::Owner(Box::new(owner.reloading(scenario.schemas.clone())));
     let publishers = publishers.into_iter().map(|of| Actor::Publisher(Box::new(of)));
     publishers.chain([owner]).collect()
 }
@@ -113,9 +113,9 @@ fn of_stream(seed: u64, dials: &Dials, job: JobId) -> Vec<Actor> {
 impl World {
     /// A world drawn from a seed. Nothing runs yet.
     #[must_use]
-    pub fn new(seed: u64, dials: Dials) -> Self {
+    pub fn new(seed: u64, scenario: Scenario) -> Self {
         let mut rng = StdRng::seed_from_u64(seed);
-        let copies = dials.nodes.min(3) as u8;
+        let copies = scenario.nodes.min(3) as u8;
         let config = Config {
             node: "node-1".parse().expect("a valid node name"),
             cluster: "sim".to_owned(),
@@ -124,40 +124,40 @@ impl World {
             replicas: copies,
             min_copies: copies.min(2),
             slots: 8,
-            expected_nodes: dials.nodes as u16,
+            expected_nodes: scenario.nodes as u16,
             max_running_jobs: 4,
             upload_idle: Duration::from_secs(rng.random_range(2..=30)),
-            rereplicate_after: dials.rereplicate_after,
-            memory: memory(&dials),
+            rereplicate_after: scenario.rereplicate_after,
+            memory: memory(&scenario),
             program: String::new(),
             protocols: Protocols::ALL,
-            job_ttl: dials.job_ttl.unwrap_or(Duration::from_secs(86_400)),
+            job_ttl: scenario.job_ttl.unwrap_or(Duration::from_secs(86_400)),
             streams: cortado_core::StreamLimits::default(),
-            planted: dials.planted,
+            planted: scenario.planted,
         };
         let job = |client: usize| JobId::v7(START_MS, client as u32);
         let client = |number| {
-            let data = Dataset::coffee(job(number), rng.random(), 8, dials.rows);
-            let data = data.filled(dials.filling_files);
-            let stop = dials.stop.filter(|_| number == 0);
-            let deletes = number == 0 && dials.rows.is_multiple_of(2);
-            let client = SimClient::new(data, number < dials.cancels, dials.job_ttl.is_some());
-            let joins = dials.faults.iter().any(|(_, fault)| matches!(fault, Fault::Join));
-            let client = client.lasting(dials.upload).stopping(stop).deleting(deletes);
-            let client = client.among_joining(joins).quick(dials.quick);
+            let data = Dataset::coffee(job(number), rng.random(), 8, scenario.rows);
+            let data = data.filled(scenario.filling_files);
+            let stop = scenario.stop.filter(|_| number == 0);
+            let deletes = number == 0 && scenario.rows.is_multiple_of(2);
+            let client = SimClient::new(data, number < scenario.cancels, scenario.job_ttl.is_some());
+            let joins = scenario.faults.iter().any(|(_, fault)| matches!(fault, Fault::Join));
+            let client = client.lasting(scenario.upload).stopping(stop).deleting(deletes);
+            let client = client.among_joining(joins).quick(scenario.quick);
             Actor::Job(Box::new(client))
         };
-        let mut clients: Vec<_> = (0..dials.clients).map(client).collect();
-        if dials.publishers > 0 {
-            clients.extend(of_stream(seed, &dials, job(clients.len())));
+        let mut clients: Vec<_> = (0..scenario.clients).map(client).collect();
+        if scenario.publishers > 0 {
+            clients.extend(of_stream(seed, &scenario, job(clients.len())));
         }
-        let protocols = if dials.upgrade.is_some() { OLD } else { Protocols::ALL };
+        let protocols = if scenario.upgrade.is_some() { OLD } else { Protocols::ALL };
         Self {
             now: Duration::ZERO,
             rng,
             config,
-            nodes: (0..dials.nodes).map(|node| SimNode::new(node, protocols)).collect(),
-            dials,
+            nodes: (0..scenario.nodes).map(|node| SimNode::new(node, protocols)).collect(),
+            scenario,
             net: Net::default(),
             clients,
             copies: Copies::default(),
@@ -187,16 +187,16 @@ impl World {
             let delay = self.delay(0, 50_000);
             self.plan(delay, Event::Start(node));
         }
-        let Range { start, end } = &self.dials.begin;
+        let Range { start, end } = &self.scenario.begin;
         let (from, until) = (start.as_micros() as u64, end.as_micros() as u64);
         for client in 0..self.clients.len() {
             let delay = self.delay(from, until);
             self.plan(delay, Event::ClientTick(client));
         }
-        for (at, fault) in self.dials.faults.clone() {
+        for (at, fault) in self.scenario.faults.clone() {
             self.plan(at, Event::Fault(fault));
         }
-        if let Some((at, pause)) = self.dials.upgrade {
+        if let Some((at, pause)) = self.scenario.upgrade {
             self.plan(at, Event::Upgrade(pause));
         }
         while !self.clients.iter().all(Actor::is_over) {
@@ -204,7 +204,7 @@ impl World {
                 return Err(format!("a client failed: {message}"));
             }
             self.step()?;
-            if self.dials.absence {
+            if self.scenario.absence {
                 self.keep_one_away();
             }
             if self.now > limit {
@@ -484,9 +484,9 @@ impl World {
             Effect::Run(id, task) => {
                 let Some(process) = &self.nodes[node].process else { return };
                 let output = Box::new(execute(*task, &SimRecords(process.reader.clone())));
-                let longest = self.dials.task_ms.unwrap_or(20);
+                let longest = self.scenario.task_ms.unwrap_or(20);
                 let took = self.delay(100, 1_000 * longest);
-                let done = match self.dials.task_ms {
+                let done = match self.scenario.task_ms {
                     Some(_) => self.nodes[node].work(self.now, took),
                     None => self.now + took,
                 };

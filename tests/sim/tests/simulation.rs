@@ -5,19 +5,19 @@ use std::time::Duration;
 
 use cortado_core::PlantedBug;
 use cortado_protocol::Rules;
-use sim::{Dials, Fault, Lasting, Outcome, Retention, World};
+use sim::{Scenario, Fault, Lasting, Outcome, Retention, World};
 
 const LIMIT: Duration = Duration::from_secs(180);
 
-fn run(seed: u64, dials: Dials) -> Outcome {
-    World::new(seed, dials).run(LIMIT).unwrap_or_else(|error| panic!("seed {seed}: {error}"))
+fn run(seed: u64, scenario: Scenario) -> Outcome {
+    World::new(seed, scenario).run(LIMIT).unwrap_or_else(|error| panic!("seed {seed}: {error}"))
 }
 
 #[test]
 fn a_calm_cluster_of_any_size_gives_the_models_answer() {
     for nodes in 1..=5 {
         for seed in 0..3 {
-            let outcome = run(seed, Dials::calm(nodes, 1));
+            let outcome = run(seed, Scenario::calm(nodes, 1));
             assert!(outcome.seen.is_empty());
         }
     }
@@ -26,8 +26,8 @@ fn a_calm_cluster_of_any_size_gives_the_models_answer() {
 #[test]
 fn three_cores_with_loss_broken_links_and_a_crash_give_the_models_answer() {
     for seed in 0..40 {
-        let dials = Dials::calm(3, 1).with(seed, Fault::Crash, 1).with(!seed, Fault::BreakLink, 9);
-        run(seed, Dials { datagram_loss: 0.05, ..dials });
+        let scenario = Scenario::calm(3, 1).with(seed, Fault::Crash, 1).with(!seed, Fault::BreakLink, 9);
+        run(seed, Scenario { datagram_loss: 0.05, ..scenario });
     }
 }
 
@@ -35,7 +35,7 @@ fn three_cores_with_loss_broken_links_and_a_crash_give_the_models_answer() {
 fn a_stream_on_a_calm_cluster_of_any_size_is_the_models() {
     for nodes in 1..=5 {
         for seed in 0..8 {
-            run(seed, Dials { publishers: 3, ..Dials::calm(nodes, 0) });
+            run(seed, Scenario { publishers: 3, ..Scenario::calm(nodes, 0) });
         }
     }
 }
@@ -45,16 +45,16 @@ fn a_stream_with_new_schemas_wrong_clocks_and_replayed_dead_letters_is_the_model
     let at = |times: [u64; 2]| times.map(Duration::from_millis).to_vec();
     for seed in 0..20 {
         let (schemas, replays) = (at([900, 1_500]), at([2_500, 4_000]));
-        let dials = Dials { publishers: 3, wrong_clocks: true, ..Dials::calm(3, 0) };
-        run(seed, Dials { schemas, replays, ..dials });
+        let scenario = Scenario { publishers: 3, wrong_clocks: true, ..Scenario::calm(3, 0) };
+        run(seed, Scenario { schemas, replays, ..scenario });
     }
 }
 
 #[test]
 fn rounds_of_many_keys_and_conflicts_are_published_in_small_entries_by_small_folds() {
     for seed in 0..6 {
-        let dials = Dials::calm(3, 0).with(seed, Fault::Crash, 2);
-        run(seed, Dials { publishers: 3, crowded: Some((1 << 10, 8 << 10)), ..dials });
+        let scenario = Scenario::calm(3, 0).with(seed, Fault::Crash, 2);
+        run(seed, Scenario { publishers: 3, crowded: Some((1 << 10, 8 << 10)), ..scenario });
     }
 }
 
@@ -63,7 +63,7 @@ fn windows_close_and_are_retired_under_lasting_bad_input_while_a_node_is_away() 
     let invalid = [0, 3].map(|seconds| Lasting::Invalid(Duration::from_secs(seconds)));
     for (seed, load) in (0..9).zip(invalid.into_iter().chain([Lasting::Mixed]).cycle()) {
         let (lasting, retention) = (Some(load), Retention::Time);
-        run(seed, Dials { publishers: 2, lasting, retention, absence: true, ..Dials::calm(3, 0) });
+        run(seed, Scenario { publishers: 2, lasting, retention, absence: true, ..Scenario::calm(3, 0) });
     }
 }
 
@@ -72,7 +72,7 @@ fn windows_close_and_are_retired_under_lasting_bad_input_while_a_node_is_away() 
 fn a_rolling_upgrade_of_five_nodes_under_uploads_and_a_stream_gives_the_models_answers() {
     let (ms, mut with_both_rules) = (Duration::from_millis, 0);
     for seed in 0..10 {
-        let dials = Dials {
+        let scenario = Scenario {
             upgrade: Some((ms(1_500), ms(700))),
             begin: ms(500)..ms(900),
             upload: ms(8_000),
@@ -80,9 +80,9 @@ fn a_rolling_upgrade_of_five_nodes_under_uploads_and_a_stream_gives_the_models_a
             short: true,
             retention: Retention::Time,
             schemas: vec![ms(2_500), ms(6_000)],
-            ..Dials::calm(5, 2)
+            ..Scenario::calm(5, 2)
         };
-        let upgraded = run(seed, dials).upgraded;
+        let upgraded = run(seed, scenario).upgraded;
         assert_eq!(upgraded.nodes, 5, "seed {seed}");
         assert!(upgraded.batches > 0 && upgraded.event_batches > 0, "seed {seed}: {upgraded:?}");
         let (of_jobs, of_sets) = upgraded.rules();
@@ -102,7 +102,7 @@ fn each_kind_of_fault_happens_and_is_survived() {
             if seed >= 5 && seen > 0 {
                 break;
             }
-            let outcome = run(seed, Dials::calm(5, 2).with(seed, fault, 3));
+            let outcome = run(seed, Scenario::calm(5, 2).with(seed, fault, 3));
             seen += outcome.seen.get(&fault).copied().unwrap_or(0);
         }
         assert!(seen > 0, "{fault:?} never happened");
@@ -116,7 +116,7 @@ fn a_node_that_is_half_dead_delays_no_job_for_longer_than_it_takes_to_notice() {
     const LONGEST: Duration = Duration::from_millis(3_500);
     for fault in Fault::GRAY {
         for seed in 0..20 {
-            let slowest = run(seed, Dials::one(fault)).slowest;
+            let slowest = run(seed, Scenario::one(fault)).slowest;
             assert!(slowest < LONGEST, "seed {seed}: a job took {slowest:?} with {fault:?}");
         }
     }
@@ -126,22 +126,22 @@ fn a_node_that_is_half_dead_delays_no_job_for_longer_than_it_takes_to_notice() {
 fn mixed_faults_are_survived() {
     // scripts/test.sh runs those before with `simulate`.
     for seed in 300..350 {
-        run(seed, Dials::drawn(seed));
+        run(seed, Scenario::drawn(seed));
     }
 }
 
 #[test]
 fn jobs_whose_files_and_headers_fill_a_frame_survive_mixed_faults() {
     for seed in 0..8 {
-        run(seed, Dials::large(seed));
+        run(seed, Scenario::large(seed));
     }
 }
 
 #[test]
 fn the_same_seed_is_the_same_run() {
-    let dials = |seed| Dials::drawn(seed);
-    assert_eq!(run(7, dials(7)), run(7, dials(7)));
-    assert_ne!(run(7, dials(7)).trace, run(8, dials(8)).trace);
+    let scenario = |seed| Scenario::drawn(seed);
+    assert_eq!(run(7, scenario(7)), run(7, scenario(7)));
+    assert_ne!(run(7, scenario(7)).trace, run(8, scenario(8)).trace);
 }
 
 /// The first seed at which each planted bug was found last. Some bugs show only once in a thousand runs, and at
@@ -168,8 +168,8 @@ fn planted_bugs_are_found() {
     // A bug may also show as a failed assertion inside the core, which counts as found.
     std::panic::set_hook(Box::new(|_| ()));
     let found = |bug: PlantedBug, seed: u64| {
-        let dials = Dials { planted: Some(bug), ..Dials::drawn(seed) };
-        let run = || World::new(seed, dials).run(LIMIT).is_ok();
+        let scenario = Scenario { planted: Some(bug), ..Scenario::drawn(seed) };
+        let run = || World::new(seed, scenario).run(LIMIT).is_ok();
         !std::panic::catch_unwind(run).unwrap_or(false)
     };
     let seeds = |bug| std::iter::once(found_at(bug)).chain(0..200);
@@ -183,5 +183,5 @@ fn planted_bugs_are_found() {
 
 #[test]
 fn a_refilled_record_survives_a_restart_and_the_loss_of_the_other_copy() {
-    run(128_099_767, Dials::drawn(128_099_767));
+    run(128_099_767, Scenario::drawn(128_099_767));
 }

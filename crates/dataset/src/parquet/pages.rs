@@ -14,7 +14,7 @@ use parquet::errors::{ParquetError, Result};
 use parquet::file::metadata::ColumnChunkMetaData;
 use parquet::file::serialized_reader::SerializedPageReader;
 
-use crate::packed::Frames;
+use crate::compressed::Frames;
 
 /// An unpacked page is smaller than this. Writers aim for 1 MiB; some fill 100 MB.
 const PAGE_BYTES: usize = 256 << 20;

@@ -10,7 +10,7 @@ use crate::instant::Days;
 use crate::number::{NumberError, parse_decimal, parse_eight};
 use crate::plan::{ColumnSchema, FileOptions};
 use crate::types::Type;
-use crate::words;
+use crate::bool_uuid;
 
 /// Most fractional digits of a number of eight bytes.
 const EIGHT_SCALE: u8 = 7;
@@ -132,12 +132,12 @@ impl ColumnReader<'_> {
                 read_numbers(ty.nullable, &spans, is_null, read, on_problem).0
             }
             Type::Bool => {
-                let value = |span| words::parse_bool(texts.get(span)).map(i64::from);
+                let value = |span| bool_uuid::parse_bool(texts.get(span)).map(i64::from);
                 let read = |span| value(span).ok_or_else(malformed);
                 read_numbers(ty.nullable, &spans, is_null, read, on_problem).0
             }
             Type::Uuid => {
-                let read = |span| words::parse_uuid(texts.get(span)).ok_or_else(malformed);
+                let read = |span| bool_uuid::parse_uuid(texts.get(span)).ok_or_else(malformed);
                 let (values, states, _) =
                     read_values(ty.nullable, &spans, is_null, read, on_problem);
                 Column { values: Values::Wide(values), states }

@@ -2,7 +2,7 @@
 
 use super::function::{Function, Side};
 use super::kernels::{Operand, casts, choices, numbers, texts, times};
-use super::made::{Full, Made};
+use super::arena::{Full, StringArena};
 use crate::batch::{Column, Texts};
 use crate::types::Type;
 
@@ -25,7 +25,7 @@ impl<'a> Arguments<'a> {
         &self,
         function: Function,
         ty: Type,
-        made: &mut Made<'a>,
+        arena: &mut StringArena<'a>,
     ) -> Result<Column, Full> {
         let (rows, texts) = (self.rows, self.texts);
         let one = || self.take::<1>()[0];
@@ -38,11 +38,11 @@ impl<'a> Arguments<'a> {
                 numbers::round(rounding, (by, times), one(), rows, ty)
             }
             Function::Float(function) => numbers::float(function, one(), rows),
-            Function::Upper => texts::change_case(true, one(), rows, made)?,
-            Function::Lower => texts::change_case(false, one(), rows, made)?,
+            Function::Upper => texts::change_case(true, one(), rows, arena)?,
+            Function::Lower => texts::change_case(false, one(), rows, arena)?,
             Function::Length => texts::length(one(), rows, texts),
-            Function::Concat => texts::concat(&self.operands, rows, made)?,
-            Function::Replace => texts::replace(self.take(), rows, made)?,
+            Function::Concat => texts::concat(&self.operands, rows, arena)?,
+            Function::Replace => texts::replace(self.take(), rows, arena)?,
             Function::Substring => {
                 let length = self.operands.get(2).copied();
                 texts::substring(self.take(), length, rows, texts)?
@@ -60,7 +60,7 @@ impl<'a> Arguments<'a> {
             Function::AddDays => times::add_days(self.take(), rows),
             Function::Difference(unit) => times::difference(unit, self.take(), rows),
             Function::Cast { .. } if ty == Type::Text => {
-                casts::to_text(one(), self.first, rows, made)?
+                casts::to_text(one(), self.first, rows, arena)?
             }
             Function::Cast { digits, lenient } => {
                 casts::convert(one(), (self.first, ty), (digits, lenient), rows, texts)

@@ -4,7 +4,7 @@ use super::apply::Arguments;
 use super::floats;
 use super::function::Function;
 use super::kernels::{self, Operand};
-use super::made::{Full, Made};
+use super::arena::{Full, StringArena};
 use super::program::{Node, NodeId, Op, Program};
 use crate::batch::{Batch, Column, NULL, Span, Texts, VALUE, Values};
 use crate::instant;
@@ -96,9 +96,9 @@ impl<'a> Evaluation<'a> {
             rows: self.batch.rows,
             texts: self.texts(),
         };
-        let mut made = Made::new(self.texts(), *room);
-        let column = arguments.apply(function, ty, &mut made)?;
-        let bytes = made.into_bytes();
+        let mut arena = StringArena::new(self.texts(), *room);
+        let column = arguments.apply(function, ty, &mut arena)?;
+        let bytes = arena.into_bytes();
         *room -= bytes.len();
         // Not more than needed, since the room counts on it.
         self.batch.side.reserve_exact(bytes.len());

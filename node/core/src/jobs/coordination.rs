@@ -33,7 +33,7 @@ use crate::jobs::slot_round::SlotRound;
 use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
 
-mod asking;
+mod dispatch;
 mod places;
 mod round;
 

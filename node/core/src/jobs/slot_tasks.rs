@@ -48,7 +48,7 @@ impl Kind {
 }
 
 /// A coordinator's request: these slots, complete for these batches.
-pub(crate) struct Wanted {
+pub(crate) struct SlotRequest {
     pub(crate) job: JobId,
     pub(crate) slots: SlotSet,
     pub(crate) needs: Vec<(Edge, Coverage)>,
@@ -113,10 +113,10 @@ impl SlotTasks {
         facts: &Facts,
         out: &mut Outbox,
         key: WorkKey,
-        wanted: Wanted,
+        wanted: SlotRequest,
         losses: u64,
     ) {
-        let Wanted { job, slots, needs, kind } = wanted;
+        let SlotRequest { job, slots, needs, kind } = wanted;
         if self.all.contains_key(&key) {
             return;
         }

@@ -165,7 +165,7 @@ pub(crate) const READ_STREAM: &str = "read_stream";
 const LONG_ROUND_BYTES: usize = 4 << 20;
 
 impl Task {
-    /// The name of its kind, in figures.
+    /// The name of its kind, in metrics.
     #[must_use]
     pub fn name(&self) -> &'static str {
         match self {

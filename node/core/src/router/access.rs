@@ -38,7 +38,7 @@ impl Core {
     }
 
     fn access_changed(&mut self) {
-        self.saving.save(StateFile::Access, None);
+        self.state_files.save(StateFile::Access, None);
         self.out.effect(Effect::Access(self.facts.access.clone()));
     }
 }

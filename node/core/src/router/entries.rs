@@ -114,7 +114,7 @@ impl Core {
                 jobs.recorded(key.job, moved.to);
             }
         }
-        self.saving.save(StateFile::Expiry, None);
+        self.state_files.save(StateFile::Expiry, None);
         self.out.effect(Effect::Release(segment));
     }
 
@@ -191,7 +191,7 @@ impl Core {
     /// job's status before the job continues.
     fn own_entry_durable(&mut self, key: EntryKey) {
         if self.crashes.entry_durable(key) {
-            self.saving.save(StateFile::Crashes, None);
+            self.state_files.save(StateFile::Crashes, None);
         }
         let next = self.streams.entry_durable(&self.facts, &mut self.out, key);
         self.lead_streams(next);
@@ -211,7 +211,7 @@ impl Core {
     /// Writes the crashes of this node's earlier processes into the jobs' logs.
     pub(super) fn tick_crashes(&mut self) {
         if self.crashes.retire(&self.facts) {
-            self.saving.save(StateFile::Crashes, None);
+            self.state_files.save(StateFile::Crashes, None);
         }
         for entry in self.crashes.tick(&self.facts) {
             self.replicate(entry, Asker::Coordinator);
@@ -222,7 +222,7 @@ impl Core {
     pub(super) fn entry_failed(&mut self, failed: Option<Failed>) {
         let Some((key, error)) = failed else { return };
         if self.crashes.entry_failed(key, error.kind) {
-            self.saving.save(StateFile::Crashes, None);
+            self.state_files.save(StateFile::Crashes, None);
         }
         self.answers.entry_failed(&mut self.out, key, &error);
         self.streams.entry_failed(&self.facts, key, &error);

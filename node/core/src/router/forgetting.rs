@@ -36,7 +36,7 @@ impl Core {
         let works = |job| coordination.works(job) || streams.works(job);
         let looked = self.expiry.tick(&self.facts, &mut self.out, &works);
         if looked.save {
-            self.saving.save(StateFile::Expiry, None);
+            self.state_files.save(StateFile::Expiry, None);
         }
         for job in looked.undecided {
             self.answers.not_deleted(&mut self.out, job);
@@ -55,7 +55,7 @@ impl Core {
         let works = self.works(job);
         if expiry::agrees(&self.facts, &mut self.out, from, (job, number), (reason, works)) {
             self.facts.jobs.agree(job, from, number, false);
-            self.saving.save(StateFile::Expiry, Some(Then::Agree { job, by: from, number }));
+            self.state_files.save(StateFile::Expiry, Some(Then::Agree { job, by: from, number }));
         }
     }
 
@@ -72,7 +72,7 @@ impl Core {
         match self.expiry.on_answer(&self.facts, &mut self.out, from, (job, number), answer) {
             Some(Heard::Idle(idle)) => self.job_was_idle(job, idle),
             Some(Heard::Over) => {
-                self.saving.save(StateFile::of_tombstone(job), Some(Then::Forget(job)))
+                self.state_files.save(StateFile::of_tombstone(job), Some(Then::Forget(job)))
             }
             None => {}
         }
@@ -81,7 +81,7 @@ impl Core {
     /// A proposal of another node is withdrawn.
     pub(super) fn on_withdrawn(&mut self, from: NodeId, job: JobId, number: u64) {
         if self.facts.jobs.reopen(job, from, number) {
-            self.saving.save(StateFile::Expiry, None);
+            self.state_files.save(StateFile::Expiry, None);
         }
     }
 
@@ -89,7 +89,7 @@ impl Core {
     pub(super) fn on_forgotten(&mut self, from: NodeId, job: JobId, proof: Forgotten) {
         if expiry::is_proof(&self.facts, from, job, &proof) && !self.is_forgotten(job) {
             self.forget(job, proof);
-            self.saving.save(StateFile::of_tombstone(job), Some(Then::DropRecords(job)));
+            self.state_files.save(StateFile::of_tombstone(job), Some(Then::DropRecords(job)));
         }
     }
 
@@ -103,7 +103,7 @@ impl Core {
     /// The version of a file with this ticket, or a newer one, is on disk: carries out the actions
     /// that waited for it.
     pub(super) fn on_saved(&mut self, ticket: u64) {
-        self.saving.saved(ticket).into_iter().for_each(|then| self.follow(then));
+        self.state_files.saved(ticket).into_iter().for_each(|then| self.follow(then));
     }
 
     fn follow(&mut self, then: Then) {
@@ -180,7 +180,7 @@ impl Core {
                 StateFile::Members
             }
         };
-        if let Some(then) = self.saving.once_saved(file, Then::SayKept { to: from, number }) {
+        if let Some(then) = self.state_files.once_saved(file, Then::SayKept { to: from, number }) {
             self.follow(then);
         }
     }
@@ -210,10 +210,10 @@ impl Core {
         }
         self.expiry.forget(job);
         if agreed {
-            self.saving.save(StateFile::Expiry, None);
+            self.state_files.save(StateFile::Expiry, None);
         }
         if self.facts.retention.forget(job) {
-            self.saving.save(StateFile::Retention, None);
+            self.state_files.save(StateFile::Retention, None);
         }
     }
 }

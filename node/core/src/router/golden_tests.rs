@@ -79,7 +79,7 @@ fn restored(file: StateFile, bytes: &[u8]) -> Core {
 
 /// The bytes that the core writes to a file.
 fn saved(mut core: Core, file: StateFile) -> Option<Bytes> {
-    core.saving.save(file, None);
+    core.state_files.save(file, None);
     core.flush_state();
     std::iter::from_fn(|| core.out.next()).find_map(|out| match out {
         Out::Effect(Effect::Save { file: of, bytes, .. }) if of == file => Some(bytes),

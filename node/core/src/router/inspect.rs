@@ -11,7 +11,7 @@ use super::Core;
 use crate::clients::answers::status_of;
 use crate::clients::views;
 use crate::config::PlantedBug;
-use crate::figures::Figures;
+use crate::metrics::Metrics;
 
 impl Core {
     /// How often [`crate::Input::Tick`] is wanted. Ticks drive retries and time-outs only; everything
@@ -80,25 +80,25 @@ impl Core {
         views::ring(&self.facts, self.handoff.moves(&self.facts))
     }
 
-    /// Figures for operators. The work grows with the number of jobs, so don't call this every second.
+    /// Metrics for operators. The work grows with the number of jobs, so don't call this every second.
     #[must_use]
-    pub fn figures(&self) -> Figures {
-        let mut figures = Figures {
+    pub fn metrics(&self) -> Metrics {
+        let mut metrics = Metrics {
             held: self.facts.ledger.jobs().count() as u64,
             replicating: self.replicator.waiting(),
             mapping: self.mapper.waiting(),
             tasks: self.tasks.len() as u64,
             moving: self.handoff.moves(&self.facts).iter().map(|(_, _, entries)| entries).sum(),
-            streams: self.streams.figures(&self.facts),
+            streams: self.streams.metrics(&self.facts),
             memory: self.memory(),
-            ..Figures::default()
+            ..Metrics::default()
         };
         for (job, _) in self.facts.jobs.iter().filter(|(job, _)| self.facts.is_coordinator(*job)) {
             if let Some(status) = self.status(job) {
-                *figures.jobs.entry(status.state.name()).or_default() += 1;
+                *metrics.jobs.entry(status.state.name()).or_default() += 1;
             }
         }
-        figures
+        metrics
     }
 
     /// The memory that jobs take here, by part of [`crate::Budget`]: in use, and the limit. Only the folds

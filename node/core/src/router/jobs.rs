@@ -11,7 +11,7 @@ use crate::jobs::coordination;
 use crate::jobs::log::{job_log_entry, up_to};
 use crate::jobs::notices;
 use crate::jobs::purpose::{Asked, Origin};
-use crate::jobs::slot_tasks::{Kind, Wanted};
+use crate::jobs::slot_tasks::{Kind, SlotRequest};
 use crate::storage::replicate::Asker;
 
 impl Core {
@@ -45,7 +45,7 @@ impl Core {
             }
             coordination::Next::Gather { job, attempt, ends } => {
                 let needs = up_to(&ends);
-                let wanted = Wanted { job, slots: SlotSet::META, needs, kind: Kind::Gather };
+                let wanted = SlotRequest { job, slots: SlotSet::META, needs, kind: Kind::Gather };
                 self.start_work((self.facts.config.node, attempt), wanted);
             }
             coordination::Next::News(job) => self.tell_clients(job),

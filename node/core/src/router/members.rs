@@ -184,9 +184,9 @@ impl Core {
     /// changes.
     fn save_roster(&mut self) {
         let members = self.facts.roster.generations();
-        self.saving.save(StateFile::Members, Some(Then::RosterWritten(members)));
+        self.state_files.save(StateFile::Members, Some(Then::RosterWritten(members)));
         if self.facts.roster.has_new() {
-            self.saving.save(StateFile::Members, Some(Then::TellRoster));
+            self.state_files.save(StateFile::Members, Some(Then::TellRoster));
         }
     }
 
@@ -207,7 +207,7 @@ impl Core {
     fn settle_members(&mut self) {
         let config = &self.facts.config;
         if self.facts.roster.settle(config.node, config.min_copies) {
-            self.saving.save(StateFile::Members, Some(Then::TellRoster));
+            self.state_files.save(StateFile::Members, Some(Then::TellRoster));
             self.take_members();
         }
     }

@@ -122,7 +122,7 @@ impl Core {
     /// Hands the files that have changed to the shell.
     pub(super) fn flush_state(&mut self) {
         if self.facts.peers.take_changed() {
-            self.saving.save(StateFile::Peers, None);
+            self.state_files.save(StateFile::Peers, None);
         }
         let (facts, expiry) = (&self.facts, &self.expiry);
         let (coordination, streams) = (&self.coordination, &self.streams);
@@ -142,6 +142,6 @@ impl Core {
             StateFile::Crashes => frame::to_postcard(&crashes.open()),
             StateFile::Protocol => frame::to_postcard(&facts.protocol()),
         };
-        self.saving.flush(&mut self.out, bytes);
+        self.state_files.flush(&mut self.out, bytes);
     }
 }

@@ -26,7 +26,7 @@ impl Core {
         let granted_ms =
             Some(before_ms).filter(|_| self.facts.retention.promised(job) < Some(before_ms));
         self.facts.retention.promise(job, before_ms, generation);
-        self.saving
+        self.state_files
             .save(StateFile::Retention, Some(Then::SayRetiring { job, to: from, granted_ms }));
     }
 
@@ -44,7 +44,7 @@ impl Core {
             self.facts.retention.consider(job, question.edge, proposal);
         }
         let then = Then::SayFrozen { job, to: from, question };
-        self.saving.save(StateFile::Retention, Some(then));
+        self.state_files.save(StateFile::Retention, Some(then));
     }
 
     /// A member has promised to take no new batch of a publisher.
@@ -71,7 +71,7 @@ impl Core {
             return;
         }
         if self.facts.retention.retire(job, floors) {
-            self.saving.save(StateFile::Retention, Some(Then::DropRetired(job)));
+            self.state_files.save(StateFile::Retention, Some(Then::DropRetired(job)));
         }
     }
 

@@ -6,7 +6,7 @@ use cortado_protocol::{Coverage, Edge, JobId, SlotSet};
 use super::Core;
 use crate::effect::NotTaken;
 use crate::jobs::purpose::Origin;
-use crate::jobs::slot_tasks::{Kind, Wanted};
+use crate::jobs::slot_tasks::{Kind, SlotRequest};
 use crate::storage::replicate::Asker;
 use crate::streams::coordinator;
 use crate::streams::coordinator::requests::Answer;
@@ -18,7 +18,7 @@ impl Core {
             coordinator::Next::Nothing => {}
             coordinator::Next::Replicate(entry) => self.replicate(*entry, Asker::Coordinator),
             coordinator::Next::Gather { job, attempt, needs } => {
-                let wanted = Wanted { job, slots: SlotSet::META, needs, kind: Kind::Gather };
+                let wanted = SlotRequest { job, slots: SlotSet::META, needs, kind: Kind::Gather };
                 self.start_work((self.facts.config.node, attempt), wanted);
             }
         }

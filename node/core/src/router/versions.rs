@@ -46,7 +46,7 @@ impl Core {
             return;
         }
         tracing::info!(version, "all members speak this protocol: it is in force");
-        self.saving.save(StateFile::Protocol, None);
+        self.state_files.save(StateFile::Protocol, None);
         let me = self.facts.config.node;
         let others = self.facts.told.reachable.iter().copied().filter(|node| *node != me);
         self.out.send_to_all(others, &PeerMessage::InForce(version));

@@ -9,7 +9,7 @@ use cortado_protocol::{JobId, Slot, SlotSet};
 use super::Core;
 use crate::clients::answers::{self, answer};
 use crate::jobs::purpose::{Purpose, WorkKey};
-use crate::jobs::slot_tasks::{self, Wanted};
+use crate::jobs::slot_tasks::{self, SlotRequest};
 use crate::jobs::task::TaskOutput;
 
 impl Core {
@@ -27,7 +27,7 @@ impl Core {
             Work::Fold | Work::Lookup { .. } | Work::Windows => notices.ended(),
         };
         if !is_over && let Some((kind, needs)) = slot_tasks::wanted_of(key.0, work, input) {
-            self.start_work(key, Wanted { job, slots, needs, kind });
+            self.start_work(key, SlotRequest { job, slots, needs, kind });
         }
     }
 
@@ -54,7 +54,7 @@ impl Core {
         self.lead_coordination(next);
     }
 
-    pub(crate) fn start_work(&mut self, key: WorkKey, wanted: Wanted) {
+    pub(crate) fn start_work(&mut self, key: WorkKey, wanted: SlotRequest) {
         let losses = self.links.losses(key.0);
         self.slot_tasks.start(&self.facts, &mut self.out, key, wanted, losses);
     }

@@ -1,4 +1,4 @@
-//! Saving: files beside the log that have changed. Each is written whole, and a newer version
+//! State files: the small files beside the log that have changed. Each is written whole, and a newer version
 //! replaces an older one. The router calls it.
 //!
 //! The consequences of a change wait until the file is on disk. The shell gets a file once for all
@@ -49,13 +49,13 @@ pub(crate) struct Question {
 
 /// The changed files, and the actions that wait for them.
 #[derive(Default)]
-pub(crate) struct Saving {
+pub(crate) struct StateFiles {
     dirty: BTreeSet<StateFile>,
     next: BTreeMap<StateFile, Vec<Then>>,
     under_way: BTreeMap<u64, (StateFile, Vec<Then>)>,
 }
 
-impl Saving {
+impl StateFiles {
     /// Marks a file as changed; `then` follows once it is on disk.
     pub(crate) fn save(&mut self, file: StateFile, then: Option<Then>) {
         self.dirty.insert(file);
@@ -112,8 +112,8 @@ mod tests {
     use super::*;
     use crate::outbox::Out;
 
-    fn flush(saving: &mut Saving, out: &mut Outbox) -> Vec<(u64, StateFile)> {
-        saving.flush(out, |_| Bytes::new());
+    fn flush(state_files: &mut StateFiles, out: &mut Outbox) -> Vec<(u64, StateFile)> {
+        state_files.flush(out, |_| Bytes::new());
         let saved = |out| match out {
             Out::Effect(Effect::Save { ticket, file, .. }) => Some((ticket, file)),
             _ => None,
@@ -123,52 +123,52 @@ mod tests {
 
     #[test]
     fn a_newer_file_on_disk_stands_for_those_before_and_for_no_other() {
-        let (mut saving, mut out) = (Saving::default(), Outbox::new(1));
+        let (mut state_files, mut out) = (StateFiles::default(), Outbox::new(1));
         let tell_roster = || Then::TellRoster;
         let drop_records = |job| Some(Then::DropRecords(JobId(job)));
-        saving.save(StateFile::Retention, drop_records(1));
-        saving.save(StateFile::Retention, drop_records(2));
-        let first = flush(&mut saving, &mut out);
+        state_files.save(StateFile::Retention, drop_records(1));
+        state_files.save(StateFile::Retention, drop_records(2));
+        let first = flush(&mut state_files, &mut out);
         assert_eq!(first.len(), 1, "one write for a burst");
-        saving.save(StateFile::Retention, drop_records(3));
-        saving.save(StateFile::Members, Some(tell_roster()));
-        let second = flush(&mut saving, &mut out);
+        state_files.save(StateFile::Retention, drop_records(3));
+        state_files.save(StateFile::Members, Some(tell_roster()));
+        let second = flush(&mut state_files, &mut out);
         let (gone, members) = (second[1], second[0]);
         assert_eq!((gone.1, members.1), (StateFile::Retention, StateFile::Members));
-        assert_eq!(saving.saved(members.0), [tell_roster()]);
+        assert_eq!(state_files.saved(members.0), [tell_roster()]);
         let all: Vec<_> = (1..4).filter_map(drop_records).collect();
-        assert_eq!(saving.saved(gone.0), all, "the first write is worth nothing by itself");
-        assert_eq!(saving.saved(first[0].0), []);
-        assert_eq!(flush(&mut saving, &mut out), []);
+        assert_eq!(state_files.saved(gone.0), all, "the first write is worth nothing by itself");
+        assert_eq!(state_files.saved(first[0].0), []);
+        assert_eq!(flush(&mut state_files, &mut out), []);
     }
 
     #[test]
     fn changes_of_a_large_file_gather_while_it_is_written() {
-        let (mut saving, mut out) = (Saving::default(), Outbox::new(1));
+        let (mut state_files, mut out) = (StateFiles::default(), Outbox::new(1));
         let then = |job| Then::DropRecords(JobId(job));
         let mut writes = Vec::new();
         for job in 0..100 {
-            saving.save(StateFile::Tombstones(0), Some(then(job)));
-            writes.extend(flush(&mut saving, &mut out));
+            state_files.save(StateFile::Tombstones(0), Some(then(job)));
+            writes.extend(flush(&mut state_files, &mut out));
         }
         let [(first, _)] = writes[..] else { panic!("{writes:?}") };
-        assert_eq!(saving.saved(first), [then(0)]);
-        let [(second, _)] = flush(&mut saving, &mut out)[..] else { panic!("one file") };
-        assert_eq!(saving.saved(second), (1..100).map(then).collect::<Vec<_>>());
+        assert_eq!(state_files.saved(first), [then(0)]);
+        let [(second, _)] = flush(&mut state_files, &mut out)[..] else { panic!("one file") };
+        assert_eq!(state_files.saved(second), (1..100).map(then).collect::<Vec<_>>());
     }
 
     #[test]
     fn what_waits_for_a_file_waits_for_its_last_change_only() {
-        let (mut saving, mut out) = (Saving::default(), Outbox::new(1));
+        let (mut state_files, mut out) = (StateFiles::default(), Outbox::new(1));
         let file = StateFile::Access;
         let kept = |number| Then::SayKept { to: "a".parse().unwrap(), number };
-        assert_eq!(saving.once_saved(file, kept(1)), Some(kept(1)), "nothing changed");
-        saving.save(file, None);
-        assert_eq!(saving.once_saved(file, kept(2)), None);
-        let [(ticket, _)] = flush(&mut saving, &mut out)[..] else { panic!("one file") };
-        assert_eq!(saving.once_saved(file, kept(3)), None);
-        assert_eq!(saving.once_saved(StateFile::Members, kept(4)), Some(kept(4)));
-        assert_eq!(saving.saved(ticket), [kept(2), kept(3)]);
-        assert_eq!(saving.once_saved(file, kept(5)), Some(kept(5)));
+        assert_eq!(state_files.once_saved(file, kept(1)), Some(kept(1)), "nothing changed");
+        state_files.save(file, None);
+        assert_eq!(state_files.once_saved(file, kept(2)), None);
+        let [(ticket, _)] = flush(&mut state_files, &mut out)[..] else { panic!("one file") };
+        assert_eq!(state_files.once_saved(file, kept(3)), None);
+        assert_eq!(state_files.once_saved(StateFile::Members, kept(4)), Some(kept(4)));
+        assert_eq!(state_files.saved(ticket), [kept(2), kept(3)]);
+        assert_eq!(state_files.once_saved(file, kept(5)), Some(kept(5)));
     }
 }

@@ -37,7 +37,7 @@ use crate::streams::task::StreamOutput;
 
 mod admission;
 mod age;
-mod closing;
+mod close_latency;
 mod committed;
 mod deliveries;
 mod delivering;

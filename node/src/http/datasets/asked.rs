@@ -13,7 +13,7 @@ use utoipa::{IntoParams, IntoResponses};
 use super::disk::on_disk;
 use super::folder::{Dataset, DatasetFile};
 use super::store::Datasets;
-use super::turns::Turn;
+use super::locks::FileLock;
 use crate::http::answer::{Problem, Refused};
 use crate::http::guard::Holder;
 use crate::http::site::Site;
@@ -37,12 +37,12 @@ impl Asked {
         Ok(Self { datasets, dataset })
     }
 
-    /// Waits for the turn to change a file of the dataset. Fails if a job reads the dataset.
-    pub(super) async fn change(&self, path: &str) -> Result<(DatasetFile, Turn), Refused> {
+    /// Waits for the lock to change a file of the dataset. Fails if a job reads the dataset.
+    pub(super) async fn change(&self, path: &str) -> Result<(DatasetFile, FileLock), Refused> {
         let place = self.dataset.place(path)?;
-        let turn = self.datasets.turns.take(&place.path()).await;
+        let held = self.datasets.locks.take(&place.path()).await;
         self.is_free().await?;
-        Ok((place, turn))
+        Ok((place, held))
     }
 
     /// Refuses a file for which there is no room.

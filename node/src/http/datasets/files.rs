@@ -158,12 +158,12 @@ async fn take(
         let message = "the length of the file is missing: send a file, not a pipe";
         return Err(Refused::new(StatusCode::LENGTH_REQUIRED, message));
     };
-    let (place, turn) = asked.change(path).await?;
+    let (place, held) = asked.change(path).await?;
     asked.check_room(length).await?;
     let of = place.clone();
     let stored = on_disk(move || of.create(length)).await?;
     if length > 0 {
-        receiving::receive(&asked.datasets, (&place, stored), &turn, body).await?;
+        receiving::receive(&asked.datasets, (&place, stored), &held, body).await?;
     }
     Ok(())
 }
@@ -194,7 +194,7 @@ pub(in super::super) async fn remove(
     if is_upload {
         tus::check_upload(&asked.dataset.place(&file.path)?, &named, &file).await?;
     }
-    let (place, _turn) = asked.change(&file.path).await?;
+    let (place, _lock) = asked.change(&file.path).await?;
     if is_upload {
         tus::check_upload(&place, &named, &file).await?;
     }

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::disk::on_disk;
 use super::folder::{DatasetFile, Stored};
 use super::store::Datasets;
-use super::turns::Turn;
+use super::locks::FileLock;
 use crate::http::answer::Refused;
 
 /// Bytes that are written at once.
@@ -26,7 +26,7 @@ const IDLE: Duration = Duration::from_secs(30);
 pub(super) async fn receive(
     datasets: &Datasets,
     (place, mut stored): (&DatasetFile, Stored),
-    turn: &Turn,
+    held: &FileLock,
     body: &mut Body,
 ) -> Result<Stored, Refused> {
     let opened = stored.clone();
@@ -34,7 +34,7 @@ pub(super) async fn receive(
     let mut pending = BytesMut::with_capacity(CHUNK_BYTES);
     let mut ended = None;
     while ended.is_none() {
-        match next(body, turn).await {
+        match next(body, held).await {
             Ok(Some(data)) => pending.extend_from_slice(&data),
             Ok(None) => ended = Some(Ok(())),
             Err(refused) => ended = Some(Err(refused)),
@@ -70,11 +70,11 @@ async fn write(mut file: File, bytes: Bytes) -> Result<File, Refused> {
 }
 
 /// The next bytes of a body; `None` at its end.
-async fn next(body: &mut Body, turn: &Turn) -> Result<Option<Bytes>, Refused> {
+async fn next(body: &mut Body, held: &FileLock) -> Result<Option<Bytes>, Refused> {
     loop {
         let frame = tokio::select! {
             frame = timeout(IDLE, body.frame()) => frame,
-            () = turn.is_wanted() => {
+            () = held.is_wanted() => {
                 let message = "another request goes on with this file";
                 return Err(Refused::new(StatusCode::LOCKED, message));
             }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use axum::http::StatusCode;
 use tokio::sync::Semaphore;
 
-use super::turns::Turns;
+use super::locks::FileLocks;
 use crate::http::answer::Refused;
 use crate::system::machine::DiskSpace;
 
@@ -19,7 +19,7 @@ pub(in super::super) struct Datasets {
     pub(super) root: PathBuf,
     /// Free space that is never used, in bytes.
     reserve: u64,
-    pub(super) turns: Turns,
+    pub(super) locks: FileLocks,
     /// Places for those that are read.
     pub(super) reads: Arc<Semaphore>,
 }
@@ -27,7 +27,7 @@ pub(in super::super) struct Datasets {
 impl Datasets {
     pub(in super::super) fn new(root: PathBuf, reserve: u64) -> Self {
         let reads = Arc::new(Semaphore::new(READ_AT_ONCE));
-        Self { root, reserve, turns: Turns::default(), reads }
+        Self { root, reserve, locks: FileLocks::default(), reads }
     }
 
     /// Refuses bytes that would leave too little space for batches. A client may also not use more than it

@@ -141,7 +141,7 @@ async fn begin(
         tables: files.tables,
     };
     // The same request may be under way twice.
-    let _turn = datasets.turns.take(&dataset.marker(job)).await;
+    let _lock = datasets.locks.take(&dataset.marker(job)).await;
     let of = dataset.clone();
     let is_new = on_disk(move || of.begin(job)).await?;
     if let Err(error) = inside.ask(ClientRequest::submit(rules, spec)).await {

@@ -126,7 +126,7 @@ pub(in super::super) async fn create(
             "the header Upload-Metadata must have a `filename`: the file's path in the dataset",
         )
     })?;
-    let (place, _turn) = asked.change(&path).await?;
+    let (place, _lock) = asked.change(&path).await?;
     asked.check_room(length).await?;
     let id = on_disk(move || place.create_upload(length, metadata)).await?;
     let encoded = |text| utf8_percent_encode(text, PLAIN).to_string();
@@ -161,7 +161,7 @@ pub(in super::super) async fn head(
     let place = asked.dataset.place(&file.path)?;
     check_upload(&place, &named, &file).await?;
     // A request that is still sending bytes would change the answer.
-    let _turn = asked.datasets.turns.take(&place.path()).await;
+    let _lock = asked.datasets.locks.take(&place.path()).await;
     let upload = check_upload(&place, &named, &file).await?;
     let stored = on_disk(move || place.stored()).await?.ok_or_else(|| missing(&file))?;
     let only_name = || format!("filename {}", BASE64.encode(file.path.as_bytes()));
@@ -176,8 +176,8 @@ pub(in super::super) async fn head(
 
 /// Refuses the URL of an upload that was replaced; returns the file's upload.
 ///
-/// Requests check twice: before their turn, because taking it would end a running request of the newer upload,
-/// and in their turn, when the answer can't change any more.
+/// Requests check twice: before they have the lock, because taking it would end a running request of the newer upload,
+/// and under the lock, when the answer can't change any more.
 pub(super) async fn check_upload(
     place: &DatasetFile,
     named: &UploadNamed,
@@ -253,7 +253,7 @@ async fn append(
     }
     let offset = number(headers, &UPLOAD_OFFSET)?;
     check_upload(&asked.dataset.place(&file.path)?, named, file).await?;
-    let (place, turn) = asked.change(&file.path).await?;
+    let (place, held) = asked.change(&file.path).await?;
     check_upload(&place, named, file).await?;
     let of = place.clone();
     let stored = on_disk(move || of.stored()).await?.ok_or_else(|| missing(file))?;
@@ -264,7 +264,7 @@ async fn append(
     if stored.offset == stored.length {
         return Ok(stored);
     }
-    receiving::receive(&asked.datasets, (&place, stored), &turn, body).await
+    receiving::receive(&asked.datasets, (&place, stored), &held, body).await
 }
 
 #[cfg(test)]

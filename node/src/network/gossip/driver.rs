@@ -12,7 +12,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use super::links::{Arrival, Links};
-use super::saving::Saving;
+use super::generation_writer::GenerationWriter;
 use super::seeds;
 use super::types::{Command, GossipConfig, GossipError, Memory, Refused};
 use crate::system::clock::unix_ms;
@@ -42,7 +42,7 @@ pub(super) struct Driver {
     seeds: watch::Receiver<Vec<SocketAddr>>,
     address: watch::Receiver<IpAddr>,
     memory: Arc<dyn Memory>,
-    saving: Saving,
+    writer: GenerationWriter,
     news: News,
     history: History,
     started: Instant,
@@ -92,7 +92,7 @@ impl Driver {
             arriving,
             seeds,
             address,
-            saving: Saving::new(Arc::clone(&memory)),
+            writer: GenerationWriter::new(Arc::clone(&memory)),
             memory,
             news,
             history: config.history,
@@ -170,7 +170,7 @@ impl Driver {
                     let address = *self.address.borrow_and_update();
                     self.move_to(address);
                 }
-                written = self.saving.written() => {
+                written = self.writer.written() => {
                     written.map_err(GossipError::Persist)?;
                     self.send_held();
                 }
@@ -241,8 +241,8 @@ impl Driver {
                 }
             };
             match output {
-                Output::Send { to, node, data } if self.saving.is_busy() => {
-                    self.saving.hold((to, node, data));
+                Output::Send { to, node, data } if self.writer.is_busy() => {
+                    self.writer.hold((to, node, data));
                 }
                 Output::Send { to, node, data } => self.links.send(to, node, data),
                 Output::View(view) => {
@@ -250,7 +250,7 @@ impl Driver {
                     self.news.views.send_replace(view);
                     changes.into_iter().for_each(|change| self.history.record(change));
                 }
-                Output::Persist { generation } => self.saving.save(generation),
+                Output::Persist { generation } => self.writer.save(generation),
                 Output::Known(peers) => self.memory.known(peers),
                 Output::Twin(at) => tracing::error!(
                     "another process runs with this node's name and certificate, at {at}: end one of \
@@ -262,15 +262,15 @@ impl Driver {
     }
 
     fn send_held(&mut self) {
-        for (to, node, data) in self.saving.released() {
+        for (to, node, data) in self.writer.released() {
             self.links.send(to, node, data);
         }
     }
 
     async fn say_goodbye(&mut self) {
         let until = Instant::now() + GOODBYE;
-        while self.saving.is_busy()
-            && let Ok(Ok(())) = tokio::time::timeout_at(until.into(), self.saving.written()).await
+        while self.writer.is_busy()
+            && let Ok(Ok(())) = tokio::time::timeout_at(until.into(), self.writer.written()).await
         {
         }
         self.send_held();

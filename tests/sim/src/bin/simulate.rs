@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use cortado_core::PlantedBug;
-use sim::{Dials, Fault, Outcome, Shrunk, World, shrink};
+use sim::{Scenario, Fault, Outcome, Shrunk, World, shrink};
 
 /// Run simulated clusters, one per seed.
 #[derive(Clone, Debug, Parser)]
@@ -121,8 +121,8 @@ fn main() -> ExitCode {
     let limit = Duration::from_secs(flags.limit_seconds);
     let outcomes = match run_all(&flags, limit) {
         Ok(outcomes) => outcomes,
-        Err(Failure { seed, dials, message }) => {
-            report(&flags, seed, &dials, &message, flags.keep.is_none().then_some(limit));
+        Err(Failure { seed, scenario, message }) => {
+            report(&flags, seed, &scenario, &message, flags.keep.is_none().then_some(limit));
             return ExitCode::FAILURE;
         }
     };
@@ -163,7 +163,7 @@ fn print_slowest(outcomes: &BTreeMap<u64, Outcome>) {
 /// A seed that failed, and why.
 struct Failure {
     seed: u64,
-    dials: Box<Dials>,
+    scenario: Box<Scenario>,
     message: String,
 }
 
@@ -177,7 +177,7 @@ fn run_all(flags: &Flags, limit: Duration) -> Result<BTreeMap<u64, Outcome>, Fai
             if seed >= flags.seeds.end {
                 return;
             }
-            if flags.streams && Dials::drawn(seed).publishers == 0 {
+            if flags.streams && Scenario::drawn(seed).publishers == 0 {
                 continue;
             }
             match run(seed, flags, limit) {
@@ -207,26 +207,26 @@ fn locked<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
 fn run(seed: u64, flags: &Flags, limit: Duration) -> Result<Outcome, Failure> {
     SEED.set(Some(seed));
     let drawn = match flags.one {
-        Some(fault) => Dials::one(fault),
-        None if flags.large => Dials::large(seed),
-        None => Dials::drawn(seed),
+        Some(fault) => Scenario::one(fault),
+        None if flags.large => Scenario::large(seed),
+        None => Scenario::drawn(seed),
     };
-    let mut dials = Dials { planted: flags.plant, ..drawn };
+    let mut scenario = Scenario { planted: flags.plant, ..drawn };
     if let Some(Places(keep)) = &flags.keep {
-        let kept = keep.iter().filter_map(|place| dials.faults.get(*place).copied());
-        dials.faults = kept.collect();
+        let kept = keep.iter().filter_map(|place| scenario.faults.get(*place).copied());
+        scenario.faults = kept.collect();
     }
-    let world = World::new(seed, dials.clone());
+    let world = World::new(seed, scenario.clone());
     let run = std::panic::AssertUnwindSafe(|| world.run(limit));
     std::panic::catch_unwind(run)
         .unwrap_or_else(|_| Err("a panic, see above".into()))
-        .map_err(|message| Failure { seed, dials: Box::new(dials), message })
+        .map_err(|message| Failure { seed, scenario: Box::new(scenario), message })
 }
 
 /// Prints the failure and the command that repeats it; shrinks the list of faults if time permits.
-fn report(flags: &Flags, seed: u64, dials: &Dials, message: &str, shrink_within: Option<Duration>) {
+fn report(flags: &Flags, seed: u64, scenario: &Scenario, message: &str, shrink_within: Option<Duration>) {
     println!("seed {seed} failed at commit {}: {message}", commit());
-    println!("{dials:?}");
+    println!("{scenario:?}");
     let again = flags.command_for(seed);
     let Some(limit) = shrink_within else {
         println!("again: {again}");
@@ -234,11 +234,11 @@ fn report(flags: &Flags, seed: u64, dials: &Dials, message: &str, shrink_within:
     };
     // The message already contains the panic, so further attempts print none.
     std::panic::set_hook(Box::new(|_| ()));
-    let shrunk = shrink(seed, dials, limit);
+    let shrunk = shrink(seed, scenario, limit);
     let _ = std::panic::take_hook();
     match shrunk {
         Some(Shrunk { kept, message }) => {
-            let needed: Vec<_> = kept.iter().map(|place| dials.faults[*place]).collect();
+            let needed: Vec<_> = kept.iter().map(|place| scenario.faults[*place]).collect();
             println!("fewest faults: {needed:?}: {message}");
             let places: Vec<_> = kept.iter().map(ToString::to_string).collect();
             let places = if kept.is_empty() { "none".to_owned() } else { places.join(",") };

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::model::{Counted, HORIZON_MS, Model};
 use super::owner::StreamOwner;
-use crate::dials::Retention;
+use crate::scenario::Retention;
 
 /// The span of a row of "sums", in milliseconds.
 const SUMS_MS: i64 = 5_000;

@@ -19,7 +19,7 @@ use super::clock::{Clock, FUTURE_MS, SENT_AFTER_MS, START_MS};
 use super::lasting::Progress;
 use super::letters::REPLAY;
 use super::schemas;
-use crate::dials::{Dials, Lasting};
+use crate::scenario::{Scenario, Lasting};
 
 /// The events of one publisher, cut into batches.
 #[derive(Clone)]
@@ -121,8 +121,8 @@ impl Line {
 impl Feed {
     /// Events drawn from a seed: copies of those of other publishers, contradictions, lines that can't
     /// be read, in disorder, with promises of which some are broken.
-    pub(crate) fn drawn(seed: u64, number: usize, dials: &Dials) -> Self {
-        let short = dials.short;
+    pub(crate) fn drawn(seed: u64, number: usize, scenario: &Scenario) -> Self {
+        let short = scenario.short;
         let rng = &mut StdRng::seed_from_u64(seed ^ number as u64 ^ 0x5_7ea3);
         // Of many short ones each has later events than the one before.
         let first = if short { 2 * number as u64 } else { 0 };
@@ -144,7 +144,7 @@ impl Feed {
                 }
             };
             let mut lines: Vec<_> = (0..rng.random_range(0..9)).map(|_| line(rng)).collect();
-            if dials.crowded.is_some() {
+            if scenario.crowded.is_some() {
                 // Every second publisher contradicts all these events of the others.
                 lines.extend((1..rng.random_range(20..60)).map(|nth| {
                     let id = batch * 6 + nth * SAME_TIME;

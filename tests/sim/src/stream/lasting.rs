@@ -9,7 +9,7 @@ use std::time::Duration;
 use cortado_protocol::stream::StreamStatus;
 
 use super::clock::START_MS;
-use crate::dials::{Lasting, Retention};
+use crate::scenario::{Lasting, Retention};
 
 /// Time for the progress, from the end of all other publishers. Every fault heals sooner.
 const WITHIN: Duration = Duration::from_secs(70);

@@ -19,7 +19,7 @@ use super::feed::Feed;
 use super::lasting::Progress;
 use super::schemas;
 use crate::client::Sent;
-use crate::dials::Retention;
+use crate::scenario::Retention;
 
 const PLAN: &str = r#"
 name = "sim"

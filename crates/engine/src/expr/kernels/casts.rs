@@ -2,7 +2,7 @@
 
 use super::{Operand, checked};
 use crate::batch::{Column, ERROR, NULL, Texts, VALUE, Values};
-use crate::expr::made::{Full, Made};
+use crate::expr::arena::{Full, StringArena};
 use crate::number::{Spelling, power_of_ten};
 use crate::types::Type;
 use crate::{decimal, float, instant};
@@ -12,15 +12,15 @@ pub(in crate::expr) fn to_text(
     operand: Operand<'_>,
     from: Type,
     rows: usize,
-    made: &mut Made<'_>,
+    arena: &mut StringArena<'_>,
 ) -> Result<Column, Full> {
     let (mut spans, mut text) = (vec![(0, 0); rows], Vec::new());
     for (row, span) in spans.iter_mut().enumerate() {
         if operand.state(row) == VALUE {
             text.clear();
             from.write(operand.number(row), &mut text);
-            made.push(&text)?;
-            *span = made.close();
+            arena.push(&text)?;
+            *span = arena.close();
         }
     }
     Ok(Column { values: Values::Texts(spans), states: operand.states().to_vec() })

@@ -7,7 +7,7 @@ use super::{Operand, checked};
 use crate::batch::{Column, ERROR, Span, Texts, VALUE, Values};
 use crate::expr::case::{lower_char, upper_char};
 use crate::expr::function::Side;
-use crate::expr::made::{Full, Made};
+use crate::expr::arena::{Full, StringArena};
 use crate::expr::pattern::Pattern;
 use crate::types::Type;
 
@@ -50,11 +50,11 @@ pub(in crate::expr) fn change_case(
     upper: bool,
     operand: Operand<'_>,
     rows: usize,
-    made: &mut Made<'_>,
+    arena: &mut StringArena<'_>,
 ) -> Result<Column, Full> {
     spans(&[operand], rows, |row| {
         let span = operand.span(row);
-        let text = made.get(span);
+        let text = arena.get(span);
         let changes = |byte: &u8| {
             !byte.is_ascii()
                 || if upper { byte.is_ascii_lowercase() } else { byte.is_ascii_uppercase() }
@@ -65,9 +65,9 @@ pub(in crate::expr) fn change_case(
         let change = if upper { upper_char } else { lower_char };
         let mut bytes = [0; 4];
         for character in characters(text).chars() {
-            made.push(change(character).encode_utf8(&mut bytes).as_bytes())?;
+            arena.push(change(character).encode_utf8(&mut bytes).as_bytes())?;
         }
-        Ok(made.close())
+        Ok(arena.close())
     })
 }
 
@@ -86,13 +86,13 @@ fn count(text: &[u8]) -> usize {
 pub(in crate::expr) fn concat(
     operands: &[Operand<'_>],
     rows: usize,
-    made: &mut Made<'_>,
+    arena: &mut StringArena<'_>,
 ) -> Result<Column, Full> {
     spans(operands, rows, |row| {
         for operand in operands {
-            made.push(made.get(operand.span(row)))?;
+            arena.push(arena.get(operand.span(row)))?;
         }
-        Ok(made.close())
+        Ok(arena.close())
     })
 }
 
@@ -100,24 +100,24 @@ pub(in crate::expr) fn concat(
 pub(in crate::expr) fn replace(
     operands: [Operand<'_>; 3],
     rows: usize,
-    made: &mut Made<'_>,
+    arena: &mut StringArena<'_>,
 ) -> Result<Column, Full> {
     let [text, from, to] = operands;
     spans(&operands, rows, |row| {
         let span = text.span(row);
-        let (text, from, to) = (made.get(span), made.get(from.span(row)), made.get(to.span(row)));
+        let (text, from, to) = (arena.get(span), arena.get(from.span(row)), arena.get(to.span(row)));
         let mut places = memmem::find_iter(text, from).peekable();
         if from.is_empty() || places.peek().is_none() {
             return Ok(span);
         }
         let mut at = 0;
         for place in places {
-            made.push(&text[at..place])?;
-            made.push(to)?;
+            arena.push(&text[at..place])?;
+            arena.push(to)?;
             at = place + from.len();
         }
-        made.push(&text[at..])?;
-        Ok(made.close())
+        arena.push(&text[at..])?;
+        Ok(arena.close())
     })
 }
 

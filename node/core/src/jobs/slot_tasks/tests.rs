@@ -35,7 +35,7 @@ impl Bench {
 
     fn ask(&mut self, losses: u64) {
         let wanted =
-            Wanted { job: JOB, slots: SlotSet::META, needs: up_to(&[2]), kind: Kind::Events };
+            SlotRequest { job: JOB, slots: SlotSet::META, needs: up_to(&[2]), kind: Kind::Events };
         self.tasks.start(&self.facts, &mut self.out, key(), wanted, losses);
     }
 

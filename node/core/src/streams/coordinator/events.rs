@@ -29,14 +29,14 @@ struct Read {
     job: JobId,
     edge: Edge,
     slots: SlotRound,
-    wanted: Wanted,
+    wanted: RequestKind,
     since: Duration,
     /// Whether the stream's coordinator waits for it, and no client.
     for_stream: bool,
 }
 
 /// The kinds of requests.
-enum Wanted {
+enum RequestKind {
     /// The events of the batches from `from` up to `next`. Slots that no owner could complete are left out: a
     /// batch that was not acknowledged may be missing there.
     Events { from: u64, next: u64, prefix: u64, gone: u64, left_out: SlotSet },
@@ -78,7 +78,7 @@ impl Reads {
         let slots = slots_of(facts, job);
         let batches = facts.not_void(job, edge, Coverage::range(from, next));
         let slots = SlotRound::events(slots, edge, &batches);
-        let wanted = Wanted::Events { from, next, prefix, gone, left_out: SlotSet::EMPTY };
+        let wanted = RequestKind::Events { from, next, prefix, gone, left_out: SlotSet::EMPTY };
         let since = facts.now;
         self.ask(facts, out, origin, Read { job, edge, slots, wanted, since, for_stream: false })
     }
@@ -149,7 +149,7 @@ impl Reads {
         bytes: &Bytes,
     ) {
         for read in self.all.values_mut().filter(|read| read.job == job) {
-            if let Wanted::Whole { holders, .. } = &mut read.wanted
+            if let RequestKind::Whole { holders, .. } = &mut read.wanted
                 && let Some(asked) = read.slots.asked.get(&attempt)
                 && asked.slots.contains(slot)
             {
@@ -165,7 +165,7 @@ impl Reads {
     fn finish(&mut self, facts: &Facts, out: &mut Outbox) {
         for read in self.all.values_mut().filter(|read| read.slots.open.is_empty()) {
             let Read { job, edge, slots, wanted, .. } = read;
-            let Wanted::Whole { there, holders, turns } = wanted else { continue };
+            let RequestKind::Whole { there, holders, turns } = wanted else { continue };
             let few = held_by_few(facts, holders);
             // All owners are asked at most once. If fewer than W of them answer, the client asks
             // again later.
@@ -200,7 +200,7 @@ impl Reads {
             let Some(of) = read.slots.pass_on(attempt, lacks) else { continue };
             match &mut read.wanted {
                 // A slot is left out once all its owners were asked.
-                Wanted::Events { left_out, .. } => {
+                RequestKind::Events { left_out, .. } => {
                     let tried = |slot: &Slot| {
                         let tried = read.slots.passed_on.get(slot);
                         tried.is_some_and(|tried| *tried >= usize::from(facts.config.replicas))
@@ -211,7 +211,7 @@ impl Reads {
                 }
                 // Incomplete batches are dropped from the question, and it is asked again for the
                 // others.
-                Wanted::Whole { there, holders, turns } => {
+                RequestKind::Whole { there, holders, turns } => {
                     let lacks = lacks.iter().filter(|part| part.edge == read.edge);
                     let missing = lacks.fold(Coverage::default(), |mut all, part| {
                         all.union(&part.coverage);
@@ -241,7 +241,7 @@ impl Reads {
             match read.wanted {
                 _ if read.for_stream => self.checked.push((read.job, read.edge, None)),
                 // The events of several batches may take too much memory.
-                Wanted::Events { from, next, prefix, gone, .. } if next - from > 1 => {
+                RequestKind::Events { from, next, prefix, gone, .. } if next - from > 1 => {
                     ask_for_fewer(out, origin, from, (prefix, gone));
                 }
                 _ => refuse(out, origin, ErrorKind::Ended, why),
@@ -292,14 +292,14 @@ impl Read {
         for_stream: bool,
     ) -> Self {
         let slots = SlotRound::complete(slots_of(facts, job), 0, edge, &there.coverage());
-        let wanted = Wanted::Whole { there, holders: BTreeMap::new(), turns: 1 };
+        let wanted = RequestKind::Whole { there, holders: BTreeMap::new(), turns: 1 };
         Self { job, edge, slots, wanted, since: facts.now, for_stream }
     }
 
     /// The batches that are complete in all slots, on W nodes each.
     fn whole(&self, facts: &Facts) -> Option<Coverage> {
         match &self.wanted {
-            Wanted::Whole { there, holders, .. } if held_by_few(facts, holders).is_empty() => {
+            RequestKind::Whole { there, holders, .. } if held_by_few(facts, holders).is_empty() => {
                 Some(there.coverage())
             }
             _ => None,
@@ -308,10 +308,10 @@ impl Read {
 
     fn finish(self, facts: &Facts, out: &mut Outbox, origin: Origin) {
         match self.wanted {
-            Wanted::Events { from, prefix, gone, .. } if !fits(self.slots.bytes) => {
+            RequestKind::Events { from, prefix, gone, .. } if !fits(self.slots.bytes) => {
                 ask_for_fewer(out, origin, from, (prefix, gone));
             }
-            Wanted::Events { from, next, prefix, gone, left_out } => {
+            RequestKind::Events { from, next, prefix, gone, left_out } => {
                 let mut parts = self.slots.done;
                 let counts = parts.remove(&META_SLOT).unwrap_or_default();
                 let parts: Vec<Bytes> = parts.into_values().collect();
@@ -334,11 +334,11 @@ impl Read {
                 let tail = frame::to_postcard(&parts);
                 out.answer(origin, ClientResponse::Stream(response), tail);
             }
-            Wanted::Whole { holders, .. } if !held_by_few(facts, &holders).is_empty() => {
+            RequestKind::Whole { holders, .. } if !held_by_few(facts, &holders).is_empty() => {
                 let message = "too few nodes have the batches: try again";
                 refuse(out, origin, ErrorKind::Unavailable, message);
             }
-            Wanted::Whole { mut there, .. } => {
+            RequestKind::Whole { mut there, .. } => {
                 match facts.seal(self.job, self.edge) {
                     Some(seal) => there.batches.retain(|(number, _)| seal.counts(*number)),
                     None if facts.is_closed(self.job, self.edge) => {

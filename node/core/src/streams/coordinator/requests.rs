@@ -18,7 +18,7 @@ use super::status::{live_status, summaries};
 use super::stream::Stream;
 use super::{Streams, reading};
 use crate::facts::Facts;
-use crate::figures::StreamFigures;
+use crate::metrics::StreamMetrics;
 use crate::jobs::blame::Blame;
 use crate::jobs::log::JobLog;
 use crate::jobs::purpose::{Origin, Purpose};
@@ -183,24 +183,24 @@ impl Streams {
         cursor
     }
 
-    /// Figures of the streams that this node coordinates, except those whose earlier outputs are
+    /// Metrics of the streams that this node coordinates, except those whose earlier outputs are
     /// still being read.
-    pub(crate) fn figures(&self, facts: &Facts) -> Vec<StreamFigures> {
+    pub(crate) fn metrics(&self, facts: &Facts) -> Vec<StreamMetrics> {
         let known = self
             .all
             .iter()
             .filter(|(_, stream)| stream.state.has_caught_up() || stream.is_suspended());
-        let figures = |(job, stream): (&JobId, &Stream)| {
+        let metrics = |(job, stream): (&JobId, &Stream)| {
             let log = facts.jobs.get(*job)?;
             let brief = log.brief.as_ref()?;
             let (name, owner) = (brief.plan_name().to_owned(), brief.owner().to_owned());
             let status = live_status(facts, *job, (log, stream));
             let dead = stream.state.dead_by_reason();
             let parts = stream.state.counted_by_part(&stream.plan);
-            let (closing, overdue) = (stream.closing.took(), stream.closing.overdue(facts.now));
-            Some(StreamFigures { name, owner, status, dead, parts, closing, overdue })
+            let (close_latency, overdue) = (stream.close_latency.took(), stream.close_latency.overdue(facts.now));
+            Some(StreamMetrics { name, owner, status, dead, parts, close_latency, overdue })
         };
-        known.filter_map(figures).collect()
+        known.filter_map(metrics).collect()
     }
 
     fn status(&self, facts: &Facts, job: JobId) -> Answer {

@@ -85,7 +85,7 @@ impl Stream {
     ) -> (Option<i64>, Option<i64>) {
         let watermark = self.state.watermark(log, &self.plan, facts.now);
         let frozen = facts.retention.promised(job);
-        self.closing.expect(facts.now, self.state.closable(&self.plan, watermark, frozen));
+        self.close_latency.expect(facts.now, self.state.closable(&self.plan, watermark, frozen));
         (watermark, frozen)
     }
 
@@ -200,7 +200,7 @@ impl Stream {
         if !batch.windows.is_empty() || self.state.has_letters() {
             self.round_at = now + ROUND_EVERY * (key.number + 1 - first).min(MOST_PAUSES) as u32;
         }
-        self.closing.published(now, batch.windows.iter().map(|window| window.key));
+        self.close_latency.published(now, batch.windows.iter().map(|window| window.key));
         if let Some(left) = &batch.retired {
             tracing::info!(job = %key.job, before_ms = left.before_ms, "windows are retired");
             let retired =

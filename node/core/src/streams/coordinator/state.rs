@@ -18,7 +18,7 @@ use crate::streams::task::{Brief, LETTERS_BYTES, Reasons};
 
 use span::OutputsRead;
 
-mod figures;
+mod metrics;
 mod late;
 mod near;
 mod published;

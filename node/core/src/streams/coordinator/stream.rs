@@ -10,7 +10,7 @@ use cortado_protocol::{Coverage, Edge, SlotSet};
 use cortado_stream::{LateEvents, OutputBatch, StreamPlan};
 use tracing::Span;
 
-use super::closing::Closing;
+use super::close_latency::CloseLatency;
 use super::committed::Committed;
 use super::deliveries::Deliveries;
 use super::promises::{Retiring, Sealing};
@@ -70,7 +70,7 @@ pub(super) struct Stream {
     /// The deliveries to webhooks.
     pub(super) deliveries: Deliveries,
     /// How long windows wait to be published.
-    pub(super) closing: Closing,
+    pub(super) close_latency: CloseLatency,
     /// The nodes that have no room for batches of publishers.
     pub(super) refusals: Refusals,
     /// What is logged about it has this span's fields.
@@ -200,7 +200,7 @@ impl Stream {
             sealing: None,
             retiring: None,
             deliveries: Deliveries::default(),
-            closing: Closing::default(),
+            close_latency: CloseLatency::default(),
             refusals: Refusals::default(),
             span,
         }

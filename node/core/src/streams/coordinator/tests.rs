@@ -362,9 +362,9 @@ fn the_time_that_windows_wait_to_be_published_is_noted() {
     let windows = [0, 1_000, 9_000].map(|start| WindowCount { key: (0, start), events: 1 });
     let read = Brief { received: 3, windows: windows.to_vec(), ..brief(0, 5_000) };
     let mut bench = Bench::of(plan, Vec::new(), vec![read]);
-    let figures = |bench: &Bench| bench.streams.figures(&bench.facts).remove(0);
-    assert_eq!(figures(&bench).name, "s");
-    assert_eq!(figures(&bench).overdue, SETTLE);
+    let metrics = |bench: &Bench| bench.streams.metrics(&bench.facts).remove(0);
+    assert_eq!(metrics(&bench).name, "s");
+    assert_eq!(metrics(&bench).overdue, SETTLE);
     // The first one is published, and is on enough disks after two seconds.
     let (job, cut) = (bench.job, [(Edge::publisher("p", 0), 1)].into_iter().collect());
     let batch = OutputBatch { windows: vec![first_window()], ..OutputBatch::new(cut, 0) };
@@ -375,10 +375,10 @@ fn the_time_that_windows_wait_to_be_published_is_noted() {
     bench.facts.now += Duration::from_secs(2);
     let next = bench.streams.entry_durable(&bench.facts, &mut bench.out, key);
     assert!(matches!(next, Next::Nothing));
-    let took = figures(&bench).closing;
+    let took = metrics(&bench).close_latency;
     assert_eq!((took.classes.iter().sum::<u64>(), took.sum), (1, SETTLE + Duration::from_secs(2)));
     // The second one still waits; the third one is open.
-    assert_eq!(figures(&bench).overdue, SETTLE + Duration::from_secs(2));
+    assert_eq!(metrics(&bench).overdue, SETTLE + Duration::from_secs(2));
 }
 
 #[test]

@@ -1,23 +1,23 @@
 //! How long windows wait to be published: from the moment when this coordinator has read that the watermark
 //! is beyond their end, until their rows are on W disks. Windows that another coordinator publishes do not
-//! count here. The stream notes both moments, and the figures read the result.
+//! count here. The stream notes both moments, and the metrics read the result.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_stream::WindowKey;
 
-use crate::figures::Durations;
+use crate::metrics::Durations;
 
 /// See the module's description.
 #[derive(Debug, Default)]
-pub(super) struct Closing {
+pub(super) struct CloseLatency {
     /// Since when each window can be closed.
     since: BTreeMap<WindowKey, Duration>,
     took: Durations,
 }
 
-impl Closing {
+impl CloseLatency {
     /// These windows can be closed now, and no others.
     pub(super) fn expect(&mut self, now: Duration, windows: impl Iterator<Item = WindowKey>) {
         let before = std::mem::take(&mut self.since);
@@ -50,18 +50,18 @@ mod tests {
     fn a_window_waits_from_when_it_can_be_closed_until_it_is_published() {
         let seconds = Duration::from_secs;
         let (a, b, c) = ((0, 0), (0, 1_000), (0, 2_000));
-        let mut closing = Closing::default();
-        closing.expect(seconds(10), [a, b].into_iter());
-        closing.expect(seconds(11), [a, b, c].into_iter());
-        assert_eq!(closing.overdue(seconds(13)), seconds(3));
+        let mut latency = CloseLatency::default();
+        latency.expect(seconds(10), [a, b].into_iter());
+        latency.expect(seconds(11), [a, b, c].into_iter());
+        assert_eq!(latency.overdue(seconds(13)), seconds(3));
         // A revision of another window does not count.
-        closing.published(seconds(13), [a, (0, -1_000)].into_iter());
+        latency.published(seconds(13), [a, (0, -1_000)].into_iter());
         // Another coordinator has published b.
-        closing.expect(seconds(13), [c].into_iter());
-        assert_eq!(closing.overdue(seconds(15)), seconds(4));
-        closing.published(seconds(15), [b, c].into_iter());
-        assert_eq!(closing.overdue(seconds(20)), Duration::ZERO);
-        let took = closing.took();
+        latency.expect(seconds(13), [c].into_iter());
+        assert_eq!(latency.overdue(seconds(15)), seconds(4));
+        latency.published(seconds(15), [b, c].into_iter());
+        assert_eq!(latency.overdue(seconds(20)), Duration::ZERO);
+        let took = latency.took();
         assert_eq!((took.classes.iter().sum::<u64>(), took.sum), (2, seconds(3 + 4)));
     }
 }

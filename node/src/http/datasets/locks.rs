@@ -11,7 +11,7 @@ use crate::system::lock::lock;
 
 /// See the module's description.
 #[derive(Default)]
-pub(super) struct Turns(Mutex<HashMap<PathBuf, Weak<FileQueue>>>);
+pub(super) struct FileLocks(Mutex<HashMap<PathBuf, Weak<FileQueue>>>);
 
 #[derive(Default)]
 struct FileQueue {
@@ -20,16 +20,16 @@ struct FileQueue {
     came: watch::Sender<u64>,
 }
 
-/// The turn of one request, until it is dropped.
-pub(super) struct Turn {
+/// The right of one request to change a file, until it is dropped.
+pub(super) struct FileLock {
     place: Arc<FileQueue>,
     number: u64,
     _busy: OwnedMutexGuard<()>,
 }
 
-impl Turns {
+impl FileLocks {
     /// Waits until no other request changes the file.
-    pub(super) async fn take(&self, file: &Path) -> Turn {
+    pub(super) async fn take(&self, file: &Path) -> FileLock {
         let place = {
             let mut places = lock(&self.0);
             places.retain(|_, place| place.strong_count() > 0);
@@ -46,11 +46,11 @@ impl Turns {
             number = *came;
         });
         let busy = Arc::clone(&place.busy).lock_owned().await;
-        Turn { place, number, _busy: busy }
+        FileLock { place, number, _busy: busy }
     }
 }
 
-impl Turn {
+impl FileLock {
     /// Ends when another request wants to change the file.
     pub(super) async fn is_wanted(&self) {
         let mut came = self.place.came.subscribe();
@@ -67,17 +67,17 @@ mod tests {
 
     #[tokio::test]
     async fn a_newer_request_ends_the_older_one_and_files_do_not_wait_for_each_other() {
-        let turns = Turns::default();
-        let first = turns.take(Path::new("a")).await;
-        let _other = turns.take(Path::new("b")).await;
+        let locks = FileLocks::default();
+        let first = locks.take(Path::new("a")).await;
+        let _other = locks.take(Path::new("b")).await;
         let idle = tokio::time::timeout(Duration::from_millis(10), first.is_wanted()).await;
         assert!(idle.is_err(), "nobody else wants it");
-        let next = turns.take(Path::new("a"));
+        let next = locks.take(Path::new("a"));
         let old = async {
             first.is_wanted().await;
             drop(first);
         };
         let (next, ()) = tokio::join!(next, old);
-        assert_eq!((next.number, lock(&turns.0).len()), (2, 2));
+        assert_eq!((next.number, lock(&locks.0).len()), (2, 2));
     }
 }

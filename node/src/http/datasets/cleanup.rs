@@ -1,4 +1,4 @@
-//! Work on datasets without a request.
+//! Cleanup: the work on datasets that no request causes.
 
 use std::io;
 use std::path::Path;
@@ -18,7 +18,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(10 * 60);
 
 /// Continues the jobs that read datasets when the last process ended, and deletes old datasets, until the
 /// node ends.
-pub(in super::super) async fn tend(datasets: Arc<Datasets>, inside: Inside) {
+pub(in super::super) async fn clean_up(datasets: Arc<Datasets>, inside: Inside) {
     let root = datasets.root.clone();
     let unfinished = on_disk(move || {
         let mut all = Vec::new();

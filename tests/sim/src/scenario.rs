@@ -106,7 +106,7 @@ impl Fault {
 
 /// What a run is made of.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Dials {
+pub struct Scenario {
     /// Nodes at the start.
     pub nodes: usize,
     /// Clients, each with its own job.
@@ -185,7 +185,7 @@ pub struct Dials {
     pub planted: Option<PlantedBug>,
 }
 
-impl Dials {
+impl Scenario {
     /// A run in which nothing goes wrong.
     #[must_use]
     pub fn calm(nodes: usize, clients: usize) -> Self {
@@ -262,7 +262,7 @@ impl Dials {
         }
     }
 
-    /// Dials drawn from a seed ("swarm testing", Groce et al., ISSTA 2012: each run has its own mix
+    /// A scenario drawn from a seed ("swarm testing", Groce et al., ISSTA 2012: each run has its own mix
     /// of faults, so that rare combinations come up).
     #[must_use]
     pub fn drawn(seed: u64) -> Self {
@@ -372,7 +372,7 @@ impl Dials {
     }
 }
 
-/// Drawn from a stream of its own, so that it changes nothing that other dials draw.
+/// Drawn from a stream of its own, so that it changes nothing that the rest of the scenario draws.
 fn beyond_end(seed: u64) -> f64 {
     let rng = &mut StdRng::seed_from_u64(seed ^ 0xbe_0e4d);
     [0.0, 0.0, 0.0, 0.1][rng.random_range(0..4)]

@@ -1,4 +1,4 @@
-//! Figures of a node that operators draw over time.
+//! Metrics of a node that operators draw over time.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,9 +9,9 @@ use cortado_protocol::stream::StreamStatus;
 pub const DURATION_CLASSES_MS: [u64; 12] =
     [50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 30_000, 60_000, 300_000, 1_800_000];
 
-/// Figures of one node at one moment.
+/// Metrics of one node at one moment.
 #[derive(Clone, Debug, Default)]
-pub struct Figures {
+pub struct Metrics {
     /// Jobs that this node coordinates, by the name of their state.
     pub jobs: BTreeMap<&'static str, u64>,
     /// Jobs whose records are here.
@@ -27,12 +27,12 @@ pub struct Figures {
     /// Bytes of memory that jobs take, by purpose, and their limits.
     pub memory: [(&'static str, usize, usize); 6],
     /// The streams that this node coordinates.
-    pub streams: Vec<StreamFigures>,
+    pub streams: Vec<StreamMetrics>,
 }
 
-/// Figures of a stream that this node coordinates.
+/// Metrics of a stream that this node coordinates.
 #[derive(Clone, Debug)]
-pub struct StreamFigures {
+pub struct StreamMetrics {
     /// The stream's name.
     pub name: String,
     /// The client that has started it.
@@ -44,7 +44,7 @@ pub struct StreamFigures {
     /// Events that count, by output of a roll-up and part of its rows.
     pub parts: BTreeMap<(String, String), u64>,
     /// Times from the moment when windows could be closed until they were published.
-    pub closing: Durations,
+    pub close_latency: Durations,
     /// Waiting time of the window that has waited longest.
     pub overdue: Duration,
 }

@@ -1,4 +1,4 @@
-//! A collection of figures at one moment, by name and labels.
+//! A collection of metrics at one moment, by name and labels.
 
 use std::collections::BTreeMap;
 use std::fmt::Error;
@@ -84,7 +84,7 @@ impl Sheet {
         }
     }
 
-    /// The figures as a registry.
+    /// The metrics as a registry.
     pub(super) fn registry(&self, prefix: &str) -> Registry {
         let mut registry = Registry::with_prefix(prefix);
         registry.register_collector(Box::new(self.clone()));

@@ -1,4 +1,4 @@
-//! Texts that functions make. They are kept behind those of the batch, within a limit.
+//! A string arena for the texts that functions make. They are kept behind those of the batch, within a limit.
 
 use crate::batch::{Span, Texts};
 
@@ -7,7 +7,7 @@ use crate::batch::{Span, Texts};
 pub(crate) struct Full;
 
 /// The texts of a batch, and those that the function at work adds.
-pub(crate) struct Made<'a> {
+pub(crate) struct StringArena<'a> {
     texts: Texts<'a>,
     /// The span number of the first new byte.
     base: usize,
@@ -18,7 +18,7 @@ pub(crate) struct Made<'a> {
     room: usize,
 }
 
-impl<'a> Made<'a> {
+impl<'a> StringArena<'a> {
     pub(crate) fn new(texts: Texts<'a>, room: usize) -> Self {
         let base = texts.payload.len() + texts.side.len();
         Self { texts, base, bytes: Vec::new(), start: 0, room }

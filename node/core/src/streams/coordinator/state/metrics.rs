@@ -1,4 +1,4 @@
-//! Figures of the state beside its counts.
+//! Metrics of the state beside its counts.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

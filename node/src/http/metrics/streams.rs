@@ -1,14 +1,14 @@
-//! The figures of streams in `/metrics`. Each node reports the streams that it coordinates.
+//! The metrics of streams in `/metrics`. Each node reports the streams that it coordinates.
 
-use cortado_core::{DURATION_CLASSES_MS, Durations, StreamFigures};
+use cortado_core::{DURATION_CLASSES_MS, Durations, StreamMetrics};
 use cortado_protocol::stream::{PublisherStatus, StallCause};
 
-use super::figures::Sheet;
+use super::sheet::Sheet;
 use crate::system::clock::unix_ms;
 
-/// Figures of a stream that this node coordinates.
-pub(super) fn stream(figures: &StreamFigures, sheet: &mut Sheet) {
-    let StreamFigures { name, status, dead, parts, closing, overdue, owner: _ } = figures;
+/// Metrics of a stream that this node coordinates.
+pub(super) fn stream(metrics: &StreamMetrics, sheet: &mut Sheet) {
+    let StreamMetrics { name, status, dead, parts, close_latency, overdue, owner: _ } = metrics;
     let with =
         |label: &'static str, value: &str| [("stream", name.clone()), (label, value.to_owned())];
     let events = &status.events;
@@ -45,7 +45,7 @@ pub(super) fn stream(figures: &StreamFigures, sheet: &mut Sheet) {
     }
     let help = "Time from when a window could be closed until it was published";
     let (bounds, Durations { classes, sum }) =
-        (DURATION_CLASSES_MS.map(|ms| ms as f64 / 1e3), closing);
+        (DURATION_CLASSES_MS.map(|ms| ms as f64 / 1e3), close_latency);
     sheet.histogram("stream_window_close_seconds", help, &stream, (&bounds, classes, *sum));
     let help = "How long a window has waited that could be closed, the longest time";
     sheet.set("stream_window_overdue_seconds", help, &stream, overdue.as_secs_f64());

@@ -20,7 +20,7 @@ const HELD: usize = 256;
 pub(super) type Datagram = (SocketAddr, Option<NodeId>, Bytes);
 
 /// Holds datagrams back while a generation is written.
-pub(super) struct Saving {
+pub(super) struct GenerationWriter {
     memory: Arc<dyn Memory>,
     /// Writes one generation.
     task: Option<JoinHandle<io::Result<()>>>,
@@ -29,7 +29,7 @@ pub(super) struct Saving {
     held: VecDeque<Datagram>,
 }
 
-impl Saving {
+impl GenerationWriter {
     pub(super) fn new(memory: Arc<dyn Memory>) -> Self {
         Self { memory, task: None, next: None, held: VecDeque::new() }
     }

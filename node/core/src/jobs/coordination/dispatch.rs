@@ -1,4 +1,4 @@
-//! Asking slots: sends a job's slots to workers, and handles the answers.
+//! Dispatch: sends a job's slots to workers, and handles the answers.
 
 use bytes::Bytes;
 use cortado_engine::{largest_query, mebi};
