@@ -11,6 +11,7 @@ mod coffee;
 mod command;
 mod disks;
 mod faults;
+mod gate;
 mod groups;
 mod http;
 mod limited;

@@ -328,7 +328,7 @@ fn resumed(cluster: &Cluster, number: u64, case: &Case) -> String {
     let (job, out) = (job_id(number), cluster.path(&format!("out-{number}")));
     let (plan, data, out_dir) = (path_text(&case.plan), path_text(&case.data), path_text(&out));
     let run = ["run", &plan, "--data", &data, "--job", &job, "--out", &out_dir];
-    let killed = cluster.cortado(&run).upload_rate(2_500_000).spawn();
+    let killed = cluster.cortado(&run).gate(&case.data, 70).spawn();
     let durable = |status: &Value| status["tables"][0]["bytes"].as_u64().unwrap_or(0);
     wait_for("part of the upload to be durable", 60, || {
         cluster.try_status(&job).filter(|status| durable(status) > 2 << 20)

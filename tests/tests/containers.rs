@@ -240,7 +240,7 @@ fn without_engine(
 ) {
     let data = Coffee::new(Shape::MIDDLE);
     let job = job_id(1);
-    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(cluster, &job, "out");
     cluster.await_upload(&job, 30);
     take(cluster);
     let gone = Instant::now();

@@ -83,7 +83,7 @@ fn after_any_cut_the_cluster_is_whole_without_a_restart_and_the_answer_is_exact(
     for (number, (what, groups)) in (1..).zip(cuts) {
         let groups: Vec<_> = groups.iter().map(|group| names(group)).collect();
         let job = job_id(number);
-        let run = cluster.run_coffee(data.dir(), &job, what).upload_rate(Shape::SLOW).spawn();
+        let run = data.start_upload(&cluster, &job, what);
         cluster.await_upload(&job, 20);
         cut(&cluster, &groups);
         await_groups(&cluster, &groups, KNOWN);
@@ -106,7 +106,7 @@ fn after_any_cut_the_cluster_is_whole_without_a_restart_and_the_answer_is_exact(
         ("full disk", &[&["disk-full", "node-2", "--for", LONG]]),
     ]) {
         let job = job_id(number);
-        let run = cluster.run_coffee(data.dir(), &job, what).upload_rate(Shape::SLOW).spawn();
+        let run = data.start_upload(&cluster, &job, what);
         cluster.await_upload(&job, 20);
         commands.iter().for_each(|arguments| cluster.chaos(arguments));
         wait_for(&format!("most of job {job} to be durable"), 60, || {
@@ -127,7 +127,7 @@ fn a_network_that_comes_and_goes_holds_nothing_up_for_good() {
     let cluster = Cluster::up_for_trouble(3);
     let data = Coffee::new(Shape::MIDDLE);
     let (job, groups) = (job_id(1), [names(&[1]), names(&[2, 3])]);
-    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(&cluster, &job, "out");
     cluster.await_upload(&job, 10);
     for _ in 0..4 {
         cut(&cluster, &groups);
@@ -144,7 +144,7 @@ fn alone_a_node_promises_nothing_and_says_what_it_waits_for() {
     let data = Coffee::new(Shape::MIDDLE);
     let groups = [names(&[1]), names(&[2, 3])];
     let job = job_id(1);
-    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(&cluster, &job, "out");
     cluster.await_upload(&job, 20);
     cut(&cluster, &groups);
     await_groups(&cluster, &groups, KNOWN);
@@ -205,7 +205,7 @@ fn a_client_turns_to_the_larger_side_of_a_cut() {
     let cluster = Cluster::up_for_trouble(5);
     let data = Coffee::new(Shape::MIDDLE);
     let job = job_id(1);
-    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(&cluster, &job, "out");
     cluster.await_upload(&job, 20);
     // Clients first ask the first node in the profile, which is alone and can't replicate anything.
     let groups = [names(&[1]), names(&[2, 3, 4, 5])];
@@ -223,7 +223,7 @@ fn clients_on_both_sides_of_a_cut_never_get_two_answers() {
     let cluster = Cluster::up_for_trouble(5);
     let data = Coffee::new(Shape::MIDDLE);
     let job = job_id(1);
-    let first = cluster.run_coffee(data.dir(), &job, "first").upload_rate(Shape::SLOW).spawn();
+    let first = data.start_upload(&cluster, &job, "first");
     cluster.await_upload(&job, 30);
     let groups = [names(&[1, 2]), names(&[3, 4, 5])];
     cut(&cluster, &groups);

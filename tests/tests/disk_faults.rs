@@ -15,7 +15,7 @@ fn a_node_whose_disk_fails_to_sync_stops_at_once_and_the_job_goes_on() {
     let data = Coffee::new(Shape::MIDDLE);
     let disk = FailingSync::compile(&cluster.path(""));
     let job = job_id(1);
-    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(&cluster, &job, "out");
     cluster.await_upload(&job, 10);
     // The loss of the job's coordinator has the largest effect.
     let victim = cluster.coordinator(&job);
@@ -29,7 +29,7 @@ fn a_node_whose_disk_fails_to_sync_stops_at_once_and_the_job_goes_on() {
     assert!(!cluster.is_running(&victim));
     data.check(&cluster, &job, "out");
     // With a working disk the node keeps its durable entries, and fetches the others.
-    disk.mend();
+    disk.fix();
     cluster.start_with(&victim, &disk);
     data.check_alone(&cluster, &victim, &[job]);
 }
@@ -56,7 +56,7 @@ fn a_flipped_bit_on_the_disk_of_a_stopped_node_is_noticed_and_refilled() {
     let cluster = Cluster::up(3);
     let data = Coffee::new(Shape::MIDDLE);
     let job = job_id(1);
-    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(&cluster, &job, "out");
     cluster.await_upload(&job, 40);
     cluster.kill("node-2");
     assert!(flip_a_bit(cluster.segments("node-2").first().unwrap(), 0.5));

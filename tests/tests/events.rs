@@ -296,7 +296,7 @@ fn late_events_of_a_file_make_a_revision_and_bad_lines_cost_themselves() {
     assert!(reasons.iter().any(|reason| reason.starts_with("conflict")));
     cluster.cortado(&["events", "check"]).run().ok();
 
-    // A dead letter is there byte for byte; mended schemas and a replay bring events back.
+    // A dead letter is there byte for byte; fixed schemas and a replay bring events back.
     let bad = letters.iter().find(|row| row["reason"].as_str().unwrap().starts_with("not a"));
     let id = bad.unwrap()["dead_id"].as_str().unwrap();
     let shown = cluster.cortado(&["events", "dead", "show", id]).run().ok();
@@ -310,11 +310,11 @@ fn late_events_of_a_file_make_a_revision_and_bad_lines_cost_themselves() {
     let schemas = cluster.path("schemas");
     let envelope = schemas.join("envelope.json");
     let text = std::fs::read_to_string(&envelope).unwrap();
-    let mended = text.replace(
+    let fixed = text.replace(
         "\"norte\",",
         "\"norte\", \"xnorte\", \"xsur\", \"xcentro\", \"xeste\", \"xoeste\",",
     );
-    std::fs::write(&envelope, mended).unwrap();
+    std::fs::write(&envelope, fixed).unwrap();
     let schemas = path_text(&schemas);
     assert_eq!(cluster.json(&["events", "reload", "--schemas", &schemas])["schema_set"], 1);
     let replayed = wait_for("the dead letter to be published", 20, || {

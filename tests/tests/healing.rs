@@ -28,7 +28,7 @@ fn heals(nodes: usize, job: u64, victims: impl FnOnce(&str) -> Vec<String>) {
     let cluster = Cluster::up_reviving(nodes);
     let data = Coffee::new(Shape::MIDDLE);
     let job = job_id(job);
-    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(&cluster, &job, "out");
     cluster.await_upload(&job, 30);
     let names = victims(&cluster.supervisor(20));
     let before: Vec<_> = names.iter().map(|name| cluster.process(name)).collect();
@@ -63,7 +63,7 @@ fn a_supervisor_that_dies_after_starting_a_node_is_replaced_and_no_node_runs_twi
     let data = Coffee::new(Shape::MIDDLE);
     for round in 1..=2 {
         let job = job_id(round);
-        let run = cluster.run_coffee(data.dir(), &job, &job).upload_rate(Shape::SLOW).spawn();
+        let run = data.start_upload(&cluster, &job, &job);
         cluster.await_upload(&job, 20);
         let first = cluster.supervisor(20);
         let victim = if first == "node-1" { "node-2" } else { "node-1" };

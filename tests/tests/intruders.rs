@@ -164,7 +164,7 @@ fn ten_thousand_strangers_are_refused_counted_and_harmless() {
     };
     let (views_before, processes) = (views(), cluster.processes());
     let job = job_id(1);
-    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(&cluster, &job, "out");
     cluster.await_upload(&job, 10);
     let before = cluster.memory("node-1");
 
@@ -235,7 +235,7 @@ fn connections_from_forged_addresses_cost_little_and_answer_with_little() {
     let changes = || cluster.log("node-1").matches("the ring changed").count();
     let (changes_before, processes) = (changes(), cluster.processes());
     let job = job_id(1);
-    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(&cluster, &job, "out");
     cluster.await_upload(&job, 10);
     let before = cluster.memory("node-1");
 

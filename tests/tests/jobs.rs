@@ -14,7 +14,8 @@ fn four_clients_at_once_while_a_node_dies() {
         .zip(&data)
         .map(|(number, data)| {
             let job = job_id(number);
-            let run = cluster.run_coffee(data.dir(), &job, &job).upload_rate(1_000_000).spawn();
+            let run = cluster.run_coffee(data.dir(), &job, &job).upload_rate(1_000_000);
+            let run = run.gate(data.dir(), 90).spawn();
             (job, data, run)
         })
         .collect();
@@ -36,7 +37,7 @@ fn a_client_that_another_one_overtakes_gets_the_result_too() {
     let cluster = Cluster::up(3);
     let data = Coffee::new(Shape::MIDDLE);
     let job = job_id(1);
-    let slow = cluster.run_coffee(data.dir(), &job, "slow").upload_rate(Shape::SLOW / 2).spawn();
+    let slow = data.start_upload(&cluster, &job, "slow");
     cluster.await_upload(&job, 10);
     let (folder, out) = (path_text(data.dir()), path_text(&cluster.path("fast")));
     cluster.cortado(&["resume", &job, "--data", &folder, "--out", &out]).run().ok();
@@ -95,7 +96,7 @@ fn jobs_over_the_limit_wait_in_order_of_arrival() {
     let cluster = Cluster::up_with(3, "max_running_jobs = 1");
     let data = Coffee::new(Shape::TINY);
     let jobs: Vec<_> = (1..=3).map(job_id).collect();
-    let slow = cluster.run_coffee(data.dir(), &jobs[0], "0").upload_rate(20_000).spawn();
+    let slow = cluster.run_coffee(data.dir(), &jobs[0], "0").gate(data.dir(), 0).spawn();
     cluster.await_state(&jobs[0], "uploading");
     let second = cluster.run_coffee(data.dir(), &jobs[1], "1").spawn();
     cluster.await_state(&jobs[1], "queued");
@@ -126,7 +127,7 @@ fn uploads_that_were_interrupted_do_not_block_the_next_and_go_on_later() {
     let data = Coffee::new(Shape::TINY);
     let jobs: Vec<_> = (1..=3).map(job_id).collect();
     for job in &jobs[..2] {
-        let run = cluster.run_coffee(data.dir(), job, "never").upload_rate(20_000).spawn();
+        let run = cluster.run_coffee(data.dir(), job, "never").gate(data.dir(), 0).spawn();
         cluster.await_state(job, "uploading");
         run.kill();
     }
@@ -146,10 +147,10 @@ fn a_cancelled_job_stays_cancelled() {
     let cluster = Cluster::up(3);
     let data = Coffee::new(Shape::MIDDLE);
     let job = job_id(1);
-    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(&cluster, &job, "out");
     cluster.await_upload(&job, 20);
     assert_eq!(cluster.json(&["cancel", &job])["state"], "cancelled");
-    run.wait().exits(1, &["cancelled"]);
+    run.wait_at_gate().exits(1, &["cancelled"]);
     assert_eq!(cluster.status(&job)["state"], "cancelled");
     let (dir, out) = (path_text(data.dir()), path_text(&cluster.path("out")));
     let _ = cluster.cortado(&["resume", &job, "--data", &dir]).run().exits(1, &["cancelled"]);
@@ -208,7 +209,8 @@ fn a_node_cut_off_for_longer_than_the_time_to_live_ends_no_job_that_runs() {
     let cluster = Cluster::up_for_trouble_with(3, "job_ttl_seconds = 3");
     let data = Coffee::new(Shape::MIDDLE);
     let job = job_id(1);
-    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW / 2).spawn();
+    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW / 2);
+    let run = run.gate(data.dir(), 90).spawn();
     cluster.await_upload(&job, 10);
     // The isolated node sees itself as the coordinator of every job, and has seen no sign of life
     // for too long.
@@ -253,7 +255,9 @@ fn a_deleted_job_is_forgotten_everywhere_and_stays_so() {
     let cluster = Cluster::up(3);
     let data = Coffee::new(Shape::TINY);
     let (job, other) = (job_id(1), job_id(2));
-    data.submit_only(&cluster, &other);
+    let open = cluster.run_coffee(data.dir(), &other, "never").gate(data.dir(), 0).spawn();
+    cluster.await_state(&other, "uploading");
+    open.kill();
     let _ = cluster.cortado(&["delete", &other]).run().exits(2, &["has not ended", "cancel"]);
     cluster.run_coffee(data.dir(), &job, "out").run().ok();
     assert_eq!(cluster.json(&["delete", &job])["deleted"], true);

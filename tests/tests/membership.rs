@@ -15,7 +15,7 @@ fn two_nodes_join_during_an_upload() {
     let cluster = Cluster::up(3);
     let data = Coffee::new(Shape::MIDDLE);
     let job = job_id(1);
-    let mut run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW).spawn();
+    let mut run = data.start_upload(&cluster, &job, "out");
     cluster.await_upload(&job, 30);
     cluster.local("add").args(&["--count", "2"]).run().ok();
     assert!(run.is_running(), "the nodes must join before the upload is over");
@@ -34,7 +34,7 @@ fn a_node_drains_during_an_upload() {
     let cluster = Cluster::up(5);
     let data = Coffee::new(Shape::MIDDLE);
     let job = job_id(2);
-    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(&cluster, &job, "out");
     let status = cluster.await_upload(&job, 30);
     let coordinator = status["coordinator"].as_str().unwrap();
     cluster.cortado(&["drain", coordinator]).run().ok();
@@ -52,7 +52,7 @@ fn a_node_is_stopped_by_sigterm_during_an_upload() {
     let cluster = Cluster::up(4);
     let data = Coffee::new(Shape::MIDDLE);
     let job = job_id(3);
-    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(&cluster, &job, "out");
     let status = cluster.await_upload(&job, 30);
     let coordinator = status["coordinator"].as_str().unwrap();
     let stopped = cluster.local("stop").args(&[coordinator, "--json"]).run().ok().json();

@@ -14,7 +14,7 @@ use tests::containers::{Containers, Hit};
 /// Disturbs the network at 20 % of an upload, heals it, and checks the result.
 fn upload_through(cluster: &Containers, data: &Coffee, job: u64, disturb: impl FnOnce(&str)) {
     let job = job_id(job);
-    let run = cluster.run_coffee(data.dir(), &job, &job).upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(cluster, &job, &job);
     cluster.await_upload(&job, 20);
     disturb(&job);
     let _ = cluster.netem(&["heal"]).unwrap();

@@ -1,6 +1,7 @@
 //! Events in the operation of nodes: signals, misplaced folders, a log that no program reads.
 
 use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt;
 use std::process::{Command, Stdio};
 
 use cortado_transport::{Authority, Party};
@@ -21,7 +22,7 @@ fn sighup_reads_certificates_and_the_log_filter_again_and_loses_no_connection() 
     let (job, names) = (job_id(1), ["node-1", "node-2", "node-3"]);
     let before = cluster.processes();
     let links = |name: &str| cluster.log(name).matches("link down").count();
-    let run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(&cluster, &job, "out");
     cluster.await_upload(&job, 20);
     let lost = names.map(links);
     for name in names {
@@ -93,6 +94,8 @@ fn a_data_folder_of_another_node_is_refused_by_name() {
     let data = Coffee::new(Shape::TINY);
     cluster.run_coffee(data.dir(), &job_id(1), "out").run().ok();
     let folder = |name: &str| cluster.dir().join(name).join("data");
+    let mode = fs::metadata(folder("node-3")).unwrap().mode();
+    assert_eq!(mode & 0o777, 0o700, "only its owner reads a data folder");
     let aside = cluster.path("aside");
     cluster.kill("node-3");
     fs::rename(folder("node-3"), &aside).unwrap();

@@ -80,7 +80,7 @@ fn a_node_is_seen_down_and_revived_and_a_job_done() {
     let _ = browser.run("document.getElementById('tab-jobs').click()");
     let coffee = Coffee::new(Shape { transactions_per_month: 20_000, users: 2_000, seed: 5 });
     let job = job_id(1);
-    let upload = cluster.run_coffee(coffee.dir(), &job, "out").upload_rate(2 << 20).spawn();
+    let upload = cluster.run_coffee(coffee.dir(), &job, "out").gate(coffee.dir(), 50).spawn();
     browser.wait_until("the upload", 40, &saw(&format!("job {job} uploading")));
     upload.wait().ok();
     browser.wait_until(

@@ -117,7 +117,7 @@ fn each_request_takes_its_role() {
 fn over_http_tokens_have_roles() {
     let (cluster, coffee) = (Cluster::up(3), small());
     let job = job_id(1);
-    let run = cluster.run_coffee(coffee.dir(), &job, "out").upload_rate(400_000).spawn();
+    let run = cluster.run_coffee(coffee.dir(), &job, "out").gate(coffee.dir(), 90).spawn();
     cluster.await_upload(&job, 10);
     let [alice, rita, root] = [("alice", "client"), ("rita", "reader"), ("root", "admin")]
         .map(|(name, role)| token(&cluster, name, role));
@@ -206,11 +206,11 @@ fn what_is_revoked_opens_nothing() {
     let data = path_text(coffee.dir());
     let out = path_text(&cluster.path("out"));
     let run = ["run", "coffee", "--data", &data, "--job", &job, "--out", &out];
-    let upload = Cortado::at(&alice, &run).upload_rate(100_000).spawn();
+    let upload = Cortado::at(&alice, &run).gate(coffee.dir(), 90).spawn();
     cluster.await_upload(&job, 10);
     cluster.kill("node-3");
     cluster.cortado(&["revoke", &path_text(&alice)]).run().ok();
-    let said = upload.wait();
+    let said = upload.wait_at_gate();
     assert!(said.code != Some(0) && said.stderr.contains("was revoked"), "{}", said.stderr);
     cluster.start("node-3");
     cluster.await_members();
@@ -237,7 +237,8 @@ fn a_hostile_client_changes_no_job_of_other_clients() {
     let eve = cluster.profile("eve", "client");
     let stream = cluster.start_stream(&short_windows());
     let waiting = job_id(1);
-    let upload = cluster.run_coffee(coffee.dir(), &waiting, "waiting").upload_rate(40_000).spawn();
+    let upload = cluster.run_coffee(coffee.dir(), &waiting, "waiting").upload_rate(40_000);
+    let upload = upload.gate(coffee.dir(), 90).spawn();
     cluster.await_upload(&waiting, 1);
     let names = ["node-1", "node-2", "node-3"];
     let victims = Victims {

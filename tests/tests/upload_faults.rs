@@ -5,14 +5,14 @@ use std::time::Instant;
 use rustix::process::Signal;
 use tests::cluster::{Cluster, Coffee, Shape, job_id, path_text, uploaded_percent, wait_for};
 
-/// Starts an upload that takes seconds, and returns when 40 % of it is durable.
+/// Starts an upload that waits at its gate, and returns when 40 % of it is durable.
 fn upload_in_the_middle(
     cluster: &Cluster,
     data: &Coffee,
     job: &str,
     out: &str,
 ) -> tests::cluster::Running {
-    let run = cluster.run_coffee(data.dir(), job, out).upload_rate(Shape::SLOW).spawn();
+    let run = data.start_upload(cluster, job, out);
     cluster.await_upload(job, 40);
     run
 }
@@ -69,9 +69,7 @@ fn a_killed_client_is_resumed_and_sends_only_what_is_missing() {
     assert!((40..100).contains(&uploaded_percent(&before)), "{before}");
 
     let (dir, out) = (path_text(data.dir()), path_text(&cluster.path("out")));
-    let resume =
-        cluster.cortado(&["resume", &job, "--data", &dir, "--out", &out]).upload_rate(Shape::SLOW);
-    let resumed = resume.run().ok();
+    let resumed = cluster.cortado(&["resume", &job, "--data", &dir, "--out", &out]).run().ok();
     let there: u64 = before["tables"]
         .as_array()
         .unwrap()
@@ -114,16 +112,15 @@ fn a_node_stands_still_for_ten_seconds_and_is_back_during_the_upload() {
     let cluster = Cluster::up(5);
     let data = Coffee::new(Shape::MIDDLE);
     let job = job_id(1);
-    // The upload takes about twenty seconds.
-    let mut run = cluster.run_coffee(data.dir(), &job, "out").upload_rate(700_000).spawn();
-    let before = uploaded_percent(&cluster.await_upload(&job, 20));
+    let mut run = cluster.run_coffee(data.dir(), &job, "out").gate(data.dir(), 55).spawn();
+    cluster.await_upload(&job, 20);
     let coordinator = cluster.coordinator(&job);
     cluster.pause(&coordinator);
     let paused = Instant::now();
+    run.allow(95);
+    cluster.await_upload(&job, 60);
     // Longer than the failure timeout.
     wait_for("ten seconds to pass", 15, || (paused.elapsed().as_secs() >= 10).then_some(()));
-    let meanwhile = uploaded_percent(&cluster.status(&job));
-    assert!(meanwhile > before + 10, "{before} % before the pause, {meanwhile} % after it");
     assert!(run.is_running(), "it must be back before the upload is over");
     cluster.resume(&coordinator);
     run.wait().ok();

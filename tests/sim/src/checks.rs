@@ -10,8 +10,8 @@ use cortado_membership::ring;
 use cortado_protocol::Coverage;
 
 use crate::actor::Actor;
-use crate::scenario::Outcome;
 use crate::event::Event;
+use crate::scenario::Outcome;
 use crate::world::World;
 
 /// How long owners may take to hold what they should once everything has healed: a sweep and some.

@@ -78,7 +78,8 @@ impl World {
     /// Reclaims space of the node's log, and reports the moved records.
     fn collect(&mut self, node: usize) -> Vec<Input> {
         let mut inputs = Vec::new();
-        let is_idle = self.scenario.idle_logs > 0.0 && self.rng.random_bool(self.scenario.idle_logs);
+        let is_idle =
+            self.scenario.idle_logs > 0.0 && self.rng.random_bool(self.scenario.idle_logs);
         loop {
             let Some(process) = &mut self.nodes[node].process else { return Vec::new() };
             let collected = match process.log.collect() {

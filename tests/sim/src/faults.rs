@@ -11,9 +11,9 @@ use cortado_protocol::Rules;
 use cortado_protocol::health::Illness;
 
 use crate::actor::Actor;
-use crate::scenario::Fault;
 use crate::event::Event;
 use crate::node::SimNode;
+use crate::scenario::Fault;
 use crate::world::World;
 
 /// A write that waits for so long makes its node ill.

@@ -20,8 +20,10 @@ pub struct Shrunk {
 #[must_use]
 pub fn shrink(seed: u64, scenario: &Scenario, limit: Duration) -> Option<Shrunk> {
     let failure = |kept: &[usize]| {
-        let scenario =
-            Scenario { faults: kept.iter().map(|at| scenario.faults[*at]).collect(), ..scenario.clone() };
+        let scenario = Scenario {
+            faults: kept.iter().map(|at| scenario.faults[*at]).collect(),
+            ..scenario.clone()
+        };
         let run = std::panic::AssertUnwindSafe(|| World::new(seed, scenario).run(limit).err());
         std::panic::catch_unwind(run).unwrap_or_else(|panic| {
             let text = panic.downcast_ref::<String>().map(String::as_str);

@@ -19,10 +19,10 @@ use crate::agenda::Agenda;
 use crate::client::SimClient;
 use crate::copies::Copies;
 use crate::data::Dataset;
-use crate::scenario::{Scenario, Fault, Outcome};
 use crate::event::Event;
 use crate::net::Net;
 use crate::node::{SimNode, SimRecords};
+use crate::scenario::{Fault, Outcome, Scenario};
 use crate::stream::{Clock, Feed, Progress, SimPublisher, StreamOwner, Webhook};
 use crate::versions::{OLD, Upgraded};
 
@@ -72,9 +72,18 @@ const LARGEST: usize = 64 << 10;
 
 fn memory(scenario: &Scenario) -> Budget {
     let usual = Budget::of(1 << 30, 1);
-    let (appends, link) = scenario.queues.map_or((usual.appends, usual.link), |queue| (queue, queue));
+    let (appends, link) =
+        scenario.queues.map_or((usual.appends, usual.link), |queue| (queue, queue));
     let (round_part, fold) = scenario.crowded.unwrap_or((usual.round_part, usual.fold));
-    Budget { round_part, fold, outputs: scenario.outputs, index: scenario.index, appends, link, ..usual }
+    Budget {
+        round_part,
+        fold,
+        outputs: scenario.outputs,
+        index: scenario.index,
+        appends,
+        link,
+        ..usual
+    }
 }
 
 /// The clients of a stream: its publishers, those that send dead letters again, and its owner.
@@ -103,7 +112,8 @@ fn of_stream(seed: u64, scenario: &Scenario, job: JobId) -> Vec<Actor> {
         publishers.push(SimPublisher::new(job, feed.clone(), None, Duration::ZERO));
         feeds.push(feed);
     }
-    let mut owner = StreamOwner::new(job, feeds, 8, scenario.retention, leaving.min(scenario.publishers));
+    let mut owner =
+        StreamOwner::new(job, feeds, 8, scenario.retention, leaving.min(scenario.publishers));
     owner.progress = progress;
     let owner = Actor::Owner(Box::new(owner.reloading(scenario.schemas.clone())));
     let publishers = publishers.into_iter().map(|of| Actor::Publisher(Box::new(of)));
@@ -141,7 +151,8 @@ impl World {
             let data = data.filled(scenario.filling_files);
             let stop = scenario.stop.filter(|_| number == 0);
             let deletes = number == 0 && scenario.rows.is_multiple_of(2);
-            let client = SimClient::new(data, number < scenario.cancels, scenario.job_ttl.is_some());
+            let client =
+                SimClient::new(data, number < scenario.cancels, scenario.job_ttl.is_some());
             let joins = scenario.faults.iter().any(|(_, fault)| matches!(fault, Fault::Join));
             let client = client.lasting(scenario.upload).stopping(stop).deleting(deletes);
             let client = client.among_joining(joins).quick(scenario.quick);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cortado_core::PlantedBug;
 use cortado_protocol::Rules;
-use sim::{Scenario, Fault, Lasting, Outcome, Retention, World};
+use sim::{Fault, Lasting, Outcome, Retention, Scenario, World};
 
 const LIMIT: Duration = Duration::from_secs(180);
 
@@ -26,7 +26,8 @@ fn a_calm_cluster_of_any_size_gives_the_models_answer() {
 #[test]
 fn three_cores_with_loss_broken_links_and_a_crash_give_the_models_answer() {
     for seed in 0..40 {
-        let scenario = Scenario::calm(3, 1).with(seed, Fault::Crash, 1).with(!seed, Fault::BreakLink, 9);
+        let scenario =
+            Scenario::calm(3, 1).with(seed, Fault::Crash, 1).with(!seed, Fault::BreakLink, 9);
         run(seed, Scenario { datagram_loss: 0.05, ..scenario });
     }
 }
@@ -63,7 +64,10 @@ fn windows_close_and_are_retired_under_lasting_bad_input_while_a_node_is_away() 
     let invalid = [0, 3].map(|seconds| Lasting::Invalid(Duration::from_secs(seconds)));
     for (seed, load) in (0..9).zip(invalid.into_iter().chain([Lasting::Mixed]).cycle()) {
         let (lasting, retention) = (Some(load), Retention::Time);
-        run(seed, Scenario { publishers: 2, lasting, retention, absence: true, ..Scenario::calm(3, 0) });
+        run(
+            seed,
+            Scenario { publishers: 2, lasting, retention, absence: true, ..Scenario::calm(3, 0) },
+        );
     }
 }
 

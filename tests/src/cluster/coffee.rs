@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use oracle::Answer;
 use serde_json::Value;
 
-use super::{Client, Cluster, Cortado, path_text, wait_for};
+use super::{Client, Cluster, Cortado, Running, path_text, wait_for};
 
 /// The size of a dataset.
 #[derive(Clone, Copy, Debug)]
@@ -23,9 +23,12 @@ impl Shape {
     pub const TINY: Self = Self { transactions_per_month: 500, users: 200, seed: 1 };
     /// About 14 MB in 35 batches: at [`Self::SLOW`], an upload of about four seconds.
     pub const MIDDLE: Self = Self { transactions_per_month: 30_000, users: 30_000, seed: 2 };
-    /// Upload rate in bytes per second that lets a fault hit the middle of [`Self::MIDDLE`].
+    /// Upload rate in bytes per second that keeps batches of [`Self::MIDDLE`] in flight while a fault comes.
     pub const SLOW: u64 = 4_000_000;
 }
+
+/// The gate of a slow upload, in percent. More than 60 % of [`Shape::MIDDLE`] become durable before it.
+const GATE: u64 = 95;
 
 /// A dataset in a temporary folder.
 pub struct Coffee {
@@ -75,13 +78,23 @@ impl Coffee {
         &self.answer
     }
 
+    /// Starts a slow upload that can't finish before the test waits for it. The reports go to the folder `out`.
+    #[must_use]
+    pub fn start_upload(&self, cluster: &Client, job: &str, out: &str) -> Running {
+        self.start_slowly(cluster.run_coffee(self.dir(), job, out))
+    }
+
+    fn start_slowly(&self, run: Cortado) -> Running {
+        run.upload_rate(Shape::SLOW).gate(self.dir(), GATE).spawn()
+    }
+
     /// Starts a slow upload with `run`, calls `fault` when 30 % is durable, and expects the right
     /// result in the folder named like the job.
     ///
     /// # Panics
     /// If the result does not come or is wrong.
     pub fn upload_through(&self, cluster: &Client, job: &str, run: Cortado, fault: impl FnOnce()) {
-        let run = run.upload_rate(Shape::SLOW).spawn();
+        let run = self.start_slowly(run);
         cluster.await_upload(job, 30);
         fault();
         let _ = run.wait().ok();

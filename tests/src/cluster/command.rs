@@ -11,6 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use super::Deadline;
+use super::gate::Gate;
 
 /// Time limit of a command in seconds, unless set otherwise.
 const LIMIT_SECONDS: u64 = 60;
@@ -54,6 +55,7 @@ pub fn path_text(path: &Path) -> String {
 pub struct Cortado {
     command: Command,
     seconds: u64,
+    gate: Option<Gate>,
 }
 
 impl Cortado {
@@ -75,7 +77,7 @@ impl Cortado {
         // A killed node stays dead, unless the test says otherwise.
         command.env("CORTADO_REVIVER", "none");
         command.args(arguments).stdin(Stdio::null());
-        Self { command, seconds: LIMIT_SECONDS }
+        Self { command, seconds: LIMIT_SECONDS, gate: None }
     }
 
     /// Prepares `cortado ARGUMENTS` for the cluster with this profile.
@@ -91,7 +93,18 @@ impl Cortado {
         self
     }
 
-    /// Limits the upload to so many bytes per second, so that a fault can hit its middle.
+    /// Holds the upload after so many percent of the files below `data` are read, until [`Running::allow`] moves the
+    /// gate or [`Running::wait`] opens it. Each of the two readers may hold back what it has read ahead, about 2 MiB.
+    #[must_use]
+    pub fn gate(mut self, data: &Path, percent: u64) -> Self {
+        let gate = Gate::new(data, percent);
+        self.command.envs(gate.variables());
+        self.gate = Some(gate);
+        self
+    }
+
+    /// Limits the upload to so many bytes per second, so that a fault meets batches in flight. Only a
+    /// [gate](Self::gate) makes sure that the upload is unfinished.
     #[must_use]
     pub fn upload_rate(self, bytes: u64) -> Self {
         self.env("CORTADO_UPLOAD_RATE", bytes.to_string())
@@ -129,6 +142,7 @@ impl Cortado {
             stderr,
             deadline: Deadline::after(self.seconds),
             seconds: self.seconds,
+            gate: self.gate,
         }
     }
 
@@ -194,6 +208,7 @@ pub struct Running {
     stderr: Capture,
     deadline: Deadline,
     seconds: u64,
+    gate: Option<Gate>,
 }
 
 impl Running {
@@ -218,6 +233,14 @@ impl Running {
         self.child.try_wait().expect("the child is ours").is_none()
     }
 
+    /// Moves the gate of the upload to so many percent.
+    ///
+    /// # Panics
+    /// If the upload has no gate.
+    pub fn allow(&self, percent: u64) {
+        self.gate.as_ref().expect("the upload has a gate").allow(percent);
+    }
+
     /// Sends the program a signal.
     ///
     /// # Panics
@@ -232,15 +255,27 @@ impl Running {
     /// Kills the program (SIGKILL) and waits for its end.
     pub fn kill(mut self) -> Finished {
         self.signal(Signal::KILL);
-        self.wait()
+        self.wait_at_gate()
     }
 
-    /// Waits for the end of the program.
+    /// Waits for the end of the program. An upload's gate opens, and the time limit counts from then on.
     ///
     /// # Panics
     /// If it does not end within its time limit.
     #[must_use]
     pub fn wait(mut self) -> Finished {
+        if self.gate.take().is_some() {
+            self.deadline = Deadline::after(self.seconds);
+        }
+        self.wait_at_gate()
+    }
+
+    /// Waits for the end of a program that is to stop before its upload has passed the gate.
+    ///
+    /// # Panics
+    /// Like [`Self::wait`].
+    #[must_use]
+    pub fn wait_at_gate(mut self) -> Finished {
         let status = loop {
             if let Some(status) = self.child.try_wait().expect("the child is ours") {
                 break status;

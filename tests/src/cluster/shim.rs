@@ -118,7 +118,7 @@ impl FailingSync {
     }
 
     /// From now on, syncs work again.
-    pub fn mend(&self) {
+    pub fn fix(&self) {
         std::fs::remove_file(&self.flag).expect("it was there");
     }
 }

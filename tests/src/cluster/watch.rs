@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 
 use cortado::job::{PlanSource, send_missing, submit};
 use cortado::{Cluster, Observer, Progress, Target, dataset};
-use cortado_protocol::job::JobSpec;
 
 use super::{Client, Coffee, alongside, job_id, path_text};
 
@@ -89,7 +88,10 @@ impl Coffee {
         let watch = Watch::default();
         let runtime = tokio::runtime::Runtime::new().expect("a runtime can be made");
         let uploaded = runtime.block_on(async {
-            let spec = self.submit(&cluster, job).await;
+            let source = PlanSource::load("coffee")?;
+            let tables = dataset::scan(self.dir(), &source.plan)?;
+            let id = job.parse().expect("a job's id");
+            let spec = Arc::new(submit(&cluster, id, &source, tables).await?);
             send_missing(&cluster, &spec, self.dir(), &watch).await
         });
         uploaded.unwrap_or_else(|error| panic!("job {job}: {error}"));
@@ -97,22 +99,6 @@ impl Coffee {
         let _ = client.cortado(&["resume", job, "--data", &dir, "--out", &out]).run().ok();
         self.check(client, job, job);
         watch.0.into_inner().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Submits a job over this dataset, and sends nothing. So the job stays open until the test resumes or cancels it.
-    ///
-    /// # Panics
-    /// If the cluster does not take the job.
-    pub fn submit_only(&self, client: &Client, job: &str) {
-        let runtime = tokio::runtime::Runtime::new().expect("a runtime can be made");
-        runtime.block_on(self.submit(&connect(client, 0), job));
-    }
-
-    async fn submit(&self, cluster: &Cluster, job: &str) -> Arc<JobSpec> {
-        let source = PlanSource::load("coffee").expect("it is built in");
-        let tables = dataset::scan(self.dir(), &source.plan).expect("a dataset can be read");
-        let submitted = submit(cluster, job.parse().expect("a job's id"), &source, tables).await;
-        Arc::new(submitted.unwrap_or_else(|error| panic!("job {job}: {error}")))
     }
 
     /// Uploads this dataset repeatedly while `during` runs; prints the longest stall.

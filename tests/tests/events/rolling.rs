@@ -14,9 +14,8 @@ use super::model::{compare, compare_days, model};
 /// Events that are published in each step: before the first node, with each node, and with the new rules.
 const PER_STEP: u64 = 500;
 
-/// Bytes a second: the upload outlasts the upgrade on any machine, and the rest is sent at full speed.
+/// A low rate, in bytes a second, and small batches keep batches in flight all the time.
 const UPLOAD_RATE: u64 = 120_000;
-/// So that batches are under way all the time.
 const SMALL_BATCHES: [&str; 2] = ["--batch-bytes", "16384"];
 
 fn rules(cluster: &Cluster, job: &str) -> Value {
@@ -48,9 +47,12 @@ fn five_nodes_are_upgraded_one_by_one_under_an_upload_and_a_stream() {
     await_events(publish_more());
     let job = job_id(1);
     let upload = cluster.run_coffee(coffee.dir(), &job, &job).args(&SMALL_BATCHES);
-    let upload = upload.upload_rate(UPLOAD_RATE).spawn();
+    let upload = upload.upload_rate(UPLOAD_RATE).gate(coffee.dir(), 95).spawn();
     let mut percent = 0;
-    let mut await_batches = || percent = uploaded_percent(&cluster.await_upload(&job, percent + 1));
+    let mut await_batches = || {
+        // On a slow machine, the upload comes to its gate before the upgrade ends.
+        percent = uploaded_percent(&cluster.await_upload(&job, (percent + 1).min(60)));
+    };
 
     for node in cluster.nodes() {
         await_batches();

@@ -13,7 +13,7 @@ use super::{sample, shape};
 
 /// Labels of metrics whose values are a fixed set of words.
 const FIXED_LABELS: [&str; 5] = ["outcome", "state", "queue", "part", "reason"];
-/// A node has these metrics once it is the supervisor and has gathered the figures of the stream.
+/// A node has these metrics once it is the supervisor and has gathered the metrics of the stream.
 const LAST_METRICS: [&str; 2] = ["cortado_supervisor_term{", "cortado_stream_part_events{"];
 
 pub(super) fn probe(build: &Build) -> Lines {
@@ -49,10 +49,16 @@ pub(super) fn probe(build: &Build) -> Lines {
     lines
 }
 
-/// Adds the names of the metrics that the sources in a folder write, without their prefix. A healthy
+/// Adds the names of the metrics that the sources below a folder write, without their prefix. A healthy
 /// node lacks some of them, for example those of ill members.
 fn metrics_in_sources(lines: &mut Lines, folder: &Path) {
-    for file in entries(folder).iter().filter(|path| path.is_file()) {
+    for file in entries(folder) {
+        if file.is_dir() {
+            metrics_in_sources(lines, &file);
+        }
+        if file.extension().is_none_or(|extension| extension != "rs") {
+            continue;
+        }
         let text: String = fs::read_to_string(file).unwrap().split_whitespace().collect();
         let code = text.split("#[cfg(test)]modtests{").next().unwrap();
         for (call, suffix) in [("sheet.set(\"", ""), ("sheet.count(\"", "_total")] {

@@ -1,5 +1,7 @@
 //! The JSON fields and the exit codes of the commands, seen in a tour through all of them.
 
+use std::path::Path;
+
 use rustix::process::Signal;
 use serde_json::Value;
 use tests::cluster::{Cortado, Webhook, job_id, path_text, wait_for};
@@ -110,12 +112,16 @@ impl Tour<'_> {
     fn cancelled_job(&mut self) {
         let (job, (plan, data), out) = (job_id(2), sample::rides(), self.probed.path("out"));
         let run = self.probed.cortado("run --job", &[&job, &plan, "--data", &data]);
-        let mut run = run.upload_rate(1).spawn();
-        wait_for("the job to be submitted", 30, || {
-            (self.probed.cortado("status", &[&job]).run().code == Some(0)).then_some(())
+        let mut run = run.gate(&Path::new(&data).join("rides"), 0).spawn();
+        // The other tables pass the gate. Only a declared table shows the type of that field.
+        wait_for("a table to be declared", 30, || {
+            let status = self.probed.cortado("status", &[&job]).run();
+            let status = (status.code == Some(0)).then(|| values(&status.stdout).remove(0))?;
+            status["tables"].as_array()?.iter().find_map(|table| table["declared"].as_u64())
         });
         run.signal(Signal::INT);
-        self.lines.insert(format!("exit code {}: an interrupted run", run.wait().code.unwrap()));
+        self.lines
+            .insert(format!("exit code {}: an interrupted run", run.wait_at_gate().code.unwrap()));
         let result = |tour: &Self| tour.probed.cortado("result", &[&job, "--out", &out]);
         self.exit("the result of a job that is not done", result(self));
         self.see("cancel", &[&job]);

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use cortado_core::PlantedBug;
-use sim::{Scenario, Fault, Outcome, Shrunk, World, shrink};
+use sim::{Fault, Outcome, Scenario, Shrunk, World, shrink};
 
 /// Run simulated clusters, one per seed.
 #[derive(Clone, Debug, Parser)]
@@ -224,7 +224,13 @@ fn run(seed: u64, flags: &Flags, limit: Duration) -> Result<Outcome, Failure> {
 }
 
 /// Prints the failure and the command that repeats it; shrinks the list of faults if time permits.
-fn report(flags: &Flags, seed: u64, scenario: &Scenario, message: &str, shrink_within: Option<Duration>) {
+fn report(
+    flags: &Flags,
+    seed: u64,
+    scenario: &Scenario,
+    message: &str,
+    shrink_within: Option<Duration>,
+) {
     println!("seed {seed} failed at commit {}: {message}", commit());
     println!("{scenario:?}");
     let again = flags.command_for(seed);

@@ -19,7 +19,7 @@ use super::clock::{Clock, FUTURE_MS, SENT_AFTER_MS, START_MS};
 use super::lasting::Progress;
 use super::letters::REPLAY;
 use super::schemas;
-use crate::scenario::{Scenario, Lasting};
+use crate::scenario::{Lasting, Scenario};
 
 /// The events of one publisher, cut into batches.
 #[derive(Clone)]
