@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use cortado_core::{
-    Core, ENTRY_RECORD, Effect, Metrics, Group, Input, Members, MovedRecord, RecordRef,
+    Core, ENTRY_RECORD, Effect, Group, Input, Members, Metrics, MovedRecord, RecordRef,
 };
 use cortado_log::{Append, AppendError, Collected, CommitQueue, Committed, Moved};
 use cortado_membership::{Lead, MemberState, View};

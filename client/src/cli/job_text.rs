@@ -50,9 +50,7 @@ pub(super) fn explain(status: &JobStatus) -> String {
         None => format!("{what}, waiting for nothing in particular"),
     };
     match &status.state {
-        JobState::Queued { position } => {
-            waits(&format!("queued at place {position} until other jobs end"))
-        }
+        JobState::Queued { position } => format!("queued at place {position} until other jobs end"),
         JobState::Uploading => waits("uploading"),
         JobState::Running => waits("running"),
         JobState::Finishing => waits("finishing"),

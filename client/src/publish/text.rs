@@ -98,7 +98,7 @@ impl Text {
         framer.overflow().map_or(Ok(()), |line| {
             Err(Error::BadInput(format!(
                 "{}: the JSON that begins on line {line} is broken or too long, and its dead letter has only \
-                 the first 64 KiB. All other events were sent: mend that part and publish it",
+                 the first 64 KiB. All other events were sent: fix that part and publish it",
                 self.name.display()
             )))
         })

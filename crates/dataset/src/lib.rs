@@ -10,6 +10,7 @@
 mod archive;
 mod arriving;
 mod batches;
+mod compressed;
 mod encoding;
 mod error;
 mod footer;
@@ -17,7 +18,6 @@ mod foreign;
 mod listing;
 mod markers;
 mod ndjson;
-mod compressed;
 mod parquet;
 mod piped;
 mod prologue;

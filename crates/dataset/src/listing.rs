@@ -120,7 +120,7 @@ impl Search<'_> {
             };
             let (table, path) = (&self.table.name, path.display());
             return Err(Error::BadInput(format!(
-                "table {table}: {path} can't be read: {problem}; mend it or move it away"
+                "table {table}: {path} can't be read: {problem}; fix it or move it away"
             )));
         }
         Ok(())

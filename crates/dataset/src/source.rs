@@ -17,7 +17,7 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
 use super::footer::WithoutFooter;
 use super::text::{LineFeeds, Transcoded, has_only_returns};
-use super::{archive, foreign, ndjson, compressed, parquet, workbook};
+use super::{archive, compressed, foreign, ndjson, parquet, workbook};
 use crate::Error;
 
 /// Bytes of the text that are looked at before anything else.
@@ -207,8 +207,10 @@ impl Source {
         said: &'static Encoding,
     ) -> io::Result<()> {
         let checks = options.rules.checks_files();
-        let (head, bytes) =
-            peek(compressed::open(self.kind.compression, raw, &self.consumed)?, foreign::HEAD_BYTES)?;
+        let (head, bytes) = peek(
+            compressed::open(self.kind.compression, raw, &self.consumed)?,
+            foreign::HEAD_BYTES,
+        )?;
         if checks {
             foreign::check(&head)?;
         }

@@ -101,9 +101,9 @@ impl<R: Read> Transcoded<R> {
             let at = self.decoded.saturating_sub(u64::from(length) + u64::from(after));
             let advice = match self.encoding == UTF_8 {
                 true => {
-                    "the lines before it are UTF-8, so the file has two encodings; split or mend it"
+                    "the lines before it are UTF-8, so the file has two encodings; split or fix it"
                 }
-                false => "name another encoding, or mend the text",
+                false => "name another encoding, or fix the text",
             };
             let message = format!(
                 "line {}: byte {} is no {} text: {advice}",

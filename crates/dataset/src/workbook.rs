@@ -12,7 +12,7 @@ use cortado_engine::{ColumnSchema, TableSchema};
 
 use crate::error::invalid;
 use crate::piped::piped;
-use crate::{archive, foreign, compressed};
+use crate::{archive, compressed, foreign};
 
 /// Rows whose widest one says how many fields all have. Cells further right have no header.
 const FIRST_ROWS: u32 = 100;
@@ -198,7 +198,8 @@ impl Rows<'_> {
             self.end_row()?;
         }
         let bytes = text.len() as u64 + if self.next.1 == 0 { self.width.into() } else { 0 };
-        self.allowed = self.allowed.checked_sub(bytes).ok_or_else(|| compressed::too_much("zip"))?;
+        self.allowed =
+            self.allowed.checked_sub(bytes).ok_or_else(|| compressed::too_much("zip"))?;
         self.move_to(column);
         self.next.1 = column + 1;
         let quote = self

@@ -63,7 +63,8 @@ pub enum Full {
     Tokens,
     /// Too many revocations.
     #[error(
-        "{} certificates and tokens are revoked, and no more can be: make new authorities",
+        "{} certificates and tokens are revoked, and no more can be: to shut out a certificate, replace the \
+         authorities",
         Access::REVOKED
     )]
     Revoked,

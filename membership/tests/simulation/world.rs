@@ -161,7 +161,7 @@ impl World {
         self.carry_out(n);
     }
 
-    /// Cuts or mends the link from one node to another.
+    /// Cuts or heals the link from one node to another.
     pub(crate) fn set_cut(&mut self, from: usize, to: usize, cut: bool) {
         self.cut[from][to] = cut;
     }

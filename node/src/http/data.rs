@@ -22,7 +22,7 @@ use super::streams::{plan, seen_streams, status_of};
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct DataQuery {
-    /// Its name; `events` without it, or the only stream that there is.
+    /// Its name; by default `events`, or else the first stream by name.
     stream: Option<String>,
 }
 

@@ -7,14 +7,14 @@
 //! ```
 
 mod asked;
+pub(super) mod cleanup;
 mod disk;
 pub(super) mod files;
 mod folder;
+mod locks;
 mod receiving;
 mod sending;
 pub(super) mod store;
 pub(super) mod submission;
-pub(super) mod cleanup;
-mod locks;
 pub(super) mod tus;
 mod upload;

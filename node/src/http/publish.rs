@@ -74,7 +74,7 @@ pub(super) struct How {
         (status = 404, body = Problem, description = "there is no such stream"),
         (status = 408, body = Problem, description = "the body came too slowly"),
         (status = 409, body = Problem, description = "the stream has ended, or is to end"),
-        (status = 413, body = Problem, description = "more than the node takes: by default 16 MiB, packed or unpacked, and 262,144 events"),
+        (status = 413, body = Problem, description = "more than the node takes: by default 16 MiB, before and after decompression, and 262,144 events"),
         (status = 415, body = Problem, description = "an unknown media type, charset or content encoding"),
         (status = 503, body = Problem, description = "the events may not be durable: post them again"),
     )

@@ -4,8 +4,8 @@
 //! it.
 
 mod driver;
-mod links;
 mod generation_writer;
+mod links;
 mod seeds;
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,8 @@
 //! The node's disk: its log, and the small state files beside it.
 
+use std::fs::DirBuilder;
 use std::io;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -130,7 +132,11 @@ impl Disk {
         speaks: Protocols,
         chaos: Option<&Chaos>,
     ) -> anyhow::Result<Self> {
-        std::fs::create_dir_all(folder)
+        // It will hold users' rows and the secrets of webhooks.
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(folder)
             .with_context(|| format!("can't make {}", folder.display()))?;
         let storage = FileStorage::open(folder)
             .with_context(|| format!("can't use the data folder {}", folder.display()))?;

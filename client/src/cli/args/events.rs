@@ -217,7 +217,7 @@ pub(crate) enum DeadCommand {
         #[command(flatten)]
         stream: StreamArgument,
     },
-    /// Send dead letters through the stream again, after the schemas were mended
+    /// Send dead letters through the stream again, after the schemas were fixed
     ///
     /// Copies of events that count are dropped as always, so it can be repeated.
     Replay(DeadArguments),

@@ -12,8 +12,8 @@ use utoipa::{IntoParams, IntoResponses};
 
 use super::disk::on_disk;
 use super::folder::{Dataset, DatasetFile};
-use super::store::Datasets;
 use super::locks::FileLock;
+use super::store::Datasets;
 use crate::http::answer::{Problem, Refused};
 use crate::http::guard::Holder;
 use crate::http::site::Site;

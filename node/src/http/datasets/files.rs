@@ -31,7 +31,7 @@ pub(in super::super) struct DatasetReport {
     files: Vec<FileReport>,
     /// The jobs that read it, and those that could not.
     jobs: Vec<Reader>,
-    /// When it is deleted unless it is used, in seconds since the Unix epoch.
+    /// When it is deleted unless it changes or a job reads it, in seconds since the Unix epoch.
     expires: u64,
 }
 

@@ -12,8 +12,8 @@ use tokio::time::timeout;
 
 use super::disk::on_disk;
 use super::folder::{DatasetFile, Stored};
-use super::store::Datasets;
 use super::locks::FileLock;
+use super::store::Datasets;
 use crate::http::answer::Refused;
 
 /// Bytes that are written at once.

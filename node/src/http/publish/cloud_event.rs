@@ -84,7 +84,7 @@ impl Attributes {
             (Data::Json | Data::Unknown, Some(json), _) => ("data", json.to_owned()),
             (Data::Json, None, _) => {
                 return Err(Refused::bad(
-                    "the data of this CloudEvent are not one JSON value: mend them, or send another \
+                    "the data of this CloudEvent are not one JSON value: fix them, or send another \
                      Content-Type",
                 ));
             }

@@ -24,7 +24,7 @@ const PIECE_BYTES: usize = 64 << 10;
 /// The limits of a request.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
-    /// Of its body, packed and unpacked.
+    /// Of its body, before and after decompression.
     bytes: usize,
 }
 
@@ -42,7 +42,7 @@ impl Limits {
     }
 
     pub(super) fn too_many_bytes(self) -> Refused {
-        too_large(&format!("{} MiB, packed and unpacked", self.bytes >> 20))
+        too_large(&format!("{} MiB, before and after decompression", self.bytes >> 20))
     }
 }
 
@@ -108,13 +108,13 @@ impl Framed {
         if framed.events().all(|line| line.claimed.is_none()) {
             return Err(Refused::bad(
                 "no events: the body has no JSON object. Expected NDJSON, objects or an array of them, each of \
-                 at most 64 KiB and 127 levels; a packed body needs a Content-Encoding",
+                 at most 64 KiB and 127 levels; a compressed body needs a Content-Encoding",
             ));
         }
         framer.overflow().map_or(Ok(framed), |line| {
             Err(Refused::bad(format!(
                 "the JSON that begins on line {line} is broken, and too long for a dead letter. No event was \
-                 taken: mend it and post all again"
+                 taken: fix it and post all again"
             )))
         })
     }
@@ -127,19 +127,19 @@ impl Framed {
 
 /// Unpacks a body. It stops at the limit, so a body that is made to unpack to much costs no more than another.
 fn unpacked(coding: Coding, body: Bytes, limits: Limits) -> Result<Bytes, Refused> {
-    let packed = &body[..];
+    let compressed = &body[..];
     let reader: Box<dyn Read> = match coding {
         Coding::Identity => return Ok(body.clone()),
-        Coding::Gzip => Box::new(MultiGzDecoder::new(packed)),
-        Coding::Deflate if is_zlib(packed) => Box::new(ZlibDecoder::new(packed)),
-        Coding::Deflate => Box::new(DeflateDecoder::new(packed)),
-        Coding::Zstd => Box::new(unpack_zstd(packed, WINDOW_BYTES)),
+        Coding::Gzip => Box::new(MultiGzDecoder::new(compressed)),
+        Coding::Deflate if is_zlib(compressed) => Box::new(ZlibDecoder::new(compressed)),
+        Coding::Deflate => Box::new(DeflateDecoder::new(compressed)),
+        Coding::Zstd => Box::new(unpack_zstd(compressed, WINDOW_BYTES)),
     };
     let mut all = Vec::new();
     reader.take(limits.bytes as u64 + 1).read_to_end(&mut all).map_err(|error| {
         let window = if coding == Coding::Zstd { ", with a window of at most 32 MiB" } else { "" };
         Refused::bad(format!(
-            "the body can't be unpacked ({error}): send all of it, packed as its Content-Encoding says{window}"
+            "the body can't be decompressed ({error}): send all of it, compressed as its Content-Encoding says{window}"
         ))
     })?;
     if all.len() > limits.bytes { Err(limits.too_many_bytes()) } else { Ok(all.into()) }

@@ -11,8 +11,8 @@ use cortado_transport::{Endpoint, EndpointError, Kind};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-use super::links::{Arrival, Links};
 use super::generation_writer::GenerationWriter;
+use super::links::{Arrival, Links};
 use super::seeds;
 use super::types::{Command, GossipConfig, GossipError, Memory, Refused};
 use crate::system::clock::unix_ms;

@@ -132,7 +132,8 @@ fn what_is_missing_is_asked_for_page_by_page_before_another_source_is() {
     hold(&mut bench.core, odd.iter().copied());
     let needs = crate::jobs::log::up_to(&[2 * NUMBERS]);
     let kind = crate::jobs::slot_tasks::Kind::Gather;
-    let wanted = crate::jobs::slot_tasks::SlotRequest { job: JOB, slots: SlotSet::META, needs, kind };
+    let wanted =
+        crate::jobs::slot_tasks::SlotRequest { job: JOB, slots: SlotSet::META, needs, kind };
     bench.core.start_work((node("b"), 1), wanted);
     bench.input(Input::Tick);
     let mut asked = Vec::new();

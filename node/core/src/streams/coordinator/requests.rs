@@ -18,11 +18,11 @@ use super::status::{live_status, summaries};
 use super::stream::Stream;
 use super::{Streams, reading};
 use crate::facts::Facts;
-use crate::metrics::StreamMetrics;
 use crate::jobs::blame::Blame;
 use crate::jobs::log::JobLog;
 use crate::jobs::purpose::{Origin, Purpose};
 use crate::jobs::task::Task;
+use crate::metrics::StreamMetrics;
 use crate::outbox::Outbox;
 use crate::streams::log::StoredSet;
 use crate::streams::task::{OutputRun, RowsWanted, StreamTask};
@@ -197,7 +197,8 @@ impl Streams {
             let status = live_status(facts, *job, (log, stream));
             let dead = stream.state.dead_by_reason();
             let parts = stream.state.counted_by_part(&stream.plan);
-            let (close_latency, overdue) = (stream.close_latency.took(), stream.close_latency.overdue(facts.now));
+            let (close_latency, overdue) =
+                (stream.close_latency.took(), stream.close_latency.overdue(facts.now));
             Some(StreamMetrics { name, owner, status, dead, parts, close_latency, overdue })
         };
         known.filter_map(metrics).collect()

@@ -18,8 +18,8 @@ use crate::streams::task::{Brief, LETTERS_BYTES, Reasons};
 
 use span::OutputsRead;
 
-mod metrics;
 mod late;
+mod metrics;
 mod near;
 mod published;
 mod retirement;
