@@ -4,7 +4,7 @@
 #   docker compose up     or docker-compose up, from 1.29
 #
 # The live page of node-N is at the port HTTP_PORT_N of this host, by default from 5000 on. If a
-# port is taken, set its variable before the first start, in the environment or in the file .env.
+# port is taken, set its variable in the environment or in the file .env.
 #
 # The service init makes certificates, configurations and the profile for clients in ./compose,
 # unless they exist, prints what it did, and ends. The nodes bring each other back through the

@@ -16,6 +16,7 @@ mod init_command;
 mod job_commands;
 mod job_text;
 mod lag_file;
+#[cfg(target_os = "linux")]
 mod local_command;
 mod log_command;
 mod output;
@@ -80,6 +81,12 @@ fn run(arguments: Arguments) -> Result<(), Error> {
             access_command::client(cluster, (&name, role), &out, output)
         }
         Command::Init(init @ InitArguments { more: None, .. }) => init_command::run(init, output),
+        #[cfg(not(target_os = "linux"))]
+        Command::Local(_) => Err(Error::BadInput(
+            "`cortado local` needs Linux, as the nodes do: run `docker compose up` in a checkout, or name the \
+             profile of a cluster on other hosts with --cluster"
+                .into(),
+        )),
         Command::Completions { shell } => {
             let mut text = Vec::new();
             clap_complete::generate(shell, &mut Arguments::command(), "cortado", &mut text);
@@ -108,6 +115,7 @@ async fn run_online(
     global: &GlobalArguments,
     output: Output,
 ) -> Result<(), Error> {
+    #[cfg(target_os = "linux")]
     if let Command::Local(command) = command {
         return local_command::run(command, global.cluster.as_deref(), output).await;
     }

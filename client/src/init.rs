@@ -15,7 +15,7 @@ use cortado_transport::Profile;
 use serde::Serialize;
 
 use crate::authorities::{Authorities, NodeFiles, internal};
-use crate::local::Durability;
+use crate::durability::Durability;
 use crate::{Error, Timing};
 use host::{Host, check_different};
 
@@ -51,7 +51,7 @@ pub struct Options {
     pub reviver: String,
     /// Whether clients may disturb the nodes (`cortado chaos`).
     pub allow_chaos: bool,
-    /// Whether an existing cluster is left unchanged.
+    /// Whether an existing cluster is kept. Only the ports of `published_http` are written into it.
     pub once: bool,
     /// Group of the nodes, if they do not run as the owner of the folder.
     pub node_group: Option<u32>,
@@ -62,7 +62,7 @@ pub struct Options {
 pub struct Made {
     /// The nodes' names.
     pub nodes: Vec<NodeId>,
-    /// Whether the cluster existed already, so that nothing was written.
+    /// Whether the cluster existed already.
     pub before: bool,
 }
 
@@ -108,6 +108,9 @@ pub fn init(dir: &Path, options: &Options) -> Result<Made, Error> {
     check_different(&hosts)?;
     let nodes: Vec<_> = (1..=options.hosts.len()).map(node_name).collect();
     if options.once && is_made(dir, options)? {
+        for (node, &published) in nodes.iter().zip(&options.published_http) {
+            follow_http_port(&dir.join(node.as_str()).join("node.toml"), published)?;
+        }
         return Ok(Made { nodes, before: true });
     }
     check_empty(dir)?;
@@ -155,6 +158,21 @@ fn is_made(dir: &Path, options: &Options) -> Result<bool, Error> {
         )));
     }
     Ok(true)
+}
+
+/// Sets the port of `http_advertise` in a node's configuration: a user whose first start failed on a taken port
+/// chooses another one. Every other line stays, and so does an address of another host, which the user wrote.
+fn follow_http_port(file: &Path, published: SocketAddr) -> Result<(), Error> {
+    // The folder of a node that has left may be gone.
+    let Ok(text) = fs::read_to_string(file) else { return Ok(()) };
+    let is_outdated = |line: &&str| {
+        let address = line.strip_prefix("http_advertise = ").map(|value| value.trim_matches('"'));
+        let address = address.and_then(|address| address.parse::<SocketAddr>().ok());
+        address.is_some_and(|address| address.ip() == published.ip() && address != published)
+    };
+    let Some(line) = text.lines().find(is_outdated) else { return Ok(()) };
+    fs::write(file, text.replace(line, &format!("http_advertise = \"{published}\"")))
+        .map_err(|source| Error::io("write", file, source))
 }
 
 /// Hidden files do not count, nor do empty folders such as an engine makes for a mount.
@@ -267,6 +285,26 @@ mod tests {
             once: false,
             node_group: None,
         }
+    }
+
+    #[test]
+    fn a_kept_cluster_takes_new_ports_of_its_pages_and_keeps_the_edits_of_its_user() {
+        let dir = tempfile::tempdir().unwrap();
+        let start = |ports: [u16; 2]| {
+            let published_http = ports.map(|port| ([127, 0, 0, 1], port).into()).into();
+            init(dir.path(), &Options { published_http, once: true, ..options(2) }).unwrap();
+        };
+        start([5000, 5001]);
+        let files = ["node-1/node.toml", "node-2/node.toml"].map(|file| dir.path().join(file));
+        let read = || files.each_ref().map(|file| fs::read_to_string(file).unwrap());
+        let [first, second] = read();
+        let first = format!("# mine\n{first}");
+        let second = second.replace("127.0.0.1:5001", "10.0.0.9:80");
+        fs::write(&files[0], &first).unwrap();
+        fs::write(&files[1], &second).unwrap();
+        start([5010, 5011]);
+        assert!(first.contains(":5000"));
+        assert_eq!(read(), [first.replace(":5000", ":5010"), second]);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The Cortado client as a library: upload, results, local cluster, generators.
 //!
-//! [`Cluster`] sends requests to a cluster's nodes, [`generate`] makes datasets, and [`local`] runs
-//! a cluster of processes on this machine. [`cli`] is the command `cortado`, a thin layer on top.
+//! [`Cluster`] sends requests to a cluster's nodes, [`generate`] makes datasets, and `local` (only on
+//! Linux) runs a cluster of processes on this machine. [`cli`] is the command `cortado`, a thin layer on top.
 //! Tests and tools use the library, too.
 
 pub mod access;
@@ -9,6 +9,7 @@ mod authorities;
 pub mod chaos;
 pub mod cli;
 mod cluster;
+mod durability;
 mod error;
 pub mod events;
 mod files;
@@ -16,6 +17,7 @@ pub mod generate;
 pub mod history;
 pub mod init;
 pub mod job;
+#[cfg(target_os = "linux")]
 pub mod local;
 mod progress;
 pub mod publish;
@@ -31,6 +33,7 @@ pub use cortado_dataset as dataset;
 
 pub use cluster::{Cluster, DEFAULT_PATIENCE, Target};
 pub use dataset::TableWork;
+pub use durability::Durability;
 pub use error::Error;
 pub use progress::{Observer, Progress};
 pub use timing::Timing;

@@ -7,7 +7,6 @@
 //! command that started them has ended.
 
 mod down;
-mod durability;
 mod folder;
 mod grow;
 mod logs;
@@ -15,9 +14,9 @@ mod nodes;
 mod ports;
 mod up;
 
+pub use crate::durability::Durability;
 pub use cortado_local::ProcessId;
 pub use down::{Ended, down, stop};
-pub use durability::Durability;
 pub use folder::Folder;
 pub use nodes::NodeFolder;
 pub use ports::PortClaim;

@@ -5,14 +5,17 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use cortado_protocol::NodeId;
+#[cfg(target_os = "linux")]
 use rustix::process::Signal;
 
 use crate::Error;
+#[cfg(target_os = "linux")]
 use crate::local::Folder;
 
 /// Kills and pauses processes.
 pub(super) enum Machines {
     /// The processes of a local cluster.
+    #[cfg(target_os = "linux")]
     Local(Box<Folder>),
     /// Containers with the labels `cortado.cluster` and `cortado.node`.
     Containers {
@@ -22,16 +25,18 @@ pub(super) enum Machines {
 }
 
 impl Machines {
+    #[cfg_attr(not(target_os = "linux"), expect(unused_variables, reason = "no cluster is local"))]
     pub(super) fn of(profile: &Path, cluster: &str) -> Result<Self, Error> {
+        #[cfg(target_os = "linux")]
         if Folder::exists(profile) {
-            Ok(Self::Local(Box::new(Folder::open(profile)?)))
-        } else {
-            Ok(Self::Containers { cluster: cluster.to_owned() })
+            return Ok(Self::Local(Box::new(Folder::open(profile)?)));
         }
+        Ok(Self::Containers { cluster: cluster.to_owned() })
     }
 
     pub(super) fn kill(&self, node: NodeId) -> Result<(), Error> {
         match self {
+            #[cfg(target_os = "linux")]
             Self::Local(folder) => folder.node(node)?.kill(),
             Self::Containers { cluster } => docker(cluster, node, "kill"),
         }
@@ -39,6 +44,7 @@ impl Machines {
 
     pub(super) fn pause(&self, node: NodeId) -> Result<(), Error> {
         match self {
+            #[cfg(target_os = "linux")]
             Self::Local(folder) => folder.node(node)?.signal(Signal::STOP).map(drop),
             Self::Containers { cluster } => docker(cluster, node, "pause"),
         }
@@ -48,6 +54,7 @@ impl Machines {
     pub(super) fn resume(&self, node: NodeId) {
         // If this fails, the node has no paused process.
         let _ = match self {
+            #[cfg(target_os = "linux")]
             Self::Local(folder) => {
                 folder.node(node).and_then(|node| node.signal(Signal::CONT).map(drop))
             }

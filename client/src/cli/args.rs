@@ -19,7 +19,9 @@ use crate::generate::coffee::Month;
 
 pub(super) use chaos::{ChaosCommand, Group, Lasts};
 pub(super) use events::{DeadArguments, DeadCommand, EventsCommand, PublishArguments};
-pub(super) use local::{LocalCommand, NodeArguments, Reviver};
+pub(super) use local::LocalCommand;
+#[cfg(target_os = "linux")]
+pub(super) use local::{NodeArguments, Reviver};
 
 /// Version, git revision and protocol version.
 pub(super) const VERSION: &str = version();
@@ -108,7 +110,7 @@ pub(super) struct GlobalArguments {
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Run a cluster of node processes on this machine
+    /// Run a cluster of node processes on this machine (Linux only)
     #[command(subcommand)]
     Local(LocalCommand),
     /// Make what nodes on other hosts or in containers need: authorities, certificates,
@@ -292,7 +294,7 @@ pub(super) struct InitArguments {
     /// Let `cortado chaos` disturb the network and the disks of the nodes
     #[arg(long, env = "CORTADO_ALLOW_CHAOS")]
     pub(super) allow_chaos: bool,
-    /// Leave everything as it is if the cluster is in DIR already
+    /// Keep the cluster if it is in DIR already; only the ports of --published-http are updated
     #[arg(long)]
     pub(super) once: bool,
     /// Group the nodes run with, if not as the owner of DIR: it may read their keys, and all files

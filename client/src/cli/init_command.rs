@@ -48,7 +48,7 @@ pub(super) fn run(arguments: InitArguments, output: Output) -> Result<(), Error>
 /// The next commands for a new cluster.
 fn next_steps(made: &Made, profile: &Path) -> String {
     let (nodes, profile) = (made.nodes.len(), output::quoted(profile));
-    let note = if made.before { "there already, left as it is" } else { "new" };
+    let note = if made.before { "there already" } else { "new" };
     format!(
         "{nodes} nodes; the profile for clients is {profile} ({note})\n\
          cortado --cluster {profile} nodes\n\

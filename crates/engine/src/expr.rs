@@ -7,6 +7,7 @@
 
 mod aggregate;
 mod apply;
+mod arena;
 mod call;
 mod case;
 mod compile;
@@ -15,7 +16,6 @@ mod floats;
 mod function;
 mod functions;
 mod kernels;
-mod arena;
 mod numbers;
 mod parse;
 mod pattern;

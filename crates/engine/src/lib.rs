@@ -11,6 +11,7 @@
 
 mod accumulate;
 mod batch;
+mod bool_uuid;
 mod budget;
 mod calendar;
 pub mod csv;
@@ -24,7 +25,6 @@ mod fold;
 mod group;
 mod having;
 mod instant;
-mod receipt_builder;
 mod lookup;
 mod map;
 mod names;
@@ -33,6 +33,7 @@ mod number;
 mod partial;
 mod plan;
 mod receipt;
+mod receipt_builder;
 mod recompute;
 mod rows;
 mod summary;
@@ -42,7 +43,6 @@ mod time_reader;
 mod types;
 pub mod unit;
 mod wire;
-mod bool_uuid;
 
 pub use budget::{MAP_BYTES, MapError, largest_of_stages, largest_query, mebi};
 pub use calendar::{parse_date, parse_time, write_date, write_time};

@@ -6,7 +6,7 @@
 use std::fmt;
 
 use crate::decimal::MAX_DIGITS;
-use crate::{calendar, float, instant, number, bool_uuid};
+use crate::{bool_uuid, calendar, float, instant, number};
 
 /// The type of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

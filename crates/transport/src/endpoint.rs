@@ -283,14 +283,23 @@ impl Handshake {
     }
 }
 
+/// Asks for a buffer of [`SOCKET_BUFFER_BYTES`], then for half as much, and so on. Linux cuts a size down to its
+/// limit, but macOS refuses it.
+fn enlarge(mut set_size: impl FnMut(usize) -> io::Result<()>) {
+    let mut bytes = SOCKET_BUFFER_BYTES;
+    while bytes > usize::from(u16::MAX) && set_size(bytes).is_err() {
+        bytes /= 2;
+    }
+}
+
 fn socket(bind: SocketAddr) -> io::Result<UdpSocket> {
     static WARNED: AtomicBool = AtomicBool::new(false);
     let socket = Socket::new(Domain::for_address(bind), Type::DGRAM, Some(Protocol::UDP))?;
     if bind.is_ipv6() {
         socket.set_only_v6(false)?;
     }
-    socket.set_recv_buffer_size(SOCKET_BUFFER_BYTES)?;
-    socket.set_send_buffer_size(SOCKET_BUFFER_BYTES)?;
+    enlarge(|bytes| socket.set_recv_buffer_size(bytes));
+    enlarge(|bytes| socket.set_send_buffer_size(bytes));
     let got = socket.recv_buffer_size()?.min(socket.send_buffer_size()?);
     if got < SOCKET_BUFFER_BYTES && !WARNED.swap(true, Ordering::Relaxed) {
         tracing::warn!(

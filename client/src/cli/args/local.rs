@@ -89,6 +89,7 @@ pub(in crate::cli) struct DirArgument {
 
 impl DirArgument {
     /// The folder that was given, or the one of the profile that clients use.
+    #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "no cluster is local"))]
     pub(in crate::cli) fn or(&self, profile: Option<&Path>) -> Result<PathBuf, Error> {
         let dir = self.dir.as_deref().or(profile);
         dir.map(Path::to_owned).ok_or_else(|| {

@@ -3,6 +3,7 @@
 use super::fixed;
 use super::value::ValueProblem;
 use crate::batch::{Column, NULL, Span, Texts, VALUE, Values};
+use crate::bool_uuid;
 use crate::csv::Dialect;
 use crate::decimal;
 use crate::float;
@@ -10,7 +11,6 @@ use crate::instant::Days;
 use crate::number::{NumberError, parse_decimal, parse_eight};
 use crate::plan::{ColumnSchema, FileOptions};
 use crate::types::Type;
-use crate::bool_uuid;
 
 /// Most fractional digits of a number of eight bytes.
 const EIGHT_SCALE: u8 = 7;

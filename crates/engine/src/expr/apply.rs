@@ -1,8 +1,8 @@
 //! Computes a function over whole columns.
 
+use super::arena::{Full, StringArena};
 use super::function::{Function, Side};
 use super::kernels::{Operand, casts, choices, numbers, texts, times};
-use super::arena::{Full, StringArena};
 use crate::batch::{Column, Texts};
 use crate::types::Type;
 

@@ -1,10 +1,10 @@
 //! Evaluates a table's program over a batch: each node once, in order.
 
 use super::apply::Arguments;
+use super::arena::{Full, StringArena};
 use super::floats;
 use super::function::Function;
 use super::kernels::{self, Operand};
-use super::arena::{Full, StringArena};
 use super::program::{Node, NodeId, Op, Program};
 use crate::batch::{Batch, Column, NULL, Span, Texts, VALUE, Values};
 use crate::instant;

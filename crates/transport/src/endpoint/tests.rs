@@ -328,3 +328,16 @@ async fn the_reason_of_a_close_arrives() {
         );
     }
 }
+
+#[test]
+fn a_system_that_refuses_large_buffers_gives_the_largest_that_it_takes() {
+    let granted = |limit: usize| {
+        let mut size = None;
+        super::enlarge(|bytes| {
+            size = Some(bytes).filter(|bytes| *bytes <= limit);
+            size.map(drop).ok_or_else(|| std::io::ErrorKind::OutOfMemory.into())
+        });
+        size
+    };
+    assert_eq!([8 << 20, 3 << 20, 0].map(granted), [Some(4 << 20), Some(2 << 20), None]);
+}

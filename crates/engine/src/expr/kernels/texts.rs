@@ -5,9 +5,9 @@ use memchr::memmem;
 
 use super::{Operand, checked};
 use crate::batch::{Column, ERROR, Span, Texts, VALUE, Values};
+use crate::expr::arena::{Full, StringArena};
 use crate::expr::case::{lower_char, upper_char};
 use crate::expr::function::Side;
-use crate::expr::arena::{Full, StringArena};
 use crate::expr::pattern::Pattern;
 use crate::types::Type;
 
@@ -105,7 +105,8 @@ pub(in crate::expr) fn replace(
     let [text, from, to] = operands;
     spans(&operands, rows, |row| {
         let span = text.span(row);
-        let (text, from, to) = (arena.get(span), arena.get(from.span(row)), arena.get(to.span(row)));
+        let (text, from, to) =
+            (arena.get(span), arena.get(from.span(row)), arena.get(to.span(row)));
         let mut places = memmem::find_iter(text, from).peekable();
         if from.is_empty() || places.peek().is_none() {
             return Ok(span);
