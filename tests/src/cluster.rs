@@ -17,6 +17,7 @@ mod http;
 mod limited;
 mod naming;
 mod ports;
+mod preload;
 mod processes;
 mod released;
 mod shim;

@@ -22,7 +22,7 @@ fn long() -> bool {
 fn during_upload(cluster: &Containers, data: &Coffee, job: u64, fault: impl FnOnce(&str)) {
     let job = job_id(job);
     let run = cluster.run_coffee(data.dir(), &job, &job);
-    data.upload_through(cluster, &job, run, || fault(&job));
+    data.upload_through(cluster, &job, run, |_| fault(&job));
 }
 
 /// Kills nodes and waits until they are back.

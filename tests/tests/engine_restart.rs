@@ -8,14 +8,14 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Signal, kill_process, test_kill_process};
 use serde_json::Value;
-use tests::cluster::{Coffee, Shape, job_id, wait_for};
+use tests::cluster::{Coffee, Running, Shape, job_id, wait_for};
 use tests::containers::{Containers, Hit, OwnEngine};
 
 /// Seconds for which a client keeps trying, and the time limit of the call.
 const PATIENCE: [u64; 2] = [60, 120];
 
 /// Uploads, causes a fault during the upload, and checks the result.
-fn during_upload(cluster: &Containers, data: &Coffee, job: &str, fault: impl FnOnce()) {
+fn during_upload(cluster: &Containers, data: &Coffee, job: &str, fault: impl FnOnce(&Running)) {
     let [patience, limit] = PATIENCE;
     let run = cluster.run_coffee(data.dir(), job, job).args(&["--timeout", &patience.to_string()]);
     data.upload_through(cluster, job, run.within(limit), fault);
@@ -42,7 +42,7 @@ fn containers_live_on_while_the_engine_is_restarted() {
     let cluster = Containers::up(3).expect("there is an engine");
     let data = Coffee::new(Shape::MIDDLE);
     // Processes of the engine serve the published ports, so clients have to wait.
-    during_upload(&cluster, &data, &job_id(1), || {
+    during_upload(&cluster, &data, &job_id(1), |_| {
         let hit = Hit::now(&cluster, "the engine is restarted");
         engine.restart(|| ());
         engine.crash(|| ());
@@ -80,7 +80,7 @@ fn a_node_that_is_killed_while_the_engine_is_away_is_brought_back() {
     let Some(mut engine) = OwnEngine::inside(test, &settings) else { return };
     let cluster = Containers::up(3).expect("there is an engine");
     let data = Coffee::new(Shape::MIDDLE);
-    during_upload(&cluster, &data, &job_id(1), || {
+    during_upload(&cluster, &data, &job_id(1), |upload| {
         let killed = cluster.supervisor(60);
         let names = cluster.names();
         let others: Vec<_> = names.iter().map(String::as_str).filter(|n| *n != killed).collect();
@@ -89,6 +89,7 @@ fn a_node_that_is_killed_while_the_engine_is_away_is_brought_back() {
         engine.restart(|| {
             kill_process(process, Signal::KILL).expect("it runs");
             cluster.await_parts(&[&others]);
+            upload.allow(100);
             cluster.await_state(&job_id(1), "done");
         });
         let back = Instant::now();
@@ -105,8 +106,8 @@ fn a_cluster_that_was_stopped_with_the_engine_goes_on_where_it_was() {
     let Some(mut engine) = OwnEngine::inside(test, &[]) else { return };
     let cluster = Containers::up(3).expect("there is an engine");
     let data = Coffee::new(Shape::MIDDLE);
-    during_upload(&cluster, &data, &job_id(1), || ());
-    during_upload(&cluster, &data, &job_id(2), || {
+    during_upload(&cluster, &data, &job_id(1), |_| ());
+    during_upload(&cluster, &data, &job_id(2), |_| {
         engine.restart(|| ());
         for (name, state) in cluster.states() {
             assert_eq!((&*state.status, state.exit_code), ("exited", 0), "{name}");

@@ -89,14 +89,20 @@ impl Coffee {
     }
 
     /// Starts a slow upload with `run`, calls `fault` when 30 % is durable, and expects the right
-    /// result in the folder named like the job.
+    /// result in the folder named like the job. The upload can't end during `fault`, unless `fault` opens its gate.
     ///
     /// # Panics
     /// If the result does not come or is wrong.
-    pub fn upload_through(&self, cluster: &Client, job: &str, run: Cortado, fault: impl FnOnce()) {
+    pub fn upload_through(
+        &self,
+        cluster: &Client,
+        job: &str,
+        run: Cortado,
+        fault: impl FnOnce(&Running),
+    ) {
         let run = self.start_slowly(run);
         cluster.await_upload(job, 30);
-        fault();
+        fault(&run);
         let _ = run.wait().ok();
         self.check(cluster, job, job);
     }

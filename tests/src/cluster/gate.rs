@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-use super::shim::compile;
+use super::preload::compile;
 
 /// The threads of an upload together read only as many bytes of the files below `GATE_DATA` as the file `GATE` is
 /// long. Without that file they read freely. The main thread, which looks at headers, is never held.
@@ -75,8 +75,11 @@ impl Gate {
         ]
     }
 
-    /// Moves the gate.
+    /// Moves the gate. At 100 % it is open, also for the read that finds the end of a file.
     pub(super) fn allow(&self, percent: u64) {
+        if percent == 100 {
+            return fs::remove_file(self.limit()).expect("the gate was closed");
+        }
         let limit = File::options().create(true).append(true).open(self.limit());
         let bytes = size(&self.data) * percent / 100;
         limit.and_then(|limit| limit.set_len(bytes)).expect("a file can be written");

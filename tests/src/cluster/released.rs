@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::ports::{self, Claim};
-use super::shim::{MOVED_PORT, compile};
+use super::preload::compile;
+use super::shim::MOVED_PORT;
 use super::{Cluster, Cortado, Webhook};
 
 /// The content of an archive of `scripts/release_data.sh`, in a temporary folder.

@@ -3,8 +3,8 @@
 //! that has moved to another port.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
+use super::preload::compile;
 use super::{Cluster, path_text};
 
 /// `fsync` and `fdatasync` fail with EIO while the file named by `FAIL_SYNC` exists.
@@ -81,19 +81,6 @@ int connect(int socket, const struct sockaddr *address, socklen_t length)
     return real(socket, (const struct sockaddr *)&moved, sizeof moved);
 }
 "#;
-
-/// Compiles a library into a folder.
-pub(super) fn compile(folder: &Path, name: &str, text: &str) -> PathBuf {
-    let (source, library) = (folder.join(format!("{name}.c")), folder.join(format!("{name}.so")));
-    std::fs::write(&source, text).expect("a file can be written");
-    let compiled = Command::new("cc")
-        .args(["-shared", "-fPIC", "-O1", "-o"])
-        .args([&library, &source])
-        .arg("-ldl")
-        .status();
-    assert!(compiled.is_ok_and(|status| status.success()), "cc compiles a small library");
-    library
-}
 
 /// The library, and the file that makes syncs fail.
 pub struct FailingSync {

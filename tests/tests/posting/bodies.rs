@@ -210,7 +210,7 @@ fn what_can_not_be_read_is_refused_and_nothing_of_it_is_stored() {
         (vec![], "[".repeat(1 << 20).into(), 400, "no JSON object"),
         (vec![], "{\"a\":".repeat(200_000).into(), 400, "no JSON object"),
         (vec![], cut_off.clone().into(), 400, "line 1 is broken"),
-        (coding("gzip"), packed[..packed.len() - 4].to_vec(), 400, "unpacked"),
+        (coding("gzip"), packed[..packed.len() - 4].to_vec(), 400, "decompressed"),
         (coding("zstd"), zstd(&good, 26), 400, "32 MiB"),
         (coding("gzip"), bomb, 413, "2 MiB"),
         (vec![], good.repeat(200_000).into(), 413, "2 MiB"),
