@@ -5,6 +5,7 @@
 mod address;
 mod causes;
 mod connections;
+mod race;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -211,8 +212,10 @@ impl Cluster {
     /// The view, with the addresses at which clients reach the nodes, and the versions in its tail.
     fn seen(&self, mut view: ClusterView, tail: &[u8]) -> (ClusterView, Versions) {
         for member in &mut view.members {
-            if let Some(published) = self.published.get(&member.id) {
-                member.client_addr = *published;
+            let published = self.published.get(&member.id);
+            if let Some(&published) = published.filter(|addr| **addr != member.client_addr) {
+                self.connections.learn(published, member.id, member.client_addr);
+                member.client_addr = published;
             }
         }
         (view, Versions::decode(tail))

@@ -1,13 +1,17 @@
 //! One connection per node, opened when needed and kept until it fails.
 
 use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use cortado_protocol::NodeId;
 use cortado_transport::{ClientTls, ConnectError, Endpoint};
 use quinn::Connection;
+
+use super::race::prefer_own;
 
 /// Longest wait until the ends of connections are sent.
 const GOODBYE: Duration = Duration::from_millis(20);
@@ -72,7 +76,19 @@ pub(super) struct Connections {
 #[derive(Default)]
 struct Open {
     endpoints: HashMap<(bool, bool), Endpoint>,
+    /// By the address under which callers know the node.
     connections: HashMap<SocketAddr, Connection>,
+    /// By published address.
+    own: HashMap<SocketAddr, OwnAddress>,
+}
+
+/// The address that a node with a published one advertises itself.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct OwnAddress {
+    node: NodeId,
+    addr: SocketAddr,
+    /// Whether the present connection was chosen with this address in mind.
+    is_tried: bool,
 }
 
 impl Connections {
@@ -80,30 +96,53 @@ impl Connections {
         Self { tls, open: Mutex::default() }
     }
 
-    /// The connection to a node; dials if none is alive.
+    /// Notes that the node at a published address has another address of its own.
+    pub(super) fn learn(&self, published: SocketAddr, node: NodeId, addr: SocketAddr) {
+        let own = &mut self.open().own;
+        if own.get(&published).is_none_or(|known| (known.node, known.addr) != (node, addr)) {
+            own.insert(published, OwnAddress { node, addr, is_tried: false });
+        }
+    }
+
+    /// The connection to the node at `addr`; dials if none is alive. It may lead to the node's own address.
     pub(super) async fn get(&self, addr: SocketAddr) -> Result<Connection, NoAnswer> {
-        let endpoint = {
-            let mut open = self.open();
-            match open.connections.get(&addr) {
-                Some(connection) if connection.close_reason().is_none() => {
-                    return Ok(connection.clone());
-                }
-                _ => {}
-            }
-            let kind = (addr.is_ipv4(), addr.ip().is_loopback());
-            match open.endpoints.get(&kind) {
-                Some(endpoint) => endpoint.clone(),
-                None => {
-                    let endpoint = Endpoint::client(addr, &self.tls).map_err(NoAnswer::new)?;
-                    open.endpoints.insert(kind, endpoint.clone());
-                    endpoint
-                }
+        let (alive, own) = {
+            let open = self.open();
+            let alive = open.connections.get(&addr).filter(|known| known.close_reason().is_none());
+            (alive.cloned(), open.own.get(&addr).copied())
+        };
+        let connection = match (alive, own) {
+            (Some(alive), None | Some(OwnAddress { is_tried: true, .. })) => return Ok(alive),
+            (None, None) => self.dial(addr, None).await?,
+            (alive, Some(own)) => {
+                let published = async {
+                    match alive {
+                        Some(alive) => Ok(alive),
+                        None => self.dial(addr, None).await,
+                    }
+                };
+                // In the client's network, that address may belong to another node, or to a stranger.
+                prefer_own(self.dial(own.addr, Some(own.node)), published).await?
             }
         };
-        let connection = endpoint.dial(addr, None).await?;
+        let mut open = self.open();
+        if let Some(tried) = open.own.get_mut(&addr).filter(|now| Some(**now) == own) {
+            tried.is_tried = true;
+        }
         // Two tasks may have dialled at once: both connections work, and the later one is kept.
-        self.open().connections.insert(addr, connection.clone());
+        open.connections.insert(addr, connection.clone());
         Ok(connection)
+    }
+
+    async fn dial(&self, addr: SocketAddr, expect: Option<NodeId>) -> Result<Connection, NoAnswer> {
+        let endpoint = match self.open().endpoints.entry((addr.is_ipv4(), addr.ip().is_loopback()))
+        {
+            Entry::Occupied(known) => known.get().clone(),
+            Entry::Vacant(new) => {
+                new.insert(Endpoint::client(addr, &self.tls).map_err(NoAnswer::new)?).clone()
+            }
+        };
+        Ok(endpoint.dial(addr, expect).await?)
     }
 
     /// Why the connection to a node was closed by the other side: under TLS 1.3 a node that refuses
