@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Writes docker-compose.yml for a cluster of N nodes on one host. The repository has the file for
 # five nodes. At its first start, the cluster makes its certificates, its configurations and the
-# profile for clients.
+# profile for clients. With a larger N, `docker compose up -d` adds nodes to a running cluster.
 #
 #   scripts/compose.sh [N]                       5 nodes if not given
 #   COMPOSE_DIR=/elsewhere scripts/compose.sh    folder of certificates and profile, not ./compose

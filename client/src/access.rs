@@ -33,14 +33,7 @@ pub fn make_client(dir: &Path, name: &str, role: Role, out: &Path) -> Result<Pat
             "only a token can have the role publisher: cortado init token {name} --role publisher --stream NAME"
         )));
     }
-    let folder = dir.join(Authorities::FOLDER);
-    if !folder.is_dir() {
-        return Err(Error::BadInput(format!(
-            "{} has no authority: give the folder of a cluster, as `cortado init` or `cortado local up` \
-             makes one, with --dir or --cluster",
-            dir.display()
-        )));
-    }
+    let authorities = Authorities::of_cluster(dir)?;
     if out.join(Profile::FILE).exists() {
         return Err(Error::BadInput(format!(
             "{} has a profile already: choose another folder",
@@ -48,7 +41,6 @@ pub fn make_client(dir: &Path, name: &str, role: Role, out: &Path) -> Result<Pat
         )));
     }
     checked_name(name).map_err(internal)?;
-    let authorities = Authorities::load(&folder)?;
     let of = Profile::load(dir).map_err(internal)?;
     fs::create_dir_all(out).map_err(|source| Error::io("create", out, source))?;
     let mut profile = Profile::new(out, &of.cluster, of.addresses);

@@ -46,6 +46,19 @@ impl Authorities {
         Ok(Self { folder: folder.to_owned(), peers, clients })
     }
 
+    /// Loads those in a folder that a user has named as a cluster's.
+    pub(crate) fn of_cluster(dir: &Path) -> Result<Self, Error> {
+        let folder = dir.join(Self::FOLDER);
+        if !folder.is_dir() {
+            return Err(Error::BadInput(format!(
+                "{} has no authority: give the folder of a cluster, as `cortado init` or `cortado local up` \
+                 makes one, with --dir or --cluster",
+                dir.display()
+            )));
+        }
+        Self::load(&folder)
+    }
+
     /// Loads those of an existing cluster.
     pub(crate) fn load(folder: &Path) -> Result<Self, Error> {
         let load = |name| {

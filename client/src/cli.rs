@@ -77,8 +77,11 @@ fn run(arguments: Arguments) -> Result<(), Error> {
             more: Some(InitCommand::Client { name, role, out, dir }),
             ..
         }) => {
-            let cluster = dir.or_else(|| arguments.global.cluster.clone());
-            access_command::client(cluster, (&name, role), &out, output)
+            let cluster = init_command::cluster_folder(dir, &arguments.global)?;
+            access_command::client(&cluster, (&name, role), &out, output)
+        }
+        Command::Init(InitArguments { more: Some(InitCommand::Node(node)), .. }) => {
+            init_command::node(node, &arguments.global, output)
         }
         Command::Init(init @ InitArguments { more: None, .. }) => init_command::run(init, output),
         #[cfg(not(target_os = "linux"))]

@@ -2,6 +2,8 @@
 //! each node (configuration and certificate), and the profile for clients. It starts nothing.
 //! `cortado init` calls it.
 
+mod folder;
+mod grow;
 mod host;
 mod owner;
 
@@ -17,15 +19,10 @@ use serde::Serialize;
 use crate::authorities::{Authorities, NodeFiles, internal};
 use crate::durability::Durability;
 use crate::{Error, Timing};
+pub use folder::CLIENT_PORT;
+use folder::{CONFIG, GOSSIP_PORT, HTTP_PORT, PEER_PORT, check_empty};
+pub use grow::{NewNode, add_node};
 use host::{Host, check_different};
-
-/// Ports of every node; nodes have different addresses.
-const GOSSIP_PORT: u16 = 7400;
-const PEER_PORT: u16 = 7401;
-/// The port for clients.
-pub const CLIENT_PORT: u16 = 7402;
-/// The TCP port of HTTP.
-const HTTP_PORT: u16 = 7403;
 
 /// The options.
 #[derive(Clone, Debug)]
@@ -51,7 +48,7 @@ pub struct Options {
     pub reviver: String,
     /// Whether clients may disturb the nodes (`cortado chaos`).
     pub allow_chaos: bool,
-    /// Whether an existing cluster is kept. Only the ports of `published_http` are written into it.
+    /// Whether an existing cluster is kept. It gets the nodes that it lacks, and the ports of `published_http`.
     pub once: bool,
     /// Group of the nodes, if they do not run as the owner of the folder.
     pub node_group: Option<u32>,
@@ -107,10 +104,8 @@ pub fn init(dir: &Path, options: &Options) -> Result<Made, Error> {
         options.hosts.iter().map(|host| Host::parse(host)).collect::<Result<Vec<_>, _>>()?;
     check_different(&hosts)?;
     let nodes: Vec<_> = (1..=options.hosts.len()).map(node_name).collect();
-    if options.once && is_made(dir, options)? {
-        for (node, &published) in nodes.iter().zip(&options.published_http) {
-            follow_http_port(&dir.join(node.as_str()).join("node.toml"), published)?;
-        }
+    if options.once && dir.join(Profile::FILE).exists() {
+        keep(dir, options, &nodes)?;
         return Ok(Made { nodes, before: true });
     }
     check_empty(dir)?;
@@ -125,7 +120,7 @@ pub fn init(dir: &Path, options: &Options) -> Result<Made, Error> {
         let folder = dir.join(node.as_str());
         fs::create_dir_all(&folder).map_err(|source| Error::io("create", &folder, source))?;
         authorities.write_node(&folder, node, &[], &[])?;
-        let file = folder.join("node.toml");
+        let file = folder.join(CONFIG);
         fs::write(&file, config(options, (node, host), bind, published_http.next(), &join))
             .map_err(|source| Error::io("write", &file, source))?;
     }
@@ -141,23 +136,32 @@ fn node_name(number: usize) -> NodeId {
     format!("node-{number}").parse().expect("a valid node name")
 }
 
-/// Whether the folder holds this cluster already.
-fn is_made(dir: &Path, options: &Options) -> Result<bool, Error> {
-    if !dir.join(Profile::FILE).exists() {
-        return Ok(false);
-    }
+/// Keeps the cluster in `dir`, and adds the nodes that its profile does not list yet.
+fn keep(dir: &Path, options: &Options, nodes: &[NodeId]) -> Result<(), Error> {
     let found = Profile::load(dir).map_err(internal)?;
-    let (wanted, nodes) = (&options.cluster, options.hosts.len());
-    if found.cluster != *wanted || found.addresses.len() != nodes {
+    if found.cluster != options.cluster {
         return Err(Error::BadInput(format!(
-            "{} is of the cluster {} with {} nodes, not of {wanted} with {nodes}: remove what is in \
-             it, or choose another folder",
+            "{} is of the cluster {}, not of {}: remove what is in it, or choose another folder",
             dir.display(),
             found.cluster,
-            found.addresses.len(),
+            options.cluster,
         )));
     }
-    Ok(true)
+    for (at, (&name, host)) in nodes.iter().zip(&options.hosts).enumerate() {
+        let folder = dir.join(name.as_str());
+        let published_http = options.published_http.get(at).copied();
+        if at >= found.addresses.len() && !folder.join(CONFIG).exists() {
+            let published = options.published.get(at).copied();
+            let node = NewNode { name, host: host.clone(), published, published_http, like: None };
+            add_node(dir, &node, &folder)?;
+            if let Some(group) = options.node_group {
+                owner::share_added(dir, name, group)?;
+            }
+        } else if let Some(published) = published_http {
+            follow_http_port(&folder.join(CONFIG), published)?;
+        }
+    }
+    Ok(())
 }
 
 /// Sets the port of `http_advertise` in a node's configuration: a user whose first start failed on a taken port
@@ -173,22 +177,6 @@ fn follow_http_port(file: &Path, published: SocketAddr) -> Result<(), Error> {
     let Some(line) = text.lines().find(is_outdated) else { return Ok(()) };
     fs::write(file, text.replace(line, &format!("http_advertise = \"{published}\"")))
         .map_err(|source| Error::io("write", file, source))
-}
-
-/// Hidden files do not count, nor do empty folders such as an engine makes for a mount.
-fn check_empty(dir: &Path) -> Result<(), Error> {
-    let counts = |entry: fs::DirEntry| {
-        let hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
-        let empty = fs::read_dir(entry.path()).is_ok_and(|mut within| within.next().is_none());
-        !hidden && !empty
-    };
-    if fs::read_dir(dir).is_ok_and(|entries| entries.flatten().any(counts)) {
-        return Err(Error::BadInput(format!(
-            "{} is not empty; choose another folder, or remove what is in it",
-            dir.display()
-        )));
-    }
-    Ok(())
 }
 
 fn check(options: &Options) -> Result<(), Error> {
@@ -346,13 +334,90 @@ mod tests {
         let again = init(root.path(), &once(2)).unwrap();
         assert_eq!(again, Made { before: true, ..first });
         assert_eq!(fs::read(root.path().join("node-1/node.key")).unwrap(), key);
-        for other in [once(3), Options { cluster: "d".into(), ..once(2) }] {
-            let error = init(root.path(), &other).unwrap_err().to_string();
-            assert!(error.contains("is of the cluster c with 2 nodes"), "{error}");
-        }
+        let error = init(root.path(), &Options { cluster: "d".into(), ..once(2) }).unwrap_err();
+        assert!(error.to_string().contains("is of the cluster c, not of d"), "{error}");
         fs::remove_file(root.path().join(Profile::FILE)).unwrap();
         let error = init(root.path(), &once(2)).unwrap_err().to_string();
         assert!(error.contains("not empty"), "half of one is none: {error}");
+    }
+
+    fn settings(folder: &Path) -> toml::Table {
+        fs::read_to_string(folder.join(CONFIG)).unwrap().parse().unwrap()
+    }
+
+    fn new_node(name: &str, host: &str) -> NewNode {
+        let (name, host) = (name.parse().unwrap(), host.to_owned());
+        NewNode { name, host, published: None, published_http: None, like: None }
+    }
+
+    #[test]
+    fn a_kept_cluster_grows_and_loses_no_file_when_it_shrinks() {
+        let dir = tempfile::tempdir().unwrap();
+        let start = |nodes: u16| {
+            let from =
+                |first: u16| (0..nodes).map(|n| ([127, 0, 0, 1], first + n).into()).collect();
+            let (published, published_http) = (from(17402), from(5000));
+            let wanted = Options { published, published_http, once: true, ..options(nodes.into()) };
+            init(dir.path(), &wanted).unwrap();
+            Profile::load(dir.path()).unwrap()
+        };
+        start(2);
+        let grown = start(4);
+        assert_eq!(grown.addresses[2..], ["127.0.0.1:17404", "127.0.0.1:17405"]);
+        assert_eq!(grown.published[&node_name(4)].port(), 17405);
+        let (first, last) = (settings(&dir.path().join("node-1")), dir.path().join("node-4"));
+        assert_eq!(settings(&last)["http_advertise"].as_str(), Some("127.0.0.1:5003"));
+        assert_eq!(settings(&last)["replicas"].as_integer(), Some(2), "as on the running nodes");
+        assert_eq!(settings(&last)["join"], first["join"]);
+        let key = fs::read(last.join("node.key")).unwrap();
+        assert_eq!((start(2), start(4)), (grown.clone(), grown));
+        assert_eq!(fs::read(last.join("node.key")).unwrap(), key);
+    }
+
+    #[test]
+    fn an_added_node_differs_only_in_what_is_its_own() {
+        let root = tempfile::tempdir().unwrap();
+        let (dir, out) = (root.path().join("c"), root.path().join("new"));
+        init(&dir, &options(3)).unwrap();
+        let file = dir.join("node-1").join(CONFIG);
+        let edited =
+            "slots = 8\nhttp_bind = '10.0.0.1'\n".to_owned() + &fs::read_to_string(&file).unwrap();
+        fs::write(&file, edited).unwrap();
+        let seeds = add_node(&dir, &new_node("east", "10.0.0.4"), &out).unwrap();
+        assert_eq!(seeds, ["10.0.0.1:7400", "host-2:7400", "host-3:7400"]);
+        let mut expected = settings(&dir.join("node-1"));
+        expected.extend(toml::toml! {
+            node = "east"
+            advertise = "10.0.0.4"
+            http_bind = "10.0.0.4"
+            expected_nodes = 4
+        });
+        assert_eq!(settings(&out), expected);
+        assert_eq!(Profile::load(&dir).unwrap().addresses[3..], ["10.0.0.4:7402"]);
+    }
+
+    #[test]
+    fn a_node_that_can_not_be_added_leaves_no_file() {
+        let root = tempfile::tempdir().unwrap();
+        let [dir, other, out] = ["c", "d", "new"].map(|name| root.path().join(name));
+        init(&dir, &options(1)).unwrap();
+        init(&other, &Options { cluster: "d".into(), ..options(1) }).unwrap();
+        let refused = |dir: &Path, node: NewNode, out: &Path, told: &str| {
+            let error = add_node(dir, &node, out).unwrap_err();
+            assert!(error.exit_code() == 2 && error.to_string().contains(told), "{error}");
+        };
+        let like = Some(other.join("node-1").join(CONFIG));
+        refused(&dir, new_node("node-1", "b"), &out, "has the name node-1");
+        refused(&dir, new_node("b", "10.0.0.1"), &out, "has the address 10.0.0.1");
+        refused(&dir, new_node("b", "fd00::2"), &out, "without IPv6");
+        refused(&dir, new_node("b", "b:7400"), &out, "without a port");
+        refused(&dir, NewNode { like, ..new_node("b", "b") }, &out, "not of the cluster c");
+        refused(&dir, new_node("b", "b"), &other, "not empty");
+        refused(root.path(), new_node("b", "b"), &out, "has no authority");
+        fs::remove_dir_all(dir.join("node-1")).unwrap();
+        refused(&dir, new_node("b", "b"), &out, "--like");
+        assert!(!out.exists());
+        assert_eq!(Profile::load(&dir).unwrap().addresses.len(), 1);
     }
 
     #[test]

@@ -5,9 +5,11 @@
 //! a failure. `CORTADO_LONG=1` runs the long form: five rounds of restarts, and an engine that is
 //! gone or hangs for 30 s.
 
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use tests::cluster::{Coffee, Http, Shape, job_id, path_text, wait_for};
+use tests::cluster::{Coffee, Http, Shape, alongside, job_id, path_text, wait_for};
 use tests::containers::{Containers, Hit, compose_config, compose_files, repository};
 
 /// Time limit for a supervisor to be elected, in seconds.
@@ -214,6 +216,46 @@ fn nodes_are_restarted_one_after_the_other_under_load() {
         cluster.events().iter().all(|seen| seen["event"] != "reviving"),
         "who was stopped stays down"
     );
+}
+
+#[test]
+fn a_cluster_grows_and_shrinks_under_an_upload_and_a_stream() {
+    let Some(cluster) = Containers::up_with_room(3, 7) else { return };
+    let (data, first) = (Coffee::new(Shape::MIDDLE), cluster.states());
+    let owners = || {
+        let slots = cluster.json(&["ring"])["slots"].as_array().unwrap().clone();
+        let owners = slots.iter().flat_map(|slot| slot["owners"].as_array().unwrap());
+        owners.map(|name| name.as_str().unwrap().to_owned()).collect::<BTreeSet<_>>().len()
+    };
+    let _ = cluster.cortado(&["events", "start"]).run().ok();
+    let publish = |over: &AtomicBool| {
+        let mut sent = 0;
+        while !over.load(Ordering::Relaxed) {
+            let published =
+                cluster.json(&["events", "publish", "--rate", "200", "--count", "1000"]);
+            sent += published["events"].as_u64().unwrap();
+        }
+        sent
+    };
+    let ((), sent) = alongside(publish, || {
+        during_upload(&cluster, &data, 1, |_| {
+            cluster.resize(7);
+            wait_for("the new nodes to own slots", 60, || (owners() == 7).then_some(()));
+        });
+        cluster.check_result(&data, &job_id(1), "node-7");
+        during_upload(&cluster, &data, 2, |_| {
+            for name in &cluster.names()[3..] {
+                let _ = cluster.cortado(&["drain", name]).run().ok();
+                wait_for("its end", 60, || (cluster.state(name).status == "exited").then_some(()));
+            }
+            cluster.resize(3);
+        });
+    });
+    assert_eq!((owners(), cluster.states()), (3, first), "the first nodes were never restarted");
+    cluster.check_result(&data, &job_id(1), "node-1");
+    let _ = cluster.cortado(&["events", "stop"]).run().ok();
+    let check = cluster.json(&["events", "check"]);
+    assert!(sent > 0 && check["ok"] == true && check["received"] == sent, "{sent}: {check}");
 }
 
 #[test]

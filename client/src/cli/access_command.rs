@@ -1,6 +1,6 @@
 //! `cortado init client`, `init token`, `tokens` and `revoke`.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use cortado_protocol::rights::Role;
 use serde_json::json;
@@ -10,16 +10,12 @@ use crate::access::{self, Revoked};
 use crate::{Cluster, Error};
 
 pub(super) fn client(
-    cluster: Option<PathBuf>,
+    cluster: &Path,
     (name, role): (&str, Role),
     out: &Path,
     output: Output,
 ) -> Result<(), Error> {
-    let Some(cluster) = cluster else {
-        let message = "which cluster? Give its folder, which has the authority: --dir DIR";
-        return Err(Error::BadInput(message.into()));
-    };
-    let kept = access::make_client(&cluster, name, role, out)?;
+    let kept = access::make_client(cluster, name, role, out)?;
     let value = json!({ "name": name, "role": role, "profile": out, "certificate": kept });
     output.show(&value, |_| {
         format!(
@@ -27,7 +23,7 @@ pub(super) fn client(
              cortado --cluster {profile} nodes\n\
              to take it back: cortado --cluster {cluster} revoke {kept}",
             profile = output::quoted(out),
-            cluster = output::quoted(&cluster),
+            cluster = output::quoted(cluster),
             kept = output::quoted(&kept),
         )
     })

@@ -2,23 +2,22 @@
 
 mod chaos;
 mod events;
+mod init;
 mod local;
 
-use std::net::SocketAddr;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use cortado_protocol::rights::Role;
 use cortado_protocol::{JobId, NodeId};
 
 use super::read_options::ReadOption;
 use super::rejects::MaxRejects;
-use crate::Timing;
 use crate::generate::coffee::Month;
 
 pub(super) use chaos::{ChaosCommand, Group, Lasts};
 pub(super) use events::{DeadArguments, DeadCommand, EventsCommand, PublishArguments};
+pub(super) use init::{InitArguments, InitCommand, NewNodeArguments};
 pub(super) use local::LocalCommand;
 #[cfg(target_os = "linux")]
 pub(super) use local::{NodeArguments, Reviver};
@@ -248,102 +247,6 @@ Example:
     Completions {
         /// For which shell
         shell: clap_complete::Shell,
-    },
-}
-
-/// Arguments of `init`.
-#[derive(Debug, Args)]
-#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
-pub(super) struct InitArguments {
-    #[command(subcommand)]
-    pub(super) more: Option<InitCommand>,
-    /// Folder to make; the profile lies in it
-    #[arg(long, value_name = "DIR", required = true)]
-    pub(super) dir: Option<PathBuf>,
-    /// The cluster's name
-    #[arg(long, default_value = "cortado")]
-    pub(super) name: String,
-    /// Number of nodes, if --hosts is not given: their hosts are named node-1, node-2, …
-    #[arg(long, default_value_t = 5)]
-    pub(super) nodes: u16,
-    /// Names or addresses of the hosts, as the nodes reach each other
-    #[arg(long, value_name = "HOST", value_delimiter = ',')]
-    pub(super) hosts: Vec<String>,
-    /// Where clients reach the nodes, in the same order, if not at their hosts' port 7402
-    #[arg(long, value_name = "IP:PORT", value_delimiter = ',')]
-    pub(super) published: Vec<SocketAddr>,
-    /// Where browsers reach the nodes, in the same order. The nodes then answer everyone who reaches their
-    /// HTTP port; otherwise only programs on their own machines
-    #[arg(long, value_name = "IP:PORT", value_delimiter = ',')]
-    pub(super) published_http: Vec<SocketAddr>,
-    /// The nodes' data folder on their hosts
-    #[arg(long, value_name = "DIR", default_value = "data")]
-    pub(super) data: PathBuf,
-    /// Copies of each batch
-    #[arg(long, default_value_t = 3)]
-    pub(super) replicas: u8,
-    /// Copies on disk before a batch is acknowledged
-    #[arg(long, default_value_t = 2)]
-    pub(super) min_copies: u8,
-    /// Timing of the failure detector: shared is for small or shared machines
-    #[arg(long, value_enum, default_value_t = Timing::Lan)]
-    pub(super) timing: Timing,
-    /// What starts a node that has died
-    #[arg(long, default_value = "none", value_parser = ["docker", "none"])]
-    pub(super) reviver: String,
-    /// Let `cortado chaos` disturb the network and the disks of the nodes
-    #[arg(long, env = "CORTADO_ALLOW_CHAOS")]
-    pub(super) allow_chaos: bool,
-    /// Keep the cluster if it is in DIR already; only the ports of --published-http are updated
-    #[arg(long)]
-    pub(super) once: bool,
-    /// Group the nodes run with, if not as the owner of DIR: it may read their keys, and all files
-    /// belong to that owner
-    #[arg(long, value_name = "GID")]
-    pub(super) node_group: Option<u32>,
-    /// Tell clients to look for DIR here; for use in a container
-    #[arg(long, value_name = "PATH")]
-    pub(super) seen_as: Option<PathBuf>,
-}
-
-/// `cortado init …`, for a cluster that is there.
-#[derive(Debug, Subcommand)]
-pub(super) enum InitCommand {
-    /// Make the profile of another client, with the cluster's authority
-    #[command(after_help = "\
-Example:
-  cortado --cluster demo init client alice --role client --out alice")]
-    Client {
-        /// The client's name: what it submits belongs to this name
-        name: String,
-        /// What it may do: client (its own jobs and streams), reader (look at everything), admin
-        #[arg(long)]
-        role: Role,
-        /// Folder for the profile
-        #[arg(long, value_name = "PROFILE")]
-        out: PathBuf,
-        /// Folder of the cluster, with its authority; without it that of --cluster
-        #[arg(long, value_name = "DIR")]
-        dir: Option<PathBuf>,
-    },
-    /// Make a token for HTTP, and register it with the running cluster
-    ///
-    /// The token is printed once; nodes keep only a hash of it.
-    #[command(after_help = "\
-Example:
-  curl -H \"Authorization: Bearer $(cortado --cluster demo init token ci --role client)\" …
-  cortado --cluster demo init token shop --role publisher --stream orders")]
-    Token {
-        /// The name of its holder: what it submits belongs to this name
-        name: String,
-        /// What it may do: client (its own jobs and streams), reader (look at everything), admin,
-        /// publisher (post events to the streams of --stream, and nothing else)
-        #[arg(long)]
-        role: Role,
-        /// A stream to which a publisher may post, by the name that `cortado jobs` shows; may be
-        /// repeated
-        #[arg(long = "stream", value_name = "NAME")]
-        streams: Vec<String>,
     },
 }
 

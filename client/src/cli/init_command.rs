@@ -1,13 +1,13 @@
 //! `cortado init`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use super::args::InitArguments;
+use super::args::{GlobalArguments, InitArguments, NewNodeArguments};
 use super::output::{self, Output};
 use crate::Error;
-use crate::init::{Made, Options, init};
+use crate::init::{Made, NewNode, Options, add_node, init};
 
 pub(super) fn run(arguments: InitArguments, output: Output) -> Result<(), Error> {
     let Some(dir) = arguments.dir else { return Ok(()) };
@@ -42,6 +42,36 @@ pub(super) fn run(arguments: InitArguments, output: Output) -> Result<(), Error>
             made.nodes.len(),
             dir.display()
         ),
+    })
+}
+
+/// `cortado init node`.
+pub(super) fn node(
+    arguments: NewNodeArguments,
+    global: &GlobalArguments,
+    output: Output,
+) -> Result<(), Error> {
+    let NewNodeArguments { name, host, out, dir, published, published_http, like } = arguments;
+    let node = NewNode { name, host, published, published_http, like };
+    let seeds = add_node(&cluster_folder(dir, global)?, &node, &out)?;
+    output.show(&json!({ "node": name, "dir": out, "join": seeds }), |_| {
+        format!(
+            "{name} is in {}: copy the folder to {} and start `cortado-node --config node.toml` there;\n\
+             it joins through one of {}",
+            out.display(),
+            node.host,
+            seeds.join(", ")
+        )
+    })
+}
+
+/// The folder with the cluster's authority: that of `--dir`, or else that of `--cluster`.
+pub(super) fn cluster_folder(
+    dir: Option<PathBuf>,
+    global: &GlobalArguments,
+) -> Result<PathBuf, Error> {
+    dir.or_else(|| global.cluster.clone()).ok_or_else(|| {
+        Error::BadInput("which cluster? Give its folder, which has the authority: --dir DIR".into())
     })
 }
 

@@ -3,15 +3,30 @@
 use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, lchown};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use cortado_protocol::NodeId;
+use cortado_transport::Profile;
 
 use crate::Error;
 use crate::authorities::NodeFiles;
 
 /// Gives all files of a folder to its owner, and lets the nodes' group read the nodes' keys.
 pub(super) fn share(dir: &Path, nodes: &[NodeId], node_group: u32) -> Result<(), Error> {
+    share_paths(dir, &[dir.to_owned()], nodes, node_group)
+}
+
+/// Like [`share`], for the files that adding a node has written. The keys of running nodes stay untouched.
+pub(super) fn share_added(dir: &Path, node: NodeId, node_group: u32) -> Result<(), Error> {
+    share_paths(dir, &[dir.join(node.as_str()), dir.join(Profile::FILE)], &[node], node_group)
+}
+
+fn share_paths(
+    dir: &Path,
+    paths: &[PathBuf],
+    nodes: &[NodeId],
+    node_group: u32,
+) -> Result<(), Error> {
     let failed = |source| Error::io("share the files in", dir, source);
     let keys = nodes.iter().map(|node| NodeFiles::default().key_in(&dir.join(node.as_str())));
     let keys: Vec<_> = keys.collect();
@@ -20,22 +35,23 @@ pub(super) fn share(dir: &Path, nodes: &[NodeId], node_group: u32) -> Result<(),
         fs::set_permissions(key, Permissions::from_mode(0o640)).map_err(failed)?;
     }
     let owner = fs::metadata(dir).map_err(failed)?;
-    give(dir, owner.uid(), owner.gid()).map_err(failed)?;
+    for path in paths {
+        give(path, path.is_dir(), owner.uid(), owner.gid()).map_err(failed)?;
+    }
     for key in &keys {
         lchown(key, Some(owner.uid()), Some(node_group)).map_err(failed)?;
     }
     Ok(())
 }
 
-fn give(dir: &Path, user: u32, group: u32) -> io::Result<()> {
-    for entry in fs::read_dir(dir)? {
-        let entry = entry?;
-        if entry.file_type()?.is_dir() {
-            give(&entry.path(), user, group)?;
+fn give(path: &Path, is_folder: bool, user: u32, group: u32) -> io::Result<()> {
+    if is_folder {
+        for entry in fs::read_dir(path)? {
+            let entry = entry?;
+            give(&entry.path(), entry.file_type()?.is_dir(), user, group)?;
         }
-        lchown(entry.path(), Some(user), Some(group))?;
     }
-    Ok(())
+    lchown(path, Some(user), Some(group))
 }
 
 #[cfg(test)]

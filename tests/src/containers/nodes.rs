@@ -140,14 +140,28 @@ impl Containers {
         })
     }
 
-    /// Writes the compose file and starts the nodes, with `settings` in their configuration.
-    pub(super) fn make(&mut self, socket: &Path, settings: &str) {
+    /// Starts a cluster that has ports for up to `most` nodes. [`Self::names`] lists all of these.
+    #[must_use]
+    pub fn up_with_room(nodes: usize, most: usize) -> Option<Self> {
+        let cluster = Self::prepare(most)?;
+        cluster.resize(nodes);
+        Some(cluster)
+    }
+
+    /// Writes the compose file for so many nodes, and lets Compose add and remove containers.
+    pub fn resize(&self, nodes: usize) {
+        self.write_file(nodes, &self.engine.socket);
+        let _ = self.compose(&["up", "-d", "--remove-orphans"]);
+        self.await_whole();
+    }
+
+    fn write_file(&self, nodes: usize, socket: &Path) {
         let image = image::ensure();
         // The files in it get the owner of this folder.
-        std::fs::create_dir(self.dir()).expect("a folder can be made");
+        std::fs::create_dir_all(self.dir()).expect("a folder can be made");
         let mut script = compose_script();
         script
-            .arg(self.nodes.to_string())
+            .arg(nodes.to_string())
             .env("COMPOSE_DIR", self.dir())
             .env("COMPOSE_FILE", self.file())
             .env("CLUSTER_NAME", &self.name)
@@ -156,6 +170,11 @@ impl Containers {
             .env("DOCKER_SOCKET", socket)
             .env("IMAGE", image);
         run(&mut script).unwrap_or_else(|why| panic!("{why}"));
+    }
+
+    /// Writes the compose file and starts the nodes, with `settings` in their configuration.
+    pub(super) fn make(&mut self, socket: &Path, settings: &str) {
+        self.write_file(self.nodes, socket);
         if !settings.is_empty() {
             let _ = self.compose(&["up", "init"]);
             for name in self.names() {

@@ -1,0 +1,137 @@
+//! The arguments of `cortado init`.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use cortado_protocol::NodeId;
+use cortado_protocol::rights::Role;
+
+use crate::Timing;
+
+/// Arguments of `init`.
+#[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+pub(in crate::cli) struct InitArguments {
+    #[command(subcommand)]
+    pub(in crate::cli) more: Option<InitCommand>,
+    /// Folder to make; the profile lies in it
+    #[arg(long, value_name = "DIR", required = true)]
+    pub(in crate::cli) dir: Option<PathBuf>,
+    /// The cluster's name
+    #[arg(long, default_value = "cortado")]
+    pub(in crate::cli) name: String,
+    /// Number of nodes, if --hosts is not given: their hosts are named node-1, node-2, …
+    #[arg(long, default_value_t = 5)]
+    pub(in crate::cli) nodes: u16,
+    /// Names or addresses of the hosts, as the nodes reach each other
+    #[arg(long, value_name = "HOST", value_delimiter = ',')]
+    pub(in crate::cli) hosts: Vec<String>,
+    /// Where clients reach the nodes, in the same order, if not at their hosts' port 7402
+    #[arg(long, value_name = "IP:PORT", value_delimiter = ',')]
+    pub(in crate::cli) published: Vec<SocketAddr>,
+    /// Where browsers reach the nodes, in the same order. The nodes then answer everyone who reaches their
+    /// HTTP port; otherwise only programs on their own machines
+    #[arg(long, value_name = "IP:PORT", value_delimiter = ',')]
+    pub(in crate::cli) published_http: Vec<SocketAddr>,
+    /// The nodes' data folder on their hosts
+    #[arg(long, value_name = "DIR", default_value = "data")]
+    pub(in crate::cli) data: PathBuf,
+    /// Copies of each batch
+    #[arg(long, default_value_t = 3)]
+    pub(in crate::cli) replicas: u8,
+    /// Copies on disk before a batch is acknowledged
+    #[arg(long, default_value_t = 2)]
+    pub(in crate::cli) min_copies: u8,
+    /// Timing of the failure detector: shared is for small or shared machines
+    #[arg(long, value_enum, default_value_t = Timing::Lan)]
+    pub(in crate::cli) timing: Timing,
+    /// What starts a node that has died
+    #[arg(long, default_value = "none", value_parser = ["docker", "none"])]
+    pub(in crate::cli) reviver: String,
+    /// Let `cortado chaos` disturb the network and the disks of the nodes
+    #[arg(long, env = "CORTADO_ALLOW_CHAOS")]
+    pub(in crate::cli) allow_chaos: bool,
+    /// Keep the cluster if it is in DIR already; it gets the nodes that it lacks, and the ports of
+    /// --published-http
+    #[arg(long)]
+    pub(in crate::cli) once: bool,
+    /// Group the nodes run with, if not as the owner of DIR: it may read their keys, and all files
+    /// belong to that owner
+    #[arg(long, value_name = "GID")]
+    pub(in crate::cli) node_group: Option<u32>,
+    /// Tell clients to look for DIR here; for use in a container
+    #[arg(long, value_name = "PATH")]
+    pub(in crate::cli) seen_as: Option<PathBuf>,
+}
+
+/// Arguments of `init node`.
+#[derive(Debug, Args)]
+pub(in crate::cli) struct NewNodeArguments {
+    /// The node's name; no other member may have it
+    pub(in crate::cli) name: NodeId,
+    /// Name or address of its host, as the other nodes reach it
+    #[arg(long)]
+    pub(in crate::cli) host: String,
+    /// Folder for its files
+    #[arg(long, value_name = "DIR")]
+    pub(in crate::cli) out: PathBuf,
+    /// Folder of the cluster, with its authority; without it that of --cluster
+    #[arg(long, value_name = "DIR")]
+    pub(in crate::cli) dir: Option<PathBuf>,
+    /// Where clients reach the node, if not at its host
+    #[arg(long, value_name = "IP:PORT")]
+    pub(in crate::cli) published: Option<SocketAddr>,
+    /// Where browsers reach the node, if not at its host
+    #[arg(long, value_name = "IP:PORT")]
+    pub(in crate::cli) published_http: Option<SocketAddr>,
+    /// The node.toml whose settings it copies; without it the first one in the cluster's folder
+    #[arg(long, value_name = "FILE")]
+    pub(in crate::cli) like: Option<PathBuf>,
+}
+
+/// `cortado init …`, for a cluster that is there.
+#[derive(Debug, Subcommand)]
+pub(in crate::cli) enum InitCommand {
+    /// Make the certificate and configuration of one more node, with the cluster's authority
+    #[command(after_help = "\
+Example:
+  cortado --cluster c init node node-4 --host 10.0.0.4 --out c/node-4")]
+    Node(NewNodeArguments),
+    /// Make the profile of another client, with the cluster's authority
+    #[command(after_help = "\
+Example:
+  cortado --cluster demo init client alice --role client --out alice")]
+    Client {
+        /// The client's name: what it submits belongs to this name
+        name: String,
+        /// What it may do: client (its own jobs and streams), reader (look at everything), admin
+        #[arg(long)]
+        role: Role,
+        /// Folder for the profile
+        #[arg(long, value_name = "PROFILE")]
+        out: PathBuf,
+        /// Folder of the cluster, with its authority; without it that of --cluster
+        #[arg(long, value_name = "DIR")]
+        dir: Option<PathBuf>,
+    },
+    /// Make a token for HTTP, and register it with the running cluster
+    ///
+    /// The token is printed once; nodes keep only a hash of it.
+    #[command(after_help = "\
+Example:
+  curl -H \"Authorization: Bearer $(cortado --cluster demo init token ci --role client)\" …
+  cortado --cluster demo init token shop --role publisher --stream orders")]
+    Token {
+        /// The name of its holder: what it submits belongs to this name
+        name: String,
+        /// What it may do: client (its own jobs and streams), reader (look at everything), admin,
+        /// publisher (post events to the streams of --stream, and nothing else)
+        #[arg(long)]
+        role: Role,
+        /// A stream to which a publisher may post, by the name that `cortado jobs` shows; may be
+        /// repeated
+        #[arg(long = "stream", value_name = "NAME")]
+        streams: Vec<String>,
+    },
+}

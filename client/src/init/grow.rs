@@ -1,0 +1,189 @@
+//! Makes the files of one more node for a cluster that `cortado init` has made.
+//!
+//! The new node copies the settings of an existing one, since some settings must be equal on all nodes. Its seeds
+//! are that node's seeds, the cluster's first nodes, and it expects one member more than it has seeds. So new nodes
+//! meet each other only through the cluster, and can't start one of their own.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use cortado_protocol::NodeId;
+use cortado_transport::Profile;
+use toml::{Table, Value};
+
+use super::folder::{CLIENT_PORT, CONFIG, check_empty};
+use super::host::{Host, check_different};
+use crate::Error;
+use crate::authorities::{Authorities, NodeFiles, internal};
+
+/// A node to add.
+#[derive(Clone, Debug)]
+pub struct NewNode {
+    /// Its name.
+    pub name: NodeId,
+    /// The name or address of its host, as the other nodes reach it.
+    pub host: String,
+    /// The address at which clients reach it, if that is not its host.
+    pub published: Option<SocketAddr>,
+    /// The address at which browsers reach it, if that is not its host.
+    pub published_http: Option<SocketAddr>,
+    /// The configuration whose settings it copies. `None` takes the first one in the cluster's folder.
+    pub like: Option<PathBuf>,
+}
+
+/// Writes the certificate and the configuration of a node into `out`, and adds the node to the profile in `dir`.
+/// Returns the node's seeds, of which one must run at its first start.
+///
+/// # Errors
+/// [`Error::BadInput`] if `dir` has no authority or no configuration to copy, if another node has the name or the
+/// address, or if `out` is not empty; [`Error::Io`] if a file can't be written.
+pub fn add_node(dir: &Path, node: &NewNode, out: &Path) -> Result<Vec<String>, Error> {
+    let authorities = Authorities::of_cluster(dir)?;
+    let profile = Profile::load(dir).map_err(internal)?;
+    let host = Host::parse(&node.host)?;
+    check_different(std::slice::from_ref(&host))?;
+    let others = configurations(dir)?;
+    check_unused(&others, node.name, &host)?;
+    let like = match (&node.like, others.into_iter().next()) {
+        (Some(file), _) => Configuration::read(file)?,
+        (None, Some(first)) => first,
+        (None, None) => {
+            return Err(Error::BadInput(format!(
+                "{} holds no node's {CONFIG}, whose settings the new node would copy: fetch one from a host, and \
+                 name it with --like",
+                dir.display()
+            )));
+        }
+    };
+    let seeds = like.seeds(&profile.cluster)?;
+    let settings = like.for_node(node, &host, seeds.len())?;
+
+    check_empty(out)?;
+    fs::create_dir_all(out).map_err(|source| Error::io("create", out, source))?;
+    authorities.write_node(out, node.name, &[], &[])?;
+    let file = out.join(CONFIG);
+    fs::write(&file, settings.to_string()).map_err(|source| Error::io("write", &file, source))?;
+    let port = settings.get("client_port").and_then(Value::as_integer);
+    let port = port.and_then(|port| port.try_into().ok()).unwrap_or(CLIENT_PORT);
+    list_node(profile, node, host.with_port(port))?;
+    Ok(seeds)
+}
+
+/// Adds a node to the profile.
+fn list_node(mut profile: Profile, node: &NewNode, own: String) -> Result<(), Error> {
+    let address = node.published.map_or(own, |published| published.to_string());
+    if !profile.addresses.contains(&address) {
+        profile.addresses.push(address);
+    }
+    match node.published {
+        Some(published) => profile.published.insert(node.name, published),
+        None => profile.published.remove(&node.name),
+    };
+    profile.save().map_err(internal)
+}
+
+/// The configurations in the folders of `dir`, ordered by name.
+fn configurations(dir: &Path) -> Result<Vec<Configuration>, Error> {
+    let entries = fs::read_dir(dir).map_err(|source| Error::io("read", dir, source))?;
+    let files = entries.flatten().map(|entry| entry.path().join(CONFIG));
+    let mut files: Vec<_> = files.filter(|file| file.is_file()).collect();
+    files.sort();
+    files.iter().map(|file| Configuration::read(file)).collect()
+}
+
+fn check_unused(others: &[Configuration], name: NodeId, host: &Host) -> Result<(), Error> {
+    let address = host.address().map(|address| address.to_string());
+    for other in others {
+        let taken = if other.text("node") == Some(name.as_str()) {
+            format!("the name {name}")
+        } else if let Some(address) =
+            address.as_ref().filter(|a| other.text("advertise") == Some(a))
+        {
+            format!("the address {address}")
+        } else {
+            continue;
+        };
+        return Err(Error::BadInput(format!(
+            "{} has {taken} already: choose another one, or remove that folder if its node is gone for good",
+            other.file.display()
+        )));
+    }
+    Ok(())
+}
+
+/// The configuration of an existing node.
+struct Configuration {
+    file: PathBuf,
+    settings: Table,
+}
+
+impl Configuration {
+    fn read(file: &Path) -> Result<Self, Error> {
+        let text = fs::read_to_string(file).map_err(|source| Error::io("read", file, source))?;
+        let malformed = |error| Error::BadInput(format!("{}: {error}", file.display()));
+        Ok(Self { file: file.to_owned(), settings: text.parse().map_err(malformed)? })
+    }
+
+    fn text(&self, key: &str) -> Option<&str> {
+        self.settings.get(key)?.as_str()
+    }
+
+    fn refuse(&self, why: &str) -> Error {
+        Error::BadInput(format!("{} {why}", self.file.display()))
+    }
+
+    fn seeds(&self, cluster: &str) -> Result<Vec<String>, Error> {
+        if self.text("cluster") != Some(cluster) {
+            return Err(
+                self.refuse(&format!("is not of the cluster {cluster}: name another with --like"))
+            );
+        }
+        let listed = self.settings.get("join").and_then(Value::as_array).into_iter().flatten();
+        let seeds: Vec<_> = listed.filter_map(Value::as_str).map(str::to_owned).collect();
+        if seeds.is_empty() {
+            return Err(
+                self.refuse("has no `join`: add the gossip addresses of the cluster's nodes")
+            );
+        }
+        Ok(seeds)
+    }
+
+    /// These settings, with those that differ between nodes replaced.
+    fn for_node(&self, node: &NewNode, host: &Host, seeds: usize) -> Result<Table, Error> {
+        let bind = match self.text("bind") {
+            Some(any @ "::") => any,
+            None | Some("127.0.0.1") => {
+                return Err(self.refuse(
+                    "is of a node that only its own machine reaches: use `cortado local add`",
+                ));
+            }
+            Some(_) if host.is_v6() => {
+                return Err(self.refuse(
+                    "is of a node without IPv6: give an IPv4 host, or first set bind = \"::\" on all nodes",
+                ));
+            }
+            Some(own) if own.contains(':') => "::",
+            Some(_) => "0.0.0.0",
+        };
+        let mut settings = self.settings.clone();
+        let mut set = |key: &str, value: Option<Value>| match value {
+            Some(value) => settings.insert(key.to_owned(), value),
+            None => settings.remove(key),
+        };
+        set("node", Some(node.name.as_str().into()));
+        set("bind", Some(bind.into()));
+        set("advertise", host.address().map(|address| address.to_string().into()));
+        set("expected_nodes", Some(i64::try_from(seeds + 1).unwrap_or(i64::MAX).into()));
+        set("http_advertise", node.published_http.map(|address| address.to_string().into()));
+        set("tls", Some(Value::try_from(NodeFiles::default()).map_err(internal)?));
+        // The other node's own address does not exist on the new host.
+        if self.text("http_bind").is_some() && self.text("http_bind") == self.text("advertise") {
+            set(
+                "http_bind",
+                Some(host.address().map_or(bind.into(), |own| own.to_string().into())),
+            );
+        }
+        Ok(settings)
+    }
+}
