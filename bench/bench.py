@@ -14,6 +14,7 @@ from events import Events
 from formats import FORMATS, convert
 from h2o import compare
 from pages import Pages
+from scale import Scale
 from stages import profile
 from storage import Storage
 
@@ -262,6 +263,9 @@ class Bench:
     def http(self):
         Pages(self).run()
 
+    def scale(self):
+        Scale(self.cortado, self.work, self.dataset("300").folder, self.runs).run()
+
     def storage(self):
         Storage(self, self.cortado.parent / "fill_log").run()
 
@@ -289,13 +293,14 @@ def main():
         ("--h2o", "group-by questions over 10 million rows, against DuckDB"),
         ("--events", "events per second of a stream, and how long until they count"),
         ("--http", "what pages cost a job, how soon they are answered, and a thousand readers of a stream"),
+        ("--scale", "what more nodes, hosts and containers cost (needs root and Docker)"),
         ("--profile", "where the processors' time goes, by stage (needs perf)"),
     ]:
         parser.add_argument(flag, action="store_true", help=text)
     arguments = parser.parse_args()
     bench = Bench(arguments)
     modes = ["curve", "small", "two_clients", "start", "catch_up", "storage", "formats", "h2o", "events", "http",
-             "profile"]
+             "scale", "profile"]
     chosen = [mode for mode in modes if getattr(arguments, mode)]
     for mode in chosen:
         getattr(bench, mode)()

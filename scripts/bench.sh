@@ -6,7 +6,7 @@
 #   scripts/bench.sh                  the table, for clusters of 1, 3, 5 and 8 nodes
 #   scripts/bench.sh --nodes 5 --runs 9
 #   scripts/bench.sh --curve | --small | --two-clients | --start | --catch-up | --storage | --formats | --h2o |
-#                    --events | --http | --profile
+#                    --events | --http | --scale | --profile
 #   BENCH_DIR=/elsewhere scripts/bench.sh          BENCH_BIN=DIR: programs built before
 #   BENCH_MEASURES='jobs start' scripts/bench.sh --storage    only these methods of bench/storage.py
 #   BENCH_MEASURES=against BENCH_AGAINST=DIR scripts/bench.sh --events    by turns with the programs in DIR

@@ -1,0 +1,115 @@
+"""What more nodes, hosts and containers cost. See scripts/bench.sh."""
+
+import os
+import shutil
+import statistics
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from cluster import Cluster, measured
+
+SCRIPTS = Path(__file__).resolve().parent.parent / "scripts"
+MEASURES = "idle work quota containers"
+IDLE_SECONDS = 30
+
+# What was measured, its unit, and the medians of the baseline and of the case.
+Row = tuple[str, str, float, float]
+
+
+def cpu_seconds(cluster: Cluster) -> float:
+    """The CPU time of the nodes' threads. Clock ticks are too coarse for an idle node."""
+    threads = (file for pid in cluster.pids() for file in Path(f"/proc/{pid}/task").glob("*/schedstat"))
+    return sum(int(file.read_text().split()[0]) for file in threads) / 1e9
+
+
+def in_turns(runs: int, first: Callable[[], float], second: Callable[[], float]) -> tuple[float, float]:
+    pairs = [(first(), second()) for _ in range(runs)]
+    return statistics.median(pair[0] for pair in pairs), statistics.median(pair[1] for pair in pairs)
+
+
+class Scale:
+    def __init__(self, cortado: Path, work: Path, data: Path, runs: int) -> None:
+        self.cortado, self.folder, self.runs = cortado, work.resolve(), runs
+        self.job = [str(cortado), "run", "coffee", "--data", str(data), "--out", str(self.folder / "out-scale")]
+
+    def run(self) -> None:
+        print("| what | unit | baseline | case | ratio |")
+        print("|---|---|---|---|---|")
+        for measure in os.environ.get("BENCH_MEASURES", MEASURES).split():
+            what, unit, baseline, case = getattr(self, measure)()
+            print(f"| {what} | {unit} | {baseline:.2f} | {case:.2f} | {case / baseline:.2f} |", flush=True)
+
+    def cluster(self, nodes: int) -> Cluster:
+        return Cluster(self.cortado, self.folder / f"cluster-{nodes}", nodes, ("--timing", "shared"))
+
+    def seconds(self, profile: Path) -> float:
+        return float(measured([*self.job, "--cluster", str(profile)])[0].seconds)
+
+    def idle(self) -> Row:
+        with self.cluster(3) as few, self.cluster(24) as many:
+            time.sleep(15)  # until the news of the start has spread
+            before = [cpu_seconds(few), cpu_seconds(many)]
+            time.sleep(IDLE_SECONDS)
+            used = [(cpu_seconds(few) - before[0]) / 3, (cpu_seconds(many) - before[1]) / 24]
+        baseline, case = (100 * seconds / IDLE_SECONDS for seconds in used)
+        return "an idle node among 3, and among 24", "% of a core", baseline, case
+
+    def work(self) -> Row:
+        def used(cluster: Cluster) -> float:
+            before = cluster.cpu()
+            self.seconds(cluster.folder)
+            return float(cluster.cpu() - before)
+
+        with self.cluster(3) as few, self.cluster(24) as many:
+            medians = in_turns(self.runs, lambda: used(few), lambda: used(many))
+        return "the nodes' work for the coffee job, 3 nodes and 24", "CPU seconds", *medians
+
+    def quota(self) -> Row:
+        def speed(hosts: int) -> float:
+            timed = ["bash", "-c", 'TIMEFORMAT=%R; { time "$@" >/dev/null 2>&1; } 2>&1', "-", *self.job]
+            variables = os.environ | {"BIN": str(self.cortado.parent), "CPU_PERCENT": "5", "LC_ALL": "C"}
+            command = [str(SCRIPTS / "hosts.sh"), str(hosts), *timed]
+            return 60 / float(subprocess.run(command, env=variables, check=True, stdout=subprocess.PIPE).stdout)
+
+        medians = in_turns(min(self.runs, 3), lambda: speed(3), lambda: speed(12))
+        return "hosts with 5 % of a core each, 3 and 12", "coffee jobs a minute", *medians
+
+    def containers(self) -> Row:
+        with self.cluster(5) as local, self.compose() as profile:
+            medians = in_turns(self.runs, lambda: self.seconds(local.folder), lambda: self.seconds(profile))
+        return "the coffee job on five local nodes, and in five containers", "seconds", *medians
+
+    @contextmanager
+    def compose(self) -> Iterator[Path]:
+        """Five containers; yields their profile."""
+        name, profile = f"cortado-bench-{os.getpid()}", self.folder / "compose"
+        variables = os.environ | {
+            "PROGRAM": str(self.cortado.with_name("cortado-node")),
+            "IMAGE": name,
+            "CLUSTER_NAME": name,
+            "COMPOSE_PROJECT_NAME": name,
+            "COMPOSE_DIR": str(profile),
+            "COMPOSE_FILE": str(self.folder / "docker-compose.yml"),
+            "REVIVER": "none",
+        }
+
+        def call(*command: str) -> None:
+            done = subprocess.run(command, env=variables, check=False, capture_output=True, text=True)
+            if done.returncode != 0:
+                raise SystemExit(f"{' '.join(command)}: {done.stderr}")
+
+        compose = ["docker-compose"] if shutil.which("docker-compose") else ["docker", "compose"]
+        shutil.rmtree(profile, ignore_errors=True)
+        profile.mkdir()
+        call(str(SCRIPTS / "image.sh"), name)
+        call(str(SCRIPTS / "compose.sh"), "5")
+        try:
+            call(*compose, "up", "--detach")
+            self.seconds(profile)  # waits until the nodes have met
+            yield profile
+        finally:
+            call(*compose, "down", "--volumes", "--timeout", "1")
+            call("docker", "image", "rm", name)
