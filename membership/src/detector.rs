@@ -138,6 +138,9 @@ pub struct Detector {
     shown: usize,
     /// This node was declared down: renew its identity at this time.
     renew_at: Option<Duration>,
+    /// This node has drained and announced its departure. Under a new generation it would count as a member again,
+    /// and then as a dead one.
+    has_departed: bool,
     /// The earliest time for the next renewal.
     renewable_from: Duration,
     /// foca panicked in the middle of a step.
@@ -187,6 +190,7 @@ impl Detector {
             stale: true,
             shown: 0,
             renew_at: None,
+            has_departed: false,
             renewable_from: now,
             broken: false,
             left: false,
@@ -402,7 +406,9 @@ impl Detector {
         if self.broken {
             self.rebuild(now);
         }
-        if self.renew_at.is_some_and(|at| at <= now) {
+        if self.has_departed {
+            self.renew_at = None;
+        } else if self.renew_at.is_some_and(|at| at <= now) {
             self.counters.renewed += 1;
             let me = self.me();
             self.change_identity(now, me);
@@ -462,7 +468,9 @@ impl Detector {
     /// Removes these nodes from the membership for good, each up to a generation, whichever node
     /// still names them. A node with a higher generation is a new member.
     pub fn forget(&mut self, now: Duration, nodes: &[(NodeId, u64)]) {
-        let me = self.me().id;
+        let Identity { id: me, generation: own, draining, .. } = self.me();
+        self.has_departed |=
+            draining && nodes.iter().any(|&(node, up_to)| node == me && up_to >= own);
         for (node, generation) in nodes.iter().filter(|(node, _)| *node != me) {
             let gone = self.gone.entry(*node).or_default();
             *gone = (*gone).max(*generation);

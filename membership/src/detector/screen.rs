@@ -59,7 +59,8 @@ impl Detector {
         }
         let held = self.swim.iter_membership_state().map(|member| *member.id());
         let held = held.filter(|held| held.id == sender.id && held.generation > sender.generation);
-        let gone = self.gone.get(&sender.id).filter(|_| self.is_gone(&sender));
+        // A drained node announces its departure a moment before it ends. It has not lost its generation.
+        let gone = self.gone.get(&sender.id).filter(|_| self.is_gone(&sender) && !sender.draining);
         let gone = gone.map(|generation| Identity { generation: *generation, ..sender });
         let Some(held) = held.chain(gone).max_by_key(|held| held.generation) else {
             return;

@@ -203,6 +203,31 @@ fn a_node_that_lost_its_generation_is_reminded_of_it() {
 }
 
 #[test]
+fn a_drained_node_keeps_its_generation_between_its_departure_and_its_end() {
+    let (mut keeper, config) = (detector(0), DetectorConfig::default());
+    let me = Identity { draining: true, ..identity(2, WALL_MS) };
+    let mut drained = Detector::new(config, me, Vec::new(), at(0), WALL_MS);
+    let me = drained.me();
+    let departure = [(id(2), me.generation)];
+
+    // A peer learns of the departure first.
+    keeper.forget(at(0), &departure);
+    let announce = packet(me, keeper.me(), Message::Announce, Vec::new());
+    keeper.handle_packet(at(1), WALL_MS, id(2), &announce);
+    for output in outputs(&mut keeper) {
+        let Output::Send { data, .. } = output else { continue };
+        drained.handle_packet(at(2), WALL_MS, id(1), &data);
+    }
+    assert_eq!(drained.me(), me);
+
+    // A peer declares the node down.
+    drained.forget(at(3), &departure);
+    let down = packet(keeper.me(), me, Message::TurnUndead, vec![foca::Member::down(me)]);
+    drained.handle_packet(at(4), WALL_MS, id(1), &down);
+    assert_eq!(drained.me(), me);
+}
+
+#[test]
 fn a_node_that_left_and_lost_its_generation_returns() {
     // The keeper was not there when node 2 lived: others have told it that node 2 has left.
     let mut keeper = detector(0);
