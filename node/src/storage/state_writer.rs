@@ -63,7 +63,7 @@ impl Keeper {
         let keeper = Self(Arc::default());
         let shared = Arc::clone(&keeper.0);
         let run = move || run(&shared, &files, &saved);
-        let thread = std::thread::Builder::new().name("keeper".into()).spawn(run)?;
+        let thread = std::thread::Builder::new().name("state-writer".into()).spawn(run)?;
         Ok(KeeperThread { keeper, thread: Some(thread) })
     }
 
