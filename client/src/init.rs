@@ -20,7 +20,7 @@ use crate::authorities::{Authorities, NodeFiles, internal};
 use crate::durability::Durability;
 use crate::{Error, Timing};
 pub use folder::CLIENT_PORT;
-use folder::{CONFIG, GOSSIP_PORT, HTTP_PORT, PEER_PORT, check_empty};
+use folder::{CONFIG, GOSSIP_PORT, HTTP_PORT, PEER_PORT, check_empty, write_node};
 pub use grow::{NewNode, add_node};
 use host::{Host, check_different};
 
@@ -117,12 +117,8 @@ pub fn init(dir: &Path, options: &Options) -> Result<Made, Error> {
     let bind = if hosts.iter().any(Host::is_v6) { "::" } else { "0.0.0.0" };
     let mut published_http = options.published_http.iter().copied();
     for (&node, host) in nodes.iter().zip(&hosts) {
-        let folder = dir.join(node.as_str());
-        fs::create_dir_all(&folder).map_err(|source| Error::io("create", &folder, source))?;
-        authorities.write_node(&folder, node, &[], &[])?;
-        let file = folder.join(CONFIG);
-        fs::write(&file, config(options, (node, host), bind, published_http.next(), &join))
-            .map_err(|source| Error::io("write", &file, source))?;
+        let config = config(options, (node, host), bind, published_http.next(), &join);
+        write_node(&dir.join(node.as_str()), node, &authorities, &config)?;
     }
     // Written last: a folder with a profile is complete.
     write_profile(dir, options, &nodes, &hosts, &authorities)?;

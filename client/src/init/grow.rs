@@ -12,7 +12,7 @@ use cortado_protocol::NodeId;
 use cortado_transport::Profile;
 use toml::{Table, Value};
 
-use super::folder::{CLIENT_PORT, CONFIG, check_empty};
+use super::folder::{CLIENT_PORT, CONFIG, check_empty, write_node};
 use super::host::{Host, check_different};
 use crate::Error;
 use crate::authorities::{Authorities, NodeFiles, internal};
@@ -60,10 +60,7 @@ pub fn add_node(dir: &Path, node: &NewNode, out: &Path) -> Result<Vec<String>, E
     let settings = like.for_node(node, &host, seeds.len())?;
 
     check_empty(out)?;
-    fs::create_dir_all(out).map_err(|source| Error::io("create", out, source))?;
-    authorities.write_node(out, node.name, &[], &[])?;
-    let file = out.join(CONFIG);
-    fs::write(&file, settings.to_string()).map_err(|source| Error::io("write", &file, source))?;
+    write_node(out, node.name, &authorities, &settings.to_string())?;
     let port = settings.get("client_port").and_then(Value::as_integer);
     let port = port.and_then(|port| port.try_into().ok()).unwrap_or(CLIENT_PORT);
     list_node(profile, node, host.with_port(port))?;
