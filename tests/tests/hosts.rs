@@ -48,11 +48,9 @@ fn hosts_with_ipv6_addresses_are_a_cluster_from_init_on() {
         });
         let mut nodes: Vec<_> = started.collect();
         let data = Coffee::new(Shape::TINY);
-        let run_at = |host: &str, nodes: usize| {
-            let address = format!("[{host}]:7402");
+        let run_at = |connect: &[&str], nodes: usize| {
             wait_for("all nodes to be there", 30, || {
-                let listed =
-                    Cortado::at(&cluster, &["nodes", "--json", "--connect", &address]).run();
+                let listed = Cortado::at(&cluster, &["nodes", "--json"]).args(connect).run();
                 let view: serde_json::Value = serde_json::from_str(&listed.stdout).ok()?;
                 let alive =
                     view["members"].as_array()?.iter().filter(|node| node["state"] == "alive");
@@ -60,18 +58,18 @@ fn hosts_with_ipv6_addresses_are_a_cluster_from_init_on() {
             });
             let out = root.path().join(format!("out-{nodes}"));
             let (from, to) = (path_text(data.dir()), path_text(&out));
-            let run = ["run", "coffee", "--data", &from, "--out", &to, "--connect", &address];
-            Cortado::at(&cluster, &run).run().ok();
+            let run = ["run", "coffee", "--data", &from, "--out", &to];
+            Cortado::at(&cluster, &run).args(connect).run().ok();
             data.check_reports(&out);
         };
-        run_at(hosts[0], 3);
+        run_at(&[], 3);
 
         let (host, folder) = ("fd00::4", root.path().join("east"));
         add_address(host);
         let add = ["init", "node", "east", "--host", host, "--out", &path_text(&folder), "--json"];
         assert_eq!(Cortado::at(&cluster, &add).run().ok().json()["join"][0], "[fd00::1]:7400");
         nodes.push(Node::start(&folder, host));
-        run_at(host, 4);
+        run_at(&["--connect", "[fd00::4]:7402"], 4);
     });
 }
 
