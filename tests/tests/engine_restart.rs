@@ -41,7 +41,7 @@ fn containers_live_on_while_the_engine_is_restarted() {
     let Some(mut engine) = OwnEngine::inside(test, &settings) else { return };
     let cluster = Containers::up(3).expect("there is an engine");
     let data = Coffee::new(Shape::MIDDLE);
-    // Processes of the engine serve the published ports, so clients have to wait.
+    // Processes of the engine serve the published ports, so new clients have to wait.
     during_upload(&cluster, &data, &job_id(1), |_| {
         let hit = Hit::now(&cluster, "the engine is restarted");
         engine.restart(|| ());
