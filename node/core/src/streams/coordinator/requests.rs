@@ -227,7 +227,7 @@ impl Streams {
 }
 
 /// The rows behind a reader's position. `stream` is what this node knows as coordinator. Rounds that are not on
-/// enough disks yet are left out.
+/// enough disks yet are left out, and so are all rounds until the newest checkpoint is read, which may make one void.
 pub(super) fn rows(
     facts: &Facts,
     (job, output): (JobId, String),
@@ -235,6 +235,10 @@ pub(super) fn rows(
     stream: Option<&Stream>,
 ) -> RowsWanted {
     let (mut gone, mut runs) = (0, Vec::new());
+    let has_ended = facts.jobs.get(job).is_some_and(JobLog::is_done);
+    let retired = facts.retention.floors(job).map(|floors| floors.before_ms);
+    let lacks_checkpoint =
+        facts.is_running_stream(job) && retired > stream.and_then(|of| of.state.gone_before());
     for (edge, index) in facts.ledger.edges(job, Edge::is_output) {
         let (read, floor) = (after.of(edge).0, index.floor());
         gone += floor.saturating_sub(read);
@@ -244,10 +248,10 @@ pub(super) fn rows(
         let writes = stream.and_then(Stream::writes).filter(|(of, _)| *of == edge);
         let awaited = stream.and_then(|stream| stream.state.awaited(edge));
         let hidden = writes.map(|(_, first)| first).or(awaited).unwrap_or(u64::MAX);
+        let hidden = if lacks_checkpoint { 0 } else { hidden };
         runs.push(reading::run(facts, job, edge, read.max(floor), hidden));
     }
     let last = |run: &OutputRun| facts.located_at(job, run.edge, run.held.saturating_sub(1));
-    let has_ended = facts.jobs.get(job).is_some_and(JobLog::is_done);
     let ends = has_ended.then(|| runs.iter().filter_map(last).collect());
     let fence = stream.and_then(|stream| stream.state.fence());
     RowsWanted { output, after, gone, runs, ends, fence }

@@ -767,3 +767,25 @@ fn the_next_generation_waits_for_the_end_of_the_last_one_unless_it_follows_it_wi
         assert_eq!(matches!(answer, requests::Answer::Record(_)), may);
     }
 }
+
+#[test]
+fn readers_get_no_rounds_while_the_newest_checkpoint_is_unread() {
+    let mut bench = Bench::new();
+    let (job, edge) = (bench.job, Edge::output(bench.facts.config.node, 1));
+    restore(&mut bench.facts, EntryKey { job, edge, number: 0 });
+    let shown = |bench: &Bench| {
+        let (of, stream) = ((job, "sums".to_owned()), bench.streams.all.get(&job));
+        let wanted = requests::rows(&bench.facts, of, Default::default(), stream);
+        wanted.runs.iter().map(|run| run.entries.len()).sum::<usize>()
+    };
+    assert_eq!(shown(&bench), 1);
+    let checkpoint = (Edge::output(bench.facts.config.node, 2), 0);
+    let floors = cortado_protocol::stream::Floors {
+        before_ms: 1,
+        checkpoint,
+        generation: 0,
+        floors: Vec::new(),
+    };
+    assert!(bench.facts.retention.retire(job, floors));
+    assert_eq!(shown(&bench), 0, "the checkpoint may make the round void");
+}
