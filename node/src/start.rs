@@ -29,6 +29,7 @@ use crate::network::refused;
 use crate::network::webhooks::Webhooks;
 use crate::storage::crash_marker::{self, Notes};
 use crate::storage::disk::{Disk, NodeState};
+use crate::storage::scratch::ScratchSpace;
 use crate::storage::scrub::{Pace, Scrub};
 use crate::storage::state_writer::Keeper;
 use crate::supervision::supervisor::{Supervision, Surroundings};
@@ -155,7 +156,10 @@ pub async fn run(
 
     let (done, tasks) = mpsc::unbounded_channel();
     let threads = settings.threads();
-    let workers = Workers::start(threads, &log.reader(), &done, &meters, &notes.at_work())?;
+    let scratch =
+        ScratchSpace::new(settings.node, settings.data.clone(), settings.disk_reserve_mib << 20);
+    let workers =
+        Workers::start(threads, (&log.reader(), &scratch), &done, &meters, &notes.at_work())?;
     let (webhooks, delivered) = Webhooks::new(&authorities, &settings.webhook_allow);
     let (found, damaged) = mpsc::unbounded_channel();
     let scrub = Scrub::start(log.reader(), Pace::default(), move |record, head| {

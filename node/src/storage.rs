@@ -2,5 +2,6 @@
 
 pub mod crash_marker;
 pub mod disk;
+pub mod scratch;
 pub mod scrub;
 pub mod state_writer;

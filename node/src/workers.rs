@@ -11,12 +11,14 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use cortado_core::RecordRef;
 use cortado_core::task::{Records, Task, TaskOutput, execute};
+use cortado_engine::{ScratchError, ScratchFile};
 use cortado_log::LogReader;
 use tokio::sync::mpsc::UnboundedSender;
 
 pub use self::lanes::long_tasks;
 use self::lanes::{Lanes, Waiting};
 use crate::storage::crash_marker::AtWork;
+use crate::storage::scratch::ScratchSpace;
 use crate::system::priority::step_back;
 use crate::telemetry::meters::Meters;
 
@@ -39,6 +41,7 @@ struct Queue {
 /// Reads records for tasks. A task reports a record that can't be read.
 struct LogRecords {
     log: LogReader,
+    scratch: Arc<ScratchSpace>,
     queue: Arc<Queue>,
     done: UnboundedSender<Done>,
     meters: Arc<Meters>,
@@ -78,6 +81,10 @@ impl Records for LogRecords {
 
     fn read_unchecked(&self, record: RecordRef, at: usize, into: &mut [u8]) -> Option<()> {
         self.log.read_unchecked(record, at, into).ok()
+    }
+
+    fn scratch_file(&self) -> Result<Arc<dyn ScratchFile>, ScratchError> {
+        self.scratch.create()
     }
 
     fn takes(&self, bytes: usize) {
@@ -180,7 +187,7 @@ impl Workers {
     /// If the system refuses a thread.
     pub fn start(
         count: usize,
-        log: &LogReader,
+        (log, scratch): (&LogReader, &Arc<ScratchSpace>),
         done: &UnboundedSender<Done>,
         meters: &Arc<Meters>,
         at_work: &AtWork,
@@ -195,6 +202,7 @@ impl Workers {
         for number in 0..count {
             let records = LogRecords {
                 log: log.clone(),
+                scratch: Arc::clone(scratch),
                 queue: Arc::clone(&workers.queue),
                 done: done.clone(),
                 meters: Arc::clone(meters),

@@ -1,5 +1,4 @@
-//! Jobs that need more memory than there is fail with the number of bytes; other jobs are not
-//! affected.
+//! Jobs that need more memory than there is spill to scratch files; other jobs are not affected.
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
@@ -11,41 +10,74 @@ use tests::cluster::{Cluster, Coffee, Limit, Running, Shape, job_id, path_text, 
 /// A table of keys and numbers.
 const TABLE: &str = "name = \"big\"\n[tables.x]\nfiles = \"x.csv\"\n[tables.x.columns]\n\
                      k = \"text\"\nn = \"int\"\n";
-/// Outputs all rows unchanged: more than a coordinator's limit.
+/// Outputs all rows, sorted.
 const ALL_ROWS: &str = "[[queries]]\noutput = \"all.csv\"\nfrom = \"x\"\nselect = [\"k\", \"n\"]\n";
-/// Makes a group for each row and outputs three of them: more than the limit of a fold, with almost
-/// no output.
+/// Makes a group for each row and outputs three of them.
 const MANY_GROUPS: &str = "[[queries]]\noutput = \"top.csv\"\nfrom = \"x\"\ngroup_by = { k = \"k\" }\n\
                            aggregates = { s = \"sum(n)\" }\ntop = { n = 3, by = \"s desc\" }\n";
 /// One group and one number, for which all different values are kept.
 const MANY_VALUES: &str = "[[queries]]\noutput = \"values.csv\"\nfrom = \"x\"\n\
                            aggregates = { keys = \"count(distinct k)\" }\n";
+/// Joins each row with itself.
+const MANY_KEYS: &str = "[[queries]]\noutput = \"joined.csv\"\nfrom = \"x\"\ncolumns = [\"k\"]\n\
+                         joins = [{ table = \"x\", on = \"k = k\", columns = [\"n\"] }]\n";
+const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
+
+/// The lines of a dataset of so many rows, in the order of their keys.
+fn sorted(rows: usize) -> String {
+    let mut lines: Vec<_> = (0..rows).map(|n| format!("key-{n},{}\n", n % 1000)).collect();
+    lines.sort_unstable();
+    format!("k,n\n{}", lines.concat())
+}
+
+/// Number of the scratch files of a node: those that are open, and have never had a name.
+fn scratch_files(cluster: &Cluster, node: &str) -> usize {
+    let pid = cluster.process(node).unwrap().pid;
+    let open = std::fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten();
+    let targets = open.filter_map(|file| std::fs::read_link(file.ok()?.path()).ok());
+    let is_scratch = |name: &str| name.starts_with('#') || name.starts_with(".tmp");
+    targets
+        .filter(|path| path.file_name().is_some_and(|name| is_scratch(&name.to_string_lossy())))
+        .count()
+}
 
 #[test]
-fn a_job_that_needs_more_memory_than_there_is_fails_alone_and_says_so() {
+fn groups_values_joins_and_sorts_beyond_the_memory_are_exact_while_a_node_that_spills_dies() {
+    const ROWS: usize = 600_000;
     let cluster = Cluster::up_with(3, "memory_mib = 32");
-    let small = Coffee::new(Shape::TINY);
-    let before = cluster.processes();
-    let cases = [
-        (ALL_ROWS, "query 'all.csv' has a result that does not fit"),
-        (MANY_GROUPS, "query 'top.csv' has more groups, rows or different values than fit"),
-        (MANY_VALUES, "query 'values.csv' has more groups, rows or different values than fit"),
-    ];
-    let data = dataset(&cluster, 1_200_000);
-    for (at, (query, says)) in cases.into_iter().enumerate() {
-        let (plan, job) = (plan(&cluster, query), job_id(at as u64 + 1));
-        let big = cluster.cortado(&["run", &plan, "--data", &data, "--job", &job]).spawn();
-        // Small jobs are not affected.
-        for turn in 0..3 {
-            let name = format!("small-{at}-{turn}");
-            let job = job_id(10 * (at as u64 + 1) + turn);
-            cluster.run_coffee(small.dir(), &job, &name).run().ok();
-            small.check_reports(&cluster.path(&name));
-        }
-        let failed = big.wait().exits(1, &[says, "memory_mib"]);
-        assert!(failed.stderr.contains(" MiB"), "{}", failed.stderr);
-        assert_eq!(cluster.status(&job)["state"], "failed");
+    let plan = plan(&cluster, &[ALL_ROWS, MANY_GROUPS, MANY_VALUES, MANY_KEYS].concat());
+    let (data, out) = (dataset(&cluster, ROWS), path_text(&cluster.path("out")));
+    let big = cluster.cortado(&["run", &plan, "--data", &data, "--out", &out]).within(150).spawn();
+    let spills = || NODES.into_iter().find(|node| scratch_files(&cluster, node) > 0);
+    let killed = wait_for("a node to spill", 100, spills);
+    cluster.kill(killed);
+    big.wait().ok();
+    let report = |name: &str| std::fs::read_to_string(cluster.path("out").join(name)).unwrap();
+    let all = sorted(ROWS);
+    assert!(report("all.csv") == all && report("joined.csv") == all);
+    assert_eq!(report("top.csv"), "k,s\nkey-100999,999\nkey-101999,999\nkey-102999,999\n");
+    assert_eq!(report("values.csv"), format!("keys\n{ROWS}\n"));
+    for node in NODES.into_iter().filter(|node| *node != killed) {
+        wait_for("scratch files to vanish", 30, || {
+            (scratch_files(&cluster, node) == 0).then_some(())
+        });
     }
+}
+
+#[test]
+fn a_job_that_finds_no_room_for_scratch_files_fails_alone_and_says_so() {
+    // Batches fit beside the reserve. Scratch files leave twice as much free.
+    let disk = rustix::fs::statvfs(std::env::temp_dir()).unwrap();
+    let reserve_mib = ((disk.f_bavail * disk.f_frsize) >> 20) * 7 / 10;
+    let cluster =
+        Cluster::up_with(3, &format!("memory_mib = 32\ndisk_reserve_mib = {reserve_mib}"));
+    let (small, before) = (Coffee::new(Shape::TINY), cluster.processes());
+    let (plan, data, job) = (plan(&cluster, ALL_ROWS), dataset(&cluster, 600_000), job_id(1));
+    let big = cluster.cortado(&["run", &plan, "--data", &data, "--job", &job]).spawn();
+    big.wait().exits(1, &["is full: scratch files take", " MiB must stay free", "memory_mib"]);
+    assert_eq!(cluster.status(&job)["state"], "failed");
+    cluster.run_coffee(small.dir(), &job_id(2), "small").run().ok();
+    small.check_reports(&cluster.path("small"));
     assert_eq!(cluster.processes(), before, "no node died");
 }
 
@@ -70,7 +102,7 @@ fn plan(cluster: &Cluster, query: &str) -> String {
 }
 
 #[test]
-fn in_groups_of_300_mb_a_job_of_ten_times_the_budget_fails_and_small_ones_go_on() {
+fn in_groups_of_300_mb_a_result_of_100_mb_is_exact_and_small_ones_go_on() {
     let Some(cluster) = Cluster::up_in_groups(3, Limit::Memory(GROUP), "workers = 1") else {
         return;
     };
@@ -82,17 +114,19 @@ fn in_groups_of_300_mb_a_job_of_ten_times_the_budget_fails_and_small_ones_go_on(
         small.check_reports(&cluster.path(&name));
         took
     };
-    // Half of the group's memory is for jobs, and a sixteenth of that for results: 9.4 MiB.
+    // Half of the group's memory is for jobs, and a sixteenth of that for outputs: 9.4 MiB.
     let (plan, data) = (plan(&cluster, ALL_ROWS), dataset(&cluster, 6_000_000));
     let alone = (10..15).map(timed).max().unwrap();
-    let big = cluster.cortado(&["run", &plan, "--data", &data, "--job", &job_id(1)]).within(150);
+    let out = path_text(&cluster.path("out"));
+    let big = cluster.cortado(&["run", &plan, "--data", &data, "--out", &out]).within(200);
     let mut big = big.spawn();
     let mut beside = Vec::new();
     while big.is_running() {
         beside.push(timed(20 + beside.len() as u64));
     }
-    let failed = big.wait().exits(1, &["query 'all.csv' has", "memory_mib", " MiB"]);
-    eprintln!("small jobs: {alone:?} alone, {beside:?} beside; {}", failed.stderr);
+    big.wait().ok();
+    assert!(std::fs::read_to_string(cluster.path("out/all.csv")).unwrap() == sorted(6_000_000));
+    eprintln!("small jobs: {alone:?} alone, {beside:?} beside");
     assert!(!beside.is_empty());
     assert_eq!(cluster.processes(), before, "no node died");
 }
@@ -112,7 +146,7 @@ fn a_job_that_ends_two_nodes_for_want_of_memory_is_not_tried_a_third_time() {
     let mut died = 0;
     let mut revive_during = |client: &mut Running| {
         wait_for("the client to end", 150, || {
-            for node in ["node-1", "node-2", "node-3"] {
+            for node in NODES {
                 if !cluster.is_running(node) {
                     died += 1;
                     cluster.start(node);

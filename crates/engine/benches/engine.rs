@@ -162,7 +162,9 @@ fn batches(criterion: &mut Criterion) {
                     for _ in 0..BATCHES {
                         fold.add(table, delta).expect("a delta of this plan");
                     }
-                    black_box(fold.finish());
+                    black_box(
+                        fold.finish(&cortado_engine::Space::unlimited()).expect("no scratch files"),
+                    );
                 }
             });
         });

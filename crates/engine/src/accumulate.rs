@@ -226,6 +226,23 @@ impl Accumulator {
         Ok(own)
     }
 
+    /// Whether it counts distinct values.
+    pub(crate) fn is_distinct(&self) -> bool {
+        matches!(self.states, States::Distinct(_))
+    }
+
+    /// The encoded distinct values of a group; none for other aggregates.
+    pub(crate) fn distinct_values(&self, group: usize) -> impl Iterator<Item = &[u8]> {
+        let distinct =
+            if let States::Distinct(values) = &self.states { Some(values) } else { None };
+        distinct.into_iter().flat_map(move |values| values.of(group))
+    }
+
+    /// Counts a value of a group that the caller knows to be new, without keeping it.
+    pub(crate) fn count_distinct(&mut self, group: usize) {
+        self.counts[group] += 1;
+    }
+
     /// Appends the state of a group.
     pub(crate) fn encode(&self, group: usize, out: &mut Vec<u8>) {
         if self.sends_count() {
@@ -241,7 +258,9 @@ impl Accumulator {
             States::Extremes(values, _) => values.get(group).put(out),
             States::Ordered(values) => values.encode(group, out),
             States::Moments(moments) => moments.encode(group, out),
-            States::Distinct(values) => values.encode(group, out),
+            States::Distinct(values) => {
+                values.of(group).for_each(|value| out.extend_from_slice(value))
+            }
         }
     }
 

@@ -1,14 +1,11 @@
 //! Estimates of the memory that the engine takes, and the errors when that is too much. Mapping
-//! checks them before it evaluates a batch; the core uses them for its limit on folds.
+//! checks them before it evaluates a batch.
 
-use bytes::Bytes;
 use cortado_protocol::limits::{ENTRY_BYTES, EVENTS_PER_BATCH};
 
 use crate::expr::{Aggregate, State};
 use crate::plan::{Plan, Shape};
-use crate::tally::Tally;
 use crate::types::Type;
-use crate::wire::Reader;
 
 /// Most memory for the evaluation of one batch, in bytes. It is the same on every node, so all
 /// nodes accept the same batches.
@@ -101,33 +98,3 @@ fn state_row(aggregate: &Aggregate) -> usize {
 }
 /// Row number, hash, group, and the table of groups.
 const GROUP_ROW: usize = 48;
-
-/// The query with the largest of these sizes, which are in the order of the plan's queries.
-fn largest(plan: &Plan, sizes: &[usize]) -> String {
-    let named = plan.queries().iter().zip(sizes);
-    named.max_by_key(|(_, size)| **size).map(|(query, _)| query.output.clone()).unwrap_or_default()
-}
-
-/// The query whose stage has the largest of these sizes ([`crate::SlotFold::stage_bytes`]).
-#[must_use]
-pub fn largest_of_stages(plan: &Plan, stages: &[usize]) -> String {
-    let sizes: Vec<_> = plan.queries().iter().map(|query| stages[query.stage]).collect();
-    largest(plan, &sizes)
-}
-
-/// The query with the most bytes in the outputs of the slots ([`crate::SlotFold::finish`]).
-#[must_use]
-pub fn largest_query<'a>(plan: &Plan, outputs: impl Iterator<Item = &'a Bytes>) -> String {
-    let mut sizes = vec![0; plan.queries().len()];
-    for output in outputs {
-        let mut reader = Reader(output);
-        if plan.stages().iter().any(|_| Tally::decode(&mut reader).is_err()) {
-            continue;
-        }
-        for size in &mut sizes {
-            let Ok(content) = reader.uint().and_then(|_| reader.bytes()) else { break };
-            *size += content.len();
-        }
-    }
-    largest(plan, &sizes)
-}

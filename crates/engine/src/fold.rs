@@ -2,17 +2,21 @@
 //! Owners call it once a slot's ledger is complete.
 
 mod keys;
+mod output;
+mod spilled;
+mod stage;
 mod states;
 
 use bytes::Bytes;
 
-use self::keys::{Encoded, Keys};
-use self::states::{Run, States};
-use crate::accumulate::Accumulator;
-use crate::plan::{Plan, Query, Shape, Stage};
-use crate::rows::{Rows, text_rank};
+use self::output::Output;
+use self::stage::StageFold;
+use self::states::Pending;
+use crate::error::FinalError;
+use crate::plan::Plan;
+use crate::spill::{Run, ScratchError, Sorter, Space};
 use crate::tally::Tally;
-use crate::wire::{DeltaError, Reader, put_bytes, put_uint};
+use crate::wire::{DeltaError, Reader};
 
 /// Folds the deltas of one slot, of all tables, in any order.
 pub struct SlotFold {
@@ -20,12 +24,10 @@ pub struct SlotFold {
     stages: Vec<StageFold>,
     /// What was folded, by stage.
     folded: Vec<Tally>,
-}
-
-struct StageFold {
-    keys: Keys,
-    states: States,
-    grouped: bool,
+    /// The groups that did not fit in memory, by stage.
+    spilled: Vec<Sorter>,
+    /// By query.
+    outputs: Vec<Output>,
 }
 
 /// The sections of a delta: number, entries, content.
@@ -63,7 +65,9 @@ impl SlotFold {
     pub fn new(plan: &Plan) -> Self {
         let stages = plan.stages().iter().map(|stage| StageFold::new(plan, stage)).collect();
         let folded = vec![Tally::default(); plan.stages().len()];
-        Self { plan: plan.clone(), stages, folded }
+        let spilled = plan.stages().iter().map(|_| Sorter::default()).collect();
+        let outputs = plan.queries().iter().map(|_| Output::default()).collect();
+        Self { plan: plan.clone(), stages, folded, spilled, outputs }
     }
 
     /// Sums in floating point from now on, which loses digits: a fault that the simulator must
@@ -79,10 +83,15 @@ impl SlotFold {
     /// If the bytes are not a delta of this plan and table. After an error the fold can't be used
     /// any more.
     pub fn add(&mut self, table: usize, delta: &[u8]) -> Result<(), DeltaError> {
-        self.add_with(table, delta, &mut Run::default())
+        self.add_with(table, delta, &mut Pending::default())
     }
 
-    fn add_with(&mut self, table: usize, delta: &[u8], run: &mut Run) -> Result<(), DeltaError> {
+    fn add_with(
+        &mut self,
+        table: usize,
+        delta: &[u8],
+        run: &mut Pending,
+    ) -> Result<(), DeltaError> {
         let own = self.plan.stages().len();
         for section in sections(delta) {
             let Section { number, entries, content } = section?;
@@ -125,127 +134,87 @@ impl SlotFold {
             let grows = stage.grouped && 2 * stage.keys.len() as u64 >= folded.entries;
             stage.keys.expect(if grows { groups } else { 0 });
         }
-        let mut run = Run::default();
+        let mut run = Pending::default();
         deltas.iter().try_for_each(|(table, delta)| self.add_with(*table, delta, &mut run))
     }
 
-    /// Bytes of memory that each stage takes.
-    pub fn stage_bytes(&self) -> impl Iterator<Item = usize> + '_ {
-        self.stages.iter().map(StageFold::bytes)
+    /// Bytes of memory that the fold takes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.stages.iter().map(StageFold::bytes).sum()
+    }
+
+    /// Whether groups of it are in sorted runs.
+    #[must_use]
+    pub fn has_spilled(&self) -> bool {
+        !self.spilled.iter().all(Sorter::is_empty)
+    }
+
+    /// Frees the memory of the largest stage: its rows go to the output, its groups to a sorted run.
+    ///
+    /// # Errors
+    /// If a scratch file can't be written.
+    pub fn spill(&mut self, space: &Space<'_>) -> Result<(), ScratchError> {
+        let largest = (0..self.stages.len()).max_by_key(|stage| self.stages[*stage].bytes());
+        largest.map_or(Ok(()), |stage| self.spill_stage(stage, space))
+    }
+
+    fn spill_stage(&mut self, at: usize, space: &Space<'_>) -> Result<(), ScratchError> {
+        let stage = self.stages[at].take(&self.plan, at);
+        match stage.grouped {
+            true => spilled::put_groups(&stage, &mut self.spilled[at], space),
+            false => self.put_rows(at, &stage, space),
+        }
+    }
+
+    /// Adds complete rows or groups of a stage to the outputs of its queries.
+    fn put_rows(
+        &mut self,
+        at: usize,
+        stage: &StageFold,
+        space: &Space<'_>,
+    ) -> Result<(), ScratchError> {
+        let queries = self.plan.queries().iter().zip(&mut self.outputs);
+        queries
+            .filter(|(query, _)| query.stage == at)
+            .try_for_each(|(query, output)| output.add(query, stage, space))
     }
 
     /// The slot's output: first what was folded of each stage, then for each query its rows,
     /// already limited to the slot's own top.
-    #[must_use]
-    pub fn finish(self) -> Bytes {
-        let mut output = Vec::new();
-        self.folded.iter().for_each(|tally| tally.encode(&mut output));
-        self.put_rows(&mut output);
-        output.into()
+    ///
+    /// # Errors
+    /// If a scratch file can't be written or read.
+    pub fn finish(self, space: &Space<'_>) -> Result<Run, FinalError> {
+        let mut tallies = Vec::new();
+        self.folded.iter().for_each(|tally| tally.encode(&mut tallies));
+        let mut output = Run::from(tallies);
+        output.append(self.rows(space)?);
+        Ok(output)
     }
 
-    /// Only the rows of the output. They do not depend on how the table was cut into batches.
-    #[must_use]
-    pub fn rows(&self) -> Bytes {
-        let mut output = Vec::new();
-        self.put_rows(&mut output);
-        output.into()
-    }
-
-    fn put_rows(&self, output: &mut Vec<u8>) {
-        for query in self.plan.queries() {
-            self.stages[query.stage].output(query, output);
-        }
-    }
-}
-
-impl StageFold {
-    fn new(plan: &Plan, stage: &Stage) -> Self {
-        let (states, grouped) = match &stage.shape {
-            Shape::Rows(_) => (States::new(&[]), false),
-            Shape::Groups { aggregates, .. } => (States::new(aggregates), true),
-        };
-        Self { keys: Keys::new(plan.key_types(stage)), states, grouped }
-    }
-
-    fn bytes(&self) -> usize {
-        self.keys.bytes() + self.states.all.iter().map(Accumulator::bytes).sum::<usize>()
-    }
-
-    /// Adds the entries of a section, and returns what follows them.
-    fn add<'d>(
-        &mut self,
-        entries: u64,
-        mut content: Reader<'d>,
-        run: &mut Run,
-    ) -> Result<Reader<'d>, DeltaError> {
-        if entries > 0 && self.states.all.is_empty() && self.keys.types.is_empty() {
-            return Err(DeltaError::Malformed("entry of nothing"));
-        }
-        if self.grouped {
-            return self.states.merge(&mut self.keys, entries, content, run);
-        }
-        (0..entries).try_for_each(|_| self.keys.add_row(&mut content))?;
-        Ok(content)
-    }
-
-    /// Appends the rows of a query, in an order that does not depend on the order of deltas.
-    fn output(&self, query: &Query, output: &mut Vec<u8>) {
-        let held = query.having.as_ref().map(|having| {
-            let encode = |at, row: &mut Vec<u8>| self.query_row(query, at, row);
-            having.groups(self.keys.len(), &query.base_types(), encode)
-        });
-        let held = match held.transpose() {
-            Ok(held) => held,
-            Err((count, failure)) => {
-                put_uint(output, count);
-                return put_bytes(output, &failure);
+    /// Only the rows of the output. Unless the fold has spilled, their order does not depend on how the table was cut
+    /// into batches.
+    ///
+    /// # Errors
+    /// As [`SlotFold::finish`].
+    pub fn rows(mut self, space: &Space<'_>) -> Result<Run, FinalError> {
+        for at in 0..self.stages.len() {
+            if self.spilled[at].is_empty() {
+                let stage = self.stages[at].take(&self.plan, at);
+                self.put_rows(at, &stage, space)?;
+                continue;
             }
-        };
-        let groups = || {
-            let held = |at: &usize| held.as_ref().is_none_or(|held| held[*at]);
-            (0..self.keys.len()).filter(held)
-        };
-        let mut row = Vec::new();
-        let mut content = Vec::new();
-        let count = if let Some(top) = &query.top {
-            let mut rows = Rows::new(query.base_types());
-            for at in groups() {
-                row.clear();
-                self.query_row(query, at, &mut row);
-                // The row was encoded from checked keys, so only a result that is too large can't be
-                // read again (see `query_row`). The row alone tells the last stage, which fails.
-                if rows.push_encoded(&mut Reader(&row)).is_err() {
-                    put_uint(output, 1);
-                    return put_bytes(output, &row);
-                }
+            self.spill_stage(at, space)?;
+            let mut groups = std::mem::take(&mut self.spilled[at]).finish(space)?;
+            while groups.peek().is_some() {
+                let mut stage = self.stages[at].take(&self.plan, at);
+                spilled::merge_groups(&mut groups, &mut stage, space)?;
+                self.put_rows(at, &stage, space)?;
             }
-            let places = rows.top(top);
-            places.iter().for_each(|place| rows.encode(*place, &mut content));
-            places.len()
-        } else {
-            let mut encoded = Encoded::default();
-            for at in groups() {
-                row.clear();
-                self.query_row(query, at, &mut row);
-                encoded.push(&row);
-            }
-            let ranked = (0..encoded.len()).map(|at| (text_rank(encoded.get(at)), encoded.get(at)));
-            let mut order: Vec<_> = ranked.collect();
-            order.sort_unstable();
-            order.iter().for_each(|(_, row)| content.extend_from_slice(row));
-            encoded.len()
-        };
-        put_uint(output, count as u64);
-        put_bytes(output, &content);
-    }
-
-    /// The query's columns of a group or row: all keys, then its aggregates.
-    fn query_row(&self, query: &Query, at: usize, row: &mut Vec<u8>) {
-        row.extend_from_slice(self.keys.encoded.get(at));
-        let keys = self.keys.types.len();
-        for (place, (_, ty)) in query.base.iter().zip(&query.columns).skip(keys) {
-            self.states.all[place - keys].finish(at, *ty, row);
         }
+        let mut rows = Run::default();
+        self.outputs.into_iter().for_each(|output| rows.append(output.finish()));
+        Ok(rows)
     }
 }

@@ -5,6 +5,7 @@
 //! deltas, one per slot. [`SlotFold`] folds a slot's deltas into its output. [`Final`] makes result
 //! files from the outputs, and requests rows of reference tables, which [`LookupFold`] finds.
 //! [`SummaryFold`] makes the [`Receipt`]. [`Recompute`] does all of this in one process.
+//! Operators spill what does not fit their [`Space`].
 //!
 //! Invariant: the result depends on the input and the [`Plan`] only. Batches may be cut anywhere
 //! between records, mapped on any node and folded in any order, over any number of slots.
@@ -17,6 +18,7 @@ mod calendar;
 pub mod csv;
 mod decimal;
 mod decode;
+mod error;
 mod exact;
 mod expr;
 mod finish;
@@ -35,7 +37,10 @@ mod plan;
 mod receipt;
 mod receipt_builder;
 mod recompute;
+mod report;
 mod rows;
+mod sort_key;
+mod spill;
 mod summary;
 mod tally;
 mod time_format;
@@ -44,9 +49,10 @@ mod types;
 pub mod unit;
 mod wire;
 
-pub use budget::{MAP_BYTES, MapError, largest_of_stages, largest_query, mebi};
+pub use budget::{MAP_BYTES, MapError, mebi};
 pub use calendar::{parse_date, parse_time, write_date, write_time};
-pub use finish::{Final, FinalError, FinalStep, LookupRequest, ReportFile};
+pub use error::FinalError;
+pub use finish::{Final, FinalStep, LookupRequest};
 pub use fold::SlotFold;
 pub use lookup::LookupFold;
 pub use map::{Mapped, map_batch, map_within};
@@ -60,6 +66,8 @@ pub use receipt::{
     Durability, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt, ResultReceipt, TableReceipt,
 };
 pub use recompute::Recompute;
+pub use report::{Report, ReportFile, hash_of};
+pub use spill::{Block, MemoryScratch, Run, Scratch, ScratchError, ScratchFile, Space, Spool};
 pub use summary::SummaryFold;
 pub use tally::Tally;
 pub use time_reader::TimeReader;

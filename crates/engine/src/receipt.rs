@@ -5,8 +5,9 @@
 use cortado_protocol::content_hash;
 use serde::{Deserialize, Serialize};
 
-use crate::finish::{FinalError, ReportFile};
+use crate::error::FinalError;
 use crate::names::RECEIPT_FILE;
+use crate::report::ReportFile;
 
 pub(crate) const FORMAT: u32 = 1;
 

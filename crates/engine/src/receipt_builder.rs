@@ -1,14 +1,14 @@
 //! Issues receipts from the fold of all batch summaries, once no batch is missing. The coordinator
 //! and `verify --recompute` call it.
 
-use cortado_protocol::content_hash;
 use cortado_protocol::job::JobSpec;
 
-use crate::finish::{FinalError, ReportFile};
+use crate::error::FinalError;
 use crate::receipt::{
     Durability, FORMAT, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt, ResultReceipt,
     TableReceipt, hex,
 };
+use crate::report::{Report, hash_of};
 use crate::summary::{NO_DATA, ReasonCount, SummaryFold, TableSummary};
 use crate::tally::Tally;
 
@@ -24,7 +24,7 @@ impl SummaryFold {
         spec: &JobSpec,
         ends: &[u64],
         durability: Durability,
-        results: &[ReportFile],
+        results: &[Report],
         folded: &[Tally],
     ) -> Result<Receipt, FinalError> {
         let schemas = self.plan.tables();
@@ -49,11 +49,9 @@ impl SummaryFold {
             let stages = self.plan.stages_of(query);
             stages.map(|(stage, of)| self.query_receipt(&query.output, stage, of.table))
         });
-        let result = |file: &ReportFile| ResultReceipt {
-            name: file.name.clone(),
-            rows: file.rows,
-            bytes: file.bytes.len() as u64,
-            hash: hex(content_hash(&file.bytes)),
+        let result = |file: &Report| {
+            let (bytes, hash) = (file.content.len(), hex(hash_of(&file.content)?));
+            Ok(ResultReceipt { name: file.name.clone(), rows: file.rows, bytes, hash })
         };
         let mut receipt = Receipt {
             format: FORMAT,
@@ -64,7 +62,7 @@ impl SummaryFold {
             batches_twice: twice,
             tables,
             queries: queries.collect(),
-            results: results.iter().map(result).collect(),
+            results: results.iter().map(result).collect::<Result<_, FinalError>>()?,
         };
         receipt.summary = receipt.sentence();
         Ok(receipt)

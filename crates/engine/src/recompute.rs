@@ -5,12 +5,15 @@ use bytes::Bytes;
 use cortado_protocol::job::{BatchHeader, JobSpec};
 use cortado_protocol::{META_SLOT, Slot};
 
-use crate::finish::{Final, FinalError, FinalStep, ReportFile};
+use crate::error::FinalError;
+use crate::finish::{Final, FinalStep};
 use crate::fold::SlotFold;
 use crate::lookup::LookupFold;
 use crate::map::map_batch;
 use crate::plan::{Layout, Plan};
 use crate::receipt::Durability;
+use crate::report::{Report, ReportFile};
+use crate::spill::Space;
 use crate::summary::SummaryFold;
 
 /// Computes a job from its batches, in any order. Its memory grows with the number of groups and
@@ -86,10 +89,10 @@ impl Recompute {
     /// # Errors
     /// If a table's batches have a gap.
     pub fn finish(self, durability: Durability) -> Result<Vec<ReportFile>, FinalError> {
-        let mut last = Final::new(&self.plan, 1);
-        last.add(ONLY_SLOT, &self.fold.finish())?;
-        let mut files = loop {
-            let requests = match last.next()? {
+        let (mut last, space) = (Final::new(&self.plan, 1), Space::unlimited());
+        last.add(ONLY_SLOT, self.fold.finish(&space)?)?;
+        let reports = loop {
+            let requests = match last.next(&space)? {
                 FinalStep::Done(files) => break files,
                 FinalStep::Lookup(requests) => requests,
             };
@@ -99,12 +102,13 @@ impl Recompute {
                     for delta in &self.references[request.table] {
                         lookup.add(delta)?;
                     }
-                    last.add_rows(request.table, slot, &lookup.finish())?;
+                    last.add_rows(request.table, slot, lookup.finish(&space)?)?;
                 }
             }
         };
         let receipt =
-            self.summaries.receipt(&self.spec, &self.ends, durability, &files, last.folded())?;
+            self.summaries.receipt(&self.spec, &self.ends, durability, &reports, last.folded())?;
+        let mut files = reports.iter().map(Report::load).collect::<Result<Vec<_>, _>>()?;
         files.push(receipt.to_file());
         Ok(files)
     }

@@ -10,6 +10,7 @@ use hashbrown::hash_table::Entry;
 use crate::batch::{Column, ERROR, NULL, VALUE, Values};
 use crate::group::mix;
 use crate::plan::{Order, Top};
+use crate::sort_key;
 use crate::types::ColumnType;
 use crate::wire::{DeltaError, Reader, check_text, put_bytes, put_int};
 
@@ -42,15 +43,6 @@ impl RowColumn {
     fn push_text(&mut self, text: &[u8]) {
         self.texts.extend_from_slice(text);
         self.ends.push(self.texts.len());
-    }
-
-    fn push_from(&mut self, other: &Self, row: usize, ty: ColumnType) {
-        self.nulls.push(other.nulls[row]);
-        if ty.ty.is_text() {
-            self.push_text(other.text(row));
-        } else {
-            self.numbers.push(other.numbers[row]);
-        }
     }
 }
 
@@ -94,10 +86,10 @@ impl Rows {
         Ok(())
     }
 
-    /// Adds a row of nulls; with `zero`, columns that can't be null get zero.
-    pub(crate) fn push_nulls(&mut self, zero: bool) {
+    /// Adds the row of an aggregate over nothing: nulls, and zero in columns that can't be null.
+    pub(crate) fn push_nothing(&mut self) {
         for (column, ty) in self.columns.iter_mut().zip(&self.types) {
-            column.nulls.push(!zero || ty.nullable);
+            column.nulls.push(ty.nullable);
             if ty.ty.is_text() {
                 column.push_text(&[]);
             } else {
@@ -119,7 +111,7 @@ impl Rows {
     }
 
     /// Appends a value that is not null.
-    pub(crate) fn put_value(&self, column: usize, row: usize, out: &mut Vec<u8>) {
+    fn put_value(&self, column: usize, row: usize, out: &mut Vec<u8>) {
         if self.types[column].ty.is_text() {
             put_bytes(out, self.columns[column].text(row));
         } else {
@@ -127,7 +119,7 @@ impl Rows {
         }
     }
 
-    pub(crate) fn is_null(&self, column: usize, row: usize) -> bool {
+    fn is_null(&self, column: usize, row: usize) -> bool {
         self.columns[column].nulls[row]
     }
 
@@ -169,25 +161,6 @@ impl Rows {
         Column { values: narrow.map_or(Values::Wide(numbers), Values::Numbers), states }
     }
 
-    /// The rows at the given indices, in that order.
-    pub(crate) fn take(&self, places: &[usize]) -> Self {
-        let mut taken = Self::new(self.types.clone());
-        for ((to, from), ty) in taken.columns.iter_mut().zip(&self.columns).zip(&self.types) {
-            places.iter().for_each(|row| to.push_from(from, *row, *ty));
-        }
-        taken.len = places.len();
-        taken
-    }
-
-    /// Adds columns of other rows; both must have the same number of rows.
-    pub(crate) fn append_columns(&mut self, other: &Self, columns: &[usize]) {
-        debug_assert_eq!(self.len, other.len);
-        for column in columns {
-            self.columns.push(other.columns[*column].clone());
-            self.types.push(ColumnType { nullable: true, ..other.types[*column] });
-        }
-    }
-
     fn compare_column(&self, column: usize, a: usize, b: usize, descending: bool) -> Ordering {
         let values = &self.columns[column];
         match (values.nulls[a], values.nulls[b]) {
@@ -211,6 +184,33 @@ impl Rows {
     fn compare_all(&self, a: usize, b: usize) -> Ordering {
         let by = |column| self.compare_column(column, a, b, false);
         (0..self.types.len()).map(by).find(|o| o.is_ne()).unwrap_or(Ordering::Equal)
+    }
+
+    /// This order, followed by the other columns: the order of [`Rows::sorted`].
+    pub(crate) fn total_order(&self, order: &[Order]) -> Vec<Order> {
+        let others = (0..self.width()).filter(|column| order.iter().all(|by| by.column != *column));
+        order
+            .iter()
+            .copied()
+            .chain(others.map(|column| Order { column, descending: false }))
+            .collect()
+    }
+
+    /// Appends bytes that compare as the rows do in this order.
+    pub(crate) fn put_sort_key(&self, order: &[Order], row: usize, out: &mut Vec<u8>) {
+        for by in order {
+            let (values, ty) = (&self.columns[by.column], self.types[by.column]);
+            out.extend(ty.nullable.then_some(u8::from(values.nulls[row])));
+            let start = out.len();
+            match ty.ty.is_text() {
+                _ if values.nulls[row] => {}
+                true => sort_key::put_text(out, values.text(row)),
+                false => sort_key::put_number(out, values.numbers[row]),
+            }
+            if by.descending {
+                out[start..].iter_mut().for_each(|byte| *byte = !*byte);
+            }
+        }
     }
 
     /// The indices of all rows in order; rows with equal order keys are ordered by all columns.
@@ -308,8 +308,7 @@ impl Rows {
 
     /// The indices of the top rows. The top of the tops of several parts is the top of the whole.
     pub(crate) fn top(&self, top: &Top) -> Vec<usize> {
-        let per: Vec<_> =
-            top.per.iter().map(|&column| Order { column, descending: false }).collect();
+        let per = top.per_order();
         let order: Vec<_> = per.iter().chain(&top.by).chain(&top.ties).copied().collect();
         let mut taken = Vec::new();
         let mut first = None;

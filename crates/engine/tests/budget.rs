@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use cortado_engine::{
-    MAP_BYTES, MapError, Mapped, Plan, SlotFold, largest_of_stages, largest_query, map_batch,
+    MAP_BYTES, MapError, Mapped, MemoryScratch, Plan, SlotFold, Space, map_batch,
 };
 use cortado_protocol::META_SLOT;
 use cortado_protocol::job::BatchHeader;
@@ -76,8 +76,7 @@ fn a_fold_knows_what_it_takes_and_which_query_it_is() {
     let mut rows = String::new();
     (0..GROUPS).for_each(|n| writeln!(rows, "{n},a").unwrap());
     let mut fold = SlotFold::new(&plan);
-    let sum = |fold: &SlotFold| fold.stage_bytes().sum::<usize>();
-    assert!(sum(&fold) < 1000);
+    assert!(fold.bytes() < 1000);
     for (slot, delta) in map(&plan, &rows).unwrap().deltas {
         if slot != META_SLOT {
             fold.add(0, &delta).unwrap();
@@ -86,12 +85,15 @@ fn a_fold_knows_what_it_takes_and_which_query_it_is() {
     // A key of 3 bytes with its end, a hash, an entry of the table, a count; vectors may be half
     // empty.
     let least = GROUPS * (3 + 8 + 8 + 5 + 8);
-    let bytes = sum(&fold);
+    let bytes = fold.bytes();
     assert!((least..4 * least).contains(&bytes), "{bytes}");
-    let stages: Vec<_> = fold.stage_bytes().collect();
-    assert_eq!(largest_of_stages(&plan, &stages), "many.csv");
-    let output = fold.finish();
-    assert_eq!(largest_query(&plan, [&output].into_iter()), "many.csv");
+    // The larger stage spills, and a disk without room says so.
+    let (roomy, full) = (MemoryScratch::new(usize::MAX), MemoryScratch::new(100));
+    fold.spill(&Space::new(1 << 16, &roomy)).unwrap();
+    assert!(fold.bytes() < 1000 && roomy.used() > 3 * GROUPS, "{}", roomy.used());
+    let error = fold.finish(&Space::new(1 << 16, &full)).unwrap_err();
+    assert!(error.to_string().ends_with("of 100 bytes"), "{error}");
+    assert_eq!((roomy.used(), full.used()), (0, 0), "the files of a fold that failed vanish");
 }
 
 #[test]
@@ -108,7 +110,7 @@ fn different_values_count_as_memory_once() {
     let mut bytes = Vec::new();
     for _ in 0..3 {
         fold.add(0, delta).unwrap();
-        bytes.push(fold.stage_bytes().sum::<usize>());
+        bytes.push(fold.bytes());
     }
     // A value of 3 bytes with its place in the list, and an entry of the table.
     let least = VALUES * (3 + 16 + 5);

@@ -43,7 +43,8 @@ fn outputs(plan: &Plan, dataset: &Dataset, order: impl Fn(&mut Vec<Batch>)) -> V
             }
         }
     }
-    folds.into_iter().map(SlotFold::finish).collect()
+    let space = cortado_engine::Space::unlimited();
+    folds.into_iter().map(|fold| fold.finish(&space).unwrap().read().unwrap()).collect()
 }
 
 proptest! {

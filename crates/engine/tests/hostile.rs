@@ -2,43 +2,43 @@
 
 use crate::support::{Random, coffee, cut, rides};
 use cortado_engine::{
-    COFFEE, DeltaError, Final, FinalError, FinalStep, LookupFold, Plan, Receipt, SlotFold,
-    SummaryFold, map_batch,
+    COFFEE, DeltaError, Final, FinalError, FinalStep, LookupFold, Plan, Receipt, Run, SlotFold,
+    Space, SummaryFold, map_batch,
 };
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::{META_SLOT, Slot};
 use proptest::prelude::*;
 
+/// Finishes with this output of the only slot, and these rows for all lookups.
+fn finish(plan: &Plan, output: Run, rows: &[u8]) -> Result<(), FinalError> {
+    let mut last = Final::new(plan, 1);
+    last.add(Slot(0), output)?;
+    while let FinalStep::Lookup(requests) = last.next(&Space::unlimited())? {
+        for request in requests {
+            last.add_rows(request.table, Slot(0), rows.to_vec().into())?;
+        }
+    }
+    Ok(())
+}
+
 /// Passes the bytes to every decoder.
 fn feed(plan: &Plan, bytes: &[u8]) {
+    let space = Space::unlimited();
     for table in 0..=plan.tables().len() {
         let mut fold = SlotFold::new(plan);
         if fold.add(table, bytes).is_ok() {
-            let mut last = Final::new(plan, 1);
-            last.add(Slot(0), &fold.finish()).unwrap();
-            while let FinalStep::Lookup(requests) = last.next().unwrap() {
-                for request in requests {
-                    for (slot, _) in request.keys {
-                        let rows = last.add_rows(request.table, slot, bytes);
-                        if rows.is_err() {
-                            last.add_rows(request.table, slot, &[0]).unwrap();
-                        }
-                    }
-                }
-            }
+            let output = fold.finish(&space).unwrap();
+            finish(plan, output.clone(), &[0]).unwrap();
+            let _ = finish(plan, output, bytes);
         }
         let mut lookup = LookupFold::new(plan, table, vec![bytes.to_vec(), vec![0, 2]]);
         if lookup.add(bytes).is_ok() {
-            let _ = lookup.finish();
+            let _ = lookup.finish(&space);
         }
         let mut summaries = SummaryFold::new(plan);
         let _ = summaries.add(table, 0, bytes);
     }
-    if Final::new(plan, 1).add(Slot(0), bytes).is_ok() {
-        let mut last = Final::new(plan, 1);
-        last.add(Slot(0), bytes).unwrap();
-        last.next().unwrap();
-    }
+    let _ = finish(plan, bytes.to_vec().into(), &[0]);
     let _ = Receipt::parse(bytes);
 }
 
@@ -126,16 +126,17 @@ proptest! {
 #[test]
 fn nothing_counts_twice_and_nothing_is_finished_early() {
     let plan = Plan::parse(COFFEE).unwrap();
-    let empty = SlotFold::new(&plan).finish();
+    let space = Space::unlimited();
+    let empty = SlotFold::new(&plan).finish(&space).unwrap();
     let mut last = Final::new(&plan, 2);
-    assert_eq!(last.next(), Err(FinalError::MissingSlots(2)));
-    last.add(Slot(1), &empty).unwrap();
-    assert_eq!(last.add(Slot(1), &empty), Err(DeltaError::Twice(1)));
-    assert!(last.add(Slot(2), &empty).is_err());
-    assert_eq!(last.next(), Err(FinalError::MissingSlots(1)));
-    last.add(Slot(0), &empty).unwrap();
-    assert!(matches!(last.next(), Ok(FinalStep::Done(files)) if files.len() == 5));
-    assert!(last.add_rows(3, Slot(0), &[0]).is_err());
+    assert_eq!(last.next(&space).unwrap_err(), FinalError::MissingSlots(2));
+    last.add(Slot(1), empty.clone()).unwrap();
+    assert_eq!(last.add(Slot(1), empty.clone()), Err(DeltaError::Twice(1).into()));
+    assert!(last.add(Slot(2), empty.clone()).is_err());
+    assert_eq!(last.next(&space).unwrap_err(), FinalError::MissingSlots(1));
+    last.add(Slot(0), empty.clone()).unwrap();
+    assert!(matches!(last.next(&space), Ok(FinalStep::Done(files)) if files.len() == 5));
+    assert!(last.add_rows(3, Slot(0), vec![0].into()).is_err());
 
     let layout = plan.bind_header(3, &[]).unwrap();
     let delta = map_batch(&plan, 1, &layout, &header(3), b"").unwrap().deltas.remove(0).1;

@@ -143,7 +143,7 @@ fn what_a_slot_left_out_or_counted_twice_is_no_receipt() {
             for (_, table, delta) in deltas.iter().filter(|(of, ..)| *of == slot) {
                 fold.add(*table, delta).unwrap();
             }
-            last.add(slot, &fold.finish()).unwrap();
+            last.add(slot, fold.finish(&cortado_engine::Space::unlimited()).unwrap()).unwrap();
         }
         summaries.receipt(&spec, &ends(&plan, &batches), DURABILITY, &[], last.folded())
     };

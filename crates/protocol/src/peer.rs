@@ -455,6 +455,17 @@ pub enum PeerMessage {
     /// The sender does not know a message of the receiver; the head of that message's frame is the tail. Every
     /// node with terms reads this message, too.
     Unknown,
+    /// From a job's coordinator to a worker: the outputs up to this part take no room any more, so more may follow.
+    Credit {
+        /// The job.
+        job: JobId,
+        /// From the request.
+        attempt: u64,
+        /// The slot. A worker sends its slots in ascending order.
+        slot: Slot,
+        /// Number of the part.
+        part: u32,
+    },
 }
 
 impl PeerMessage {
@@ -466,6 +477,7 @@ impl PeerMessage {
             Self::JobIs {
                 admission: Admission::RunningUnder(_) | Admission::Stream(_), ..
             } => 23,
+            Self::Credit { .. } => 23,
             Self::Access(access) => access.since(),
             Self::Keep { fact, .. } => match &**fact {
                 Fact::Access(access) => access.since(),

@@ -1,18 +1,15 @@
-//! Memory: the limits of everything that grows with its input. A job that needs more fails, and its
-//! message says how much; nothing else fails. What clients send waits while there is no room for it. The
+//! Memory: the limits of everything that grows with its input. What a job needs beyond them spills to
+//! scratch files. What clients send waits while there is no room for it. The
 //! configuration holds the limits.
 //!
-//! Folds get half of the node's memory, shared by those that run at once. A quarter is for the
-//! coordinators: the outputs of slots and the results computed from them, and what they know of streams. An eighth is for the plans
+//! Long tasks get half of the node's memory, shared by those that run at once. A quarter is for the
+//! coordinators: the outputs of slots, and what they know of streams. An eighth is for the plans
 //! and file lists of all jobs, a sixteenth for the index of the log. The rest is left to batches in
 //! progress and queues, which have a least size: without it nothing would pass. Batches have a limit of
 //! their own ([`cortado_engine::MAP_BYTES`]), which must be the same on all nodes.
 
-use cortado_protocol::limits::{CLIENT_FRAME_BYTES, PEER_FRAME_BYTES};
+use cortado_protocol::limits::{CHUNK_BYTES, CLIENT_FRAME_BYTES, PEER_FRAME_BYTES};
 
-/// Copies of the result that are in memory at the same time: outputs become rows, rows become
-/// files, files become chunks.
-const FINISH_COPIES: usize = 4;
 /// Most bytes on their way to one peer, however much memory there is.
 const LINK: usize = 48 << 20;
 /// Most bytes of batches that wait for the disk.
@@ -23,11 +20,15 @@ const CLIENTS: usize = 64 << 20;
 /// Limits in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
-    /// For one fold.
+    /// For one fold of a stream's windows.
     pub fold: usize,
+    /// For one task of a job: a fold, a lookup, or the last stage. Beyond it, the task spills.
+    pub operators: usize,
     /// For the outputs of slots at a coordinator, of all its jobs together, and for those that wait to be
     /// sent to one peer.
     pub outputs: usize,
+    /// For one message with a job's outputs. It must be the same on all nodes.
+    pub output_part: usize,
     /// For what the coordinators of streams know of their windows. Beyond it, the largest streams take no events.
     pub streams: usize,
     /// For one entry of a stream's round. A larger round has several.
@@ -53,7 +54,9 @@ impl Budget {
         let part = memory / 16;
         Self {
             fold: memory / 2 / folds.max(1),
-            outputs: memory / 4 / FINISH_COPIES,
+            operators: memory / 2 / folds.max(1),
+            outputs: part,
+            output_part: CHUNK_BYTES,
             streams: memory / 4,
             round_part: CLIENT_FRAME_BYTES / 2,
             jobs: memory / 8,

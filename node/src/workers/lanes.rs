@@ -134,11 +134,13 @@ fn bytes_read(task: &Task) -> u64 {
         | Task::ReadEvents { entries, .. } => of(entries),
         Task::Rejects { summaries, .. } => of(summaries),
         Task::Finish { outputs, summaries, .. } => {
-            of(summaries) + outputs.iter().map(|(_, output)| output.len() as u64).sum::<u64>()
+            of(summaries) + outputs.iter().map(|(_, output)| output.len()).sum::<u64>()
         }
-        Task::Join { rows, .. } => rows.iter().map(|(.., rows)| rows.len() as u64).sum(),
+        Task::Join { rows, .. } => rows.iter().map(|(.., rows)| rows.len()).sum(),
         Task::Map { .. }
         | Task::MapEvents { .. }
+        | Task::Evict(..)
+        | Task::Load(_)
         | Task::Stream(..)
         | Task::Read(_)
         | Task::Excerpts(_)

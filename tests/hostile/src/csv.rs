@@ -113,7 +113,11 @@ impl Counted {
                 }
             }
         }
-        Self { rows, rejected, output: fold.rows() }
+        Self {
+            rows,
+            rejected,
+            output: fold.rows(&cortado_engine::Space::unlimited()).unwrap().read().unwrap(),
+        }
     }
 }
 

@@ -1,7 +1,8 @@
 //! The contents of ledgers and the outputs of slots: deltas, summaries, rows, receipts.
 
 use cortado_engine::{
-    Durability, Final, FinalStep, LookupFold, Plan, Receipt, SlotFold, SummaryFold,
+    Durability, Final, FinalError, FinalStep, LookupFold, Plan, Receipt, Report, Run, SlotFold,
+    Space, SummaryFold,
 };
 use cortado_protocol::{META_SLOT, Slot};
 
@@ -20,38 +21,37 @@ fn feed(plan: &Plan, table: usize, bytes: &[u8]) {
     let mut fold = SlotFold::new(plan);
     if fold.add(table, bytes).is_ok() {
         // The output of a slot must be accepted.
-        let mut last = Final::new(plan, 1);
-        last.add(Slot(0), &fold.finish()).unwrap();
-        finish(&mut last, bytes);
+        let output = fold.finish(&Space::unlimited()).unwrap();
+        finish(plan, output.clone(), &[0]).unwrap();
+        let _ = finish(plan, output, bytes);
     }
     let mut lookup = LookupFold::new(plan, table, vec![bytes.to_vec(), vec![0, 2], vec![14]]);
     if lookup.add(bytes).is_ok() {
-        let _ = lookup.finish();
+        let _ = lookup.finish(&Space::unlimited());
     }
     let mut summaries = SummaryFold::new(plan);
     if summaries.add(table, 0, bytes).is_ok() {
         let _ = summaries.rejects(table, &sample::spec());
         assert!(summaries.add(table, 0, bytes).is_err(), "a batch counts once");
     }
-    let mut last = Final::new(plan, 1);
-    if last.add(Slot(0), bytes).is_ok() {
-        finish(&mut last, bytes);
-    }
+    let _ = finish(plan, bytes.to_vec().into(), &[0]);
     if let Ok(receipt) = Receipt::parse(bytes) {
         let again = receipt.to_file();
         assert_eq!(Receipt::parse(&again.bytes).unwrap().to_file(), again);
     }
 }
 
-/// Finishes with these rows for all lookups, or without rows if they are refused.
-fn finish(last: &mut Final, rows: &[u8]) {
-    while let FinalStep::Lookup(requests) = last.next().unwrap() {
+/// The reports for this output of the only slot, and these rows for all lookups.
+pub(crate) fn finish(plan: &Plan, output: Run, rows: &[u8]) -> Result<Vec<Report>, FinalError> {
+    let mut last = Final::new(plan, 1);
+    last.add(Slot(0), output)?;
+    loop {
+        let requests = match last.next(&Space::unlimited())? {
+            FinalStep::Done(reports) => return Ok(reports),
+            FinalStep::Lookup(requests) => requests,
+        };
         for request in requests {
-            for (slot, _) in request.keys {
-                if last.add_rows(request.table, slot, rows).is_err() {
-                    last.add_rows(request.table, slot, &[0]).unwrap();
-                }
-            }
+            last.add_rows(request.table, Slot(0), rows.to_vec().into())?;
         }
     }
 }
@@ -74,9 +74,9 @@ pub fn samples() -> Vec<Vec<u8>> {
     }
     let mut last = Final::new(plan, usize::from(sample::SLOTS));
     for (slot, fold) in (0..sample::SLOTS).map(Slot).zip(folds) {
-        let output = fold.finish();
-        last.add(slot, &output).unwrap();
-        samples.push([&[0], &output[..]].concat());
+        let output = fold.finish(&Space::unlimited()).unwrap();
+        samples.push([&[0], &output.read().unwrap()[..]].concat());
+        last.add(slot, output).unwrap();
     }
     let durability = Durability { replicas: 3, min_copies: 2 };
     let receipt =

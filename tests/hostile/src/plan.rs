@@ -1,8 +1,8 @@
 //! Plans that users write and clients submit.
 
 use cortado_engine::csv::{HeaderRead, read_header};
-use cortado_engine::{COFFEE, Final, FinalStep, Plan, SlotFold, SummaryFold, map_batch};
-use cortado_protocol::{META_SLOT, Slot};
+use cortado_engine::{COFFEE, Plan, SlotFold, Space, SummaryFold, map_batch};
+use cortado_protocol::META_SLOT;
 
 use crate::sample::{RIDES, only_batch};
 
@@ -46,21 +46,9 @@ fn run(plan: &Plan) {
             }
         }
     }
-    let mut last = Final::new(plan, 1);
-    last.add(Slot(0), &fold.finish()).unwrap();
-    let files = loop {
-        match last.next().unwrap() {
-            FinalStep::Done(files) => break files,
-            FinalStep::Lookup(requests) => {
-                for request in requests {
-                    for (slot, _) in request.keys {
-                        last.add_rows(request.table, slot, &[0]).unwrap();
-                    }
-                }
-            }
-        }
-    };
-    for file in files {
+    let output = fold.finish(&Space::unlimited()).unwrap();
+    for report in crate::ledger::finish(plan, output, &[0]).unwrap() {
+        let file = report.load().unwrap();
         assert!(matches!(read_header(&file.bytes, true), Ok(HeaderRead::Header { .. })));
     }
 }

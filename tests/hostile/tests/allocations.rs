@@ -57,7 +57,10 @@ fn deltas(bytes: &Bytes) {
         let _ = SlotFold::new(&PLAN).add(table, bytes);
         let _ = LookupFold::new(&PLAN, table, vec![vec![0, 2]]).add(bytes);
     }
-    let _ = Final::new(&PLAN, 1).add(Slot(0), bytes);
+    let mut last = Final::new(&PLAN, 1);
+    if last.add(Slot(0), bytes.clone().into()).is_ok() {
+        let _ = last.next(&cortado_engine::Space::unlimited());
+    }
 }
 
 fn summaries(bytes: &Bytes) {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_core::task::Records;
 use cortado_core::{Config, Core, RecordRef, StateFile};
+use cortado_engine::{MemoryScratch, Scratch, ScratchError, ScratchFile};
 use cortado_log::{Fate, Log, LogConfig, LogReader, MemStorage};
 use cortado_membership::{
     DetectorConfig, Identity, KnownPeer, Membership, Profile, next_generation,
@@ -68,6 +69,10 @@ impl Records for SimRecords {
 
     fn read_unchecked(&self, record: RecordRef, at: usize, into: &mut [u8]) -> Option<()> {
         self.0.read_unchecked(record, at, into).ok()
+    }
+
+    fn scratch_file(&self) -> Result<Arc<dyn ScratchFile>, ScratchError> {
+        MemoryScratch::new(usize::MAX).create()
     }
 }
 

@@ -104,6 +104,17 @@ impl Fault {
     ];
 }
 
+/// Limits in bytes; see [`cortado_core::Budget`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Spilling {
+    /// For one task of a job.
+    pub operators: usize,
+    /// For the outputs of slots at each coordinator.
+    pub outputs: usize,
+    /// For one message with outputs.
+    pub output_part: usize,
+}
+
 /// What a run is made of.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Scenario {
@@ -170,8 +181,8 @@ pub struct Scenario {
     /// Longest time that a task takes one of a node's two workers, in virtual milliseconds; without
     /// it all tasks run side by side.
     pub task_ms: Option<u64>,
-    /// Bytes of memory for slots' outputs at each coordinator.
-    pub outputs: usize,
+    /// Limits of memory that are so low that jobs spill.
+    pub spilling: Option<Spilling>,
     /// Bytes of new batches that may wait for a disk, and of messages that may wait for a peer; without
     /// it as many as in a node with 1 GiB.
     pub queues: Option<usize>,
@@ -220,7 +231,7 @@ impl Scenario {
             rows: 400,
             filling_files: 0,
             task_ms: None,
-            outputs: 1 << 26,
+            spilling: None,
             queues: None,
             index: 1 << 26,
             idle_logs: 0.0,
@@ -297,8 +308,6 @@ impl Scenario {
         // An upload that outlasts the time to live is alive all the same.
         let longest = Duration::from_secs(20);
         let upload = job_ttl.map_or(Duration::ZERO, |ttl| (2 * ttl).min(longest));
-        // One result of the simulated datasets, but not two.
-        let outputs = if seed % 4 == 1 { 4_800 } else { 1 << 26 };
         let calm = Self::calm(nodes, clients);
         let short = short(seed).filter(|_| retention(seed) == Retention::Time);
         let publishers = match publishers(seed) {
@@ -309,7 +318,7 @@ impl Scenario {
         let drawn = Self {
             beyond_end,
             job_ttl,
-            outputs,
+            spilling: spilling(seed),
             // A few entries of the simulated datasets.
             queues: (seed % 8 == 3).then_some(16 << 10),
             index: index(seed),
@@ -472,6 +481,15 @@ fn replays(seed: u64) -> Vec<Duration> {
     let rng = &mut StdRng::seed_from_u64(seed ^ 0x4e_91a7);
     let count = if rng.random() { rng.random_range(1..=2) } else { 0 };
     (0..count).map(|_| Duration::from_millis(rng.random_range(1_500..10_000))).collect()
+}
+
+/// A stream of its own: in every fourth cluster, jobs spill.
+fn spilling(seed: u64) -> Option<Spilling> {
+    let rng = &mut StdRng::seed_from_u64(seed ^ 0x5_b111);
+    let (operators, output_part) = (rng.random_range(100..20_000), rng.random_range(100..1_000));
+    // The protocol before an upgrade has no credits.
+    let outputs = if upgrade(seed).is_some() { 1 << 26 } else { rng.random_range(100..4_000) };
+    (seed % 4 == 1).then_some(Spilling { operators, outputs, output_part })
 }
 
 /// A stream of its own, too: every fifth cluster is upgraded while it works.

@@ -22,7 +22,7 @@ use crate::data::Dataset;
 use crate::event::Event;
 use crate::net::Net;
 use crate::node::{SimNode, SimRecords};
-use crate::scenario::{Fault, Outcome, Scenario};
+use crate::scenario::{Fault, Outcome, Scenario, Spilling};
 use crate::stream::{Clock, Feed, Progress, SimPublisher, StreamOwner, Webhook};
 use crate::versions::{OLD, Upgraded};
 
@@ -75,10 +75,17 @@ fn memory(scenario: &Scenario) -> Budget {
     let (appends, link) =
         scenario.queues.map_or((usual.appends, usual.link), |queue| (queue, queue));
     let (round_part, fold) = scenario.crowded.unwrap_or((usual.round_part, usual.fold));
+    let Spilling { operators, outputs, output_part } = scenario.spilling.unwrap_or(Spilling {
+        operators: usual.operators,
+        outputs: usual.outputs,
+        output_part: usual.output_part,
+    });
     Budget {
         round_part,
         fold,
-        outputs: scenario.outputs,
+        operators,
+        outputs,
+        output_part,
         index: scenario.index,
         appends,
         link,

@@ -71,17 +71,18 @@ impl Distinct {
         }
     }
 
-    /// Appends the values of a group, in an order that follows from the order of its rows.
-    pub(super) fn encode(&self, group: usize, out: &mut Vec<u8>) {
+    /// The encoded values of a group, in an order that follows from the order of its rows.
+    pub(super) fn of(&self, group: usize) -> impl Iterator<Item = &[u8]> {
         let mut at = self.last[group];
-        while let Some(value) = self.entries.get(at as usize) {
+        std::iter::from_fn(move || {
+            let value = self.entries.get(at as usize)?;
             let start = at.checked_sub(1).map_or(0, |before| self.entries[before as usize].end);
-            out.extend_from_slice(&self.bytes[start..value.end]);
             at = value.before;
-        }
+            Some(&self.bytes[start..value.end])
+        })
     }
 
-    /// Adds `count` values that were written by [`Distinct::encode`]; returns how many of them the
+    /// Adds `count` values of [`Distinct::of`]; returns how many of them the
     /// group did not have.
     pub(super) fn merge(
         &mut self,

@@ -21,7 +21,7 @@ pub(super) struct States {
 
 /// Entries that were read and are not merged yet. Its memory is used again for the next ones.
 #[derive(Default)]
-pub(super) struct Run {
+pub(super) struct Pending {
     groups: Vec<u32>,
     /// The numbers of one entry after those of the other.
     numbers: Vec<u64>,
@@ -45,7 +45,7 @@ impl States {
         keys: &mut Keys,
         mut entries: u64,
         mut reader: Reader<'d>,
-        run: &mut Run,
+        run: &mut Pending,
     ) -> Result<Reader<'d>, DeltaError> {
         let width = self.least.as_ref().map_or(0, Vec::len);
         while entries > 0 {
@@ -137,7 +137,7 @@ mod tests {
             let aggregates = kinds.map(|kind| Aggregate::new(kind, 0, None, ty(nullable)));
             let merged = |mut states: States| {
                 let (mut keys, mut out) = (Keys::new(vec![ty(false)]), Vec::new());
-                let rest = states.merge(&mut keys, entries.len() as u64, Reader(&bytes), &mut Run::default());
+                let rest = states.merge(&mut keys, entries.len() as u64, Reader(&bytes), &mut Pending::default());
                 assert!(rest.unwrap().is_empty());
                 for state in &states.all {
                     (0..keys.len()).for_each(|group| state.encode(group, &mut out));

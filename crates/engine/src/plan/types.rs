@@ -57,6 +57,13 @@ pub(crate) struct Query {
     pub(crate) global: bool,
 }
 
+impl Query {
+    /// The types of the query's rows before its joins.
+    pub(crate) fn base_types(&self) -> Vec<ColumnType> {
+        self.columns[..self.base.len()].iter().map(|(_, ty)| *ty).collect()
+    }
+}
+
 /// The condition on a query's groups.
 #[derive(Clone, Debug)]
 pub(crate) struct Having {
@@ -82,6 +89,13 @@ pub(crate) struct Top {
     pub(crate) all_ties: bool,
     /// Orders rows that are equal by `by`, before the remaining columns do.
     pub(crate) ties: Vec<Order>,
+}
+
+impl Top {
+    /// An order in which the rows of each group follow each other.
+    pub(crate) fn per_order(&self) -> Vec<Order> {
+        self.per.iter().map(|&column| Order { column, descending: false }).collect()
+    }
 }
 
 /// Columns of a reference table, added to a query's rows.

@@ -7,10 +7,11 @@ pub(crate) mod naive;
 pub(crate) mod rides;
 pub(crate) mod sales;
 
+use bytes::Bytes;
 use cortado_engine::csv::{Cut, Cutter, HeaderRead, read_header_in};
 use cortado_engine::{
-    Durability, Final, FinalStep, LookupFold, Plan, Recompute, ReportFile, SlotFold, SummaryFold,
-    map_batch,
+    Durability, Final, FinalStep, LookupFold, MemoryScratch, Plan, Recompute, ReportFile, SlotFold,
+    Space, SummaryFold, map_batch,
 };
 use cortado_protocol::job::{BatchHeader, FileSpec, JobSpec, TableFiles};
 use cortado_protocol::{JobId, META_SLOT, Slot, content_hash};
@@ -175,7 +176,8 @@ pub(crate) fn ends(plan: &Plan, batches: &[Batch]) -> Vec<u64> {
     (0..plan.tables().len()).map(|table| count(table) as u64).collect()
 }
 
-/// The path through a cluster: deltas per slot in any order, slot outputs in any order, lookups.
+/// The path through a cluster: deltas per slot in any order, slot outputs in any order, lookups. It runs once in
+/// memory, and once with so little memory that all operators spill.
 pub(crate) fn cluster(
     plan: &Plan,
     spec: &JobSpec,
@@ -194,6 +196,26 @@ pub(crate) fn cluster(
         ledger.extend(mapped.deltas.into_iter().map(|(slot, d)| (slot, table, header.number, d)));
     }
     random.shuffle(&mut ledger);
+    let ends = ends(plan, batches);
+    let files = finish(plan, (spec, &ends), &ledger, &Space::unlimited(), random);
+    let scratch = MemoryScratch::new(usize::MAX);
+    let bytes: usize = ledger.iter().map(|(.., delta)| delta.len()).sum();
+    let memory = bytes >> random.below(7);
+    let spilled = finish(plan, (spec, &ends), &ledger, &Space::new(memory, &scratch), random);
+    assert!(spilled == files, "the result differs with {memory} bytes of memory");
+    assert_eq!(scratch.used(), 0, "scratch files vanish");
+    files
+}
+
+/// The result of a ledger, whose items are slot, table, batch and delta.
+fn finish(
+    plan: &Plan,
+    (spec, ends): (&JobSpec, &[u64]),
+    ledger: &[(Slot, usize, u64, Bytes)],
+    space: &Space<'_>,
+    random: &mut Random,
+) -> Vec<ReportFile> {
+    let slots = usize::from(spec.slots);
     let of_slot = |wanted: Slot| ledger.iter().filter(move |(slot, ..)| *slot == wanted);
     let mut order: Vec<_> = (0..slots).map(|slot| Slot(slot as u8)).collect();
     random.shuffle(&mut order);
@@ -202,27 +224,27 @@ pub(crate) fn cluster(
         let mut fold = SlotFold::new(plan);
         for (_, table, _, delta) in of_slot(slot) {
             fold.add(*table, delta).unwrap();
+            if fold.bytes() > space.working() {
+                fold.spill(space).unwrap();
+            }
         }
-        last.add(slot, &fold.finish()).unwrap();
+        last.add(slot, fold.finish(space).unwrap()).unwrap();
     }
-    let mut files = loop {
-        match last.next().unwrap() {
-            FinalStep::Done(files) => break files,
-            FinalStep::Lookup(requests) => {
-                for request in requests {
-                    for (slot, keys) in request.keys {
-                        for key in &keys {
-                            assert_eq!(cortado_engine::slot_of(key, slots), slot);
-                        }
-                        let mut lookup = LookupFold::new(plan, request.table, keys);
-                        for (_, table, _, delta) in of_slot(slot) {
-                            if *table == request.table {
-                                lookup.add(delta).unwrap();
-                            }
-                        }
-                        last.add_rows(request.table, slot, &lookup.finish()).unwrap();
+    let reports = loop {
+        let requests = match last.next(space).unwrap() {
+            FinalStep::Done(reports) => break reports,
+            FinalStep::Lookup(requests) => requests,
+        };
+        for request in requests {
+            for (slot, keys) in request.keys {
+                let mut lookup = LookupFold::new(plan, request.table, keys);
+                for (.., delta) in of_slot(slot).filter(|(_, table, ..)| *table == request.table) {
+                    lookup.add(delta).unwrap();
+                    if lookup.bytes() > space.working() {
+                        lookup.spill(space).unwrap();
                     }
                 }
+                last.add_rows(request.table, slot, lookup.finish(space).unwrap()).unwrap();
             }
         }
     };
@@ -230,8 +252,8 @@ pub(crate) fn cluster(
     for (_, table, number, delta) in of_slot(META_SLOT) {
         summaries.add(*table, *number, delta).unwrap();
     }
-    let receipt =
-        summaries.receipt(spec, &ends(plan, batches), DURABILITY, &files, last.folded()).unwrap();
+    let receipt = summaries.receipt(spec, ends, DURABILITY, &reports, last.folded()).unwrap();
+    let mut files: Vec<_> = reports.iter().map(|report| report.load().unwrap()).collect();
     receipt.check().unwrap();
     receipt.check_results(&files).unwrap();
     files.push(receipt.to_file());

@@ -18,10 +18,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_engine::Durability;
+use cortado_engine::{Durability, Run};
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{JobEntry, Manifest};
+use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::peer::NotStored;
 use cortado_protocol::{Edge, EntryKey, JobId, NodeId, Slot, SlotSet};
 
@@ -35,6 +36,7 @@ use crate::outbox::Outbox;
 
 mod dispatch;
 mod places;
+mod resident;
 mod round;
 
 use round::{ASK_EVERY, Phase, Round, Then};
@@ -43,8 +45,6 @@ use round::{ASK_EVERY, Phase, Round, Then};
 const RETRY_AFTER: Duration = Duration::from_millis(300);
 /// Time without a new entry in the meta slot after which its gaps are fetched from other nodes.
 const QUIET_BEFORE_GATHER: Duration = Duration::from_millis(300);
-/// Chunks of a result that are replicated at the same time.
-const CHUNKS_IN_FLIGHT: usize = 16;
 
 /// A job fails after so many results that do not match its batches.
 const MISMATCHES: u32 = 3;
@@ -195,13 +195,7 @@ impl Coordination {
     }
 
     /// All slots have folded: computes the result.
-    fn compute(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        job: JobId,
-        outputs: Vec<(Slot, Bytes)>,
-    ) {
+    fn compute(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, outputs: Vec<(Slot, Run)>) {
         let Some(plan) = facts.plan_of(job) else { return };
         let Some(ends) = facts.jobs.get(job).and_then(JobLog::all_ends) else { return };
         if !meta_complete(facts, job, &ends) {
@@ -212,7 +206,8 @@ impl Coordination {
         let (replicas, min_copies) = (facts.config.replicas, facts.config.min_copies);
         let durability = Durability { replicas, min_copies };
         self.open(facts.now, job).phase = Phase::Compute;
-        let task = Task::Finish { plan, ends, durability, outputs, summaries };
+        let memory = facts.config.memory.operators;
+        let task = Task::Finish { plan, ends, durability, outputs, summaries, memory };
         out.run(task, Purpose::Coordinate(job));
     }
 
@@ -237,7 +232,7 @@ impl Coordination {
                 let in_flight = BTreeSet::new();
                 let phase = Phase::Write { manifest, waiting, in_flight };
                 self.open(facts.now, job).phase = phase;
-                return self.write_chunks(facts, job);
+                return self.write_chunks(facts, out, job);
             }
             TaskOutput::Unreadable(_) => self.start_over(facts.now, job),
             TaskOutput::Mismatch(message) => return self.mismatch(facts, job, message),
@@ -263,26 +258,47 @@ impl Coordination {
         Next::Nothing
     }
 
-    fn write_chunks(&mut self, facts: &Facts, job: JobId) -> Next {
+    /// Replicates the next chunks of the result, or the manifest after the last one.
+    fn write_chunks(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Next {
         let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
-        let Phase::Write { waiting, in_flight, .. } = &mut round.phase else {
+        let Phase::Write { manifest, waiting, in_flight } = &mut round.phase else {
             return Next::Nothing;
         };
-        let room = CHUNKS_IN_FLIGHT.saturating_sub(in_flight.len()).min(waiting.len());
-        let chunks: Vec<_> = waiting.drain(..room).collect();
-        in_flight.extend(chunks.iter().map(|(number, _)| *number));
-        if in_flight.is_empty() {
-            let done = std::mem::replace(&mut round.phase, Phase::Close);
-            return match done {
-                Phase::Write { manifest, .. } => self.close(facts, job, manifest),
-                _ => Next::Nothing,
-            };
+        if waiting.is_empty() && in_flight.is_empty() {
+            let manifest = manifest.clone();
+            return self.close(facts, job, manifest);
         }
-        let chunk = |(number, bytes)| {
-            let key = EntryKey { job, edge: Edge::RESULT, number };
-            Entry::meta(key, bytes)
-        };
-        Next::Replicate(chunks.into_iter().map(chunk).collect())
+        let room = chunks_in_flight(facts).saturating_sub(in_flight.len()).min(waiting.len());
+        let mut entries = Vec::new();
+        for (number, run) in waiting.drain(..room) {
+            in_flight.insert(number);
+            match run.in_memory() {
+                Some(bytes) => entries.push(chunk(job, number, bytes)),
+                None => out.run(Task::Load(run), Purpose::Result(job, number)),
+            }
+        }
+        Next::Replicate(entries)
+    }
+
+    /// A chunk of the result was read from scratch files, or could not be.
+    pub(crate) fn on_loaded(
+        &mut self,
+        facts: &Facts,
+        (job, number): (JobId, u64),
+        output: TaskOutput,
+    ) -> Next {
+        let phase = self.rounds.get(&job).map(|round| &round.phase);
+        let is_wanted =
+            matches!(phase, Some(Phase::Write { in_flight, .. }) if in_flight.contains(&number));
+        match output {
+            TaskOutput::Loaded(bytes) if is_wanted => {
+                Next::Replicate(vec![chunk(job, number, bytes)])
+            }
+            TaskOutput::Failed(message) if is_wanted => {
+                self.close(facts, job, Manifest::Failed { message })
+            }
+            _ => Next::Nothing,
+        }
     }
 
     /// Writes the job's manifest.
@@ -292,12 +308,12 @@ impl Coordination {
     }
 
     /// An entry this node wrote as a coordinator is durable on W nodes.
-    pub(crate) fn entry_durable(&mut self, facts: &Facts, key: EntryKey) -> Next {
+    pub(crate) fn entry_durable(&mut self, facts: &Facts, out: &mut Outbox, key: EntryKey) -> Next {
         let Some(round) = self.rounds.get_mut(&key.job) else { return Next::Nothing };
         match &mut round.phase {
             Phase::Write { in_flight, .. } if key.edge == Edge::RESULT => {
                 in_flight.remove(&key.number);
-                return self.write_chunks(facts, key.job);
+                return self.write_chunks(facts, out, key.job);
             }
             Phase::Close if key.edge == Edge::JOB && key.number == JobEntry::MANIFEST => {
                 round.phase = Phase::Collect { gather: None };
@@ -399,6 +415,15 @@ impl Coordination {
         }
         self.drive(facts, out, job)
     }
+}
+
+/// Chunks of a result that are replicated at the same time. They leave most of each link to clients' batches.
+fn chunks_in_flight(facts: &Facts) -> usize {
+    (facts.config.memory.link / CHUNK_BYTES / 3).max(1)
+}
+
+fn chunk(job: JobId, number: u64, bytes: Bytes) -> Entry {
+    Entry::meta(EntryKey { job, edge: Edge::RESULT, number }, bytes)
 }
 
 /// Whether the meta slot is complete here up to these ends.

@@ -42,6 +42,12 @@ pub(crate) enum Purpose {
     Map(Mapping),
     /// Slots fold, or look rows up.
     Work(WorkKey),
+    /// The next part of the outputs of some work is read.
+    Output(WorkKey),
+    /// The job's coordinator moves outputs to scratch files.
+    Evict(JobId),
+    /// The job's coordinator reads this chunk of the result, to replicate it.
+    Result(JobId, u64),
     /// The job's coordinator computes the result.
     Coordinate(JobId),
     /// A peer wants entries.

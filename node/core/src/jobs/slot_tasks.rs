@@ -4,6 +4,8 @@
 //! them, the coordinator that requested the work receives the list, and in the end the client has
 //! to send them again.
 
+mod sending;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -13,6 +15,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage, Work};
 use cortado_protocol::{Coverage, Edge, JobId, META_SLOT, NodeId, Slot, SlotSet, frame, limits};
 
+use self::sending::Sending;
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::up_to;
@@ -77,6 +80,9 @@ struct SlotWork {
 /// How long this node remembers that it has sent the outputs of some work.
 const SENT_FOR: Duration = Duration::from_secs(600);
 
+/// Outputs that no coordinator has asked for during this time are dropped, and their scratch files with them.
+const UNWANTED_AFTER: Duration = Duration::from_secs(10);
+
 /// How long the ids of a stream are kept after its last fold here.
 const IDS_FOR: Duration = Duration::from_secs(600);
 
@@ -95,6 +101,8 @@ pub(crate) struct SlotTasks {
     /// Work that is done. A coordinator that waits for the outputs asks again; while they are on their way,
     /// they are not computed again.
     sent: BTreeMap<WorkKey, Sent>,
+    /// Work whose outputs wait for credit.
+    sending: BTreeMap<WorkKey, Sending>,
     /// The known ids of streams, and the time when they were last used.
     ids: BTreeMap<JobId, (Duration, Arc<Mutex<SlotIds>>)>,
 }
@@ -122,6 +130,13 @@ impl SlotTasks {
         }
         if self.sent.get(&key).is_some_and(|sent| sent.losses == losses) {
             return;
+        }
+        if let Some(sending) = self.sending.get_mut(&key) {
+            sending.heard_at = facts.now;
+            if sending.losses == losses || sending.is_loading() {
+                return;
+            }
+            self.sending.remove(&key);
         }
         let sources = sources(facts, job, slots);
         let work =
@@ -174,6 +189,7 @@ impl SlotTasks {
         let (job, slots, kind) = (work.job, work.slots, work.kind.clone());
         work.running = true;
         let (plan, memory) = (facts.plan_of(job), facts.config.memory.fold);
+        let operators = facts.config.memory.operators;
         let needs = &self.all[&key].needs;
         let task = match (kind, plan) {
             (Kind::Gather, _) => {
@@ -194,12 +210,12 @@ impl SlotTasks {
             (Kind::Fold, Some(plan)) => {
                 let entries = facts.located(job, needs.iter(), slots);
                 let float_sums = facts.config.planted == Some(PlantedBug::FloatSums);
-                Task::Fold { plan, slots, entries, memory, float_sums }
+                Task::Fold { plan, slots, entries, memory: operators, float_sums }
             }
             (Kind::Lookup { table, keys }, Some(plan)) => {
                 let of_table = needs.iter().filter(|(edge, _)| *edge == Edge::table(table));
                 let entries = facts.located(job, of_table, slots);
-                Task::Lookup { plan, table, keys, entries, memory }
+                Task::Lookup { plan, table, keys, entries, memory: operators }
             }
             (Kind::Windows(wanted), Some(plan)) => {
                 let entries = facts.located(job, needs.iter(), slots);
@@ -225,11 +241,18 @@ impl SlotTasks {
         let Some(work) = self.all.get_mut(&key) else { return };
         let job = work.job;
         match output {
+            TaskOutput::Runs(outputs) => {
+                self.all.remove(&key);
+                match Sending::new(facts, job, losses, outputs) {
+                    Ok(sending) => self.send(facts, out, key, sending),
+                    Err(message) => {
+                        out.send(key.0, PeerMessage::WorkFailed { job, attempt: key.1, message })
+                    }
+                }
+            }
             TaskOutput::Outputs(outputs) => {
                 self.all.remove(&key);
-                if key.0 == facts.config.node || facts.members.is_reachable(key.0) {
-                    self.sent.insert(key, Sent { job, at: facts.now, losses });
-                }
+                self.note_sent(facts, key, job, losses);
                 for (slot, bytes) in outputs {
                     send_output(out, key, job, slot, &bytes);
                 }
@@ -244,6 +267,60 @@ impl SlotTasks {
                 out.send(key.0, PeerMessage::WorkFailed { job, attempt: key.1, message });
             }
             other => tracing::error!(?other, "a task of slot work gave something else"),
+        }
+    }
+
+    /// The coordinator has room for more outputs.
+    pub(crate) fn on_credit(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        key: WorkKey,
+        up_to: (Slot, u32),
+    ) {
+        if let Some(mut sending) = self.sending.remove(&key) {
+            sending.credit(facts.now, up_to);
+            self.send(facts, out, key, sending);
+        }
+    }
+
+    /// A part of some outputs was read from scratch files.
+    pub(crate) fn on_loaded(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        key: WorkKey,
+        output: TaskOutput,
+    ) {
+        let Some(mut sending) = self.sending.remove(&key) else { return };
+        match output {
+            TaskOutput::Loaded(bytes) => {
+                sending.loaded(out, key, bytes);
+                self.send(facts, out, key, sending);
+            }
+            TaskOutput::Failed(message) => {
+                out.send(
+                    key.0,
+                    PeerMessage::WorkFailed { job: sending.job, attempt: key.1, message },
+                );
+            }
+            other => tracing::error!(?other, "reading outputs gave something else"),
+        }
+    }
+
+    /// Sends outputs as far as there is credit, and keeps the others.
+    fn send(&mut self, facts: &Facts, out: &mut Outbox, key: WorkKey, mut sending: Sending) {
+        sending.go_on(out, key);
+        if sending.is_over() {
+            self.note_sent(facts, key, sending.job, sending.losses);
+        } else {
+            self.sending.insert(key, sending);
+        }
+    }
+
+    fn note_sent(&mut self, facts: &Facts, key: WorkKey, job: JobId, losses: u64) {
+        if key.0 == facts.config.node || facts.members.is_reachable(key.0) {
+            self.sent.insert(key, Sent { job, at: facts.now, losses });
         }
     }
 
@@ -303,6 +380,7 @@ impl SlotTasks {
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
         let now = facts.now;
         self.sent.retain(|_, sent| now < sent.at + SENT_FOR);
+        self.sending.retain(|_, of| of.is_loading() || now < of.heard_at + UNWANTED_AFTER);
         self.ids.retain(|_, (used, _)| now < *used + IDS_FOR);
         self.retry(facts, out, |asking| now >= asking.since + SOURCE_PATIENCE);
     }
@@ -334,6 +412,7 @@ impl SlotTasks {
     pub(crate) fn forget(&mut self, job: JobId) {
         self.sent.retain(|_, sent| sent.job != job);
         self.all.retain(|_, work| work.job != job);
+        self.sending.retain(|_, sending| sending.job != job);
         self.ids.remove(&job);
     }
 }

@@ -3,6 +3,8 @@
 //! A shell runs [`execute`] on its worker threads, a simulator runs it in place. The outcome
 //! returns as [`crate::Input::TaskDone`]. A task reads only this node's own log.
 
+mod finish;
+mod fold;
 #[cfg(test)]
 mod tests;
 
@@ -10,29 +12,28 @@ use std::sync::{Arc, Mutex};
 
 use bytes::{Bytes, BytesMut};
 use cortado_engine::{
-    Durability, Final, FinalError, FinalStep, LookupFold, LookupRequest, MAP_BYTES, MapError,
-    Mapped, ReportFile, SlotFold, SummaryFold, largest_of_stages, map_within, mebi,
+    Block, Durability, LookupRequest, MAP_BYTES, MapError, Mapped, Run, Space, Spool, map_within,
 };
 use cortado_protocol::client::Reject;
 use cortado_protocol::entry::Entry;
-use cortado_protocol::job::{BatchHeader, Manifest, ResultFile, TableTotal};
+use cortado_protocol::job::{BatchHeader, Manifest};
 use cortado_protocol::stream::StreamHeader;
-use cortado_protocol::{EntryKey, JobId, META_SLOT, Slot, SlotSet, content_hash, frame, limits};
+use cortado_protocol::{EntryKey, JobId, META_SLOT, Slot, SlotSet, frame};
 use cortado_stream::{SchemaSet, StreamPlan, map_events};
 
+pub use self::finish::Finishing;
+use self::finish::{Finished, summarise};
 use crate::jobs::log::BoundPlan;
 use crate::storage::excerpt;
 pub use crate::storage::excerpt::Excerpt;
 pub use crate::storage::reading::Records;
-use crate::storage::reading::{Stop, for_each, read_whole};
+use crate::storage::reading::{ScratchOf, Stop, for_each, read_whole};
 use crate::storage::record::Located;
 use crate::streams::task::slots::{self, SlotIds};
 use crate::streams::task::{self, StreamOutput, StreamTask};
 
 /// Memory for a batch that is mapped beside others. One that needs more is mapped alone.
 const MAP_BESIDE: usize = 32 << 20;
-/// Bytes of entries that are collected before they are added.
-const FOLD_BYTES: usize = 16 << 20;
 
 /// A task.
 #[derive(Debug)]
@@ -96,17 +97,25 @@ pub enum Task {
         /// The durability of the acknowledged batches, for the receipt.
         durability: Durability,
         /// The output of every slot.
-        outputs: Vec<(Slot, Bytes)>,
+        outputs: Vec<(Slot, Run)>,
         /// All entries of all tables that speak for the meta slot.
         summaries: Vec<Located>,
+        /// Bytes of memory it may take.
+        memory: usize,
     },
     /// Continue with rows that were looked up.
     Join {
         /// Where [`Task::Finish`] stopped.
         state: Box<Finishing>,
         /// Rows by table and slot.
-        rows: Vec<(usize, Slot, Bytes)>,
+        rows: Vec<(usize, Slot, Run)>,
+        /// Bytes of memory it may take.
+        memory: usize,
     },
+    /// Move blocks from memory to scratch files.
+    Evict(Spool, Vec<Block>),
+    /// Read a run from scratch files.
+    Load(Run),
     /// Fold windows of a stream.
     Windows {
         /// The stream.
@@ -150,15 +159,6 @@ pub enum Task {
     },
 }
 
-/// A finish that waits for rows of reference tables.
-pub struct Finishing {
-    plan: Arc<BoundPlan>,
-    ends: Vec<u64>,
-    durability: Durability,
-    last: Final,
-    summary: SummaryFold,
-}
-
 /// The name of the tasks that read the summaries and outputs of a stream.
 pub(crate) const READ_STREAM: &str = "read_stream";
 /// Bytes of the slots' parts from which on a round is a long task.
@@ -175,6 +175,7 @@ impl Task {
             Self::Lookup { .. } => "lookup",
             Self::Finish { .. } => "finish",
             Self::Join { .. } => "join",
+            Self::Evict(..) | Self::Load(_) => "scratch",
             Self::Windows { .. } => "fold_windows",
             Self::ReadEvents { .. } => "read_events",
             Self::Stream(_, StreamTask::Publish(_) | StreamTask::Late(_)) => "publish",
@@ -194,10 +195,11 @@ impl Task {
             | Self::Finish { plan, .. }
             | Self::Windows { plan, .. }
             | Self::Rejects { plan, .. } => Some((plan.spec.job, None)),
-            Self::Join { state, .. } => Some((state.plan.spec.job, None)),
+            Self::Join { state, .. } => Some((state.job(), None)),
             Self::MapEvents { key: EntryKey { job, .. }, .. } | Self::Stream(job, _) => {
                 Some((*job, None))
             }
+            Self::Evict(..) | Self::Load(_) => None,
             Self::ReadEvents { .. } | Self::Read(_) | Self::Excerpts(_) | Self::KeptRejects(_) => {
                 None
             }
@@ -213,16 +215,12 @@ impl Task {
                 < LONG_ROUND_BYTES;
         }
         let maps = matches!(self, Self::Map { .. } | Self::MapEvents { .. });
-        maps || matches!(
-            self,
-            Self::Stream(..) | Self::Read(_) | Self::Excerpts(_) | Self::KeptRejects(_)
-        )
-    }
-}
-
-impl std::fmt::Debug for Finishing {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Finishing").field("job", &self.plan.spec.job).finish_non_exhaustive()
+        let spills = matches!(self, Self::Evict(..) | Self::Load(_));
+        maps || spills
+            || matches!(
+                self,
+                Self::Stream(..) | Self::Read(_) | Self::Excerpts(_) | Self::KeptRejects(_)
+            )
     }
 }
 
@@ -230,13 +228,18 @@ impl std::fmt::Debug for Finishing {
 pub enum TaskOutput {
     /// Of [`Task::Map`] and [`Task::MapEvents`].
     Mapped(Result<Mapped, MapError>),
-    /// Of [`Task::Fold`], [`Task::Lookup`], [`Task::Windows`] and [`Task::ReadEvents`]: the output of
-    /// each slot.
+    /// Of [`Task::Fold`] and [`Task::Lookup`]: the output of each slot, in slot order.
+    Runs(Vec<(Slot, Run)>),
+    /// Of [`Task::Evict`].
+    Evicted,
+    /// Of [`Task::Load`].
+    Loaded(Bytes),
+    /// Of [`Task::Windows`] and [`Task::ReadEvents`]: the output of each slot.
     Outputs(Vec<(Slot, Bytes)>),
     /// Of [`Task::Finish`] and [`Task::Join`]: rows are needed.
     Lookups(Box<Finishing>, Vec<LookupRequest>),
     /// Of [`Task::Finish`] and [`Task::Join`]: the result, cut into chunks.
-    Results(Manifest, Vec<Bytes>),
+    Results(Manifest, Vec<Run>),
     /// Of [`Task::Stream`].
     Stream(StreamOutput),
     /// Of [`Task::Read`] and [`Task::Excerpts`].
@@ -257,6 +260,9 @@ impl std::fmt::Debug for TaskOutput {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Mapped(_) => "Mapped",
+            Self::Runs(_) => "Runs",
+            Self::Evicted => "Evicted",
+            Self::Loaded(_) => "Loaded",
             Self::Outputs(_) => "Outputs",
             Self::Lookups(..) => "Lookups",
             Self::Results(..) => "Results",
@@ -270,29 +276,32 @@ impl std::fmt::Debug for TaskOutput {
     }
 }
 
-impl From<FinalError> for Stop {
-    fn from(error: FinalError) -> Self {
-        match error {
-            FinalError::Tally { .. } => Self::Mismatch(error.to_string()),
-            error => Self::Failed(error.to_string()),
-        }
-    }
-}
-
 /// Runs a task.
 pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
+    let scratch = ScratchOf(records);
     let done = match task {
         Task::Map { plan, header, payload } => Ok(map(&plan, &header, &payload, records)),
         Task::Fold { plan, slots, entries, memory, float_sums } => {
-            fold(&plan, slots, &entries, records, memory, float_sums)
+            let space = Space::new(memory, &scratch);
+            fold::fold(&plan, slots, &entries, (records, &space), float_sums).map(TaskOutput::Runs)
         }
         Task::Lookup { plan, table, keys, entries, memory } => {
-            lookup(&plan, table, keys, &entries, records, memory)
+            let space = Space::new(memory, &scratch);
+            fold::lookup(&plan, LookupRequest { table, keys }, &entries, (records, &space))
+                .map(TaskOutput::Runs)
         }
-        Task::Finish { plan, ends, durability, outputs, summaries } => {
-            finish(plan, ends, durability, &outputs, &summaries, records)
+        Task::Finish { plan, ends, durability, outputs, summaries, memory } => {
+            Finishing::new(plan, (ends, durability), outputs, &summaries, records)
+                .and_then(|state| step(Box::new(state), &Space::new(memory, &scratch)))
         }
-        Task::Join { state, rows } => join(state, &rows),
+        Task::Join { mut state, rows, memory } => {
+            state.add_rows(rows).and_then(|()| step(state, &Space::new(memory, &scratch)))
+        }
+        Task::Evict(spool, blocks) => {
+            let evicted = blocks.iter().try_for_each(|block| spool.evict(&scratch, block));
+            evicted.map(|()| TaskOutput::Evicted).map_err(Stop::from)
+        }
+        Task::Load(run) => run.read().map(TaskOutput::Loaded).map_err(Stop::from),
         Task::Windows { plan, slots, wanted, ids, entries, memory } => {
             slots::windows(&plan, slots, (&wanted, &ids), &entries, records, memory)
                 .map(TaskOutput::Outputs)
@@ -335,211 +344,11 @@ fn map(
     TaskOutput::Mapped(mapped)
 }
 
-fn fold(
-    plan: &BoundPlan,
-    slots: SlotSet,
-    entries: &[Located],
-    records: &dyn Records,
-    memory: usize,
-    float_sums: bool,
-) -> Result<TaskOutput, Stop> {
-    let mut folds: Vec<_> = slots.iter().map(|slot| (slot, SlotFold::new(&plan.plan))).collect();
-    if float_sums {
-        folds.iter_mut().for_each(|(_, fold)| fold.plant_float_sums());
-    }
-    let counted: Vec<_> = (0..plan.plan.tables().len()).map(|t| plan.plan.counts(t)).collect();
-    let table =
-        |key: &EntryKey| key.edge.as_table().filter(|table| counted.get(*table) == Some(&true));
-    let mut waiting = 0;
-    let mut deltas = vec![Vec::new(); limits::SLOTS];
-    let wanted = entries.iter().filter(|(key, ..)| table(key).is_some());
-    for_each(wanted, records, |entry, of| {
-        let Some(table) = table(&entry.head.key) else { return Ok(()) };
-        for (slot, delta) in entry.deltas().filter(|(slot, _)| of.and(slots).contains(*slot)) {
-            deltas[usize::from(slot.0)].push((table, delta));
-        }
-        waiting += entry.data.len();
-        if waiting < FOLD_BYTES.min(memory / 4) {
-            return Ok(());
-        }
-        waiting = 0;
-        add_all(&mut folds, &mut deltas)?;
-        check_memory(plan, &folds, records, memory)?;
-        records.between();
-        Ok(())
-    })?;
-    add_all(&mut folds, &mut deltas)?;
-    check_memory(plan, &folds, records, memory)?;
-    Ok(TaskOutput::Outputs(folds.into_iter().map(|(slot, fold)| (slot, fold.finish())).collect()))
-}
-
-/// Fails a fold that takes more memory than it may, or would when its outputs are written.
-fn check_memory(
-    plan: &BoundPlan,
-    folds: &[(Slot, SlotFold)],
-    records: &dyn Records,
-    memory: usize,
-) -> Result<(), Stop> {
-    let mut stages: Vec<usize> = Vec::new();
-    let mut largest = 0;
-    for (_, fold) in folds {
-        let mut slot = 0;
-        for (at, bytes) in fold.stage_bytes().enumerate() {
-            stages.resize(stages.len().max(at + 1), 0);
-            stages[at] += bytes;
-            slot += bytes;
-        }
-        largest = largest.max(slot);
-    }
-    // A fold turns into its output slot by slot, so one slot is in memory more than once.
-    let needed = stages.iter().sum::<usize>() + 3 * largest;
-    records.takes(needed);
-    if needed <= memory {
-        return Ok(());
-    }
-    let query = largest_of_stages(&plan.plan, &stages);
-    Err(Stop::Failed(format!(
-        "query '{query}' has more groups, rows or different values than fit: its slots at one node need \
-         {}, and a fold gets {} (see memory_mib); let it keep less, or give the nodes more memory",
-        mebi(needed),
-        mebi(memory)
-    )))
-}
-
-/// Adds the collected deltas, slot by slot: the state of one slot fits the processor's caches, that
-/// of all slots does not.
-fn add_all(folds: &mut [(Slot, SlotFold)], deltas: &mut [Vec<(usize, Bytes)>]) -> Result<(), Stop> {
-    for (slot, fold) in folds {
-        fold.add_all(&std::mem::take(&mut deltas[usize::from(slot.0)]))?;
-    }
-    Ok(())
-}
-
-fn lookup(
-    plan: &BoundPlan,
-    table: usize,
-    keys: Vec<(Slot, Vec<Vec<u8>>)>,
-    entries: &[Located],
-    records: &dyn Records,
-    memory: usize,
-) -> Result<TaskOutput, Stop> {
-    let mut folds: Vec<_> = keys
-        .into_iter()
-        .map(|(slot, keys)| (slot, LookupFold::new(&plan.plan, table, keys)))
-        .collect();
-    for_each(entries, records, |entry, of| {
-        for (slot, fold) in &mut folds {
-            let delta = entry.delta(*slot).filter(|_| of.contains(*slot));
-            if let Some(delta) = delta.filter(|delta| !delta.is_empty()) {
-                fold.add(&delta)?;
-            }
-        }
-        // The rows are written while the found ones are still in memory.
-        let needed = 2 * folds.iter().map(|(_, fold)| fold.bytes()).sum::<usize>();
-        records.takes(needed);
-        if needed > memory {
-            let name = plan.plan.tables().get(table).map_or("", |table| &table.name);
-            return Err(Stop::Failed(format!(
-                "the rows of table '{name}' that a join needs do not fit: those at one node need {}, and \
-                 a lookup gets {} (see memory_mib); let fewer rows be joined, or give the nodes more \
-                 memory",
-                mebi(needed),
-                mebi(memory)
-            )));
-        }
-        records.between();
-        Ok(())
-    })?;
-    Ok(TaskOutput::Outputs(folds.into_iter().map(|(slot, fold)| (slot, fold.finish())).collect()))
-}
-
-fn summarise(
-    plan: &BoundPlan,
-    summaries: &[Located],
-    records: &dyn Records,
-) -> Result<SummaryFold, Stop> {
-    let mut fold = SummaryFold::new(&plan.plan);
-    for_each(summaries, records, |entry, _| {
-        let (table, delta) = (entry.head.key.edge.as_table(), entry.delta(META_SLOT));
-        if let (Some(table), Some(delta)) = (table, delta) {
-            fold.add(table, entry.head.key.number, &delta)?;
-        }
-        Ok(())
-    })?;
-    Ok(fold)
-}
-
-fn finish(
-    plan: Arc<BoundPlan>,
-    ends: Vec<u64>,
-    durability: Durability,
-    outputs: &[(Slot, Bytes)],
-    summaries: &[Located],
-    records: &dyn Records,
-) -> Result<TaskOutput, Stop> {
-    records.takes(outputs.iter().map(|(_, output)| output.len()).sum());
-    let summary = summarise(&plan, summaries, records)?;
-    let mut last = Final::new(&plan.plan, usize::from(plan.spec.slots));
-    for (slot, output) in outputs {
-        last.add(*slot, output)?;
-    }
-    step(Box::new(Finishing { plan, ends, durability, last, summary }))
-}
-
-fn join(mut state: Box<Finishing>, rows: &[(usize, Slot, Bytes)]) -> Result<TaskOutput, Stop> {
-    for (table, slot, rows) in rows {
-        state.last.add_rows(*table, *slot, rows)?;
-    }
-    step(state)
-}
-
-fn step(mut state: Box<Finishing>) -> Result<TaskOutput, Stop> {
-    match state.last.next()? {
-        FinalStep::Lookup(requests) => Ok(TaskOutput::Lookups(state, requests)),
-        FinalStep::Done(mut files) => {
-            let Finishing { plan, ends, durability, summary, last } = &*state;
-            let receipt = summary.receipt(&plan.spec, ends, *durability, &files, last.folded())?;
-            files.push(receipt.to_file());
-            let tables = (0..ends.len())
-                .map(|table| (summary.total(table), summary.rejects(table, &plan.spec)));
-            let (manifest, chunks) = package(&files, tables);
-            Ok(TaskOutput::Results(manifest, chunks))
-        }
-    }
-}
-
-/// Concatenates the result files and cuts them into chunks, followed by the rejected rows.
-fn package(
-    files: &[ReportFile],
-    tables: impl Iterator<Item = (TableTotal, Vec<Reject>)>,
-) -> (Manifest, Vec<Bytes>) {
-    let mut all = BytesMut::with_capacity(files.iter().map(|file| file.bytes.len()).sum());
-    for file in files {
-        all.extend_from_slice(&file.bytes);
-    }
-    let all = all.freeze();
-    let mut chunks = cut(&all);
-    let of_files = chunks.len() as u64;
-    let tables = tables.map(|(total, rejects)| {
-        let encoded = (!rejects.is_empty()).then(|| frame::to_postcard(&rejects));
-        let rejects = cut(&encoded.unwrap_or_default());
-        let total = TableTotal { rejects: rejects.len() as u64, ..total };
-        chunks.extend(rejects);
-        total
-    });
-    let tables = tables.collect();
-    let named = |file: &ReportFile| ResultFile {
-        name: file.name.clone(),
-        bytes: file.bytes.len() as u64,
-        rows: file.rows,
-    };
-    let files = files.iter().map(named).collect();
-    (Manifest::Done { files, chunks: of_files, hash: content_hash(&all), tables }, chunks)
-}
-
-fn cut(bytes: &Bytes) -> Vec<Bytes> {
-    let starts = (0..bytes.len()).step_by(limits::CHUNK_BYTES);
-    starts.map(|at| bytes.slice(at..bytes.len().min(at + limits::CHUNK_BYTES))).collect()
+fn step(mut state: Box<Finishing>, space: &Space<'_>) -> Result<TaskOutput, Stop> {
+    Ok(match state.step(space)? {
+        Finished::Not(requests) => TaskOutput::Lookups(state, requests),
+        Finished::With(manifest, chunks) => TaskOutput::Results(manifest, chunks),
+    })
 }
 
 /// Reads the rejected rows of a job that is done from their chunks.

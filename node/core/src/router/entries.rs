@@ -198,7 +198,7 @@ impl Core {
         if !self.coordination.has(key.job) {
             return;
         }
-        let next = self.coordination.entry_durable(&self.facts, key);
+        let next = self.coordination.entry_durable(&self.facts, &mut self.out, key);
         self.lead_coordination(next);
         if key.edge == Edge::JOB {
             let progress = |job| self.coordination.progress(&self.facts, job);

@@ -64,6 +64,14 @@ impl Core {
             PeerMessage::Output { job, attempt, slot, part, parts } => {
                 self.on_output((job, attempt, slot), (part, parts), &tail);
             }
+            PeerMessage::Credit { job: _, attempt, slot, part } => {
+                self.slot_tasks.on_credit(
+                    &self.facts,
+                    &mut self.out,
+                    (from, attempt),
+                    (slot, part),
+                );
+            }
             PeerMessage::Incomplete { job, attempt, missing } => {
                 self.on_incomplete(job, attempt, &missing);
             }

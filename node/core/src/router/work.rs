@@ -79,6 +79,17 @@ impl Core {
                 let losses = self.links.losses(key.0);
                 self.slot_tasks.on_task(&self.facts, &mut self.out, key, losses, output);
             }
+            Purpose::Output(key) => {
+                self.slot_tasks.on_loaded(&self.facts, &mut self.out, key, output)
+            }
+            Purpose::Evict(job) => {
+                let next = self.coordination.on_evicted(&self.facts, &mut self.out, job, output);
+                self.lead_coordination(next);
+            }
+            Purpose::Result(job, chunk) => {
+                let next = self.coordination.on_loaded(&self.facts, (job, chunk), output);
+                self.lead_coordination(next);
+            }
             Purpose::Coordinate(job) => {
                 let next = self.coordination.on_task(&self.facts, &mut self.out, job, output);
                 self.lead_coordination(next);

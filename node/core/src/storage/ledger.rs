@@ -8,6 +8,7 @@ use bytes::Bytes;
 use cortado_protocol::entry::{Entry, EntryHead};
 use cortado_protocol::expiry::Forgotten;
 use cortado_protocol::job::JobEntry;
+use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::peer::{NotStored, PeerMessage};
 use cortado_protocol::stream::Floors;
 use cortado_protocol::{Edge, EntryKey, JobId, NodeId, SlotSet};
@@ -403,8 +404,9 @@ impl Ledger {
     fn append(&mut self, out: &mut Outbox, entry: &Entry, bytes: Bytes, moved: bool) {
         let head: &EntryHead = &entry.head;
         let key = head.key;
-        // It is small, and coordinators need it.
-        let reserved = !key.edge.is_upload() || head.slots == SlotSet::META;
+        // Coordinators need it, and it is small. A result may be larger than the reserve.
+        let is_large = key.edge == Edge::RESULT && bytes.len() > CHUNK_BYTES;
+        let reserved = !is_large && (!key.edge.is_upload() || head.slots == SlotSet::META);
         let fresh = if moved || !key.edge.is_upload() { 0 } else { bytes.len() };
         let ticket = log(out, &key, reserved, bytes);
         self.edge_of(key).insert(head, Location::Pending(ticket));

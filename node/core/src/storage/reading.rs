@@ -1,6 +1,9 @@
 //! Reading entries from this node's log, for tasks.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
+use cortado_engine::{FinalError, Scratch, ScratchError, ScratchFile};
 use cortado_protocol::SlotSet;
 use cortado_protocol::entry::Entry;
 
@@ -27,6 +30,27 @@ pub trait Records {
 
     /// A long task is between two slices: short tasks may run now.
     fn between(&self) {}
+
+    /// Makes an empty scratch file, which vanishes when it is dropped.
+    ///
+    /// # Errors
+    /// If no file can be made.
+    fn scratch_file(&self) -> Result<Arc<dyn ScratchFile>, ScratchError> {
+        Err(ScratchError("this node has no scratch space".to_owned()))
+    }
+}
+
+/// The scratch space of the node whose log a task reads.
+pub(crate) struct ScratchOf<'a>(pub(crate) &'a dyn Records);
+
+impl Scratch for ScratchOf<'_> {
+    fn create(&self) -> Result<Arc<dyn ScratchFile>, ScratchError> {
+        self.0.scratch_file()
+    }
+
+    fn between(&self) {
+        self.0.between();
+    }
 }
 
 /// Why a task stopped.
@@ -39,6 +63,21 @@ pub(crate) enum Stop {
 impl From<cortado_engine::DeltaError> for Stop {
     fn from(error: cortado_engine::DeltaError) -> Self {
         Self::Failed(format!("a delta can't be read: {error}"))
+    }
+}
+
+impl From<ScratchError> for Stop {
+    fn from(error: ScratchError) -> Self {
+        Self::Failed(error.to_string())
+    }
+}
+
+impl From<FinalError> for Stop {
+    fn from(error: FinalError) -> Self {
+        match error {
+            FinalError::Tally { .. } => Self::Mismatch(error.to_string()),
+            error => Self::Failed(error.to_string()),
+        }
     }
 }
 

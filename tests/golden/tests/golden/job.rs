@@ -52,10 +52,16 @@ impl Log {
 
     fn outputs(&self, task: Task) -> Vec<(Slot, Bytes)> {
         match self.execute(task) {
-            TaskOutput::Outputs(outputs) => outputs,
+            TaskOutput::Runs(outputs) => {
+                outputs.into_iter().map(|(slot, run)| (slot, read(&run))).collect()
+            }
             other => panic!("expected the outputs of slots, found {other:?}"),
         }
     }
+}
+
+fn read(run: &cortado_engine::Run) -> Bytes {
+    run.in_memory().expect("the corpus fits in memory")
 }
 
 impl Records for Log {
@@ -94,7 +100,8 @@ pub(crate) fn run(corpus: &Corpus) -> Run {
         plan: plan.clone(),
         ends: vec![1; TABLES.len()],
         durability: Durability { replicas: 3, min_copies: 2 },
-        outputs: folds.clone(),
+        outputs: folds.iter().map(|(slot, output)| (*slot, output.clone().into())).collect(),
+        memory: MEMORY,
         summaries: log.all(),
     };
     let (mut keys, mut rows) = (Vec::new(), Vec::new());
@@ -102,7 +109,13 @@ pub(crate) fn run(corpus: &Corpus) -> Run {
         let (state, requests) = match log.execute(task) {
             TaskOutput::Lookups(state, requests) => (state, requests),
             TaskOutput::Results(manifest, chunks) => {
-                return Run { folds, keys, rows, manifest, chunks };
+                return Run {
+                    folds,
+                    keys,
+                    rows,
+                    manifest,
+                    chunks: chunks.iter().map(read).collect(),
+                };
             }
             other => panic!("expected lookups or results, found {other:?}"),
         };
@@ -114,6 +127,8 @@ pub(crate) fn run(corpus: &Corpus) -> Run {
             let lookup = Task::Lookup { plan, table, keys: request.keys, entries, memory: MEMORY };
             rows.extend(log.outputs(lookup).into_iter().map(|(slot, rows)| (table, slot, rows)));
         }
-        task = Task::Join { state, rows: rows[before..].to_vec() };
+        let found =
+            rows[before..].iter().map(|(table, slot, rows)| (*table, *slot, rows.clone().into()));
+        task = Task::Join { state, rows: found.collect(), memory: MEMORY };
     }
 }

@@ -1,19 +1,19 @@
 //! Dispatch: sends a job's slots to workers, and handles the answers.
 
 use bytes::Bytes;
-use cortado_engine::{largest_query, mebi};
 use cortado_protocol::client::ErrorKind;
 use cortado_protocol::job::Manifest;
 use cortado_protocol::peer::{self, EdgeCoverage, Work};
 use cortado_protocol::{JobId, META_SLOT, NodeId, Slot};
 
+use super::resident::Resident;
 use super::round::{Phase, Round, Then};
 use super::{Coordination, Next, RETRY_AFTER};
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
 use crate::jobs::purpose::Purpose;
 use crate::jobs::slot_round::SlotRound;
-use crate::jobs::task::Task;
+use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
 
 impl Coordination {
@@ -26,7 +26,7 @@ impl Coordination {
         then: Then,
     ) {
         let round = self.open(facts.now, job);
-        round.phase = Phase::Slots { rounds, then };
+        round.phase = Phase::Slots { rounds, then, resident: Resident::default() };
         round.missing.clear();
         self.ask_slots(facts, out, job);
     }
@@ -54,14 +54,14 @@ impl Coordination {
         let Some(round) = self.rounds.get_mut(&job) else { return };
         let Phase::Slots { rounds, .. } = &round.phase else { return };
         if rounds.iter().any(|slots| !slots.open.is_empty()) {
-            return;
+            return self.make_room(facts, out, job);
         }
         match std::mem::replace(&mut round.phase, Phase::Compute) {
-            Phase::Slots { rounds, then: Then::Finish } => {
+            Phase::Slots { rounds, then: Then::Finish, .. } => {
                 let outputs = rounds.into_iter().flat_map(|slots| slots.done).collect();
                 self.compute(facts, out, job, outputs);
             }
-            Phase::Slots { rounds, then: Then::Join(state) } => {
+            Phase::Slots { rounds, then: Then::Join(state), .. } => {
                 let mut rows = Vec::new();
                 for SlotRound { work, done, .. } in rounds {
                     if let Work::Lookup { table } = work {
@@ -69,7 +69,8 @@ impl Coordination {
                         rows.extend(done.into_iter().map(|(slot, bytes)| (table, slot, bytes)));
                     }
                 }
-                out.run(Task::Join { state, rows }, Purpose::Coordinate(job));
+                let memory = facts.config.memory.operators;
+                out.run(Task::Join { state, rows, memory }, Purpose::Coordinate(job));
             }
             other => round.phase = other,
         }
@@ -93,63 +94,56 @@ impl Coordination {
             }
             return Next::Nothing;
         }
-        for slots in round.slots_mut() {
-            slots.take(attempt, slot, part, bytes.clone());
+        if let Phase::Slots { rounds, resident, .. } = &mut round.phase {
+            let taken = rounds
+                .iter_mut()
+                .filter_map(|slots| slots.take(attempt, slot, part, bytes.clone()));
+            taken.for_each(|block| resident.add(block));
         }
-        let next = self.check_outputs(facts, job);
         self.go_on(facts, out, job);
-        next
-    }
-
-    /// Compares the outputs held for all jobs with the limit. If together they are too large, the
-    /// job with the highest id (the youngest) drops its outputs and starts over after a pause; a
-    /// job whose outputs alone are too large fails.
-    fn check_outputs(&mut self, facts: &Facts, job: JobId) -> Next {
-        let limit = facts.config.memory.outputs;
-        let mut all = 0;
-        let mut youngest = job;
-        for (other, round) in &self.rounds {
-            let held = round.output_bytes();
-            all += held;
-            if held > 0 {
-                youngest = youngest.max(*other);
-            }
-        }
-        if all <= limit {
-            return Next::Nothing;
-        }
-        if self.output_bytes(job) > limit {
-            let query = self.largest_output(facts, job);
-            let message = format!(
-                "query '{query}' has a result that does not fit: the outputs of its slots are more \
-                 than {}, which is what a job's coordinator takes (see memory_mib); let it keep fewer rows, or \
-                 give the nodes more memory",
-                mebi(limit)
-            );
-            tracing::warn!(%job, %message, "failed a job");
-            return self.close(facts, job, Manifest::Failed { message });
-        }
-        tracing::info!(job = %youngest, "gives its outputs back: there is no room for all of them");
-        self.start_over(facts.now, youngest);
         Next::Nothing
     }
 
-    /// Bytes of slots' outputs that are held for all jobs.
-    pub(crate) fn all_output_bytes(&self) -> usize {
+    /// Lets the job's workers send more. While the outputs of all jobs take more than half of their room, this job's
+    /// go to scratch files first. The other half is for what workers send without credit.
+    fn make_room(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        let is_full = self.output_bytes() > facts.config.memory.outputs / 2;
+        let Some(Phase::Slots { rounds, resident, .. }) =
+            self.rounds.get_mut(&job).map(|round| &mut round.phase)
+        else {
+            return;
+        };
+        if !is_full || resident.bytes() == 0 {
+            rounds.iter_mut().for_each(|slots| slots.give_credit(facts, out, job));
+        } else if let Some(task) = resident.evict() {
+            out.run(task, Purpose::Evict(job));
+        }
+    }
+
+    /// Outputs were moved to scratch files, or could not be.
+    pub(crate) fn on_evicted(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        output: TaskOutput,
+    ) -> Next {
+        let Some(Phase::Slots { resident, .. }) =
+            self.rounds.get_mut(&job).map(|round| &mut round.phase)
+        else {
+            return Next::Nothing;
+        };
+        if let TaskOutput::Failed(message) = output {
+            return self.close(facts, job, Manifest::Failed { message });
+        }
+        resident.evicted();
+        self.make_room(facts, out, job);
+        Next::Nothing
+    }
+
+    /// Bytes of slots' outputs that are in memory, for all jobs.
+    pub(crate) fn output_bytes(&self) -> usize {
         self.rounds.values().map(Round::output_bytes).sum()
-    }
-
-    /// Bytes of slots' outputs that are held for a job.
-    pub(crate) fn output_bytes(&self, job: JobId) -> usize {
-        self.rounds.get(&job).map_or(0, Round::output_bytes)
-    }
-
-    /// The query with the largest outputs, for a job whose outputs are here.
-    fn largest_output(&self, facts: &Facts, job: JobId) -> String {
-        let Some(plan) = facts.plan_of(job) else { return String::new() };
-        let slots = self.rounds.get(&job).map(Round::slots).unwrap_or_default();
-        let folds = slots.iter().filter(|slots| slots.work == Work::Fold);
-        largest_query(&plan.plan, folds.flat_map(|slots| slots.done.values()))
     }
 
     /// A worker can't complete its slots: no node has what is missing, or its disk is full. First

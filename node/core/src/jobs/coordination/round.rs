@@ -3,11 +3,12 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use bytes::Bytes;
+use cortado_engine::Run;
 use cortado_protocol::NodeId;
 use cortado_protocol::job::Manifest;
 use cortado_protocol::peer::{EdgeCoverage, NotStored};
 
+use super::resident::Resident;
 use crate::jobs::log::JobLog;
 use crate::jobs::progress::{Progress, Step};
 use crate::jobs::slot_round::SlotRound;
@@ -23,11 +24,11 @@ pub(crate) enum Phase {
     /// Batches and ends arrive; `gather` is the attempt that closes gaps of the meta slot.
     Collect { gather: Option<u64> },
     /// Slots fold, or look up rows.
-    Slots { rounds: Vec<SlotRound>, then: Then },
+    Slots { rounds: Vec<SlotRound>, then: Then, resident: Resident },
     /// A task runs here.
     Compute,
     /// The result's chunks are replicated.
-    Write { manifest: Manifest, waiting: VecDeque<(u64, Bytes)>, in_flight: BTreeSet<u64> },
+    Write { manifest: Manifest, waiting: VecDeque<(u64, Run)>, in_flight: BTreeSet<u64> },
     /// The manifest is replicated.
     Close,
     /// Nothing is left to do.
@@ -111,14 +112,6 @@ impl Round {
     }
 
     /// The rounds of slots in progress.
-    pub(crate) fn slots(&self) -> &[SlotRound] {
-        match &self.phase {
-            Phase::Slots { rounds, .. } => rounds,
-            _ => &[],
-        }
-    }
-
-    /// The rounds of slots in progress, to be changed.
     pub(crate) fn slots_mut(&mut self) -> &mut [SlotRound] {
         match &mut self.phase {
             Phase::Slots { rounds, .. } => rounds,
@@ -126,9 +119,12 @@ impl Round {
         }
     }
 
-    /// Bytes of slots' outputs that it holds.
+    /// Bytes of slots' outputs that it has in memory.
     pub(crate) fn output_bytes(&self) -> usize {
-        self.slots().iter().map(|round| round.bytes).sum()
+        match &self.phase {
+            Phase::Slots { resident, .. } => resident.bytes(),
+            _ => 0,
+        }
     }
 
     /// The progress of the job.
@@ -140,7 +136,7 @@ impl Round {
     ) -> Progress {
         let step = match &self.phase {
             Phase::Collect { .. } => Step::Collect,
-            Phase::Slots { rounds, then } => {
+            Phase::Slots { rounds, then, .. } => {
                 let asked = rounds.iter().flat_map(|round| round.asked.values());
                 let workers: BTreeSet<_> = asked.map(|asked| asked.node).collect();
                 Step::Slots {

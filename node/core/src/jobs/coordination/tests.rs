@@ -131,14 +131,18 @@ fn slots_fold_once_the_job_has_a_place_and_this_node_all_summaries() {
 #[test]
 fn the_manifest_is_written_after_all_chunks_and_published_once_it_is_durable_too() {
     let mut bench = Bench::folding();
-    let chunks = CHUNKS_IN_FLIGHT + 4;
-    let result = TaskOutput::Results(done(chunks as u64), vec![Bytes::new(); chunks]);
+    let chunks = chunks_in_flight(&bench.facts) + 4;
+    let result = TaskOutput::Results(done(chunks as u64), vec![Run::default(); chunks]);
     let mut written = VecDeque::from(replicated(bench.compute(result)));
-    assert_eq!(written.len(), CHUNKS_IN_FLIGHT);
+    assert_eq!(written.len(), chunks_in_flight(&bench.facts));
     for _ in 0..chunks {
         let key = written.pop_front().unwrap().head.key;
         assert_eq!(key.edge, Edge::RESULT);
-        written.extend(replicated(bench.coordination.entry_durable(&bench.facts, key)));
+        written.extend(replicated(bench.coordination.entry_durable(
+            &bench.facts,
+            &mut bench.out,
+            key,
+        )));
     }
     let manifest = job_entry(&written.pop_front().unwrap()).unwrap();
     assert_eq!(manifest, JobEntry::Manifest(done(chunks as u64)));
@@ -146,7 +150,10 @@ fn the_manifest_is_written_after_all_chunks_and_published_once_it_is_durable_too
     bench.facts.jobs.apply(bench.job, bench.facts.now, 0, manifest);
     assert!(matches!(bench.drive(), Next::Nothing));
     let key = bench.manifest_key();
-    assert!(matches!(bench.coordination.entry_durable(&bench.facts, key), Next::Nothing));
+    assert!(matches!(
+        bench.coordination.entry_durable(&bench.facts, &mut bench.out, key),
+        Next::Nothing
+    ));
     assert!(matches!(bench.drive(), Next::Ended { news: true, freed: true, .. }));
     assert!(matches!(bench.drive(), Next::Ended { news: false, freed: false, .. }));
 }

@@ -88,16 +88,16 @@ fn between_the_slices_of_a_fold_short_tasks_run() {
         let task =
             Task::Fold { plan: Arc::clone(&plan), slots, entries, memory, float_sums: false };
         match execute(task, &tape) {
-            TaskOutput::Outputs(outputs) => (outputs, tape.pauses.take()),
+            TaskOutput::Runs(outputs) => (outputs[0].1.read().unwrap(), tape.pauses.take()),
             TaskOutput::Failed(message) => panic!("{message}"),
             other => panic!("{other:?}"),
         }
     };
-    let (outputs, pauses) = fold(1 << 30);
-    assert_eq!(pauses, 0, "all fits in one slice");
-    // A quarter of the memory is less than one entry.
+    let (output, pauses) = fold(1 << 30);
+    assert_eq!(pauses, 1, "all fits in one slice, and the output in one block");
+    // A slice is less than one entry.
     let entry = tape.records[0].len();
-    assert_eq!(fold(3 * entry), (outputs, 3));
+    assert_eq!(fold(24 * entry), (output, 3 + 1));
 }
 
 #[test]

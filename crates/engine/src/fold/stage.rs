@@ -1,0 +1,59 @@
+//! The rows or groups of one stage that a slot has in memory.
+
+use super::keys::Keys;
+use super::states::{Pending, States};
+use crate::accumulate::Accumulator;
+use crate::plan::{Plan, Query, Shape, Stage};
+use crate::wire::{DeltaError, Reader};
+
+/// See the module's description.
+pub(super) struct StageFold {
+    pub(super) keys: Keys,
+    pub(super) states: States,
+    pub(super) grouped: bool,
+}
+
+impl StageFold {
+    pub(super) fn new(plan: &Plan, stage: &Stage) -> Self {
+        let (states, grouped) = match &stage.shape {
+            Shape::Rows(_) => (States::new(&[]), false),
+            Shape::Groups { aggregates, .. } => (States::new(aggregates), true),
+        };
+        Self { keys: Keys::new(plan.key_types(stage)), states, grouped }
+    }
+
+    /// Moves the content out. This is the plan's stage `at`.
+    pub(super) fn take(&mut self, plan: &Plan, at: usize) -> Self {
+        std::mem::replace(self, Self::new(plan, &plan.stages()[at]))
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.keys.bytes() + self.states.all.iter().map(Accumulator::bytes).sum::<usize>()
+    }
+
+    /// Adds the entries of a section, and returns what follows them.
+    pub(super) fn add<'d>(
+        &mut self,
+        entries: u64,
+        mut content: Reader<'d>,
+        run: &mut Pending,
+    ) -> Result<Reader<'d>, DeltaError> {
+        if entries > 0 && self.states.all.is_empty() && self.keys.types.is_empty() {
+            return Err(DeltaError::Malformed("entry of nothing"));
+        }
+        if self.grouped {
+            return self.states.merge(&mut self.keys, entries, content, run);
+        }
+        (0..entries).try_for_each(|_| self.keys.add_row(&mut content))?;
+        Ok(content)
+    }
+
+    /// The query's columns of a group or row: all keys, then its aggregates.
+    pub(super) fn query_row(&self, query: &Query, at: usize, row: &mut Vec<u8>) {
+        row.extend_from_slice(self.keys.encoded.get(at));
+        let keys = self.keys.types.len();
+        for (place, (_, ty)) in query.base.iter().zip(&query.columns).skip(keys) {
+            self.states.all[place - keys].finish(at, *ty, row);
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! An external merge sort of records, by the bytes of their keys (Knuth, "The Art of Computer Programming",
+//! volume 3, section 5.4). Records with equal keys come in any order.
+
+use std::cmp::Ordering;
+use std::collections::binary_heap::PeekMut;
+use std::collections::{BinaryHeap, VecDeque};
+
+use super::cursor::Cursor;
+use super::run::Run;
+use super::scratch::ScratchError;
+use super::space::{FAN_IN, Space, Writer};
+use crate::error::FinalError;
+use crate::wire::put_uint;
+
+/// A record in a sorter's buffer.
+struct Buffered {
+    /// The first bytes of the key, which decide most comparisons.
+    rank: u64,
+    start: u32,
+    key_end: u32,
+    end: u32,
+}
+
+/// Collects records, and spills them as sorted runs.
+#[derive(Default)]
+pub(crate) struct Sorter {
+    bytes: Vec<u8>,
+    records: Vec<Buffered>,
+    runs: VecDeque<Run>,
+}
+
+impl Sorter {
+    /// Whether no record was added.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.records.is_empty() && self.runs.is_empty()
+    }
+
+    pub(crate) fn push(
+        &mut self,
+        space: &Space<'_>,
+        key: &[u8],
+        value: &[u8],
+    ) -> Result<(), ScratchError> {
+        let mut first = [0; 8];
+        first.iter_mut().zip(key).for_each(|(to, from)| *to = *from);
+        let start = self.bytes.len() as u32;
+        self.bytes.extend_from_slice(key);
+        let key_end = self.bytes.len() as u32;
+        self.bytes.extend_from_slice(value);
+        let end = self.bytes.len() as u32;
+        self.records.push(Buffered { rank: u64::from_be_bytes(first), start, key_end, end });
+        // The buffers may have twice this capacity, and their operator needs memory too.
+        if self.bytes.len() + size_of_val(&self.records[..]) > space.working() / 4 {
+            self.flush(space)?;
+        }
+        Ok(())
+    }
+
+    /// Makes a run of the buffered records, and frees their memory.
+    pub(crate) fn flush(&mut self, space: &Space<'_>) -> Result<(), ScratchError> {
+        let (bytes, mut records) =
+            (std::mem::take(&mut self.bytes), std::mem::take(&mut self.records));
+        let key = |record: &Buffered| &bytes[record.start as usize..record.key_end as usize];
+        records.sort_unstable_by(|a, b| a.rank.cmp(&b.rank).then_with(|| key(a).cmp(key(b))));
+        let mut run = Writer::default();
+        for record in &records {
+            let value = &bytes[record.key_end as usize..record.end as usize];
+            put_record(&mut run, space, key(record), value)?;
+        }
+        if !records.is_empty() {
+            self.runs.push_back(run.finish(space)?);
+        }
+        Ok(())
+    }
+
+    /// Adds records that are in order already. `record` appends the key and the value of each item.
+    pub(crate) fn push_sorted<T>(
+        &mut self,
+        space: &Space<'_>,
+        items: impl IntoIterator<Item = T>,
+        mut record: impl FnMut(T, &mut Vec<u8>, &mut Vec<u8>),
+    ) -> Result<(), ScratchError> {
+        let (mut run, mut key, mut value) = (Writer::default(), Vec::new(), Vec::new());
+        for item in items {
+            key.clear();
+            value.clear();
+            record(item, &mut key, &mut value);
+            put_record(&mut run, space, &key, &value)?;
+        }
+        self.runs.push_back(run.finish(space)?);
+        Ok(())
+    }
+
+    /// All records in order.
+    pub(crate) fn finish(mut self, space: &Space<'_>) -> Result<Merge, FinalError> {
+        self.flush(space)?;
+        while self.runs.len() > FAN_IN {
+            let count = FAN_IN.min(self.runs.len() - FAN_IN + 1);
+            let (mut merge, mut run) = (Merge::new(self.runs.drain(..count))?, Writer::default());
+            while let Some((key, value)) = merge.peek() {
+                put_record(&mut run, space, key, value)?;
+                merge.advance()?;
+            }
+            self.runs.push_back(run.finish(space)?);
+        }
+        Merge::new(self.runs.into_iter())
+    }
+}
+
+fn put_record(
+    run: &mut Writer,
+    space: &Space<'_>,
+    key: &[u8],
+    value: &[u8],
+) -> Result<(), ScratchError> {
+    put_uint(&mut run.buffer, key.len() as u64);
+    put_uint(&mut run.buffer, value.len() as u64);
+    run.buffer.extend_from_slice(key);
+    run.buffer.extend_from_slice(value);
+    run.wrote(space)
+}
+
+/// The records of several sorted runs, in order.
+pub(crate) struct Merge(BinaryHeap<Box<Head>>);
+
+impl Merge {
+    fn new(runs: impl Iterator<Item = Run>) -> Result<Self, FinalError> {
+        let mut heads = BinaryHeap::new();
+        for run in runs {
+            let mut head = Box::new(Head { cursor: Cursor::new(run), key: 0, value: 0 });
+            if head.advance()? {
+                heads.push(head);
+            }
+        }
+        Ok(Self(heads))
+    }
+
+    /// The key and the value of the current record; `None` at the end.
+    pub(crate) fn peek(&self) -> Option<(&[u8], &[u8])> {
+        self.0.peek().map(|head| head.record())
+    }
+
+    pub(crate) fn advance(&mut self) -> Result<(), FinalError> {
+        if let Some(mut head) = self.0.peek_mut()
+            && !head.advance()?
+        {
+            PeekMut::pop(head);
+        }
+        Ok(())
+    }
+}
+
+/// A run and the lengths in its current record. The smallest key is the greatest head.
+struct Head {
+    cursor: Cursor,
+    key: usize,
+    value: usize,
+}
+
+impl Head {
+    /// Reads the next record; returns whether there is one.
+    fn advance(&mut self) -> Result<bool, FinalError> {
+        if self.cursor.is_empty() {
+            return Ok(false);
+        }
+        (_, (self.key, self.value)) = self.cursor.record(|reader| {
+            let (key, value) = (reader.uint()?, reader.uint()?);
+            Ok((reader.take(key)?.len(), reader.take(value)?.len()))
+        })?;
+        Ok(true)
+    }
+
+    fn record(&self) -> (&[u8], &[u8]) {
+        self.cursor.behind(self.key + self.value).split_at(self.key)
+    }
+}
+
+impl Ord for Head {
+    fn cmp(&self, other: &Self) -> Ordering {
+        other.record().0.cmp(self.record().0)
+    }
+}
+
+impl PartialOrd for Head {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Head {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Head {}
