@@ -65,12 +65,8 @@ impl Core {
                 self.on_output((job, attempt, slot), (part, parts), &tail);
             }
             PeerMessage::Credit { job: _, attempt, slot, part } => {
-                self.slot_tasks.on_credit(
-                    &self.facts,
-                    &mut self.out,
-                    (from, attempt),
-                    (slot, part),
-                );
+                let (key, up_to) = ((from, attempt), (slot, part));
+                self.slot_tasks.on_credit(&self.facts, &mut self.out, key, up_to);
             }
             PeerMessage::Incomplete { job, attempt, missing } => {
                 self.on_incomplete(job, attempt, &missing);
