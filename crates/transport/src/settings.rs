@@ -81,10 +81,12 @@ impl Kind {
         }
     }
 
-    const fn timeouts(self) -> (u32, Duration) {
+    /// The idle timeout in milliseconds, and the pause between keep-alives. Nodes send each other none, because their
+    /// number would grow with the cluster. A node gives a connection up when it gets no answer on it.
+    const fn timeouts(self) -> (u32, Option<Duration>) {
         match self {
-            Self::Gossip => (3_000, Duration::from_secs(1)),
-            Self::Peer | Self::Client => (10_000, Duration::from_secs(3)),
+            Self::Gossip | Self::Peer => (600_000, None),
+            Self::Client => (10_000, Some(Duration::from_secs(3))),
         }
     }
 
@@ -105,7 +107,7 @@ impl Kind {
             .max_concurrent_bidi_streams(VarInt::from_u32(bidi))
             .max_concurrent_uni_streams(VarInt::from_u32(0))
             .max_idle_timeout(Some(IdleTimeout::from(VarInt::from_u32(idle_ms))))
-            .keep_alive_interval(Some(keep_alive))
+            .keep_alive_interval(keep_alive)
             .stream_receive_window(VarInt::from_u32(STREAM_WINDOW_BYTES))
             .receive_window(VarInt::from_u32(CONNECTION_WINDOW_BYTES))
             .send_window(SEND_WINDOW_BYTES)

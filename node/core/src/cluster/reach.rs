@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_membership::Hysteresis;
-use cortado_protocol::NodeId;
+use cortado_protocol::{NodeId, content_hash};
 
 use crate::cluster::placement::Members;
 
@@ -22,8 +22,9 @@ use crate::cluster::placement::Members;
 const SILENT_AFTER: Duration = Duration::from_secs(2);
 /// Pause between two pings on an idle link.
 const PING_EVERY: Duration = Duration::from_millis(500);
-/// With more links than this, the pause grows in proportion.
-const OFTEN_FOR: u32 = 8;
+/// With more links than this, the pause grows in proportion, so that an idle node's work does not grow with the cluster.
+/// It stays short for a member that another one does not reach, and for all while a link of this node is silent.
+const OFTEN_FOR: u32 = 4;
 
 struct Peer {
     /// Number of the oldest unacknowledged message at the last look.
@@ -31,6 +32,8 @@ struct Peer {
     /// When the link last worked.
     good_at: Duration,
     pinged_at: Duration,
+    /// The member's generation at the last ping. After a restart, the link may lead to the process that has ended.
+    generation: Option<u64>,
     judged: Hysteresis,
     /// The link failed while this node was cut off, so its failure says nothing about the peer.
     is_blameless: bool,
@@ -61,6 +64,19 @@ pub(crate) struct Looked {
     pub(crate) ping: Vec<NodeId>,
 }
 
+/// Whether a link's turn has come since its last ping. Each link has its own moment in the period, so that pings are
+/// spread evenly even if all nodes have started together.
+fn has_turn(
+    (from, to): (NodeId, NodeId),
+    period: Duration,
+    pinged_at: Duration,
+    now: Duration,
+) -> bool {
+    let offset = content_hash(from.as_bytes()).rotate_left(1) ^ content_hash(to.as_bytes());
+    let turn = |time: Duration| (time.as_millis() + u128::from(offset)) / period.as_millis();
+    turn(now) > turn(pinged_at)
+}
+
 impl Reach {
     /// Checks the links to the reachable members.
     pub(crate) fn look(
@@ -73,7 +89,8 @@ impl Reach {
         let others = members.reachable.iter().filter(|node| **node != me);
         // The detector has judged the members that are down.
         self.peers.retain(|node, _| members.is_reachable(*node));
-        let every = PING_EVERY * (self.peers.len() as u32 / OFTEN_FOR).max(1);
+        let rarely = (PING_EVERY * self.peers.len() as u32 / OFTEN_FOR).max(PING_EVERY);
+        let has_silent = self.peers.values().any(|peer| now >= peer.good_at + SILENT_AFTER);
         let mut looked = Looked { news: None, ping: Vec::new() };
         if self.is_cut_off() {
             self.peers.values_mut().for_each(|peer| peer.is_blameless |= peer.judged.is_bad());
@@ -83,6 +100,7 @@ impl Reach {
                 oldest: None,
                 good_at: now,
                 pinged_at: now,
+                generation: members.generation(*node),
                 judged: Hysteresis::default(),
                 is_blameless: false,
             });
@@ -96,8 +114,12 @@ impl Reach {
                 (peer.judged, peer.is_blameless) = (Hysteresis::default(), false);
             }
             peer.judged.update(now, is_silent);
-            if is_up && oldest.is_none() && now >= peer.pinged_at + every {
-                peer.pinged_at = now;
+            let generation = members.generation(*node);
+            let is_doubted =
+                has_silent || members.unreached.contains_key(node) || peer.generation != generation;
+            let is_due = is_doubted || has_turn((me, *node), rarely, peer.pinged_at, now);
+            if is_up && oldest.is_none() && is_due && now >= peer.pinged_at + PING_EVERY {
+                (peer.pinged_at, peer.generation) = (now, generation);
                 looked.ping.push(*node);
             }
         }
@@ -236,6 +258,20 @@ mod tests {
         assert_eq!(reach.unreached(), [node("c")], "not for long enough");
         pass(&mut reach, &mut wires, 16_000, 18_000, &[]);
         assert_eq!(reach.unreached(), []);
+    }
+
+    #[test]
+    fn idle_pings_do_not_grow_with_the_cluster_but_a_reported_member_gets_them_often() {
+        let names: Vec<_> = (0..=100).map(|number| format!("n{number:03}")).collect();
+        let mut told = members(&names.iter().map(String::as_str).collect::<Vec<_>>());
+        told.unreached.insert(node("n007"), vec![node("n008")]);
+        let (mut reach, idle) = (Reach::default(), |_| Link { is_up: true, oldest: None });
+        let look = |tick: u64| reach.look(ms(500 * tick), node("n000"), &told, idle).ping;
+        let looks: Vec<_> = (0..=50).map(look).collect();
+        assert!(looks.iter().all(|pings| pings.len() < 16), "they are spread");
+        let pings = looks.concat();
+        let reported = pings.iter().filter(|pinged| **pinged == node("n007")).count();
+        assert_eq!((reported, pings.len() - reported), (50, 2 * 99), "in 25 s");
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The loop of detector and election: reads datagrams, runs timers, carries out effects. Runs on
 //! the gossip thread.
 
+use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -247,6 +248,7 @@ impl Driver {
                 Output::Send { to, node, data } => self.links.send(to, node, data),
                 Output::View(view) => {
                     let changes = view.changes_since(&self.news.views.borrow());
+                    self.doubt_renewed(&view);
                     self.news.views.send_replace(view);
                     changes.into_iter().for_each(|change| self.history.record(change));
                 }
@@ -257,6 +259,18 @@ impl Driver {
                      the two, or give it a name and a certificate of its own; until then neither is \
                      of use"
                 ),
+            }
+        }
+    }
+
+    /// Doubts the connections to members that have a new generation in this view.
+    fn doubt_renewed(&mut self, view: &View) {
+        let before = self.news.views.borrow();
+        let known: HashMap<_, _> =
+            before.members.iter().map(|of| (of.identity.id, of.identity.generation)).collect();
+        for now in view.members.iter().map(|member| &member.identity) {
+            if known.get(&now.id) != Some(&now.generation) {
+                self.links.doubt(now.id);
             }
         }
     }

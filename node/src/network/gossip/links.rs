@@ -1,8 +1,12 @@
 //! Connections that carry membership datagrams; the driver's loop owns them. A link uses any live
 //! connection to the node, whichever side dialled it. A node dials when it has a datagram to send.
+//!
+//! Connections have no keep-alives, so one to a process that has ended looks alive. A connection is not used while
+//! it owes an answer, or after its node has got a new generation, until a packet arrives on it.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use cortado_protocol::NodeId;
@@ -21,6 +25,43 @@ const PER_NODE: usize = 4;
 /// Queue of arrived datagrams and new connections.
 const ARRIVALS: usize = 1024;
 
+/// QUIC acknowledges each datagram. After this time without any packet, a connection is not used.
+const ANSWER_WITHIN: Duration = Duration::from_millis(1500);
+/// A connection that is younger than this may have brought the news of its node's generation.
+const FRESH_FOR: Duration = Duration::from_secs(1);
+
+/// A connection, and whether it answers.
+struct Watched {
+    connection: Connection,
+    made_at: Instant,
+    /// The number of packets that had arrived when an answer became due, and the time by which it must be here.
+    awaited: Option<(u64, Instant)>,
+}
+
+impl Watched {
+    fn received(&self) -> u64 {
+        self.connection.stats().udp_rx.datagrams
+    }
+
+    /// The time by which a packet has to arrive, if one is awaited.
+    fn deadline(&self) -> Option<Instant> {
+        self.awaited.filter(|(before, _)| *before == self.received()).map(|(_, deadline)| deadline)
+    }
+
+    fn answers(&self, now: Instant) -> bool {
+        self.deadline().is_none_or(|deadline| now < deadline)
+    }
+
+    fn await_answer(&mut self, by: Instant) {
+        self.awaited =
+            Some((self.received(), self.deadline().map_or(by, |earlier| earlier.min(by))));
+    }
+
+    fn is_open(&self) -> bool {
+        self.connection.close_reason().is_none()
+    }
+}
+
 /// An event on a connection.
 pub(super) enum Arrival {
     /// A datagram, and its sender according to the certificate.
@@ -35,7 +76,7 @@ pub(super) enum Arrival {
 pub(super) struct Links {
     endpoint: Endpoint,
     cluster: String,
-    alive: HashMap<NodeId, Vec<Connection>>,
+    alive: HashMap<NodeId, Vec<Watched>>,
     dialling: HashMap<SocketAddr, VecDeque<Bytes>>,
     /// The node that answered at each dialled address.
     at: HashMap<SocketAddr, NodeId>,
@@ -99,12 +140,22 @@ impl Links {
         });
     }
 
-    /// The newest live connection to the node. A restarted node has just dialled this one; older
-    /// connections have not noticed yet that they are dead.
+    /// The newest connection to the node that answers, for a datagram. A restarted node has just dialled this one;
+    /// older connections have not noticed yet that they are dead.
     fn newest(&mut self, node: NodeId, fits: impl Fn(&Connection) -> bool) -> Option<&Connection> {
         let connections = self.alive.get_mut(&node)?;
-        connections.retain(|connection| connection.close_reason().is_none());
-        connections.iter().rev().find(|connection| fits(connection))
+        connections.retain(Watched::is_open);
+        let now = Instant::now();
+        let newest =
+            connections.iter_mut().rev().find(|of| fits(&of.connection) && of.answers(now))?;
+        newest.await_answer(now + ANSWER_WITHIN);
+        Some(&newest.connection)
+    }
+
+    /// The node has a new generation, so its earlier process may have ended.
+    pub(super) fn doubt(&mut self, node: NodeId) {
+        let (now, connections) = (Instant::now(), self.alive.get_mut(&node).into_iter().flatten());
+        connections.filter(|of| now >= of.made_at + FRESH_FOR).for_each(|of| of.await_answer(now));
     }
 
     /// Completes a handshake that another node began.
@@ -122,11 +173,15 @@ impl Links {
     /// Adds a connection and reads its datagrams.
     pub(super) fn add(&mut self, node: NodeId, connection: Connection) {
         let connections = self.alive.entry(node).or_default();
-        connections.retain(|connection| connection.close_reason().is_none());
+        connections.retain(Watched::is_open);
         if connections.len() == PER_NODE {
-            connections.remove(0).close(0u32.into(), b"too many");
+            connections.remove(0).connection.close(0u32.into(), b"too many");
         }
-        connections.push(connection.clone());
+        connections.push(Watched {
+            connection: connection.clone(),
+            made_at: Instant::now(),
+            awaited: None,
+        });
         let arrivals = self.arrivals.clone();
         self.tasks.spawn(async move {
             while let Ok(data) = connection.read_datagram().await {
@@ -175,9 +230,11 @@ impl Links {
 
     /// Whether connections still have datagrams to send.
     pub(super) fn busy(&self) -> bool {
-        self.alive.values().flatten().any(|connection| {
-            connection.close_reason().is_none()
-                && connection.datagram_send_buffer_space() < DATAGRAM_BUFFER_BYTES
+        let now = Instant::now();
+        self.alive.values().flatten().any(|of| {
+            of.is_open()
+                && of.answers(now)
+                && of.connection.datagram_send_buffer_space() < DATAGRAM_BUFFER_BYTES
         })
     }
 

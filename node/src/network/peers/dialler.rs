@@ -13,7 +13,7 @@ use cortado_protocol::peer::{Hello, LinkFrame};
 use cortado_protocol::version::Terms;
 use cortado_transport::{ConnectError, FrameReader, FrameWriter, ReadError, Refusal, Side};
 use quinn::Connection;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Notify, mpsc, watch};
 
 use super::shared::{Link, PeerEvent, Shared, Stopped};
 use crate::system::lock::lock;
@@ -26,6 +26,11 @@ pub(super) const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 const WRITE_BATCH: usize = 64;
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+
+/// A connection on which packets are sent again, and none arrives for this long, is given up.
+const SILENT_FOR: Duration = Duration::from_secs(5);
+/// So many packets without an answer are more than the acknowledgements of the last ones that arrived.
+const UNANSWERED_PACKETS: u64 = 3;
 
 /// A link on which both sides have greeted.
 struct Greeted {
@@ -140,8 +145,13 @@ async fn run(
     lock(&shared.links).insert(peer, Link { queue, next: hello.seq.max(resume) });
     tracing::info!(%peer, %address, boot = hello.boot, "link up");
     shared.report(PeerEvent::LinkUp { peer, hello, terms }).await?;
+    let written = Notify::new();
     let reason = tokio::select! {
-        reason = write(writer, queued, &connection) => Ok(reason.to_string()),
+        reason = write(writer, queued, &connection, &written) => Ok(reason.to_string()),
+        () = silence(&connection, &written) => {
+            connection.close(0u32.into(), b"no answer");
+            Ok("no answer".into())
+        }
         reason = read(shared, peer, reader, &connection) => reason,
         // It fails only when the sender of targets is gone.
         _ = target.wait_for(|wanted| *wanted != Some(address)) => {
@@ -161,15 +171,39 @@ async fn write(
     mut writer: FrameWriter,
     mut queued: mpsc::UnboundedReceiver<Bytes>,
     connection: &Connection,
+    written: &Notify,
 ) -> ConnectError {
     let mut frames = Vec::with_capacity(WRITE_BATCH);
     loop {
-        if queued.recv_many(&mut frames, WRITE_BATCH).await == 0
-            || writer.write_many(&mut frames).await.is_err()
-        {
+        let count = queued.recv_many(&mut frames, WRITE_BATCH).await;
+        written.notify_one();
+        if count == 0 || writer.write_many(&mut frames).await.is_err() {
             return lost(connection);
         }
         frames.clear();
+    }
+}
+
+/// Returns when the peer does not answer. It sets no timer while the connection is idle.
+async fn silence(connection: &Connection, written: &Notify) {
+    let packets = || {
+        let stats = connection.stats();
+        (stats.udp_tx.datagrams, stats.udp_rx.datagrams)
+    };
+    loop {
+        written.notified().await;
+        let mut before = packets();
+        loop {
+            tokio::time::sleep(SILENT_FOR).await;
+            let (sent, received) = packets();
+            if received != before.1 {
+                before = (sent, received);
+            } else if sent - before.0 >= UNANSWERED_PACKETS {
+                return;
+            } else {
+                break;
+            }
+        }
     }
 }
 
