@@ -65,6 +65,8 @@ const GENERATION_AHEAD: u64 = 24 * 60 * 60 * 1000;
 /// The same for generations that others report of this node: its clock may have been far ahead
 /// before its disk was lost.
 const OWN_GENERATION_AHEAD: u64 = 3650 * GENERATION_AHEAD;
+/// So many members fit the answer to an announcement.
+const MEMBERS_PER_FEED: usize = 16;
 
 /// What the shell has to do, in this order.
 #[derive(Clone, Debug, PartialEq)]
@@ -413,7 +415,9 @@ impl Detector {
             let me = self.me();
             self.change_identity(now, me);
         }
-        self.refresh();
+        for stranger in self.refresh() {
+            self.drive(now, |swim, runtime| swim.announce(stranger, runtime));
+        }
     }
 
     /// Adopts `me` with a generation above all known ones of this node, and announces it to all
@@ -487,17 +491,20 @@ impl Detector {
         self.gone.get(&identity.id).is_some_and(|gone| identity.generation <= *gone)
     }
 
-    /// Brings the view up to date and reports it if it changed.
-    fn refresh(&mut self) {
+    /// Brings the view up to date and reports it if it changed. Returns the members to which this node has to announce
+    /// itself: in a large cluster, those whose new generation it knows only from others. Such a member may have just
+    /// started, and would otherwise learn of this node only when it is probed, which takes a period for each member.
+    fn refresh(&mut self) -> Vec<Identity> {
         let held = self.swim.iter_membership_state();
         // foca does not report a member that was already down when it was first named.
         if !std::mem::take(&mut self.stale) && held.len() == self.shown {
-            return;
+            return Vec::new();
         }
         self.shown = held.len();
         let me = *self.swim.identity();
         let mut members: Vec<Member> = Vec::with_capacity(held.len() + 1);
-        let mut news = false;
+        let (mut news, mut strangers) = (false, Vec::new());
+        let is_large = held.len() > MEMBERS_PER_FEED;
         for member in held {
             let identity = *member.id();
             if identity.id == me.id {
@@ -507,6 +514,9 @@ impl Detector {
             } else {
                 news |= self.announcer.learn(&identity);
                 members.push(shown(identity, member.state()));
+                if is_large && member.state() != State::Down && self.is_stranger(&identity) {
+                    strangers.push(identity);
+                }
             }
         }
         if !self.left {
@@ -526,6 +536,13 @@ impl Detector {
         if news {
             self.outbox.push_back(Output::Known(self.announcer.known()));
         }
+        strangers
+    }
+
+    /// Whether this generation of a member is neither in the view nor has sent a datagram.
+    fn is_stranger(&self, member: &Identity) -> bool {
+        let shown = self.view.get(member.id).map(|shown| shown.identity.generation);
+        shown != Some(member.generation) && self.heard.get(&member.id) != Some(&member.generation)
     }
 }
 

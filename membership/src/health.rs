@@ -137,19 +137,23 @@ impl Reports {
     pub(crate) fn overlay(&mut self, now: Duration, me: NodeId, view: &mut View) {
         let mine = self.own(now);
         let heard = self.heard.iter().map(|(node, (report, _))| (*node, report));
-        let reports: Vec<_> = heard.chain([(me, &mine)]).collect();
+        let (mut ills, mut reporters) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
+        for (node, report) in heard.chain([(me, &mine)]) {
+            ills.entry(node).or_insert(report.ill);
+            for unreached in &report.unreached {
+                let by = reporters.entry(*unreached).or_default();
+                by.extend((by.last() != Some(&node)).then_some(node));
+            }
+        }
         for member in &mut view.members {
             let id = member.identity.id;
             if member.state != MemberState::Alive {
                 continue;
             }
-            let own = reports.iter().find(|(node, _)| *node == id);
-            if let Some(ill) = own.and_then(|(_, report)| report.ill) {
+            if let Some(ill) = ills.get(&id).copied().flatten() {
                 member.state = MemberState::Ill(ill);
             }
-            let by = reports.iter().filter(|(_, report)| report.unreached.contains(&id));
-            let by: Vec<_> = by.map(|(node, _)| *node).collect();
-            if !by.is_empty() {
+            if let Some(by) = reporters.remove(&id) {
                 view.unreached.insert(id, by);
             }
         }

@@ -17,7 +17,7 @@ pub struct Members {
     pub live: Vec<NodeId>,
     /// Members that answer: the live ones and those that drain, ordered by id.
     pub reachable: Vec<NodeId>,
-    /// All known members, for listings.
+    /// All known members, for listings, ordered by id.
     pub views: Vec<MemberView>,
     /// All members in the view, whether they answer or not, ordered by id.
     pub known: Vec<NodeId>,
@@ -73,7 +73,8 @@ impl Members {
     /// The member's generation, if the view has it.
     #[must_use]
     pub fn generation(&self, node: NodeId) -> Option<u64> {
-        self.views.iter().find(|view| view.id == node).map(|view| view.generation)
+        let at = self.views.binary_search_by_key(&node, |view| view.id).ok()?;
+        Some(self.views[at].generation)
     }
 
     /// Whether to ask others for what this member was asked for: it can't be reached, or it is ill and has no
