@@ -50,7 +50,7 @@ impl World {
     }
 
     /// Goes on until nothing is open any more, and looks twice a second.
-    fn wait_until_none(
+    pub(crate) fn wait_until_none(
         &mut self,
         limit: Duration,
         open: impl Fn(&Self) -> Option<String>,

@@ -156,7 +156,7 @@ impl World {
     }
 
     /// Ends the process, and often its machine.
-    fn end(&mut self, node: usize) {
+    pub(crate) fn end(&mut self, node: usize) {
         if self.rng.random() {
             self.nodes[node].cut_power(&mut self.rng);
         } else {

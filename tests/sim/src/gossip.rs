@@ -35,6 +35,7 @@ impl World {
 
     pub(crate) fn send_datagram(&mut self, from: usize, to: SocketAddr, data: Bytes) {
         let Some(to) = index_of(to).filter(|to| *to < self.nodes.len()) else { return };
+        self.nodes[from].sent.datagrams += 1;
         if self.rng.random_bool(self.scenario.datagram_loss) {
             return;
         }

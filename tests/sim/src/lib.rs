@@ -22,6 +22,7 @@ mod links;
 mod net;
 mod node;
 mod requests;
+mod scale;
 mod scenario;
 mod shrink;
 mod stream;
@@ -30,6 +31,7 @@ mod versions;
 mod world;
 
 pub use data::Dataset;
+pub use scale::{Phase, run_at_scale};
 pub use scenario::{Fault, Lasting, Outcome, Retention, Scenario};
 pub use shrink::{Shrunk, shrink};
 pub use versions::Upgraded;

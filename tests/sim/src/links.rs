@@ -83,6 +83,7 @@ impl World {
         assert!(frame::fits(&bytes, PEER_FRAME_BYTES), "a frame is sent that its peer refuses");
         let at = self.forward(from, to);
         self.frames += 1;
+        self.nodes[from].sent.messages += 1;
         // A transport does not repeat frames; should one come twice all the same, it counts once.
         if self.rng.random_bool(self.scenario.repeats) {
             let again = at + self.delay(0, 100_000);

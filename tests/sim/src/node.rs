@@ -55,6 +55,7 @@ pub(crate) struct SimNode {
     pub(crate) log_id: Option<LogId>,
     /// How far its wall clock is off, in milliseconds.
     pub(crate) clock_ms: i64,
+    pub(crate) sent: Sent,
     /// When each of its two workers is free.
     pub(crate) workers: [Duration; 2],
 }
@@ -76,13 +77,23 @@ impl Records for SimRecords {
     }
 }
 
+/// What a node has sent.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Sent {
+    pub(crate) messages: u64,
+    pub(crate) datagrams: u64,
+}
+
+/// The address of the first node; the others follow it.
+const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
+
 pub(crate) fn gossip_addr(index: usize) -> SocketAddr {
-    SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, 0, 0, index as u8 + 1)), 7000)
+    SocketAddr::new(IpAddr::V4(Ipv4Addr::from_bits(FIRST_ADDRESS.to_bits() + index as u32)), 7000)
 }
 
 pub(crate) fn index_of(addr: SocketAddr) -> Option<usize> {
     match addr.ip() {
-        IpAddr::V4(ip) => usize::from(ip.octets()[3]).checked_sub(1),
+        IpAddr::V4(ip) => ip.to_bits().checked_sub(FIRST_ADDRESS.to_bits()).map(|at| at as usize),
         IpAddr::V6(_) => None,
     }
 }
@@ -109,6 +120,7 @@ impl SimNode {
             files: BTreeMap::new(),
             log_id: None,
             clock_ms: 0,
+            sent: Sent::default(),
             workers: [Duration::ZERO; 2],
         }
     }

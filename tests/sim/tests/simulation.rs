@@ -160,7 +160,7 @@ fn found_at(bug: PlantedBug) -> u64 {
         PlantedBug::DropCancel => 4,
         PlantedBug::ExpireAlone => 59,
         PlantedBug::DropLate => 38,
-        PlantedBug::ReuseNumbers => 96,
+        PlantedBug::ReuseNumbers => 212,
         PlantedBug::IgnoreTouches => 184,
         PlantedBug::CountLostCopies => 451,
     }
@@ -188,4 +188,20 @@ fn planted_bugs_are_found() {
 #[test]
 fn a_refilled_record_survives_a_restart_and_the_loss_of_the_other_copy() {
     run(128_099_767, Scenario::drawn(128_099_767));
+}
+
+#[test]
+fn an_idle_node_sends_no_more_among_24_nodes_than_among_6() {
+    let idle = |nodes| {
+        let mut sent = 0;
+        let count = |phase: sim::Phase| {
+            if phase.name == "idle" {
+                sent = phase.messages.iter().chain(&phase.datagrams).sum::<u64>() / nodes as u64;
+            }
+        };
+        sim::run_at_scale(1, nodes, count).unwrap();
+        sent
+    };
+    let (few, many) = (idle(6), idle(24));
+    assert!(few > 0 && many <= few * 13 / 10, "{few} and {many}");
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use cortado_core::PlantedBug;
-use sim::{Fault, Outcome, Scenario, Shrunk, World, shrink};
+use sim::{Fault, Outcome, Phase, Scenario, Shrunk, World, run_at_scale, shrink};
 
 /// Run simulated clusters, one per seed.
 #[derive(Clone, Debug, Parser)]
@@ -33,6 +33,10 @@ struct Flags {
     /// Only the seeds that have a stream, about a quarter.
     #[arg(long, conflicts_with_all = ["one", "large"])]
     streams: bool,
+    /// Instead of drawn runs: with the first seed, so many nodes start, gain a node, lose one, restart and run a job.
+    /// Prints what each node sends.
+    #[arg(long, conflicts_with_all = ["one", "large", "streams", "plant"], value_parser = clap::value_parser!(u16).range(3..512))]
+    nodes: Option<u16>,
     /// Put a fault into the program itself, to see whether it is found.
     #[arg(long, value_parser = parse_bug, value_name = "BUG")]
     plant: Option<PlantedBug>,
@@ -118,6 +122,9 @@ fn main() -> ExitCode {
         let lines = tracing_subscriber::fmt().with_env_filter(level).without_time();
         lines.with_writer(std::io::stderr).init();
     }
+    if let Some(nodes) = flags.nodes {
+        return at_scale(flags.seeds.start, nodes.into());
+    }
     let limit = Duration::from_secs(flags.limit_seconds);
     let outcomes = match run_all(&flags, limit) {
         Ok(outcomes) => outcomes,
@@ -146,6 +153,33 @@ fn main() -> ExitCode {
         print_slowest(&outcomes);
     }
     ExitCode::SUCCESS
+}
+
+/// Prints a table with a row for each phase.
+fn at_scale(seed: u64, nodes: usize) -> ExitCode {
+    println!(
+        "| phase | seconds | messages of a node | of the busiest | datagrams of a node | of the busiest |"
+    );
+    println!("|---|---|---|---|---|---|");
+    let cells = |sent: &[u64]| {
+        let mean = sent.iter().sum::<u64>() / sent.len() as u64;
+        format!("{mean} | {}", sent.iter().max().unwrap_or(&0))
+    };
+    let print = |Phase { name, took, messages, datagrams }| {
+        println!(
+            "| {name} | {:.1} | {} | {} |",
+            took.as_secs_f32(),
+            cells(&messages),
+            cells(&datagrams)
+        );
+    };
+    match run_at_scale(seed, nodes, print) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(message) => {
+            println!("seed {seed} failed at commit {}: {message}", commit());
+            ExitCode::FAILURE
+        }
+    }
 }
 
 /// Prints the times of the slowest jobs, in virtual time.
