@@ -1,6 +1,8 @@
 """What more nodes, hosts and containers cost. See scripts/bench.sh."""
 
+import filecmp
 import os
+import re
 import shutil
 import statistics
 import subprocess
@@ -12,8 +14,12 @@ from pathlib import Path
 from cluster import Cluster, measured
 
 SCRIPTS = Path(__file__).resolve().parent.parent / "scripts"
-MEASURES = "idle work quota containers"
+MEASURES = "idle work quota containers groups sort"
 IDLE_SECONDS = 30
+# Three nodes of this budget spill.
+MEMORY_MIB = 64
+TABLE = "name = 'spill'\n[tables.x]\nfiles = 'x.csv'\ncolumns = { k = 'text', n = 'int' }\n"
+QUERY = "[[queries]]\noutput = 'sorted.csv'\nfrom = 'x'\norder_by = ['k']\n"
 
 # What was measured, its unit, and the medians of the baseline and of the case.
 Row = tuple[str, str, float, float]
@@ -23,6 +29,11 @@ def cpu_seconds(cluster: Cluster) -> float:
     """The CPU time of the nodes' threads. Clock ticks are too coarse for an idle node."""
     threads = (file for pid in cluster.pids() for file in Path(f"/proc/{pid}/task").glob("*/schedstat"))
     return sum(int(file.read_text().split()[0]) for file in threads) / 1e9
+
+
+def peak_mib(pid: int) -> float:
+    """The most memory that a process has had."""
+    return int(Path(f"/proc/{pid}/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024
 
 
 def in_turns(runs: int, first: Callable[[], float], second: Callable[[], float]) -> tuple[float, float]:
@@ -81,6 +92,40 @@ class Scale:
         with self.cluster(5) as local, self.compose() as profile:
             medians = in_turns(self.runs, lambda: self.seconds(local.folder), lambda: self.seconds(profile))
         return "the coffee job on five local nodes, and in five containers", "seconds", *medians
+
+    def groups(self) -> Row:
+        query = QUERY + "group_by = ['k']\naggregates = { n = 'sum(n)' }\n"
+        return self.spill("4 million sorted groups", query, keys=4_000_000, width=12, copies=2)
+
+    def sort(self) -> Row:
+        keys = 10 * 3 * (MEMORY_MIB << 20) // 100
+        return self.spill("a sort of ten times all budgets", QUERY, keys=keys, width=95, copies=1)
+
+    def spill(self, what: str, query: str, keys: int, width: int, copies: int) -> Row:
+        """Runs a query over rows in a scattered order, and checks its result. Each key has so many copies."""
+        data = self.folder / "spill"
+        shutil.rmtree(data, ignore_errors=True)
+        data.mkdir()
+        scatter = 1_000_003  # a prime that does not divide the number of keys
+        with (data / "x.csv").open("w") as rows, (data / "expected").open("w") as expected:
+            rows.write("k,n\n")
+            scattered = (row * scatter % keys for row in range(copies * keys))
+            rows.writelines(f"{key:0{width}},{key % 1000}\n" for key in scattered)
+            expected.write("k,n\n")
+            expected.writelines(f"{key:0{width}},{key % 1000 * copies}\n" for key in range(keys))
+        (data / "plan.toml").write_text(TABLE + query)
+        with self.cluster(3) as cluster:
+            cluster.local("down")
+            for file in cluster.folder.glob("node-*/node.toml"):
+                settings = re.sub(r"(?m)^memory_mib = .*\n", "", file.read_text())
+                file.write_text(f"memory_mib = {MEMORY_MIB}\n{settings}")
+            cluster.local("up")
+            seconds = cluster.job(data, data / "out", data / "plan.toml").seconds
+            peak = max(map(peak_mib, cluster.pids()))
+        if not filecmp.cmp(data / "expected", data / "out" / "sorted.csv", shallow=False):
+            raise SystemExit(f"{what}: the result is wrong")
+        shutil.rmtree(data)
+        return f"{what}, in {seconds:.0f} s: a node's budget, and the highest peak", "MiB", MEMORY_MIB, peak
 
     @contextmanager
     def compose(self) -> Iterator[Path]:
