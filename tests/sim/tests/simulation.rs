@@ -205,3 +205,8 @@ fn an_idle_node_sends_no_more_among_24_nodes_than_among_6() {
     let (few, many) = (idle(6), idle(24));
     assert!(few > 0 && many <= few * 13 / 10, "{few} and {many}");
 }
+
+#[test]
+fn a_worker_that_does_not_know_the_protocol_yet_waits_for_credits() {
+    run(572_001_165, Scenario::drawn(572_001_165));
+}

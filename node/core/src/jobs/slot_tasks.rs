@@ -15,7 +15,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage, Work};
 use cortado_protocol::{Coverage, Edge, JobId, META_SLOT, NodeId, Slot, SlotSet, frame, limits};
 
-use self::sending::Sending;
+use self::sending::{Sending, lacks_credits};
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::up_to;
@@ -133,7 +133,7 @@ impl SlotTasks {
         }
         if let Some(sending) = self.sending.get_mut(&key) {
             sending.heard_at = facts.now;
-            if sending.losses == losses || sending.is_loading() {
+            if sending.is_loading() || sending.losses == losses && !lacks_credits(facts) {
                 return;
             }
             self.sending.remove(&key);

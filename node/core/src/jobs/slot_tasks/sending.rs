@@ -41,6 +41,11 @@ pub(super) struct Sending {
     window: u64,
 }
 
+/// Whether the protocol in force is known to have no credits. A node that has just started may not know it yet.
+pub(super) fn lacks_credits(facts: &Facts) -> bool {
+    facts.in_force().is_some_and(|protocol| protocol < 23)
+}
+
 impl Sending {
     /// # Errors
     /// A sentence for the user, if the outputs need credits and the protocol in force has none.
@@ -52,7 +57,7 @@ impl Sending {
     ) -> Result<Self, String> {
         let memory = facts.config.memory;
         let all: u64 = outputs.iter().map(|(_, output)| output.len()).sum();
-        if !facts.has_protocol_23() && all > memory.outputs as u64 {
+        if lacks_credits(facts) && all > memory.outputs as u64 {
             return Err(format!(
                 "a result of more than {} needs protocol 23: upgrade all nodes first; see `cortado nodes`",
                 mebi(memory.outputs)
@@ -60,11 +65,8 @@ impl Sending {
         }
         // The windows of all workers together take half of a coordinator's room.
         let share = memory.outputs / 2 / facts.members.live.len().max(1);
-        let window = if facts.has_protocol_23() {
-            share.max(2 * memory.output_part) as u64
-        } else {
-            u64::MAX
-        };
+        let window =
+            if lacks_credits(facts) { u64::MAX } else { share.max(2 * memory.output_part) as u64 };
         let mut waiting = VecDeque::new();
         for (slot, output) in outputs {
             let parts = output.len().div_ceil(memory.output_part as u64) as u32;
