@@ -29,6 +29,8 @@ const TOMBSTONES: usize = 100_000;
 /// Most tombstones kept of jobs with other ids, which do not show their age. Beyond that, each new one
 /// replaces the one with the next id: a random one if ids are random, the oldest one if they are counted.
 const UNDATED_TOMBSTONES: usize = 20_000;
+/// Chunks of a result that may use the disk's reserve. A job that ends frees the space of its batches.
+const RESERVED_CHUNKS: u64 = 32;
 /// Pause between two counts of the index's bytes.
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
 /// Time without an offered batch after which a job leaves the room to the next one. Clients offer refused
@@ -405,7 +407,8 @@ impl Ledger {
         let head: &EntryHead = &entry.head;
         let key = head.key;
         // Coordinators need it, and it is small. A result may be larger than the reserve.
-        let is_large = key.edge == Edge::RESULT && bytes.len() > CHUNK_BYTES;
+        let is_large =
+            key.edge == Edge::RESULT && key.number >= RESERVED_CHUNKS && bytes.len() > CHUNK_BYTES;
         let reserved = !is_large && (!key.edge.is_upload() || head.slots == SlotSet::META);
         let fresh = if moved || !key.edge.is_upload() { 0 } else { bytes.len() };
         let ticket = log(out, &key, reserved, bytes);
