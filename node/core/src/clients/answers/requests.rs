@@ -452,7 +452,9 @@ fn deletable(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Result<(), 
         return Err(ClientError::new(ErrorKind::Unavailable, message));
     }
     if facts.jobs[job].ended().is_none() {
-        if facts.misses_too_many() {
+        // A coordinator that restarts reports a manifest that may be on its own disk only.
+        let may_have_finished = facts.away() > 0 && facts.jobs[job].all_ends().is_some();
+        if facts.misses_too_many() || may_have_finished {
             let message =
                 "members that are away, or have lost their logs, may know that the job has ended";
             return Err(ClientError::new(ErrorKind::Unavailable, message));
