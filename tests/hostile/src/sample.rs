@@ -367,7 +367,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::Admit { jobs: vec![wish] }),
         empty(PeerMessage::Admitted { jobs: vec![(job, 0), (JobId(8), 1)] }),
         empty(PeerMessage::Ping),
-        empty(PeerMessage::Credit { job, attempt: 4, slot: Slot(1), part: 0 }),
+        empty(PeerMessage::Credit { job, attempt: 4, slot: Slot(1), part: 2 }),
         empty(PeerMessage::InForce(23)),
         (PeerMessage::Unknown, Bytes::from_static(&[0, 1, 99])),
         (
