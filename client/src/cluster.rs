@@ -221,6 +221,11 @@ impl Cluster {
         (view, Versions::decode(tail))
     }
 
+    /// The copies that the cluster makes (R), by the last [`Cluster::view`].
+    pub(crate) fn replicas(&self) -> usize {
+        self.known().view.as_ref().map_or(1, |view| view.replicas.into())
+    }
+
     /// The members that take work, in the last [`Cluster::view`].
     #[must_use]
     pub fn live_members(&self) -> Vec<(NodeId, SocketAddr)> {

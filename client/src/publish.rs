@@ -127,7 +127,8 @@ impl Publishing<'_> {
             let (options, plan, text) = (self.options.clone(), self.plan.clone(), text.take());
             let made = threads::start(move || maker.run(&options, &plan, text))?;
             let sent =
-                send(cluster, job, (&mut reads, InFlight::Few), Vec::new(), observer).await?;
+                send(cluster, (job, None), (&mut reads, InFlight::Few), Vec::new(), observer)
+                    .await?;
             // The maker ends when its batches are not needed any more.
             drop(reads);
             let Sent::Refused(left) = sent else {

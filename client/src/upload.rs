@@ -27,7 +27,7 @@ use crate::{Cluster, Error, Observer, Progress, rules};
 use link::LinkEvent;
 use pace::Pace;
 pub(crate) use readers::Read;
-use schedule::{Key, Schedule, WINDOW};
+use schedule::{Homes, Key, Schedule, WINDOW};
 
 /// Pause between two requests for members and job while uploading.
 const PULSE: Duration = Duration::from_secs(1);
@@ -61,7 +61,10 @@ pub async fn upload(
     let reading = readers::Reading { batch_bytes: cluster.batch_bytes(), rules };
     let mut reads = readers::start(root, spec, work, reading);
     // A job that takes no more has all batches.
-    send(cluster, spec.job, (&mut reads, InFlight::Many), partial, observer).await.map(drop)
+    let homes = rules.stores_whole().then_some(spec.slots);
+    send(cluster, (spec.job, homes), (&mut reads, InFlight::Many), partial, observer)
+        .await
+        .map(drop)
 }
 
 /// Most batches under way of a publisher that can make them again.
@@ -87,10 +90,11 @@ pub(crate) enum Sent {
 }
 
 /// Sends batches until the channel is closed and every batch is durable. Declares the end of tables
-/// that were read completely, except those in `partial`.
+/// that were read completely, except those in `partial`. `homes` is the number of slots of a job that stores its
+/// batches whole.
 pub(crate) async fn send(
     cluster: &Arc<Cluster>,
-    job: JobId,
+    (job, homes): (JobId, Option<u8>),
     (reads, in_flight): (&mut mpsc::Receiver<Read>, InFlight),
     partial: Vec<u16>,
     observer: &dyn Observer,
@@ -104,7 +108,10 @@ pub(crate) async fn send(
         job,
         partial,
         observer,
-        schedule: Schedule::new(job),
+        schedule: Schedule::new(
+            job,
+            homes.map(|slots| Homes { slots, replicas: cluster.replicas() }),
+        ),
         pace: Pace::new(cluster.upload_rate(), Instant::now()),
         payloads: HashMap::new(),
         links: BTreeMap::new(),

@@ -60,7 +60,7 @@ impl Upload {
         let mut task = JoinSet::new();
         task.spawn(async move {
             cluster.view().await?;
-            send(&cluster, job, (&mut reads, InFlight::One), Vec::new(), &observer).await
+            send(&cluster, (job, None), (&mut reads, InFlight::One), Vec::new(), &observer).await
         });
         Self { batches, notes, task }
     }

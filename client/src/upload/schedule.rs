@@ -12,8 +12,8 @@
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use cortado_membership::ring::{batch_key, owners};
-use cortado_protocol::{JobId, NodeId};
+use cortado_membership::ring::{batch_key, owners, slot_key};
+use cortado_protocol::{JobId, NodeId, home_slot};
 
 /// Most batches in flight at one node.
 pub(super) const WINDOW: usize = 8;
@@ -42,10 +42,18 @@ const SOONER_WEIGHT: u32 = 2;
 /// A batch: table and number.
 pub(super) type Key = (u16, u64);
 
+/// Where the batches of a job are stored whole.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Homes {
+    pub(super) slots: u8,
+    pub(super) replicas: usize,
+}
+
 /// The state of all batches of an upload.
 #[derive(Debug)]
 pub(super) struct Schedule {
     job: JobId,
+    homes: Option<Homes>,
     /// The nodes with an open link.
     nodes: BTreeMap<NodeId, Node>,
     /// All members that take work, with or without a link. The ring is computed over these, so that
@@ -111,9 +119,10 @@ impl Flying {
 }
 
 impl Schedule {
-    pub(super) fn new(job: JobId) -> Self {
+    pub(super) fn new(job: JobId, homes: Option<Homes>) -> Self {
         Self {
             job,
+            homes,
             nodes: BTreeMap::new(),
             members: Vec::new(),
             waiting: VecDeque::new(),
@@ -248,12 +257,20 @@ impl Schedule {
 
     /// The first owner of the batch that may get another batch and does not have this one. Any node
     /// may map a batch, so a full one is skipped; a node that returned the batch comes last the
-    /// next time.
+    /// next time. A batch with a home goes to the least loaded of the nodes that store it, which saves a copy.
     fn place(&self, open: &[NodeId], (table, number): Key, returns: u32) -> Option<NodeId> {
-        let mut order = owners(batch_key(self.job, table, number), &self.members);
+        let home = self
+            .homes
+            .map(|homes| slot_key(self.job, home_slot(self.job, table, number, homes.slots)));
+        let mut order =
+            owners(home.unwrap_or_else(|| batch_key(self.job, table, number)), &self.members);
         order.retain(|node| self.nodes.contains_key(node));
         if order.is_empty() {
             return None;
+        }
+        if let Some(homes) = self.homes.filter(|_| returns == 0) {
+            let storing = homes.replicas.min(order.len());
+            order[..storing].sort_by_key(|node| self.nodes[node].owes.len());
         }
         let turn = returns as usize % order.len();
         order.rotate_left(turn);

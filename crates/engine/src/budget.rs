@@ -73,8 +73,8 @@ pub(crate) fn map_bytes(plan: &Plan, table: usize, rows: usize) -> usize {
         Shape::Rows(_) => 0,
         Shape::Groups { aggregates, .. } => aggregates.iter().map(state_row).sum(),
     };
-    let stages = plan.stages().iter().filter(|stage| stage.table == table);
-    let states = stages.map(|stage| aggregates(&stage.shape)).max().unwrap_or(0);
+    let pipelines = plan.pipelines().iter().filter(|pipeline| pipeline.table == table);
+    let states = pipelines.map(|pipeline| aggregates(&pipeline.shape)).max().unwrap_or(0);
     rows * (columns + states + GROUP_ROW)
 }
 

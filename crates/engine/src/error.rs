@@ -36,6 +36,16 @@ pub enum FinalError {
         /// Sections of deltas that the slots folded.
         folded: u64,
     },
+    /// The pieces that a task has got are not exactly its input.
+    #[error("between the stages '{from}' and '{to}', {problem}")]
+    Exchange {
+        /// The stage that made them.
+        from: String,
+        /// The task's stage.
+        to: String,
+        /// What is wrong.
+        problem: &'static str,
+    },
     /// The job's specification does not fit the plan.
     #[error("the job does not fit the plan: {0}")]
     Spec(String),

@@ -1,25 +1,21 @@
-//! The last stage at the job's coordinator: makes result files from slot outputs by top n, joins,
-//! order, limit and CSV. Each operator reads and writes runs, so a result may have any size.
+//! The finish of a job while protocol 22 is in force, which has no stages: the coordinator alone makes the result
+//! files from the outputs of the slots.
 
-mod join;
 mod keys;
-mod order;
-mod relation;
-mod top;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use cortado_protocol::{Slot, SlotSet};
 
-use self::join::Answer;
 pub use self::keys::LookupRequest;
 use self::keys::WantedKeys;
-use self::relation::Relation;
 use crate::error::FinalError;
-use crate::plan::{Plan, Query};
+use crate::lookup::for_each_found;
+use crate::operators::join::{Reference, join};
+use crate::operators::{Relation, order, top};
+use crate::plan::{Join, Plan, Query, slot_of};
 use crate::report::Report;
-use crate::rows::Rows;
 use crate::spill::{Cursor, Run, Space};
 use crate::tally::Tally;
 use crate::wire::{DeltaError, NOT_COMPUTED};
@@ -34,19 +30,26 @@ pub enum FinalStep {
     Done(Vec<Report>),
 }
 
-/// The last stage, at the job's coordinator.
+/// The finish, at the job's coordinator.
 pub struct Final {
     plan: Plan,
     slots: usize,
     seen: SlotSet,
     queries: Vec<Progress>,
-    /// What all slots folded, by stage.
+    /// What all slots folded, by pipeline.
     folded: Vec<Tally>,
     started: bool,
     /// The answers of each round of lookups. Two rounds may ask for the same key, so a join reads only its own.
     answers: Vec<Vec<Answer>>,
     /// Number of expected answers, by table and slot.
     pending: BTreeMap<(usize, Slot), usize>,
+}
+
+/// What a slot has found of a reference table.
+struct Answer {
+    table: usize,
+    slot: Slot,
+    rows: Run,
 }
 
 /// The progress of a query.
@@ -58,7 +61,7 @@ struct Progress {
 }
 
 impl Final {
-    /// A last stage that expects the outputs of slots 0 to `slots - 1`.
+    /// A finish that expects the outputs of slots 0 to `slots - 1`.
     #[must_use]
     pub fn new(plan: &Plan, slots: usize) -> Self {
         let progress = |query: &Query| Progress {
@@ -71,7 +74,7 @@ impl Final {
             slots: slots.clamp(1, cortado_protocol::limits::SLOTS),
             seen: SlotSet::EMPTY,
             queries: plan.queries().iter().map(progress).collect(),
-            folded: vec![Tally::default(); plan.stages().len()],
+            folded: vec![Tally::default(); plan.pipelines().len()],
             started: false,
             answers: Vec::new(),
             pending: BTreeMap::new(),
@@ -109,7 +112,7 @@ impl Final {
         Ok(())
     }
 
-    /// What the slots folded, by stage. The receipt needs it.
+    /// What the slots folded, by pipeline. The receipt needs it.
     #[must_use]
     pub fn folded(&self) -> &[Tally] {
         &self.folded
@@ -174,18 +177,8 @@ impl Final {
         self.started = true;
         for (at, query) in self.plan.queries().iter().enumerate() {
             let rows = &mut self.queries[at].rows;
-            let mut stages = self.plan.stages_of(query);
-            let empty = query.global && rows.is_empty();
-            if empty && stages.all(|(stage, _)| self.folded[stage].entries == 0) {
-                let mut nothing = Rows::new(query.base_types());
-                nothing.push_nothing();
-                let held = query.having.as_ref().map(|having| having.holds(&nothing));
-                let held = held.transpose().map_err(|_| DeltaError::Having(at + 1))?;
-                if held.is_none_or(|held| held[0]) {
-                    let mut row = Vec::new();
-                    nothing.encode(0, &mut row);
-                    rows.append(1, row.into());
-                }
+            if self.plan.aggregates_nothing(query, &self.folded) {
+                *rows = Relation::of_nothing(query, at)?;
             }
             if let Some(top) = &query.top {
                 *rows = top::top(top, rows.take(), space)?;
@@ -199,10 +192,9 @@ impl Final {
         let mut wanted = WantedKeys::new(self.slots, space);
         for (query, progress) in self.plan.queries().iter().zip(&mut self.queries) {
             while let Some(Some(round)) = progress.requested.get(progress.joined) {
-                let join = &query.joins[progress.joined];
-                let found =
-                    join::found(&self.plan, self.slots, join, &self.answers[*round], space)?;
-                progress.rows = join::join(&self.plan, join, progress.rows.take(), found, space)?;
+                let next = &query.joins[progress.joined];
+                let found = found(&self.plan, self.slots, next, &self.answers[*round], space)?;
+                progress.rows = join(&self.plan, next, progress.rows.take(), found, space)?;
                 progress.joined += 1;
             }
             for (join, requested) in query.joins.iter().zip(&mut progress.requested) {
@@ -217,6 +209,29 @@ impl Final {
 
     fn reports(&mut self, space: &Space<'_>) -> Result<Vec<Report>, FinalError> {
         let queries = self.plan.queries().iter().zip(&mut self.queries);
-        queries.map(|(query, progress)| order::report(query, progress.rows.take(), space)).collect()
+        let report = |(query, progress): (_, &mut Progress)| {
+            order::report(query, order::lines(query, progress.rows.take(), space)?, space)
+        };
+        queries.map(report).collect()
     }
+}
+
+/// The rows that lookups have found for a join.
+fn found<'j>(
+    plan: &Plan,
+    slots: usize,
+    join: &'j Join,
+    answers: &[Answer],
+    space: &Space<'_>,
+) -> Result<Reference<'j>, FinalError> {
+    let (table, mut found) = (plan.keyings()[join.keying].table, Reference::new(plan, join));
+    for answer in answers.iter().filter(|answer| answer.table == table) {
+        for_each_found(plan, table, answer.rows.clone(), |of, key, row| {
+            if slot_of(key, slots) != answer.slot {
+                return Err(DeltaError::Malformed("rows of another slot").into());
+            }
+            if of == join.keying { found.add(key, row, space) } else { Ok(()) }
+        })?;
+    }
+    Ok(found)
 }

@@ -1,30 +1,27 @@
-//! Folds the deltas of a slot into its state, by an operation that is commutative and associative.
-//! Owners call it once a slot's ledger is complete.
+//! Folds the rows and groups of one partition into its state, by an operation that is commutative and associative.
 
 mod keys;
 mod output;
+mod pipeline;
 mod spilled;
-mod stage;
 mod states;
 
-use bytes::Bytes;
-
 use self::output::Output;
-use self::stage::StageFold;
+use self::pipeline::PipelineFold;
 use self::states::Pending;
 use crate::error::FinalError;
 use crate::plan::Plan;
 use crate::spill::{Run, ScratchError, Sorter, Space};
 use crate::tally::Tally;
-use crate::wire::{DeltaError, Reader};
+use crate::wire::{DeltaError, Reader, put_uint};
 
 /// Folds the deltas of one slot, of all tables, in any order.
 pub struct SlotFold {
     plan: Plan,
-    stages: Vec<StageFold>,
-    /// What was folded, by stage.
+    pipelines: Vec<PipelineFold>,
+    /// What was folded, by pipeline.
     folded: Vec<Tally>,
-    /// The groups that did not fit in memory, by stage.
+    /// The groups that did not fit in memory, by pipeline.
     spilled: Vec<Sorter>,
     /// By query.
     outputs: Vec<Output>,
@@ -51,10 +48,28 @@ pub(crate) struct Section<'a> {
     pub(crate) content: Reader<'a>,
 }
 
-fn section<'a>(reader: &mut Reader<'a>) -> Result<Section<'a>, DeltaError> {
+pub(crate) fn section<'a>(reader: &mut Reader<'a>) -> Result<Section<'a>, DeltaError> {
     let number = usize::try_from(reader.uint()?).map_err(|_| UNKNOWN_SECTION)?;
     Ok(Section { number, entries: reader.uint()?, content: Reader(reader.bytes()?) })
 }
+
+/// What has made a section of a delta.
+pub(crate) enum Made {
+    Pipeline(usize),
+    Keying(usize),
+}
+
+/// What has made the section with this number, in a delta of this table.
+pub(crate) fn made_by(plan: &Plan, table: usize, number: usize) -> Result<Made, DeltaError> {
+    let (made, owner) = match number.checked_sub(plan.pipelines().len()) {
+        None => (Made::Pipeline(number), plan.pipelines()[number].table),
+        Some(at) => (Made::Keying(at), plan.keyings().get(at).ok_or(UNKNOWN_SECTION)?.table),
+    };
+    if owner == table { Ok(made) } else { Err(DeltaError::Malformed("section of another table")) }
+}
+
+/// Bytes after which a list of drained groups ends.
+const LIST_BYTES: usize = 4 << 10;
 
 const UNKNOWN_SECTION: DeltaError = DeltaError::Malformed("unknown section");
 const TRAILING: DeltaError = DeltaError::Malformed("trailing bytes");
@@ -63,18 +78,19 @@ impl SlotFold {
     /// A fold without deltas.
     #[must_use]
     pub fn new(plan: &Plan) -> Self {
-        let stages = plan.stages().iter().map(|stage| StageFold::new(plan, stage)).collect();
-        let folded = vec![Tally::default(); plan.stages().len()];
-        let spilled = plan.stages().iter().map(|_| Sorter::default()).collect();
+        let pipelines =
+            plan.pipelines().iter().map(|pipeline| PipelineFold::new(plan, pipeline)).collect();
+        let folded = vec![Tally::default(); plan.pipelines().len()];
+        let spilled = plan.pipelines().iter().map(|_| Sorter::default()).collect();
         let outputs = plan.queries().iter().map(|_| Output::default()).collect();
-        Self { plan: plan.clone(), stages, folded, spilled, outputs }
+        Self { plan: plan.clone(), pipelines, folded, spilled, outputs }
     }
 
     /// Sums in floating point from now on, which loses digits: a fault that the simulator must
     /// find.
     #[doc(hidden)]
     pub fn plant_float_sums(&mut self) {
-        self.stages.iter_mut().for_each(|stage| stage.states.plant_float_sums());
+        self.pipelines.iter_mut().for_each(|pipeline| pipeline.states.plant_float_sums());
     }
 
     /// Adds a delta of the table. The ledger makes sure that each delta is added once.
@@ -83,35 +99,7 @@ impl SlotFold {
     /// If the bytes are not a delta of this plan and table. After an error the fold can't be used
     /// any more.
     pub fn add(&mut self, table: usize, delta: &[u8]) -> Result<(), DeltaError> {
-        self.add_with(table, delta, &mut Pending::default())
-    }
-
-    fn add_with(
-        &mut self,
-        table: usize,
-        delta: &[u8],
-        run: &mut Pending,
-    ) -> Result<(), DeltaError> {
-        let own = self.plan.stages().len();
-        for section in sections(delta) {
-            let Section { number, entries, content } = section?;
-            let owner = match number.checked_sub(own) {
-                None => self.plan.stages()[number].table,
-                Some(keying) => self.plan.keyings().get(keying).ok_or(UNKNOWN_SECTION)?.table,
-            };
-            if owner != table {
-                return Err(DeltaError::Malformed("section of another table"));
-            }
-            if number >= own {
-                continue;
-            }
-            self.folded[number].add(entries, content.0);
-            let stage = &mut self.stages[self.plan.stages()[number].into];
-            if !stage.add(entries, content, run)?.is_empty() {
-                return Err(TRAILING);
-            }
-        }
-        Ok(())
+        self.add_all(&[(table, delta)])
     }
 
     /// Adds several deltas with their tables. Like [`SlotFold::add`] for each of them, but reserves
@@ -119,29 +107,70 @@ impl SlotFold {
     ///
     /// # Errors
     /// As [`SlotFold::add`].
-    pub fn add_all(&mut self, deltas: &[(usize, Bytes)]) -> Result<(), DeltaError> {
-        let mut groups = vec![0; self.stages.len()];
-        for section in deltas.iter().flat_map(|(_, delta)| sections(delta)) {
-            let Section { number, entries, content } = section?;
-            let into = self.plan.stages().get(number).map(|stage| stage.into);
-            if let Some(groups) = into.and_then(|into| groups.get_mut(into)) {
-                // An entry has at least one byte, whatever number its section gives.
-                *groups += entries.min(content.0.len() as u64) as usize;
+    pub fn add_all(&mut self, deltas: &[(usize, impl AsRef<[u8]>)]) -> Result<(), DeltaError> {
+        let mut all = Vec::new();
+        for (table, delta) in deltas {
+            for section in sections(delta.as_ref()) {
+                let Section { number, entries, content } = section?;
+                if let Made::Pipeline(at) = made_by(&self.plan, *table, number)? {
+                    self.folded[at].add(entries, content.0);
+                    all.push((self.plan.pipelines()[at].into, entries, content.0));
+                }
             }
         }
-        for ((stage, groups), folded) in self.stages.iter_mut().zip(groups).zip(&self.folded) {
-            // Where most entries so far were of known groups, a small table fits the caches better.
-            let grows = stage.grouped && 2 * stage.keys.len() as u64 >= folded.entries;
-            stage.keys.expect(if grows { groups } else { 0 });
+        self.merge(&all)
+    }
+
+    /// Adds lists of rows or groups, each with its pipeline and its number of entries.
+    pub(crate) fn merge(
+        &mut self,
+        lists: &[(usize, u64, impl AsRef<[u8]>)],
+    ) -> Result<(), DeltaError> {
+        let mut groups = vec![0; self.pipelines.len()];
+        for (at, entries, content) in lists {
+            // An entry has at least one byte, whatever number its section gives.
+            *groups.get_mut(*at).ok_or(UNKNOWN_SECTION)? +=
+                (*entries).min(content.as_ref().len() as u64) as usize;
         }
+        self.pipelines
+            .iter_mut()
+            .zip(groups)
+            .for_each(|(pipeline, groups)| pipeline.expect(groups));
         let mut run = Pending::default();
-        deltas.iter().try_for_each(|(table, delta)| self.add_with(*table, delta, &mut run))
+        for (at, entries, content) in lists {
+            if !self.pipelines[*at].add(*entries, Reader(content.as_ref()), &mut run)?.is_empty() {
+                return Err(TRAILING);
+            }
+        }
+        Ok(())
+    }
+
+    /// Visits the groups as lists for [`SlotFold::merge`], and forgets them.
+    pub(crate) fn drain(
+        &mut self,
+        mut visit: impl FnMut(usize, u64, &[u8]) -> Result<(), ScratchError>,
+    ) -> Result<(), ScratchError> {
+        let mut list = Vec::new();
+        for at in 0..self.pipelines.len() {
+            let PipelineFold { keys, states, .. } = self.pipelines[at].take(&self.plan, at);
+            let mut entries = 0;
+            for group in 0..keys.len() {
+                list.extend_from_slice(keys.encoded.get(group));
+                states.all.iter().for_each(|state| state.encode(group, &mut list));
+                entries += 1;
+                if list.len() >= LIST_BYTES || group + 1 == keys.len() {
+                    visit(at, std::mem::take(&mut entries), &list)?;
+                    list.clear();
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Bytes of memory that the fold takes.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.stages.iter().map(StageFold::bytes).sum()
+        self.pipelines.iter().map(PipelineFold::bytes).sum()
     }
 
     /// Whether groups of it are in sorted runs.
@@ -150,37 +179,38 @@ impl SlotFold {
         !self.spilled.iter().all(Sorter::is_empty)
     }
 
-    /// Frees the memory of the largest stage: its rows go to the output, its groups to a sorted run.
+    /// Frees the memory of the largest pipeline: its rows go to the output, its groups to a sorted run.
     ///
     /// # Errors
     /// If a scratch file can't be written.
     pub fn spill(&mut self, space: &Space<'_>) -> Result<(), ScratchError> {
-        let largest = (0..self.stages.len()).max_by_key(|stage| self.stages[*stage].bytes());
-        largest.map_or(Ok(()), |stage| self.spill_stage(stage, space))
+        let largest =
+            (0..self.pipelines.len()).max_by_key(|pipeline| self.pipelines[*pipeline].bytes());
+        largest.map_or(Ok(()), |pipeline| self.spill_pipeline(pipeline, space))
     }
 
-    fn spill_stage(&mut self, at: usize, space: &Space<'_>) -> Result<(), ScratchError> {
-        let stage = self.stages[at].take(&self.plan, at);
-        match stage.grouped {
-            true => spilled::put_groups(&stage, &mut self.spilled[at], space),
-            false => self.put_rows(at, &stage, space),
+    fn spill_pipeline(&mut self, at: usize, space: &Space<'_>) -> Result<(), ScratchError> {
+        let pipeline = self.pipelines[at].take(&self.plan, at);
+        match pipeline.grouped {
+            true => spilled::put_groups(&pipeline, &mut self.spilled[at], space),
+            false => self.put_rows(at, &pipeline, space),
         }
     }
 
-    /// Adds complete rows or groups of a stage to the outputs of its queries.
+    /// Adds complete rows or groups of a pipeline to the outputs of its queries.
     fn put_rows(
         &mut self,
         at: usize,
-        stage: &StageFold,
+        pipeline: &PipelineFold,
         space: &Space<'_>,
     ) -> Result<(), ScratchError> {
         let queries = self.plan.queries().iter().zip(&mut self.outputs);
         queries
-            .filter(|(query, _)| query.stage == at)
-            .try_for_each(|(query, output)| output.add(query, stage, space))
+            .filter(|(query, _)| query.pipeline == at)
+            .try_for_each(|(query, output)| output.add(query, pipeline, space))
     }
 
-    /// The slot's output: first what was folded of each stage, then for each query its rows,
+    /// The slot's output: first what was folded of each pipeline, then for each query its rows,
     /// already limited to the slot's own top.
     ///
     /// # Errors
@@ -188,9 +218,7 @@ impl SlotFold {
     pub fn finish(self, space: &Space<'_>) -> Result<Run, FinalError> {
         let mut tallies = Vec::new();
         self.folded.iter().for_each(|tally| tally.encode(&mut tallies));
-        let mut output = Run::from(tallies);
-        output.append(self.rows(space)?);
-        Ok(output)
+        Ok(self.rows(space)?.behind(tallies))
     }
 
     /// Only the rows of the output. Unless the fold has spilled, their order does not depend on how the table was cut
@@ -198,23 +226,34 @@ impl SlotFold {
     ///
     /// # Errors
     /// As [`SlotFold::finish`].
-    pub fn rows(mut self, space: &Space<'_>) -> Result<Run, FinalError> {
-        for at in 0..self.stages.len() {
+    pub fn rows(self, space: &Space<'_>) -> Result<Run, FinalError> {
+        let mut all = Run::default();
+        for (count, rows) in self.outputs(space)? {
+            let mut head = Vec::new();
+            put_uint(&mut head, count);
+            put_uint(&mut head, rows.len());
+            all.append(rows.behind(head));
+        }
+        Ok(all)
+    }
+
+    /// The rows of each query and their number, which is [`NOT_COMPUTED`](crate::wire::NOT_COMPUTED) if `having`
+    /// fails.
+    pub(crate) fn outputs(mut self, space: &Space<'_>) -> Result<Vec<(u64, Run)>, FinalError> {
+        for at in 0..self.pipelines.len() {
             if self.spilled[at].is_empty() {
-                let stage = self.stages[at].take(&self.plan, at);
-                self.put_rows(at, &stage, space)?;
+                let pipeline = self.pipelines[at].take(&self.plan, at);
+                self.put_rows(at, &pipeline, space)?;
                 continue;
             }
-            self.spill_stage(at, space)?;
+            self.spill_pipeline(at, space)?;
             let mut groups = std::mem::take(&mut self.spilled[at]).finish(space)?;
             while groups.peek().is_some() {
-                let mut stage = self.stages[at].take(&self.plan, at);
-                spilled::merge_groups(&mut groups, &mut stage, space)?;
-                self.put_rows(at, &stage, space)?;
+                let mut pipeline = self.pipelines[at].take(&self.plan, at);
+                spilled::merge_groups(&mut groups, &mut pipeline, space)?;
+                self.put_rows(at, &pipeline, space)?;
             }
         }
-        let mut rows = Run::default();
-        self.outputs.into_iter().for_each(|output| rows.append(output.finish()));
-        Ok(rows)
+        Ok(self.outputs.into_iter().map(Output::finish).collect())
     }
 }

@@ -1,5 +1,5 @@
 //! Tells which groups fulfil a query's `having`. Folds call it for the groups of their slot, and the
-//! last stage for the one row of an aggregate over nothing.
+//! finish for the one row of an aggregate over nothing.
 
 use crate::batch::{Batch, Column, ERROR, VALUE, Values};
 use crate::budget::MAP_BYTES;
@@ -23,7 +23,7 @@ pub(crate) enum Problem {
     Memory,
 }
 
-/// The rows that an output gets instead of the query's, as a number and bytes. The last stage fails when
+/// The rows that an output gets instead of the query's, as a number and bytes. The finish fails when
 /// it reads them.
 pub(crate) type Failure = (u64, Vec<u8>);
 

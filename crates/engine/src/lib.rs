@@ -2,10 +2,11 @@
 //! clients use it. No I/O.
 //!
 //! The path of a job: [`csv::Cutter`] cuts files into batches. [`map_batch`] turns each batch into
-//! deltas, one per slot. [`SlotFold`] folds a slot's deltas into its output. [`Final`] makes result
-//! files from the outputs, and requests rows of reference tables, which [`LookupFold`] finds.
-//! [`SummaryFold`] makes the [`Receipt`]. [`Recompute`] does all of this in one process.
+//! deltas, one per partition, which are stored as one ([`whole`]). The [`stages`] make the result files
+//! from them, and [`SummaryFold`] makes the [`Receipt`]. [`Recompute`] does all of this in one process.
 //! Operators spill what does not fit their [`Space`].
+//!
+//! While protocol 22 is in force there are no stages: [`SlotFold`], [`LookupFold`] and [`Final`] make the result.
 //!
 //! Invariant: the result depends on the input and the [`Plan`] only. Batches may be cut anywhere
 //! between records, mapped on any node and folded in any order, over any number of slots.
@@ -32,6 +33,7 @@ mod map;
 mod names;
 mod nearest;
 mod number;
+mod operators;
 mod partial;
 mod plan;
 mod receipt;
@@ -41,12 +43,14 @@ mod report;
 mod rows;
 mod sort_key;
 mod spill;
+pub mod stages;
 mod summary;
 mod tally;
 mod time_format;
 mod time_reader;
 mod types;
 pub mod unit;
+pub mod whole;
 mod wire;
 
 pub use budget::{MAP_BYTES, MapError, mebi};
@@ -64,6 +68,7 @@ pub use plan::{
 };
 pub use receipt::{
     Durability, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt, ResultReceipt, TableReceipt,
+    thousands,
 };
 pub use recompute::Recompute;
 pub use report::{Report, ReportFile, hash_of};

@@ -1,5 +1,5 @@
 //! Finds the rows of a reference table for requested keys. Owners call it for the coordinator's
-//! joins.
+//! joins while protocol 22 is in force.
 //!
 //! A key is the number of a keying and a value. Without a value it stands for every key of the keying. The answer
 //! is a count, and so many keys with their rows; a key may occur several times.
@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::error::FinalError;
 use crate::fold::{Section, sections};
+use crate::operators::join::put_key;
 use crate::plan::Plan;
 use crate::spill::{Cursor, Run, ScratchError, Space, Writer};
 use crate::types::ColumnType;
@@ -17,13 +18,6 @@ use crate::wire::{DeltaError, Reader, put_bytes, put_uint};
 pub(crate) const KEY_BYTES: usize = 2 * size_of::<Vec<u8>>() + 32;
 /// Memory of a row beside its bytes.
 const ROW_BYTES: usize = size_of::<Vec<u8>>() + 16;
-
-/// Makes `key` the key of an encoded value.
-pub(crate) fn put_key(key: &mut Vec<u8>, keying: usize, value: &[u8]) {
-    key.clear();
-    put_uint(key, keying as u64);
-    key.extend_from_slice(value);
-}
 
 /// The key that stands for every key of a keying.
 pub(crate) fn every_key(keying: usize) -> Vec<u8> {
@@ -68,10 +62,10 @@ impl LookupFold {
     /// If the bytes are not a delta of this plan and table. After an error the fold can't be used
     /// any more.
     pub fn add(&mut self, delta: &[u8]) -> Result<(), DeltaError> {
-        let stages = self.plan.stages().len();
+        let pipelines = self.plan.pipelines().len();
         for section in sections(delta) {
             let Section { number, entries, mut content } = section?;
-            let Some(number) = number.checked_sub(stages) else { continue };
+            let Some(number) = number.checked_sub(pipelines) else { continue };
             let keying = self.plan.keyings().get(number);
             let keying = keying.filter(|keying| keying.table == self.table);
             let keying = keying.ok_or(DeltaError::Malformed("section of another table"))?;
@@ -128,9 +122,7 @@ impl LookupFold {
         self.spill(space)?;
         let mut count = Vec::new();
         put_uint(&mut count, self.count);
-        let mut answer = Run::from(count);
-        answer.append(self.spilled);
-        Ok(answer)
+        Ok(self.spilled.behind(count))
     }
 }
 

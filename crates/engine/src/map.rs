@@ -2,7 +2,7 @@
 //! call it.
 //!
 //! A delta is a list of sections: number, length, content. A section whose number is below the
-//! number of stages holds rows or groups of that stage; the following ones hold rows of a reference
+//! number of pipelines holds rows or groups of that pipeline; the following ones hold rows of a reference
 //! table with their keys. Each key has only one encoding, and its hash decides its slot.
 
 use bytes::Bytes;
@@ -16,8 +16,8 @@ use crate::decode::{Decoded, Problem, decode};
 use crate::expr::{Aggregate, Evaluation};
 use crate::group::group_rows;
 use crate::partial::{Grouped, Partial};
-use crate::plan::{Keying, Layout, Plan, Shape, Stage, slot_of};
-use crate::summary::{BatchSummary, StageCount};
+use crate::plan::{Keying, Layout, Pipeline, Plan, Shape, slot_of};
+use crate::summary::{BatchSummary, PipelineCount};
 use crate::tally::Tally;
 use crate::types::ColumnType;
 use crate::wire::{put_bytes, put_uint};
@@ -85,12 +85,13 @@ pub fn map_within(
     let batch = evaluation.batch();
     let mut slices = Sections::new(slots, payload.len());
     let mut counts = Vec::new();
-    for (number, stage) in plan.stages().iter().enumerate().filter(|(_, s)| s.table == index) {
-        let selection = select(stage, &evaluation, batch.rows);
-        let problem = Problem::Arithmetic { stage: number };
+    for (number, pipeline) in plan.pipelines().iter().enumerate().filter(|(_, s)| s.table == index)
+    {
+        let selection = select(pipeline, &evaluation, batch.rows);
+        let problem = Problem::Arithmetic { pipeline: number };
         problems.extend(selection.errors.iter().map(|row| (starts[*row as usize], problem)));
-        let types = plan.key_types(stage);
-        match &stage.shape {
+        let types = plan.key_types(pipeline);
+        match &pipeline.shape {
             Shape::Rows(nodes) => {
                 let columns: Vec<_> = nodes.iter().map(|node| evaluation.column(*node)).collect();
                 put_rows(&selection.rows, &columns, &types, batch, &mut slices)
@@ -103,8 +104,8 @@ pub fn map_within(
             }
         }
         let made = slices.close(number);
-        counts.push(StageCount {
-            stage: number as u32,
+        counts.push(PipelineCount {
+            pipeline: number as u32,
             passed: selection.rows.len() as u64,
             filtered: selection.filtered,
             rejected: selection.errors.len() as u64,
@@ -114,7 +115,7 @@ pub fn map_within(
     let keyings = plan.keyings().iter().enumerate();
     for (number, keying) in keyings.filter(|(_, keying)| keying.table == index) {
         put_keyed(plan, number, keying, batch, &mut slices).map_err(too_much)?;
-        slices.close(plan.stages().len() + number);
+        slices.close(plan.pipelines().len() + number);
     }
     let summary = BatchSummary::new(plan, header, payload, rows, rejected, counts, &problems);
     let mut deltas = slices.finish();
@@ -122,16 +123,16 @@ pub fn map_within(
     Ok(Mapped { deltas, rows, rejected })
 }
 
-/// The rows that a stage takes.
+/// The rows that a pipeline takes.
 struct Selection {
     rows: Vec<u32>,
     errors: Vec<u32>,
     filtered: u64,
 }
 
-fn select(stage: &Stage, evaluation: &Evaluation<'_>, rows: usize) -> Selection {
+fn select(pipeline: &Pipeline, evaluation: &Evaluation<'_>, rows: usize) -> Selection {
     let mut selection = Selection { rows: Vec::new(), errors: vec![], filtered: 0 };
-    match stage.filter.map(|filter| evaluation.column(filter)) {
+    match pipeline.filter.map(|filter| evaluation.column(filter)) {
         None => selection.rows = (0..rows as u32).collect(),
         Some(Column { values: Values::Numbers(values), states }) if states.is_empty() => {
             // Every row is written and kept only if it passes: a branch could not be predicted.
@@ -155,7 +156,7 @@ fn select(stage: &Stage, evaluation: &Evaluation<'_>, rows: usize) -> Selection 
         }
     }
     selection.filtered = (rows - selection.rows.len() - selection.errors.len()) as u64;
-    let arguments = match &stage.shape {
+    let arguments = match &pipeline.shape {
         Shape::Rows(nodes) => nodes.clone(),
         Shape::Groups { keys, aggregates } => {
             keys.iter().copied().chain(aggregates.iter().flat_map(Aggregate::arguments)).collect()

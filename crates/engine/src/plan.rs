@@ -2,9 +2,9 @@
 //! below knows any particular plan. `docs/plans.md` describes the format. Client and nodes parse the same
 //! text.
 //!
-//! A plan compiles into *stages* (what is computed over one table and folded slot by slot),
+//! A plan compiles into *pipelines* (what is computed over the batches of one table),
 //! *keyings* (columns of a reference table with the key column for joins) and *queries* (the steps
-//! from a stage's rows to a file). Queries over the same rows and keys share a stage.
+//! from a pipeline's rows to a file). Queries over the same rows and keys share a pipeline.
 
 mod document;
 mod files;
@@ -28,12 +28,13 @@ pub use pattern::FilePattern;
 pub use tables::{ColumnSchema, TableSchema};
 use toml::de::DeTable;
 pub use types::slot_of;
-pub(crate) use types::{Having, Join, Keying, Order, Query, Shape, Stage, Top};
+pub(crate) use types::{Having, Join, Keying, Order, Pipeline, Query, Shape, Top};
 
 use self::document::{Source, Table};
 use self::parser::QueryParser;
 use self::types::LIST_LIMIT;
 use crate::expr::{Program, on_large_stack};
+use crate::tally::Tally;
 use crate::types::ColumnType;
 
 /// Longest plan in bytes.
@@ -61,7 +62,7 @@ struct Compiled {
     name: String,
     hash: u64,
     programs: Vec<Program>,
-    stages: Vec<Stage>,
+    pipelines: Vec<Pipeline>,
     keyings: Vec<Keying>,
     queries: Vec<Query>,
 }
@@ -74,7 +75,7 @@ impl Plan {
             name: String::new(),
             hash: 0,
             programs: Vec::new(),
-            stages: Vec::new(),
+            pipelines: Vec::new(),
             keyings: Vec::new(),
             queries: Vec::new(),
         };
@@ -112,9 +113,9 @@ impl Plan {
         for query in list {
             parser.query(&query.table()?)?;
         }
-        let QueryParser { programs, stages, keyings, queries, .. } = parser;
+        let QueryParser { programs, pipelines, keyings, queries, .. } = parser;
         let hash = content_hash(text.as_bytes());
-        let compiled = Compiled { name, hash, programs, stages, keyings, queries };
+        let compiled = Compiled { name, hash, programs, pipelines, keyings, queries };
         Ok(Self { compiled: Arc::new(compiled), rules: Rules::NEWEST, tables: tables.into() })
     }
 
@@ -191,7 +192,7 @@ impl Plan {
     /// Whether any query reads the table's rows; if not, the table only serves lookups.
     #[must_use]
     pub fn counts(&self, table: usize) -> bool {
-        self.compiled.stages.iter().any(|stage| stage.table == table)
+        self.compiled.pipelines.iter().any(|pipeline| pipeline.table == table)
     }
 
     /// Finds a table's columns in the header of one of its files. The empty header of an empty file
@@ -216,20 +217,26 @@ impl Plan {
         &self.compiled.programs[table]
     }
 
-    pub(crate) fn stages(&self) -> &[Stage] {
-        &self.compiled.stages
+    pub(crate) fn pipelines(&self) -> &[Pipeline] {
+        &self.compiled.pipelines
     }
 
-    /// The stages of a query, one for each of its tables.
-    pub(crate) fn stages_of(&self, query: &Query) -> impl Iterator<Item = (usize, &Stage)> {
-        let own = query.stage;
-        self.stages().iter().enumerate().filter(move |(_, stage)| stage.into == own)
+    /// The pipelines of a query, one for each of its tables.
+    pub(crate) fn pipelines_of(&self, query: &Query) -> impl Iterator<Item = (usize, &Pipeline)> {
+        let own = query.pipeline;
+        self.pipelines().iter().enumerate().filter(move |(_, pipeline)| pipeline.into == own)
     }
 
-    /// The queries that read what a stage makes.
-    pub(crate) fn queries_of(&self, stage: usize) -> impl Iterator<Item = &Query> {
-        let into = self.stages().get(stage).map(|stage| stage.into);
-        self.queries().iter().filter(move |query| Some(query.stage) == into)
+    /// Whether a query aggregates without keys, and its pipelines have made nothing.
+    pub(crate) fn aggregates_nothing(&self, query: &Query, made: &[Tally]) -> bool {
+        let is_empty = |at: usize| made.get(at).is_none_or(|made| made.entries == 0);
+        query.global && self.pipelines_of(query).all(|(at, _)| is_empty(at))
+    }
+
+    /// The queries that read what a pipeline makes.
+    pub(crate) fn queries_of(&self, pipeline: usize) -> impl Iterator<Item = &Query> {
+        let into = self.pipelines().get(pipeline).map(|pipeline| pipeline.into);
+        self.queries().iter().filter(move |query| Some(query.pipeline) == into)
     }
 
     pub(crate) fn keyings(&self) -> &[Keying] {
@@ -240,10 +247,10 @@ impl Plan {
         &self.compiled.queries
     }
 
-    /// The types of a stage's keys, or of its rows if it has none.
-    pub(crate) fn key_types(&self, stage: &Stage) -> Vec<ColumnType> {
-        let program = self.program(stage.table);
-        let (Shape::Rows(nodes) | Shape::Groups { keys: nodes, .. }) = &stage.shape;
+    /// The types of a pipeline's keys, or of its rows if it has none.
+    pub(crate) fn key_types(&self, pipeline: &Pipeline) -> Vec<ColumnType> {
+        let program = self.program(pipeline.table);
+        let (Shape::Rows(nodes) | Shape::Groups { keys: nodes, .. }) = &pipeline.shape;
         nodes.iter().map(|node| program.ty(*node)).collect()
     }
 
@@ -251,6 +258,12 @@ impl Plan {
     pub(crate) fn keying_key(&self, keying: &Keying) -> ColumnType {
         let ty = self.tables[keying.table].columns[keying.key].ty;
         ColumnType { nullable: false, ..ty }
+    }
+
+    /// The types of the columns that a join adds.
+    pub(crate) fn joined_types(&self, join: &Join) -> Vec<ColumnType> {
+        let columns = self.keying_columns(&self.keyings()[join.keying]);
+        join.picks.iter().map(|pick| ColumnType { nullable: true, ..columns[*pick] }).collect()
     }
 
     /// The types of a keying's columns.

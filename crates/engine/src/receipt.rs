@@ -253,7 +253,8 @@ fn total(reasons: &[ReasonReceipt]) -> Option<u64> {
 }
 
 /// Writes `1240000` as `1,240,000`.
-fn thousands(number: u64) -> String {
+#[must_use]
+pub fn thousands(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
     for (at, digit) in digits.chars().enumerate() {

@@ -14,7 +14,7 @@ use crate::tally::Tally;
 
 impl SummaryFold {
     /// The receipt of a result. `ends` are the declared numbers of batches by table; `folded` is
-    /// what the slots report to have folded ([`crate::Final::folded`]).
+    /// what the result was made of ([`crate::stages::Merged::scanned`]).
     ///
     /// # Errors
     /// If a table's batches are not exactly `0..end`, if the slots did not fold exactly what was
@@ -46,8 +46,8 @@ impl SummaryFold {
         }
         let (missing, twice) = self.compare(folded)?;
         let queries = self.plan.queries().iter().flat_map(|query| {
-            let stages = self.plan.stages_of(query);
-            stages.map(|(stage, of)| self.query_receipt(&query.output, stage, of.table))
+            let pipelines = self.plan.pipelines_of(query);
+            pipelines.map(|(pipeline, of)| self.query_receipt(&query.output, pipeline, of.table))
         });
         let result = |file: &Report| {
             let (bytes, hash) = (file.content.len(), hex(hash_of(&file.content)?));
@@ -72,11 +72,11 @@ impl SummaryFold {
     /// are missing and how many were folded too often.
     fn compare(&self, folded: &[Tally]) -> Result<(u64, u64), FinalError> {
         let (mut missing, mut twice) = (0, 0);
-        for count in self.tables.iter().flat_map(|table| &table.stages) {
-            let stage = count.stage as usize;
-            let (made, folded) = (count.made, folded.get(stage).copied().unwrap_or_default());
+        for count in self.tables.iter().flat_map(|table| &table.pipelines) {
+            let pipeline = count.pipeline as usize;
+            let (made, folded) = (count.made, folded.get(pipeline).copied().unwrap_or_default());
             if made != folded {
-                let mut queries = self.plan.queries_of(stage);
+                let mut queries = self.plan.queries_of(pipeline);
                 let query = queries.next().map(|query| query.output.clone()).unwrap_or_default();
                 let (made, folded) = (made.sections, folded.sections);
                 return Err(FinalError::Tally { query, made, folded });
@@ -87,9 +87,9 @@ impl SummaryFold {
         Ok((missing, twice))
     }
 
-    fn query_receipt(&self, output: &str, stage: usize, table: usize) -> QueryReceipt {
+    fn query_receipt(&self, output: &str, pipeline: usize, table: usize) -> QueryReceipt {
         let summary = &self.tables[table];
-        let count = summary.stages.iter().find(|count| count.stage as usize == stage);
+        let count = summary.pipelines.iter().find(|count| count.pipeline as usize == pipeline);
         let (passed, filtered, rejected) =
             count.map_or((0, 0, 0), |count| (count.passed, count.filtered, count.rejected));
         QueryReceipt {
@@ -99,7 +99,7 @@ impl SummaryFold {
             rows_passed: passed,
             rows_filtered: filtered,
             rows_rejected: rejected,
-            rejected: reasons(summary, Some(stage as u32)),
+            rejected: reasons(summary, Some(pipeline as u32)),
         }
     }
 }
@@ -119,9 +119,9 @@ fn table_receipt(name: &str, files: u64, batches: u64, summary: &TableSummary) -
     }
 }
 
-fn reasons(summary: &TableSummary, stage: Option<u32>) -> Vec<ReasonReceipt> {
-    let of_stage = summary.reasons.iter().filter(|reason| reason.stage == stage);
-    of_stage
+fn reasons(summary: &TableSummary, pipeline: Option<u32>) -> Vec<ReasonReceipt> {
+    let of_pipeline = summary.reasons.iter().filter(|reason| reason.pipeline == pipeline);
+    of_pipeline
         .map(|ReasonCount { reason, rows, .. }| ReasonReceipt {
             reason: reason.clone(),
             rows: *rows,

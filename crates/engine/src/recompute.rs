@@ -1,19 +1,16 @@
 //! Computes a whole job in one process, without replicas, with the same result.
 //! `cortado verify --recompute` uses it.
 
-use bytes::Bytes;
 use cortado_protocol::job::{BatchHeader, JobSpec};
-use cortado_protocol::{META_SLOT, Slot};
+use cortado_protocol::{META_SLOT, SlotSet};
 
 use crate::error::FinalError;
-use crate::finish::{Final, FinalStep};
-use crate::fold::SlotFold;
-use crate::lookup::LookupFold;
 use crate::map::map_batch;
 use crate::plan::{Layout, Plan};
 use crate::receipt::Durability;
 use crate::report::{Report, ReportFile};
 use crate::spill::Space;
+use crate::stages::{Computed, Merged, Output, Scan, Stages, compute};
 use crate::summary::SummaryFold;
 
 /// Computes a job from its batches, in any order. Its memory grows with the number of groups and
@@ -23,13 +20,11 @@ pub struct Recompute {
     plan: Plan,
     spec: JobSpec,
     layouts: Vec<Vec<Layout>>,
-    fold: SlotFold,
-    references: Vec<Vec<Bytes>>,
+    stages: Stages,
+    scan: Scan,
     summaries: SummaryFold,
     ends: Vec<u64>,
 }
-
-const ONLY_SLOT: Slot = Slot(0);
 
 impl Recompute {
     /// A job without batches.
@@ -49,12 +44,13 @@ impl Recompute {
             };
             layouts.push(table.files.iter().map(bind).collect::<Result<Vec<_>, _>>()?);
         }
+        let stages = Stages::new(plan, 1);
         Ok(Self {
             plan: plan.clone(),
             spec: spec.clone(),
             layouts,
-            fold: SlotFold::new(plan),
-            references: vec![Vec::new(); tables.len()],
+            scan: Scan::new(&stages),
+            stages,
             summaries: SummaryFold::new(plan),
             ends: vec![0; tables.len()],
         })
@@ -72,11 +68,8 @@ impl Recompute {
         for (slot, delta) in mapped.deltas {
             if slot == META_SLOT {
                 self.summaries.add(table, header.number, &delta)?;
-                continue;
-            }
-            self.fold.add(table, &delta)?;
-            if self.plan.keyings().iter().any(|keying| keying.table == table) {
-                self.references[table].push(delta);
+            } else {
+                self.scan.add(table, (slot, &delta), &Space::unlimited())?;
             }
         }
         self.ends[table] += 1;
@@ -89,25 +82,19 @@ impl Recompute {
     /// # Errors
     /// If a table's batches have a gap.
     pub fn finish(self, durability: Durability) -> Result<Vec<ReportFile>, FinalError> {
-        let (mut last, space) = (Final::new(&self.plan, 1), Space::unlimited());
-        last.add(ONLY_SLOT, self.fold.finish(&space)?)?;
-        let reports = loop {
-            let requests = match last.next(&space)? {
-                FinalStep::Done(files) => break files,
-                FinalStep::Lookup(requests) => requests,
-            };
-            for request in requests {
-                for (slot, keys) in request.keys {
-                    let mut lookup = LookupFold::new(&self.plan, request.table, keys);
-                    for delta in &self.references[request.table] {
-                        lookup.add(delta)?;
-                    }
-                    last.add_rows(request.table, slot, lookup.finish(&space)?)?;
-                }
+        let (all, space) = (SlotSet::first(1), Space::unlimited());
+        let mut outputs: Vec<Output> = vec![self.scan.finish(all, &space)?];
+        let Merged { reports, scanned } = loop {
+            let stage = outputs.len() as u8;
+            let piece = |from: &u8| outputs[usize::from(*from)].piece(stage, all);
+            let pieces = self.stages.inputs(stage).iter().map(piece).collect();
+            match compute(&self.stages, (stage, all), pieces, &space)? {
+                Computed::Output(output) => outputs.push(output),
+                Computed::Merged(merged) => break merged,
             }
         };
         let receipt =
-            self.summaries.receipt(&self.spec, &self.ends, durability, &reports, last.folded())?;
+            self.summaries.receipt(&self.spec, &self.ends, durability, &reports, &scanned)?;
         let mut files = reports.iter().map(Report::load).collect::<Result<Vec<_>, _>>()?;
         files.push(receipt.to_file());
         Ok(files)

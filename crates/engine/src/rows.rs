@@ -1,5 +1,5 @@
-//! Rows between stages and results, as columns. Numbers have 128 bits here, since they may be sums.
-//! Folds and the last stage use them.
+//! Rows between operators, as columns. Numbers have 128 bits here, since they may be sums.
+//! Folds and operators use them.
 
 use std::cmp::Ordering;
 

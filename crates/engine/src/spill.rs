@@ -15,6 +15,6 @@ mod space;
 pub(crate) use cursor::Cursor;
 pub use run::{Block, Run};
 pub use scratch::{MemoryScratch, Scratch, ScratchError, ScratchFile};
-pub(crate) use sort::{Merge, Sorter};
+pub(crate) use sort::{Merge, Sorter, put_record};
 pub(crate) use space::Writer;
 pub use space::{Space, Spool};

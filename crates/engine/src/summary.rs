@@ -24,25 +24,25 @@ const REJECT_ROW_BYTES: usize = 1_000;
 /// Most different reasons of a table. Reasons contain column names and only few numbers, so a plan
 /// within its limits never has as many.
 const REASONS: usize = 4_096;
-/// Stands for the stage of records that are no data.
+/// Stands for the pipeline of records that are no data.
 pub(crate) const NO_DATA: u32 = u32::MAX;
 
-/// Counts of the rows of a batch or table in one stage.
+/// Counts of the rows of a batch or table in one pipeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StageCount {
-    pub(crate) stage: u32,
+pub(crate) struct PipelineCount {
+    pub(crate) pipeline: u32,
     pub(crate) passed: u64,
     pub(crate) filtered: u64,
     pub(crate) rejected: u64,
-    /// The sections made for the stage, for all slots together.
+    /// The sections made for the pipeline, for all slots together.
     pub(crate) made: Tally,
 }
 
 /// Rows rejected for one reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ReasonCount<R = String> {
-    /// The stage that rejected them; `None` if they were rejected for the whole table.
-    pub(crate) stage: Option<u32>,
+    /// The pipeline that rejected them; `None` if they were rejected for the whole table.
+    pub(crate) pipeline: Option<u32>,
     pub(crate) reason: R,
     pub(crate) rows: u64,
 }
@@ -63,7 +63,7 @@ pub(crate) struct BatchSummary<R> {
     bytes: u64,
     rows: u64,
     rejected: u64,
-    stages: Vec<StageCount>,
+    pipelines: Vec<PipelineCount>,
     reasons: Vec<ReasonCount<R>>,
     kept: Vec<Kept<R>>,
 }
@@ -75,7 +75,7 @@ impl BatchSummary<Problem> {
         payload: &[u8],
         rows: u32,
         rejected: u32,
-        stages: Vec<StageCount>,
+        pipelines: Vec<PipelineCount>,
         problems: &[(u32, Problem)],
     ) -> Self {
         let mut counts: Vec<(Problem, u64)> = Vec::new();
@@ -89,11 +89,11 @@ impl BatchSummary<Problem> {
         let reasons = counts
             .into_iter()
             .map(|(problem, rows)| {
-                let stage = match problem {
-                    Problem::Arithmetic { stage } => Some(stage as u32),
+                let pipeline = match problem {
+                    Problem::Arithmetic { pipeline } => Some(pipeline as u32),
                     _ => problem.is_no_data().then_some(NO_DATA),
                 };
-                ReasonCount { stage, reason: problem, rows }
+                ReasonCount { pipeline, reason: problem, rows }
             })
             .collect();
         let mut first: Vec<_> =
@@ -125,7 +125,7 @@ impl BatchSummary<Problem> {
             bytes: payload.len() as u64,
             rows: u64::from(rows),
             rejected: u64::from(rejected),
-            stages,
+            pipelines,
             reasons,
             kept,
         }
@@ -141,18 +141,18 @@ impl BatchSummary<Problem> {
 
     /// The same summary with sentences for its codes.
     fn in_words(self, plan: &Plan, table: &TableSchema) -> BatchSummary<String> {
-        let Self { file, content, bytes, rows, rejected, stages, reasons, kept } = self;
+        let Self { file, content, bytes, rows, rejected, pipelines, reasons, kept } = self;
         let words = |problem: Problem| problem.reason(plan, table);
-        let count = |ReasonCount { stage, reason, rows }| ReasonCount {
-            stage,
+        let count = |ReasonCount { pipeline, reason, rows }| ReasonCount {
+            pipeline,
             reason: words(reason),
             rows,
         };
         let mut reasons: Vec<_> = reasons.into_iter().map(count).collect();
-        reasons.sort_by(|a, b| (a.stage, &a.reason).cmp(&(b.stage, &b.reason)));
+        reasons.sort_by(|a, b| (a.pipeline, &a.reason).cmp(&(b.pipeline, &b.reason)));
         let row = |Kept { line, reason, row }| Kept { line, reason: words(reason), row };
         let kept = kept.into_iter().map(row).collect();
-        BatchSummary { file, content, bytes, rows, rejected, stages, reasons, kept }
+        BatchSummary { file, content, bytes, rows, rejected, pipelines, reasons, kept }
     }
 }
 
@@ -191,7 +191,7 @@ pub(crate) struct TableSummary {
     pub(crate) rejected: u64,
     /// Wrapping sum over the batches, so that their order does not matter.
     pub(crate) content: u64,
-    pub(crate) stages: Vec<StageCount>,
+    pub(crate) pipelines: Vec<PipelineCount>,
     pub(crate) reasons: Vec<ReasonCount>,
     kept: Vec<(u32, Kept)>,
 }
@@ -208,15 +208,15 @@ impl SummaryFold {
     #[must_use]
     pub fn new(plan: &Plan) -> Self {
         let tables = plan.tables().iter().enumerate().map(|(table, _)| {
-            let stages = plan.stages().iter().enumerate().filter(|(_, s)| s.table == table);
-            let none = |(stage, _): (usize, _)| StageCount {
-                stage: stage as u32,
+            let pipelines = plan.pipelines().iter().enumerate().filter(|(_, s)| s.table == table);
+            let none = |(pipeline, _): (usize, _)| PipelineCount {
+                pipeline: pipeline as u32,
                 passed: 0,
                 filtered: 0,
                 rejected: 0,
                 made: Tally::default(),
             };
-            TableSummary { stages: stages.map(none).collect(), ..TableSummary::default() }
+            TableSummary { pipelines: pipelines.map(none).collect(), ..TableSummary::default() }
         });
         Self { plan: plan.clone(), tables: tables.collect() }
     }
@@ -273,11 +273,11 @@ impl TableSummary {
         add(&mut self.bytes, summary.bytes)?;
         add(&mut self.rows, summary.rows)?;
         add(&mut self.rejected, summary.rejected)?;
-        if summary.stages.len() != self.stages.len() {
+        if summary.pipelines.len() != self.pipelines.len() {
             return Err(DeltaError::Malformed("summary of another table"));
         }
-        for (to, from) in self.stages.iter_mut().zip(&summary.stages) {
-            if to.stage != from.stage {
+        for (to, from) in self.pipelines.iter_mut().zip(&summary.pipelines) {
+            if to.pipeline != from.pipeline {
                 return Err(DeltaError::Malformed("summary of another table"));
             }
             add(&mut to.passed, from.passed)?;
@@ -286,7 +286,7 @@ impl TableSummary {
             to.made.merge(from.made);
         }
         for reason in summary.reasons {
-            let key = |r: &ReasonCount| (r.stage, r.reason.clone());
+            let key = |r: &ReasonCount| (r.pipeline, r.reason.clone());
             match self.reasons.binary_search_by_key(&key(&reason), key) {
                 Ok(at) => add(&mut self.reasons[at].rows, reason.rows)?,
                 Err(_) if self.reasons.len() >= REASONS => {

@@ -1,4 +1,4 @@
-//! Tallies: the sections of deltas that were made for a stage, and those that were folded. A
+//! Tallies: the sections of deltas that were made for a pipeline, and those that were folded. A
 //! batch's summary has the tally of what was made for all slots; each slot counts what it folds.
 //! Before a result is published, both tallies must be equal: a delta that is missing, folded twice
 //! or changed makes a difference.
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::wire::{DeltaError, Reader, put_uint};
 use cortado_protocol::content_hash;
 
-/// Counts sections of deltas of one stage, in any order.
+/// Counts sections of deltas of one pipeline, in any order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tally {
     /// Their number.

@@ -87,7 +87,7 @@ fn a_fold_knows_what_it_takes_and_which_query_it_is() {
     let least = GROUPS * (3 + 8 + 8 + 5 + 8);
     let bytes = fold.bytes();
     assert!((least..4 * least).contains(&bytes), "{bytes}");
-    // The larger stage spills, and a disk without room says so.
+    // The larger pipeline spills, and a disk without room says so.
     let (roomy, full) = (MemoryScratch::new(usize::MAX), MemoryScratch::new(100));
     fold.spill(&Space::new(1 << 16, &roomy)).unwrap();
     assert!(fold.bytes() < 1000 && roomy.used() > 3 * GROUPS, "{}", roomy.used());

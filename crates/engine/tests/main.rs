@@ -17,6 +17,7 @@ mod groups;
 mod hostile;
 mod plans;
 mod receipt;
+mod stages;
 mod support;
 mod tpch;
 mod types;

@@ -71,9 +71,19 @@ impl Coverage {
 
     /// Adds all of `other`.
     pub fn union(&mut self, other: &Self) {
-        for &(start, end) in &other.0 {
-            self.insert_range(start, end);
+        if let [(start, end)] = other.0[..] {
+            return self.insert_range(start, end);
         }
+        // The sort finds the two runs, so the time is linear also where the sets interleave.
+        self.0.extend_from_slice(&other.0);
+        self.0.sort();
+        self.0.dedup_by(|next, last| {
+            let touches = next.0 <= last.1;
+            if touches {
+                last.1 = last.1.max(next.1);
+            }
+            touches
+        });
     }
 
     /// Whether the number is in it.

@@ -1,6 +1,6 @@
 //! Entries: ledgers consist of them, nodes send them to replicas, and the log records them.
 //!
-//! An entry is one numbered batch of one edge of one job, turned into deltas, one for each slot.
+//! An entry is one numbered batch of one edge of one job, turned into deltas for some slots.
 //! The mapper encodes it once; nodes send, log and hand off the same bytes. A slot in
 //! [`EntryHead::slots`] without a part has an *empty* delta, which counts for coverage like any
 //! other.
@@ -140,7 +140,7 @@ pub struct Part {
     pub slot: Slot,
     /// Its length in bytes.
     pub len: u32,
-    /// Its content hash.
+    /// Its content hash; of a whole batch, the hash of the content before compression.
     pub hash: u64,
 }
 

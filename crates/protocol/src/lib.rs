@@ -41,6 +41,7 @@ pub mod rights;
 mod role;
 mod rules;
 mod slot;
+pub mod stage;
 pub mod stream;
 pub mod version;
 
@@ -50,7 +51,7 @@ pub use hash::{client_key, content_hash, wide_hash};
 pub use id::{IdError, JobId, LogId, NodeId};
 pub use record::RecordRef;
 pub use rules::Rules;
-pub use slot::{META_SLOT, Slot, SlotSet};
+pub use slot::{META_SLOT, Slot, SlotSet, home_slot};
 pub use version::{OLDEST_PROTOCOL, PROTOCOL_VERSION};
 
 /// ALPN of node-to-node connections that carry data.

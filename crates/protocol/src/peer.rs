@@ -12,6 +12,7 @@ use crate::client::{ClientError, ClientRequest, ClientResponse};
 use crate::expiry::{ExpireAnswer, Forgotten, Reason};
 use crate::limits::PAGE_INTERVALS;
 use crate::rights::Caller;
+use crate::stage::StageMessage;
 use crate::stream::Floors;
 use crate::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, Rules, Slot, SlotSet};
 
@@ -455,17 +456,8 @@ pub enum PeerMessage {
     /// The sender does not know a message of the receiver; the head of that message's frame is the tail. Every
     /// node with terms reads this message, too.
     Unknown,
-    /// From a job's coordinator to a worker: the outputs up to this part take no room any more, so more may follow.
-    Credit {
-        /// The job.
-        job: JobId,
-        /// From the request.
-        attempt: u64,
-        /// The slot. A worker sends its slots in ascending order.
-        slot: Slot,
-        /// Number of the part.
-        part: u32,
-    },
+    /// A message about the stages of a job.
+    Stage(JobId, StageMessage),
 }
 
 impl PeerMessage {
@@ -477,7 +469,7 @@ impl PeerMessage {
             Self::JobIs {
                 admission: Admission::RunningUnder(_) | Admission::Stream(_), ..
             } => 23,
-            Self::Credit { .. } => 23,
+            Self::Stage(..) | Self::Work { work: Work::Stage(_), .. } => 23,
             Self::Access(access) => access.since(),
             Self::Keep { fact, .. } => match &**fact {
                 Fact::Access(access) => access.since(),
@@ -562,6 +554,9 @@ pub enum Work {
     Complete,
     /// Send the events of some batches of a stream; the tail names them (postcard, edge and coverage).
     Events,
+    /// Compute the stage with this number, for the partitions that the slots name. The tail lists the
+    /// [producers](crate::stage::Producer) of its input.
+    Stage(u8),
 }
 
 /// Whether a job's batches are accepted.

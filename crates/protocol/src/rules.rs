@@ -24,7 +24,8 @@ impl Rules {
     /// rules mean these.
     pub const V1: Self = Self(1);
     /// Reasons are stored as codes with arguments. Events may have any form of id and time that their plan
-    /// names, and any value in a field that it counts by. Files are read with [`Rules::checks_files`].
+    /// names, and any value in a field that it counts by. Files are read with [`Rules::checks_files`], and
+    /// stored with [`Rules::stores_whole`].
     pub const V2: Self = Self(2);
     /// The newest rules that this program knows.
     pub const NEWEST: Self = Self::V2;
@@ -51,6 +52,13 @@ impl Rules {
     /// is not blank as a row, know fewer spellings, and read every file that a pattern matches.
     #[must_use]
     pub const fn checks_files(self) -> bool {
+        self.0 >= Self::V2.0
+    }
+
+    /// Whether a batch of a table is stored whole, in its [home slot](crate::home_slot). Older rules store a delta
+    /// in every slot.
+    #[must_use]
+    pub const fn stores_whole(self) -> bool {
         self.0 >= Self::V2.0
     }
 

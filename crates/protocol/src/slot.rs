@@ -1,11 +1,12 @@
-//! Slots, the fixed partitions of the key space, and sets of slots. All crates that place or fold
+//! Slots, the fixed shards of a job, and sets of slots. All crates that place or fold
 //! data use them.
 
 use serde::{Deserialize, Serialize};
 
 use crate::limits::SLOTS;
+use crate::{JobId, content_hash};
 
-/// One partition of a job's keys. Slots below the job's slot count hold rows; [`META_SLOT`] holds
+/// One shard of a job's batches or keys. Slots below the job's slot count hold rows; [`META_SLOT`] holds
 /// records *about* batches and jobs.
 ///
 /// Decoding refuses numbers above [`META_SLOT`], which no set of slots can hold.
@@ -24,6 +25,15 @@ impl TryFrom<u8> for Slot {
 /// The slot of everything that is not a row: batch summaries, the job log, results. Its owners are
 /// the owners of the job; the first live one is the job's coordinator.
 pub const META_SLOT: Slot = Slot(SLOTS as u8);
+
+/// The slot that stores a batch whole, in a job with so many slots. The batches of a table take the slots in turn,
+/// and each table begins at another one.
+#[must_use]
+pub fn home_slot(job: JobId, table: u16, number: u64, slots: u8) -> Slot {
+    let offset = content_hash(&[&job.0.to_le_bytes()[..], &table.to_le_bytes()].concat());
+    let slots = u64::from(slots).clamp(1, SLOTS as u64);
+    Slot(((offset % slots + number % slots) % slots) as u8)
+}
 
 /// A set of slots, the meta slot included. Decoding refuses sets of more than [`SlotSet::ALL`].
 #[derive(
@@ -144,6 +154,14 @@ mod tests {
         assert_eq!(set.iter().collect::<Vec<_>>(), [Slot(0), Slot(3), Slot(63), META_SLOT]);
         assert!(SlotSet::ALL.contains(META_SLOT));
         assert!(!SlotSet::first(64).contains(META_SLOT));
+    }
+
+    /// Stored batches are found by these numbers.
+    #[test]
+    fn the_batches_of_a_table_take_the_slots_in_turn() {
+        let homes =
+            |table, slots| [0, 1, 2, 64].map(|number| home_slot(JobId(7), table, number, slots).0);
+        assert_eq!([homes(0, 64), homes(1, 64), homes(0, 3)], [[0; 4]; 3]);
     }
 
     #[test]

@@ -92,11 +92,15 @@ pub enum PlantedBug {
     DropLate,
     /// Keep windows as they were published, although an earlier event contradicts events in them.
     IgnoreTouches,
+    /// Leave a piece out of the input of a task.
+    LosePiece,
+    /// Give a task one of its pieces twice.
+    RepeatPiece,
 }
 
 impl PlantedBug {
     /// All planted faults.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 13] = [
         Self::AcknowledgeBeforeFsync,
         Self::SkipDuplicateCheck,
         Self::ForgetHandoff,
@@ -108,6 +112,8 @@ impl PlantedBug {
         Self::ExpireAlone,
         Self::DropLate,
         Self::IgnoreTouches,
+        Self::LosePiece,
+        Self::RepeatPiece,
     ];
 }
 

@@ -3,7 +3,7 @@
 //! configuration holds the limits.
 //!
 //! Long tasks get half of the node's memory, shared by those that run at once. A quarter is for the
-//! coordinators: the outputs of slots, and what they know of streams. An eighth is for the plans
+//! exchange between stages, and for what coordinators know of streams. An eighth is for the plans
 //! and file lists of all jobs, a sixteenth for the index of the log. The rest is left to batches in
 //! progress and queues, which have a least size: without it nothing would pass. Batches have a limit of
 //! their own ([`cortado_engine::MAP_BYTES`]), which must be the same on all nodes.
@@ -17,18 +17,22 @@ const APPENDS: usize = 256 << 20;
 /// Most bytes that were read from clients and not answered yet.
 const CLIENTS: usize = 64 << 20;
 
+/// Less input is computed in the time that it takes to spread it.
+const TASK: usize = 2 << 20;
+
 /// Limits in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
     /// For one fold of a stream's windows.
     pub fold: usize,
-    /// For one task of a job: a fold, a lookup, or the last stage. Beyond it, the task spills.
+    /// For one task of a job. Beyond it, the task spills.
     pub operators: usize,
-    /// For the outputs of slots at a coordinator, of all its jobs together, and for those that wait to be
-    /// sent to one peer.
+    /// For what the stages of all jobs exchange, and for the outputs that wait to be sent to one peer.
     pub outputs: usize,
-    /// For one message with a job's outputs. It must be the same on all nodes.
+    /// For one message of an exchange.
     pub output_part: usize,
+    /// The input for which a stage takes one more node.
+    pub task: usize,
     /// For what the coordinators of streams know of their windows. Beyond it, the largest streams take no events.
     pub streams: usize,
     /// For one entry of a stream's round. A larger round has several.
@@ -57,6 +61,7 @@ impl Budget {
             operators: memory / 2 / folds.max(1),
             outputs: part,
             output_part: CHUNK_BYTES,
+            task: TASK,
             streams: memory / 4,
             round_part: CLIENT_FRAME_BYTES / 2,
             jobs: memory / 8,

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use cortado_core::Located;
 use cortado_core::task::Task;
+use cortado_engine::Run;
 
 /// How long short tasks go before a long one that could begin.
 const PATIENCE: Duration = Duration::from_millis(10);
@@ -128,15 +129,22 @@ impl Lanes {
 fn bytes_read(task: &Task) -> u64 {
     let of = |records: &[Located]| records.iter().map(|(_, at, _)| u64::from(at.len)).sum::<u64>();
     match task {
-        Task::Fold { entries, .. }
+        Task::Scan { entries, .. }
+        | Task::Fold { entries, .. }
         | Task::Lookup { entries, .. }
         | Task::Windows { entries, .. }
         | Task::ReadEvents { entries, .. } => of(entries),
         Task::Rejects { summaries, .. } => of(summaries),
-        Task::Finish { outputs, summaries, .. } => {
-            of(summaries) + outputs.iter().map(|(_, output)| output.len()).sum::<u64>()
+        Task::Stage { pieces, .. } => pieces.iter().map(Run::len).sum(),
+        Task::End(ending, merged) => {
+            of(&ending.summaries)
+                + merged.reports.iter().map(|report| report.content.len()).sum::<u64>()
         }
-        Task::Join { rows, .. } => rows.iter().map(|(.., rows)| rows.len()).sum(),
+        Task::Finish { ending, outputs, .. } => {
+            of(&ending.summaries)
+                + outputs.iter().map(|(_, output)| output.len() as u64).sum::<u64>()
+        }
+        Task::Join { rows, .. } => rows.iter().map(|(.., rows)| rows.len() as u64).sum(),
         Task::Map { .. }
         | Task::MapEvents { .. }
         | Task::Evict(..)
@@ -175,7 +183,7 @@ mod tests {
                 .into(),
         };
         let key = EntryKey { job: spec.job, edge: Edge::JOB, number: 0 };
-        Task::Fold {
+        Task::Scan {
             plan: Arc::new(BoundPlan::new(spec, cortado_protocol::Rules::NEWEST).unwrap()),
             slots: SlotSet::first(1),
             entries: vec![(

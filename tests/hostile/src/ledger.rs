@@ -1,10 +1,12 @@
 //! The contents of ledgers and the outputs of slots: deltas, summaries, rows, receipts.
 
+use bytes::Bytes;
+use cortado_engine::stages::{Computed, Scan, Stages, compute};
 use cortado_engine::{
     Durability, Final, FinalError, FinalStep, LookupFold, Plan, Receipt, Report, Run, SlotFold,
-    Space, SummaryFold,
+    Space, SummaryFold, whole,
 };
-use cortado_protocol::{META_SLOT, Slot};
+use cortado_protocol::{META_SLOT, Slot, SlotSet};
 
 use crate::{Pieces, sample};
 
@@ -25,6 +27,7 @@ fn feed(plan: &Plan, table: usize, bytes: &[u8]) {
         finish(plan, output.clone(), &[0]).unwrap();
         let _ = finish(plan, output, bytes);
     }
+    stages(plan, table, &Bytes::copy_from_slice(bytes));
     let mut lookup = LookupFold::new(plan, table, vec![bytes.to_vec(), vec![0, 2], vec![14]]);
     if lookup.add(bytes).is_ok() {
         let _ = lookup.finish(&Space::unlimited());
@@ -38,6 +41,29 @@ fn feed(plan: &Plan, table: usize, bytes: &[u8]) {
     if let Ok(receipt) = Receipt::parse(bytes) {
         let again = receipt.to_file();
         assert_eq!(Receipt::parse(&again.bytes).unwrap().to_file(), again);
+    }
+}
+
+/// Takes the bytes for a whole batch, for a delta, and for a piece of each stage.
+fn stages(plan: &Plan, table: usize, bytes: &Bytes) {
+    let _ = whole::unpack(bytes);
+    let (stages, all, space) = (Stages::new(plan, 1), SlotSet::first(1), Space::unlimited());
+    for stage in 0..=stages.last() + 1 {
+        let _ = compute(&stages, (stage, all), vec![bytes.clone().into()], &space);
+    }
+    let mut scan = Scan::new(&stages);
+    let scanned = scan.add(table, (Slot(0), bytes), &space).and_then(|()| scan.finish(all, &space));
+    let mut outputs: Vec<_> = scanned.into_iter().collect();
+    while let stage @ 1.. = outputs.len() as u8 {
+        let pieces =
+            stages.inputs(stage).iter().map(|from| outputs[usize::from(*from)].piece(stage, all));
+        match compute(&stages, (stage, all), pieces.collect(), &space) {
+            Ok(Computed::Output(output)) => outputs.push(output),
+            Err(error @ FinalError::Exchange { .. }) => {
+                panic!("a task refuses its own pieces: {error}")
+            }
+            Ok(Computed::Merged(_)) | Err(_) => break,
+        }
     }
 }
 

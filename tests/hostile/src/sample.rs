@@ -27,6 +27,7 @@ use cortado_protocol::peer::{
     StreamAdmission, Work,
 };
 use cortado_protocol::rights::{Caller, Role};
+use cortado_protocol::stage::{Exchanged, PieceAt, StageMessage, Starvation};
 use cortado_protocol::stream::{
     Cursor, Floors, Place, Publisher, PublisherStatus, Refusal, SchemaFile, Seal, StreamRequest,
     StreamResponse, StreamStatus, WebhookStatus,
@@ -262,6 +263,9 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
     let windows = Wanted { windows: vec![window], near };
     let ends = vec![1; 5];
     let (fold, lookup) = (Work::Fold, Work::Lookup { table: 2 });
+    let stage = |message| PeerMessage::Stage(job, message);
+    let made = Exchanged { to: 2, partition: Slot(1), rows: 6, bytes: 7 };
+    let part = PieceAt { coordinator: node("b"), producer: 3, consumer: 4, at: 5 };
     let work = |work| PeerMessage::Work { job, attempt: 4, slots, ends: ends.clone(), work };
     let wish = PlaceWish { job, client: 6, submitted_ms: 1_000, running: true };
     let message = "no".to_owned();
@@ -367,7 +371,17 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::Admit { jobs: vec![wish] }),
         empty(PeerMessage::Admitted { jobs: vec![(job, 0), (JobId(8), 1)] }),
         empty(PeerMessage::Ping),
-        empty(PeerMessage::Credit { job, attempt: 4, slot: Slot(1), part: 2 }),
+        (work(Work::Stage(1)), to_postcard(&vec![(node("a"), 3_u64)])),
+        empty(stage(StageMessage::Computed { attempt: 4, made: vec![made] })),
+        empty(stage(StageMessage::Starved { attempt: 4, cause: Starvation::Gone(3) })),
+        empty(stage(StageMessage::Starved { attempt: 4, cause: Starvation::Silent(3) })),
+        empty(stage(StageMessage::Starved {
+            attempt: 4,
+            cause: Starvation::Mismatch("twice".to_owned()),
+        })),
+        empty(stage(StageMessage::Retain { attempts: vec![3, 4] })),
+        empty(stage(StageMessage::Pull { part, stage: 1, partitions: SlotSet::first(2) })),
+        (stage(StageMessage::Part { part, len: Some(7) }), Bytes::from_static(&[0, 0])),
         empty(PeerMessage::InForce(23)),
         (PeerMessage::Unknown, Bytes::from_static(&[0, 1, 99])),
         (

@@ -24,7 +24,8 @@ impl World {
     /// When everything has healed, every owner of a slot comes to hold all that any node holds of
     /// it (I3), as long as the job lives.
     pub(crate) fn settle(&mut self) -> Result<(), String> {
-        self.events.cancel(|event| matches!(event, Event::Fault(_) | Event::CrashAgain { .. }));
+        self.events.cancel(|event| matches!(event, Event::Fault(..) | Event::CrashAgain { .. }));
+        self.scenario.strikes.clear();
         self.net.cut.clear();
         self.net.clogged.clear();
         self.net.muted.clear();

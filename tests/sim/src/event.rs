@@ -110,7 +110,8 @@ pub(crate) enum Event {
         life: u64,
         reply: BatchReply,
     },
-    Fault(Fault),
+    /// Perhaps with the node at which it aims.
+    Fault(Fault, Option<usize>),
     Heal,
     Unclog {
         from: usize,
@@ -138,7 +139,7 @@ impl Event {
     /// For the trace of a run.
     pub(crate) fn name(&self) -> String {
         match self {
-            Self::Fault(fault) => format!("fault: {fault:?}"),
+            Self::Fault(fault, _) => format!("fault: {fault:?}"),
             Self::Heal => "heal".to_owned(),
             Self::Upgrade(_) => "upgrade the next node".to_owned(),
             Self::Start(node) => format!("start node-{}", node + 1),

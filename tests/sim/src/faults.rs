@@ -13,7 +13,7 @@ use cortado_protocol::health::Illness;
 use crate::actor::Actor;
 use crate::event::Event;
 use crate::node::SimNode;
-use crate::scenario::Fault;
+use crate::scenario::{Fault, Strike};
 use crate::world::World;
 
 /// A write that waits for so long makes its node ill.
@@ -107,6 +107,20 @@ impl World {
         }
     }
 
+    /// A task with this name begins at a node: plans the faults that wait for it.
+    pub(crate) fn strike(&mut self, node: usize, task: &str) {
+        let is_due = |strike: &mut Strike| {
+            let is_due = strike.stage == task && strike.after == 0;
+            strike.after = strike.after.saturating_sub(u32::from(strike.stage == task));
+            is_due
+        };
+        let due: Vec<_> = self.scenario.strikes.extract_if(.., is_due).collect();
+        for Strike { fault, .. } in due {
+            let (delay, aim) = (self.delay(0, 40_000), self.rng.random_bool(0.7).then_some(node));
+            self.plan(delay, Event::Fault(fault, aim));
+        }
+    }
+
     /// Ends a node once all have the newest protocol in force, and starts it when the stream has shown progress.
     /// A node whose log is in doubt is in no quorum, so then none stays away.
     pub(crate) fn keep_one_away(&mut self) {
@@ -136,7 +150,8 @@ impl World {
 
     fn some_running(&mut self) -> Option<usize> {
         let running = self.running();
-        running.get(self.rng.random_range(0..running.len().max(1))).copied()
+        let aim = self.aim.filter(|node| running.contains(node));
+        aim.or_else(|| running.get(self.rng.random_range(0..running.len().max(1))).copied())
     }
 
     /// Often, if there is one, a node whose disk has the first copy of a batch that is not

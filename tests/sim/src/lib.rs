@@ -32,7 +32,7 @@ mod world;
 
 pub use data::Dataset;
 pub use scale::{Phase, run_at_scale};
-pub use scenario::{Fault, Lasting, Outcome, Retention, Scenario};
+pub use scenario::{Fault, Lasting, Outcome, Retention, Scenario, Strike};
 pub use shrink::{Shrunk, shrink};
 pub use versions::Upgraded;
 pub use world::World;

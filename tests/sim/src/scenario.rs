@@ -109,10 +109,38 @@ impl Fault {
 pub struct Spilling {
     /// For one task of a job.
     pub operators: usize,
-    /// For the outputs of slots at each coordinator.
+    /// For what the stages exchange.
     pub outputs: usize,
-    /// For one message with outputs.
+    /// For one message of an exchange.
     pub output_part: usize,
+}
+
+/// A fault that comes during a task of a stage, or right after it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Strike {
+    /// One of [`Strike::STAGES`].
+    pub stage: &'static str,
+    /// So many such tasks begin first.
+    pub after: u32,
+    /// What goes wrong, often at the task's node.
+    pub fault: Fault,
+}
+
+impl Strike {
+    /// The names of the tasks from the scan to the receipt.
+    pub const STAGES: [&str; 6] = ["scan", "fold", "top", "join", "merge", "finish"];
+    /// The faults that take a node, its data or its links away.
+    pub const FAULTS: [Fault; 9] = [
+        Fault::Crash,
+        Fault::Wipe,
+        Fault::Drain,
+        Fault::Pause,
+        Fault::Cut,
+        Fault::OneWay,
+        Fault::BreakLink,
+        Fault::CutData,
+        Fault::Mute,
+    ];
 }
 
 /// What a run is made of.
@@ -183,6 +211,10 @@ pub struct Scenario {
     pub task_ms: Option<u64>,
     /// Limits of memory that are so low that jobs spill.
     pub spilling: Option<Spilling>,
+    /// Bytes for which a stage takes one more node.
+    pub task_bytes: usize,
+    /// Faults that come while stages are computed.
+    pub strikes: Vec<Strike>,
     /// Bytes of new batches that may wait for a disk, and of messages that may wait for a peer; without
     /// it as many as in a node with 1 GiB.
     pub queues: Option<usize>,
@@ -232,6 +264,8 @@ impl Scenario {
             filling_files: 0,
             task_ms: None,
             spilling: None,
+            task_bytes: 500,
+            strikes: Vec::new(),
             queues: None,
             index: 1 << 26,
             idle_logs: 0.0,
@@ -319,6 +353,8 @@ impl Scenario {
             beyond_end,
             job_ttl,
             spilling: spilling(seed),
+            task_bytes: [50, 500, 5_000, 1 << 20][(seed / 4 % 4) as usize],
+            strikes: strikes(seed, nodes),
             // A few entries of the simulated datasets.
             queues: (seed % 8 == 3).then_some(16 << 10),
             index: index(seed),
@@ -483,11 +519,23 @@ fn replays(seed: u64) -> Vec<Duration> {
     (0..count).map(|_| Duration::from_millis(rng.random_range(1_500..10_000))).collect()
 }
 
+/// A stream of its own: in every second cluster, faults aim at stages.
+fn strikes(seed: u64, nodes: usize) -> Vec<Strike> {
+    let rng = &mut StdRng::seed_from_u64(seed ^ 0x57_a6e5);
+    let count = if rng.random() { rng.random_range(1..=4) } else { 0 };
+    let strike = |_| Strike {
+        stage: Strike::STAGES[rng.random_range(0..Strike::STAGES.len())],
+        after: rng.random_range(0..3),
+        fault: Strike::FAULTS[rng.random_range(0..Strike::FAULTS.len())],
+    };
+    (0..count).map(strike).filter(|strike| nodes > 1 || strike.fault != Fault::Wipe).collect()
+}
+
 /// A stream of its own: in every fourth cluster, jobs spill.
 fn spilling(seed: u64) -> Option<Spilling> {
     let rng = &mut StdRng::seed_from_u64(seed ^ 0x5_b111);
     let (operators, output_part) = (rng.random_range(100..20_000), rng.random_range(100..1_000));
-    // The protocol before an upgrade has no credits.
+    // The protocol before an upgrade has no stages, and fails jobs whose outputs do not fit.
     let outputs = if upgrade(seed).is_some() { 1 << 26 } else { rng.random_range(100..4_000) };
     (seed % 4 == 1).then_some(Spilling { operators, outputs, output_part })
 }

@@ -39,6 +39,8 @@ pub struct World {
     pub(crate) hung: BTreeMap<usize, Duration>,
     /// The node that stays away until the stream has shown progress, once it is chosen.
     pub(crate) absent: Option<usize>,
+    /// The node at which the present fault aims.
+    pub(crate) aim: Option<usize>,
     pub(crate) net: Net,
     pub(crate) clients: Vec<Actor>,
     pub(crate) copies: Copies,
@@ -86,6 +88,7 @@ fn memory(scenario: &Scenario) -> Budget {
         operators,
         outputs,
         output_part,
+        task: scenario.task_bytes,
         index: scenario.index,
         appends,
         link,
@@ -189,6 +192,7 @@ impl World {
             paused: BTreeMap::new(),
             hung: BTreeMap::new(),
             absent: None,
+            aim: None,
             trace: DefaultHasher::new(),
             seen: BTreeMap::new(),
             frames: 0,
@@ -212,7 +216,7 @@ impl World {
             self.plan(delay, Event::ClientTick(client));
         }
         for (at, fault) in self.scenario.faults.clone() {
-            self.plan(at, Event::Fault(fault));
+            self.plan(at, Event::Fault(fault, None));
         }
         if let Some((at, pause)) = self.scenario.upgrade {
             self.plan(at, Event::Upgrade(pause));
@@ -284,8 +288,10 @@ impl World {
         match event {
             Event::Start(node) => self.start(node),
             Event::Upgrade(pause) => self.upgrade_next(pause),
-            Event::Fault(fault) => {
+            Event::Fault(fault, aim) => {
+                self.aim = aim;
                 let happened = self.fault(fault);
+                self.aim = None;
                 *self.seen.entry(fault).or_default() += u32::from(happened);
             }
             Event::Heal => self.net.cut.clear(),
@@ -500,6 +506,7 @@ impl World {
                 self.plan(delay, Event::Delivered { node, boot, ticket, job, result });
             }
             Effect::Run(id, task) => {
+                self.strike(node, task.name());
                 let Some(process) = &self.nodes[node].process else { return };
                 let output = Box::new(execute(*task, &SimRecords(process.reader.clone())));
                 let longest = self.scenario.task_ms.unwrap_or(20);

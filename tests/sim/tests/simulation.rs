@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cortado_core::PlantedBug;
 use cortado_protocol::Rules;
-use sim::{Fault, Lasting, Outcome, Retention, Scenario, World};
+use sim::{Fault, Lasting, Outcome, Retention, Scenario, Strike, World};
 
 const LIMIT: Duration = Duration::from_secs(180);
 
@@ -113,6 +113,34 @@ fn each_kind_of_fault_happens_and_is_survived() {
     }
 }
 
+#[test]
+fn a_node_may_die_hang_or_be_cut_off_in_each_stage() {
+    for (seed, stage) in (0..).zip(Strike::STAGES) {
+        for fault in [Fault::Crash, Fault::Pause, Fault::CutData] {
+            let begin = Duration::from_secs(3)..Duration::from_secs(4);
+            let strikes = vec![Strike { stage, after: 0, fault }];
+            let outcome = run(seed, Scenario { begin, strikes, ..Scenario::calm(5, 1) });
+            assert_eq!(outcome.seen.get(&fault), Some(&1), "{fault:?} in {stage}");
+        }
+    }
+}
+
+#[test]
+fn a_piece_that_is_lost_or_read_twice_fails_the_job_instead_of_changing_its_result() {
+    for (bug, problem) in
+        [(PlantedBug::LosePiece, "is missing"), (PlantedBug::RepeatPiece, "has come twice")]
+    {
+        let begin = Duration::from_secs(3)..Duration::from_secs(4);
+        let scenario = Scenario { planted: Some(bug), begin, ..Scenario::calm(5, 1) };
+        let error = World::new(1, scenario).run(LIMIT).unwrap_err();
+        assert!(
+            error.contains("could not be proved complete: between the stages")
+                && error.contains(problem),
+            "{error}"
+        );
+    }
+}
+
 /// A node that is half dead is passed over within some 2.5 s, and then its share is done by others. The time is
 /// virtual: it says nothing about this machine.
 #[test]
@@ -154,7 +182,9 @@ fn found_at(bug: PlantedBug) -> u64 {
     match bug {
         PlantedBug::AcknowledgeBeforeFsync
         | PlantedBug::SkipDuplicateCheck
-        | PlantedBug::FloatSums => 1,
+        | PlantedBug::FloatSums
+        | PlantedBug::LosePiece
+        | PlantedBug::RepeatPiece => 1,
         PlantedBug::ForgetHandoff => 2,
         PlantedBug::FinishWithGap => 18,
         PlantedBug::DropCancel => 4,
@@ -207,7 +237,7 @@ fn an_idle_node_sends_no_more_among_24_nodes_than_among_6() {
 }
 
 #[test]
-fn a_worker_that_does_not_know_the_protocol_yet_waits_for_credits() {
+fn a_worker_that_does_not_know_the_protocol_yet_computes_a_large_output() {
     run(572_001_165, Scenario::drawn(572_001_165));
 }
 

@@ -9,7 +9,7 @@ fn node(number: u32) -> NodeId {
 }
 
 fn schedule(nodes: u32) -> Schedule {
-    let mut schedule = Schedule::new(JobId(7));
+    let mut schedule = Schedule::new(JobId(7), None);
     schedule.set_members((1..=nodes).map(node).collect());
     (1..=nodes).for_each(|n| schedule.node_up(node(n)));
     schedule
@@ -46,6 +46,16 @@ fn a_batch_goes_to_the_first_owner_and_back_to_the_second() {
     assert!(schedule.durable(later, at, key).is_some());
     assert_eq!(schedule.durable(later, at, key), None);
     assert!(schedule.is_idle() && schedule.has_room());
+}
+
+#[test]
+fn a_whole_batch_goes_to_the_least_loaded_node_that_stores_it() {
+    let (job, now) = (JobId(7), Instant::now());
+    let mut schedule = Schedule { homes: Some(Homes { slots: 1, replicas: 3 }), ..schedule(9) };
+    (0..6).for_each(|number| schedule.add((0, number), MIB));
+    let storing = &owners(slot_key(job, home_slot(job, 0, 0, 1)), &schedule.members)[..3];
+    let mappers: Vec<_> = drain(&mut schedule, now).into_iter().map(|(_, node)| node).collect();
+    assert_eq!(mappers, [storing, storing].concat());
 }
 
 #[test]

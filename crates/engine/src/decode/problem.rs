@@ -23,8 +23,8 @@ pub(crate) enum Problem {
     TooLong,
     /// A needed value can't be read.
     Value { column: usize, problem: ValueProblem },
-    /// An expression of a stage can't be computed.
-    Arithmetic { stage: usize },
+    /// An expression of a pipeline can't be computed.
+    Arithmetic { pipeline: usize },
     /// Text follows a closing quote.
     AfterQuote,
     /// The record is the header again.
@@ -67,8 +67,8 @@ impl Problem {
                 // Only a summary of another plan names such a column.
                 None => format!("column {column} can't be read"),
             },
-            Self::Arithmetic { stage } => {
-                let outputs = plan.queries_of(stage).map(|query| query.output.as_str());
+            Self::Arithmetic { pipeline } => {
+                let outputs = plan.queries_of(pipeline).map(|query| query.output.as_str());
                 let outputs = outputs.collect::<Vec<_>>().join(", ");
                 match plan.rules() {
                     Rules::V0 => format!("{outputs}: arithmetic error"),

@@ -134,7 +134,7 @@ impl AggregateKind {
     }
 }
 
-/// An aggregate of a stage.
+/// An aggregate of a pipeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Aggregate {
     pub(crate) kind: AggregateKind,

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use cortado_protocol::limits::LOOKUP_KEYS_BYTES;
 use cortado_protocol::{Slot, SlotSet};
 
-use super::relation::{Relation, value};
 use crate::error::FinalError;
-use crate::lookup::{KEY_BYTES, every_key, put_key};
+use crate::lookup::{KEY_BYTES, every_key};
+use crate::operators::join::put_key;
+use crate::operators::{Relation, value};
 use crate::plan::{Join, Plan, slot_of};
 use crate::spill::Space;
 

@@ -1,4 +1,4 @@
-//! The rows or keys of a stage in one slot, as they are encoded, and the search for a key's group.
+//! The rows or keys of a pipeline in one slot, as they are encoded, and the search for a key's group.
 
 use cortado_protocol::content_hash;
 use hashbrown::HashTable;

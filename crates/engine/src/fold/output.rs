@@ -1,34 +1,34 @@
 //! The rows that a slot sends for one query: those that pass `having` and can be among the top.
 
 use super::keys::Encoded;
-use super::stage::StageFold;
+use super::pipeline::PipelineFold;
 use crate::having::Failure;
 use crate::plan::Query;
 use crate::rows::{Rows, text_rank};
 use crate::spill::{Run, ScratchError, Space, Writer};
-use crate::wire::{Reader, put_uint};
+use crate::wire::Reader;
 
 /// See the module's description.
 #[derive(Default)]
 pub(super) struct Output {
     count: u64,
     rows: Run,
-    /// What is sent instead, so that the last stage fails.
+    /// What is sent instead, so that the job fails.
     failure: Option<Failure>,
 }
 
 impl Output {
-    /// Adds the rows of a stage, in an order that does not depend on the order of deltas.
+    /// Adds the rows of a pipeline, in an order that does not depend on the order of deltas.
     pub(super) fn add(
         &mut self,
         query: &Query,
-        stage: &StageFold,
+        pipeline: &PipelineFold,
         space: &Space<'_>,
     ) -> Result<(), ScratchError> {
         if self.failure.is_some() {
             return Ok(());
         }
-        let rows = match selected(query, stage) {
+        let rows = match selected(query, pipeline) {
             Ok(rows) => rows,
             Err(failure) => {
                 self.failure = Some(failure);
@@ -50,30 +50,23 @@ impl Output {
         Ok(())
     }
 
-    /// The number of rows, their length, and the rows.
-    pub(super) fn finish(self) -> Run {
-        let (count, rows) =
-            self.failure.map_or((self.count, self.rows), |(count, row)| (count, row.into()));
-        let mut head = Vec::new();
-        put_uint(&mut head, count);
-        put_uint(&mut head, rows.len());
-        let mut output = Run::from(head);
-        output.append(rows);
-        output
+    /// The number of rows, and the rows.
+    pub(super) fn finish(self) -> (u64, Run) {
+        self.failure.map_or((self.count, self.rows), |(count, row)| (count, row.into()))
     }
 }
 
-fn selected(query: &Query, stage: &StageFold) -> Result<Encoded, Failure> {
+fn selected(query: &Query, pipeline: &PipelineFold) -> Result<Encoded, Failure> {
     let held = query.having.as_ref().map(|having| {
-        let encode = |at, row: &mut Vec<u8>| stage.query_row(query, at, row);
-        having.groups(stage.keys.len(), &query.base_types(), encode)
+        let encode = |at, row: &mut Vec<u8>| pipeline.query_row(query, at, row);
+        having.groups(pipeline.keys.len(), &query.base_types(), encode)
     });
     let held = held.transpose()?;
     let (mut selected, mut rows, mut row) =
         (Encoded::default(), Rows::new(query.base_types()), Vec::new());
-    for at in (0..stage.keys.len()).filter(|at| held.as_ref().is_none_or(|held| held[*at])) {
+    for at in (0..pipeline.keys.len()).filter(|at| held.as_ref().is_none_or(|held| held[*at])) {
         row.clear();
-        stage.query_row(query, at, &mut row);
+        pipeline.query_row(query, at, &mut row);
         if query.top.is_none() {
             selected.push(&row);
         } else if rows.push_encoded(&mut Reader(&row)).is_err() {

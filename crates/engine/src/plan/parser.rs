@@ -3,16 +3,16 @@
 use super::document::Source;
 use super::names;
 use super::tables::TableSchema;
-use super::types::{Keying, Query, Stage};
+use super::types::{Keying, Pipeline, Query};
 use crate::expr::{Compiler, Program};
 use crate::types::ColumnType;
 
-/// Compiles queries into stages, keyings and the steps after them.
+/// Compiles queries into pipelines, keyings and the steps after them.
 pub(super) struct QueryParser<'a> {
     pub(super) source: Source<'a>,
     pub(super) tables: &'a [TableSchema],
     pub(super) programs: Vec<Program>,
-    pub(super) stages: Vec<Stage>,
+    pub(super) pipelines: Vec<Pipeline>,
     pub(super) keyings: Vec<Keying>,
     pub(super) queries: Vec<Query>,
 }

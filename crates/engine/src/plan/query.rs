@@ -5,7 +5,7 @@ use super::names;
 use super::parser::{Columns, QueryParser, with_names};
 use super::steps::{mentioned_names, renamed};
 use super::tables::TableSchema;
-use super::types::{LIST_LIMIT, NODES, Query, Shape, Stage};
+use super::types::{LIST_LIMIT, NODES, Pipeline, Query, Shape};
 use crate::expr::{Aggregate, Compiler, NodeId, Outcome, Program, parse_aggregate};
 
 const KEYS: [&str; 12] = [
@@ -26,7 +26,7 @@ const KEYS: [&str; 12] = [
 impl<'a> QueryParser<'a> {
     pub(super) fn new(source: Source<'a>, tables: &'a [TableSchema]) -> Self {
         let programs = vec![Program::default(); tables.len()];
-        Self { source, tables, programs, stages: vec![], keyings: vec![], queries: vec![] }
+        Self { source, tables, programs, pipelines: vec![], keyings: vec![], queries: vec![] }
     }
 
     pub(super) fn table(&self, name: &Located) -> Result<usize, PlanError> {
@@ -62,10 +62,10 @@ impl<'a> QueryParser<'a> {
         query.only(&KEYS)?;
         let output = self.output_name(&query.required("output")?.text()?)?;
         let tables = self.sources(&query.required("from")?)?;
-        let (stage, base, mut columns) = self.source(query, &tables, tables[0])?;
+        let (pipeline, base, mut columns) = self.source(query, &tables, tables[0])?;
         for table in &tables[1..] {
             let (other, ..) = self.source(query, &tables, *table)?;
-            self.stages[other].into = stage;
+            self.pipelines[other].into = pipeline;
         }
         let having = match query.optional("having") {
             None => None,
@@ -73,7 +73,7 @@ impl<'a> QueryParser<'a> {
                 let message = "'having' needs 'group_by' or 'aggregates'; expected 'where'";
                 return Err(having.error(message));
             }
-            Some(having) => Some(self.having(&having, &output, &columns, (stage, &base))?),
+            Some(having) => Some(self.having(&having, &output, &columns, (pipeline, &base))?),
         };
         let top = match query.optional("top") {
             None => None,
@@ -110,11 +110,10 @@ impl<'a> QueryParser<'a> {
             Some(order) => self.orders(&order.texts()?, &columns)?,
         };
         let limit = query.optional("limit").map(|limit| limit.count()).transpose()?;
-        let global =
-            matches!(&self.stages[stage].shape, Shape::Groups { keys, .. } if keys.is_empty());
+        let global = matches!(&self.pipelines[pipeline].shape, Shape::Groups { keys, .. } if keys.is_empty());
         self.queries.push(Query {
             output,
-            stage,
+            pipeline,
             base,
             columns,
             having,
@@ -128,7 +127,7 @@ impl<'a> QueryParser<'a> {
         Ok(())
     }
 
-    /// The stage over one of the query's tables.
+    /// The pipeline over one of the query's tables.
     fn source(
         &mut self,
         query: &Table<'a>,
@@ -165,7 +164,7 @@ impl<'a> QueryParser<'a> {
         Err(self.source.error(name.offset, format!("'{text}' {problem}")))
     }
 
-    /// Adds a stage without aggregation: the query's rows. The columns are in the order of the query's
+    /// Adds a pipeline without aggregation: the query's rows. The columns are in the order of the query's
     /// first table.
     fn rows(
         &mut self,
@@ -192,8 +191,8 @@ impl<'a> QueryParser<'a> {
                 }
             }
         }
-        let into = self.stages.len();
-        self.stages.push(Stage { table, filter, shape: Shape::Rows(nodes), into });
+        let into = self.pipelines.len();
+        self.pipelines.push(Pipeline { table, filter, shape: Shape::Rows(nodes), into });
         Ok((into, (0..columns.len()).collect(), columns))
     }
 
@@ -233,7 +232,7 @@ impl<'a> QueryParser<'a> {
         Ok(named.into_iter().map(|(name, node)| (node, (name, program.ty(node)))).unzip())
     }
 
-    /// Adds a stage with aggregation, or shares an earlier one with the same rows and keys if it may.
+    /// Adds a pipeline with aggregation, or shares an earlier one with the same rows and keys if it may.
     fn groups(
         &mut self,
         query: &Table<'a>,
@@ -269,14 +268,14 @@ impl<'a> QueryParser<'a> {
             let message = format!("a query has at most {LIST_LIMIT} keys and aggregates");
             return Err(self.source.error(query.offset, message));
         }
-        let (stage, places) = self.shared_stage(table, filter, &keys, &aggregates, shares);
+        let (pipeline, places) = self.shared_pipeline(table, filter, &keys, &aggregates, shares);
         let base = (0..keys.len()).chain(places.iter().map(|place| keys.len() + place)).collect();
-        Ok((stage, base, columns))
+        Ok((pipeline, base, columns))
     }
 
-    /// The stage, and the positions of the aggregates in it. Stages with aggregates that can fail
+    /// The pipeline, and the positions of the aggregates in it. Pipelines with aggregates that can fail
     /// for a row are not shared: the row would be rejected for the other query too.
-    fn shared_stage(
+    fn shared_pipeline(
         &mut self,
         table: usize,
         filter: Option<NodeId>,
@@ -286,27 +285,28 @@ impl<'a> QueryParser<'a> {
     ) -> (usize, Vec<usize>) {
         let program = &self.programs[table];
         let fails = |a: &Aggregate| a.arguments().any(|node| program.nodes[node].fallible);
-        let alone = |at: usize| self.stages.iter().filter(|stage| stage.into == at).count() == 1;
-        let same = |stage: &Stage| {
-            let Shape::Groups { keys: other, aggregates } = &stage.shape else { return false };
-            stage.table == table
-                && stage.filter == filter
+        let alone =
+            |at: usize| self.pipelines.iter().filter(|pipeline| pipeline.into == at).count() == 1;
+        let same = |pipeline: &Pipeline| {
+            let Shape::Groups { keys: other, aggregates } = &pipeline.shape else { return false };
+            pipeline.table == table
+                && pipeline.filter == filter
                 && other == keys
                 && !aggregates.iter().chain(wanted).any(fails)
         };
-        let found = self.stages.iter().position(same).filter(|at| shares && alone(*at));
+        let found = self.pipelines.iter().position(same).filter(|at| shares && alone(*at));
         let at = found.unwrap_or_else(|| {
             let shape = Shape::Groups { keys: keys.to_vec(), aggregates: Vec::new() };
-            let into = self.stages.len();
-            self.stages.push(Stage { table, filter, shape, into });
+            let into = self.pipelines.len();
+            self.pipelines.push(Pipeline { table, filter, shape, into });
             into
         });
-        let Shape::Groups { aggregates, .. } = &mut self.stages[at].shape else {
+        let Shape::Groups { aggregates, .. } = &mut self.pipelines[at].shape else {
             return (at, Vec::new());
         };
         let mut places = Vec::new();
         for aggregate in wanted {
-            // The stages of one query have the same places, so each aggregate has its own there.
+            // The pipelines of one query have the same places, so each aggregate has its own there.
             let same = aggregates.iter().position(|a| shares && a == aggregate);
             let place = same.unwrap_or_else(|| {
                 aggregates.push(*aggregate);

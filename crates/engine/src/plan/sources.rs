@@ -50,17 +50,17 @@ impl<'a> QueryParser<'a> {
         })
     }
 
-    /// Compiles `having` over the keys and aggregates of a query that reads these places of a stage.
+    /// Compiles `having` over the keys and aggregates of a query that reads these places of a pipeline.
     pub(super) fn having(
         &self,
         text: &Value<'a>,
         output: &str,
         columns: &Columns,
-        (stage, places): (usize, &[usize]),
+        (pipeline, places): (usize, &[usize]),
     ) -> Result<Having, PlanError> {
         let text = text.text()?;
         let mut columns = columns.clone();
-        if let Shape::Groups { keys, aggregates } = &self.stages[stage].shape {
+        if let Shape::Groups { keys, aggregates } = &self.pipelines[pipeline].shape {
             for ((_, column), place) in columns.iter_mut().zip(places) {
                 let of = place.checked_sub(keys.len()).map(|at| aggregates[at].kind.rule().state);
                 // A sum of whole numbers can have more than 64 bits.

@@ -1,4 +1,4 @@
-//! Parses the steps after a query's stage: top n, joins, orders, and the names in them.
+//! Parses the steps after a query's pipeline: top n, joins, orders, and the names in them.
 
 use sqlparser::ast::{BinaryOperator, Expr};
 
@@ -190,7 +190,7 @@ pub(super) fn mentioned_names(
         names.extend(
             names::items(&item.text, is_known).iter().map(|item| names::order(item, is_known).0),
         );
-        // The columns of a stage are part of what batches map to, so the first word of each item stays among them.
+        // The columns of a pipeline are part of what batches map to, so the first word of each item stays among them.
         let word = |item: &str| item.trim().split([' ', '=']).next().unwrap_or_default().to_owned();
         names.extend(item.text.split(',').map(word));
     }

@@ -1,4 +1,4 @@
-//! The parts of a compiled plan: stages, keyings and the steps after them.
+//! The parts of a compiled plan: pipelines, keyings and the steps after them.
 
 use cortado_protocol::{Slot, content_hash};
 
@@ -12,16 +12,16 @@ pub(super) const NODES: usize = 1_024;
 
 /// What is computed over the rows of one table.
 #[derive(Clone, Debug)]
-pub(crate) struct Stage {
+pub(crate) struct Pipeline {
     pub(crate) table: usize,
     pub(crate) filter: Option<NodeId>,
     pub(crate) shape: Shape,
-    /// The stage that folds what this one makes: itself, or the first one of a query over several
+    /// The pipeline that folds what this one makes: itself, or the first one of a query over several
     /// tables.
     pub(crate) into: usize,
 }
 
-/// The output of a stage, for the rows that pass its filter.
+/// The output of a pipeline, for the rows that pass its filter.
 #[derive(Clone, Debug)]
 pub(crate) enum Shape {
     /// One row of these values for each row.
@@ -38,12 +38,12 @@ pub(crate) struct Keying {
     pub(crate) columns: Vec<usize>,
 }
 
-/// The steps from a stage's rows to a result file.
+/// The steps from a pipeline's rows to a result file.
 #[derive(Clone, Debug)]
 pub(crate) struct Query {
     pub(crate) output: String,
-    pub(crate) stage: usize,
-    /// Positions in the stage's rows of the query's first columns.
+    pub(crate) pipeline: usize,
+    /// Positions in the pipeline's rows of the query's first columns.
     pub(crate) base: Vec<usize>,
     /// Names and types: the base, then the columns that each join adds.
     pub(crate) columns: Vec<(String, ColumnType)>,
@@ -61,6 +61,11 @@ impl Query {
     /// The types of the query's rows before its joins.
     pub(crate) fn base_types(&self) -> Vec<ColumnType> {
         self.columns[..self.base.len()].iter().map(|(_, ty)| *ty).collect()
+    }
+
+    /// Most rows of its result.
+    pub(crate) fn most_rows(&self) -> usize {
+        self.limit.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX))
     }
 }
 

@@ -46,6 +46,12 @@ impl Block {
         self.place.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Whether its bytes take memory.
+    #[must_use]
+    pub fn is_resident(&self) -> bool {
+        matches!(*self.place(), Place::Memory(_))
+    }
+
     /// Its bytes.
     ///
     /// # Errors
@@ -120,6 +126,13 @@ impl Run {
         other.blocks.into_iter().for_each(|block| self.push(block));
     }
 
+    /// The same run behind a head.
+    #[must_use]
+    pub(crate) fn behind(mut self, head: Vec<u8>) -> Self {
+        self.push_front(Bytes::from(head).into());
+        self
+    }
+
     pub(super) fn pop_front(&mut self) -> Option<Block> {
         self.blocks.pop_front().inspect(|block| self.len -= block.len() as u64)
     }
@@ -154,8 +167,7 @@ impl Run {
     /// Its bytes, unless a file has to be read for them.
     #[must_use]
     pub fn in_memory(&self) -> Option<Bytes> {
-        let is_resident = |block: &Block| matches!(*block.place(), Place::Memory(_));
-        self.blocks.iter().all(is_resident).then(|| self.read().ok())?
+        self.blocks.iter().all(Block::is_resident).then(|| self.read().ok())?
     }
 
     /// All its bytes.

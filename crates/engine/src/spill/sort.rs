@@ -65,7 +65,7 @@ impl Sorter {
         let mut run = Writer::default();
         for record in &records {
             let value = &bytes[record.key_end as usize..record.end as usize];
-            put_record(&mut run, space, key(record), value)?;
+            write_record(&mut run, space, key(record), value)?;
         }
         if !records.is_empty() {
             self.runs.push_back(run.finish(space)?);
@@ -85,10 +85,15 @@ impl Sorter {
             key.clear();
             value.clear();
             record(item, &mut key, &mut value);
-            put_record(&mut run, space, &key, &value)?;
+            write_record(&mut run, space, &key, &value)?;
         }
         self.runs.push_back(run.finish(space)?);
         Ok(())
+    }
+
+    /// Adds a run of records that [`put_record`] wrote in order.
+    pub(crate) fn push_run(&mut self, run: Run) {
+        self.runs.push_back(run);
     }
 
     /// All records in order.
@@ -98,7 +103,7 @@ impl Sorter {
             let count = FAN_IN.min(self.runs.len() - FAN_IN + 1);
             let (mut merge, mut run) = (Merge::new(self.runs.drain(..count))?, Writer::default());
             while let Some((key, value)) = merge.peek() {
-                put_record(&mut run, space, key, value)?;
+                write_record(&mut run, space, key, value)?;
                 merge.advance()?;
             }
             self.runs.push_back(run.finish(space)?);
@@ -107,16 +112,21 @@ impl Sorter {
     }
 }
 
-fn put_record(
+/// Appends a record of a sorted run.
+pub(crate) fn put_record(out: &mut Vec<u8>, key: &[u8], value: &[u8]) {
+    put_uint(out, key.len() as u64);
+    put_uint(out, value.len() as u64);
+    out.extend_from_slice(key);
+    out.extend_from_slice(value);
+}
+
+fn write_record(
     run: &mut Writer,
     space: &Space<'_>,
     key: &[u8],
     value: &[u8],
 ) -> Result<(), ScratchError> {
-    put_uint(&mut run.buffer, key.len() as u64);
-    put_uint(&mut run.buffer, value.len() as u64);
-    run.buffer.extend_from_slice(key);
-    run.buffer.extend_from_slice(value);
+    put_record(&mut run.buffer, key, value);
     run.wrote(space)
 }
 

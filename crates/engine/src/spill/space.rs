@@ -94,12 +94,13 @@ impl<'a> Space<'a> {
         self.scratch.inspect(|scratch| scratch.between());
     }
 
-    fn block_bytes(&self) -> usize {
+    /// Bytes after which a block ends.
+    pub(crate) fn block_bytes(&self) -> usize {
         (self.working() / (2 * FAN_IN)).clamp(32, CHUNK_BYTES)
     }
 
     /// Keeps bytes in memory while there is room, and then in a file.
-    fn keep(&self, bytes: &[u8]) -> Result<Block, ScratchError> {
+    pub(crate) fn keep(&self, bytes: &[u8]) -> Result<Block, ScratchError> {
         self.between();
         let place = match (self.resident.get().checked_sub(bytes.len()), self.scratch) {
             (None, Some(scratch)) => self.spool.write(scratch, bytes)?,

@@ -6,9 +6,11 @@ pub(crate) mod coffee;
 pub(crate) mod naive;
 pub(crate) mod rides;
 pub(crate) mod sales;
+pub(crate) mod stages;
 
 use bytes::Bytes;
 use cortado_engine::csv::{Cut, Cutter, HeaderRead, read_header_in};
+use cortado_engine::stages::Merged;
 use cortado_engine::{
     Durability, Final, FinalStep, LookupFold, MemoryScratch, Plan, Recompute, ReportFile, SlotFold,
     Space, SummaryFold, map_batch,
@@ -176,16 +178,13 @@ pub(crate) fn ends(plan: &Plan, batches: &[Batch]) -> Vec<u64> {
     (0..plan.tables().len()).map(|table| count(table) as u64).collect()
 }
 
-/// The path through a cluster: deltas per slot in any order, slot outputs in any order, lookups. It runs once in
-/// memory, and once with so little memory that all operators spill.
-pub(crate) fn cluster(
+/// The deltas of all batches.
+pub(crate) fn ledger(
     plan: &Plan,
     spec: &JobSpec,
     batches: &[Batch],
-    random: &mut Random,
-) -> Vec<ReportFile> {
-    let slots = usize::from(spec.slots);
-    let mut ledger = Vec::new();
+) -> Vec<(Slot, usize, u64, Bytes)> {
+    let (slots, mut ledger) = (usize::from(spec.slots), Vec::new());
     for (header, payload) in batches {
         let table = usize::from(header.table);
         let file = &spec.tables[table].files[header.file as usize];
@@ -195,6 +194,18 @@ pub(crate) fn cluster(
         assert!(mapped.deltas.windows(2).all(|pair| pair[0].0 < pair[1].0));
         ledger.extend(mapped.deltas.into_iter().map(|(slot, d)| (slot, table, header.number, d)));
     }
+    ledger
+}
+
+/// The path through a cluster: deltas in any order, and stages whose partitions share tasks at random. It runs
+/// once in memory, and once with so little memory that all operators spill. So does the finish of protocol 22.
+pub(crate) fn cluster(
+    plan: &Plan,
+    spec: &JobSpec,
+    batches: &[Batch],
+    random: &mut Random,
+) -> Vec<ReportFile> {
+    let mut ledger = ledger(plan, spec, batches);
     random.shuffle(&mut ledger);
     let ends = ends(plan, batches);
     let files = finish(plan, (spec, &ends), &ledger, &Space::unlimited(), random);
@@ -203,15 +214,22 @@ pub(crate) fn cluster(
     let memory = bytes >> random.below(7);
     let spilled = finish(plan, (spec, &ends), &ledger, &Space::new(memory, &scratch), random);
     assert!(spilled == files, "the result differs with {memory} bytes of memory");
+    for space in [Space::unlimited(), Space::new(memory, &scratch)] {
+        let staged = stages::run(plan, spec.slots, &ledger, &space, random, |_, _| ()).unwrap();
+        assert!(with_receipt(plan, (spec, &ends), &ledger, staged) == files, "the stages differ");
+    }
     assert_eq!(scratch.used(), 0, "scratch files vanish");
     files
 }
 
-/// The result of a ledger, whose items are slot, table, batch and delta.
+/// Slot, table, batch and delta.
+pub(crate) type Ledger = [(Slot, usize, u64, Bytes)];
+
+/// The result of a ledger under protocol 22.
 fn finish(
     plan: &Plan,
     (spec, ends): (&JobSpec, &[u64]),
-    ledger: &[(Slot, usize, u64, Bytes)],
+    ledger: &Ledger,
     space: &Space<'_>,
     random: &mut Random,
 ) -> Vec<ReportFile> {
@@ -248,11 +266,20 @@ fn finish(
             }
         }
     };
-    let mut summaries = SummaryFold::new(plan);
-    for (_, table, number, delta) in of_slot(META_SLOT) {
+    with_receipt(plan, (spec, ends), ledger, Merged { reports, scanned: last.folded().to_vec() })
+}
+
+fn with_receipt(
+    plan: &Plan,
+    (spec, ends): (&JobSpec, &[u64]),
+    ledger: &Ledger,
+    merged: Merged,
+) -> Vec<ReportFile> {
+    let (Merged { reports, scanned }, mut summaries) = (merged, SummaryFold::new(plan));
+    for (_, table, number, delta) in ledger.iter().filter(|(slot, ..)| *slot == META_SLOT) {
         summaries.add(*table, *number, delta).unwrap();
     }
-    let receipt = summaries.receipt(spec, ends, DURABILITY, &reports, last.folded()).unwrap();
+    let receipt = summaries.receipt(spec, ends, DURABILITY, &reports, &scanned).unwrap();
     let mut files: Vec<_> = reports.iter().map(|report| report.load().unwrap()).collect();
     receipt.check().unwrap();
     receipt.check_results(&files).unwrap();

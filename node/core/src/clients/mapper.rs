@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_engine::{MapError, Mapped};
+use cortado_engine::{MapError, Mapped, whole};
 use cortado_protocol::client::{BatchOutcome, ClientError, ErrorKind};
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::expiry::Reason;
@@ -442,7 +442,8 @@ fn mapping(
 ) -> Mapping {
     let key = EntryKey { job: plan.spec.job, edge, number: header.number };
     let source = Source { content: header.content, bytes: payload.len() as u32, rows: 0 };
-    Mapping { ticket, key, slots: plan.spec.slots, source }
+    let home = edge.as_table().and_then(|table| plan.home(table, header.number));
+    Mapping { ticket, key, slots: plan.spec.slots, home, source }
 }
 
 /// A batch was mapped: returns its entry, its client's ticket and the number of rejected rows.
@@ -452,7 +453,7 @@ pub(crate) fn mapped(
     mapping: Mapping,
     mapped: Result<Mapped, MapError>,
 ) -> Option<(Entry, u64, u32)> {
-    let Mapping { ticket, key, slots, source } = mapping;
+    let Mapping { ticket, key, slots, home, source } = mapping;
     let mapped = match mapped {
         Ok(mapped) => mapped,
         Err(error) => {
@@ -461,10 +462,18 @@ pub(crate) fn mapped(
             return None;
         }
     };
-    let slots = SlotSet::first(usize::from(slots)).or(SlotSet::META);
+    let slots = home.map_or(SlotSet::first(usize::from(slots)), SlotSet::one).or(SlotSet::META);
     let source = Source { rows: mapped.rows, ..source };
     debug_assert!(mapped.deltas.last().is_some_and(|(slot, _)| *slot == META_SLOT));
-    Some((Entry::new(key, source, slots, &mapped.deltas), ticket, mapped.rejected))
+    let mut entry = Entry::new(key, source, slots, &mapped.deltas);
+    if home.is_some()
+        && let (Some(part), Some(identity)) =
+            (entry.head.parts.first_mut(), whole::identity(&entry.data))
+    {
+        // Another compressor must not make a conflict of the same batch.
+        part.hash = identity;
+    }
+    Some((entry, ticket, mapped.rejected))
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use cortado_protocol::limits::PEER_FRAME_BYTES;
 use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
+use cortado_protocol::stage::StageMessage;
 use cortado_protocol::{NodeId, frame};
 
 use crate::cluster::room::Room;
@@ -78,7 +79,9 @@ impl Beyond {
     pub(crate) fn of(message: &PeerMessage) -> Self {
         match message {
             PeerMessage::Store | PeerMessage::Moved => Self::Drop,
-            PeerMessage::Output { .. } => Self::Wait,
+            PeerMessage::Output { .. } | PeerMessage::Stage(_, StageMessage::Part { .. }) => {
+                Self::Wait
+            }
             _ => Self::Queue,
         }
     }

@@ -6,40 +6,40 @@
 //! views differ and two nodes drive a job, both write the same entries.
 //!
 //! ```text
-//! collect ──(all tables declared, meta slot complete)──▶ slots (fold) ──▶ compute
-//!    ▲                                                                      │ ▲
-//!    │ retry after a failure                                        rows    ▼ │
-//!    └───────────────────────────────────────────────────────────  slots (lookup)
-//!                                                                           │
-//!                                    ended ◀── manifest ◀── write chunks ◀──┘
+//! collect ──(all tables declared, meta slot complete)──▶ stages ──▶ compute the receipt
+//!    ▲                                                                  │
+//!    └─ retry after a failure           ended ◀── manifest ◀── write chunks
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_engine::{Durability, Run};
+use cortado_engine::Durability;
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{JobEntry, Manifest};
 use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::peer::NotStored;
-use cortado_protocol::{Edge, EntryKey, JobId, NodeId, Slot, SlotSet};
+use cortado_protocol::{Edge, EntryKey, JobId, META_SLOT, NodeId, Slot, SlotSet};
 
 use crate::facts::Facts;
 use crate::jobs::log::{JobLog, job_log_entry, up_to};
 use crate::jobs::progress::Progress;
 use crate::jobs::purpose::Purpose;
 use crate::jobs::slot_round::SlotRound;
-use crate::jobs::task::{Task, TaskOutput};
+use crate::jobs::task::{Ending, Task, TaskOutput};
 use crate::outbox::Outbox;
 
 mod dispatch;
 mod places;
-mod resident;
+mod placing;
+mod protocol_22;
 mod round;
+mod schedule;
 
 use round::{ASK_EVERY, Phase, Round, Then};
+use schedule::Schedule;
 
 /// Pause before a failed step is repeated.
 const RETRY_AFTER: Duration = Duration::from_millis(300);
@@ -98,7 +98,7 @@ impl Coordination {
         self.rounds.contains_key(&job)
     }
 
-    /// Whether slots of the job fold, or its result is computed or written.
+    /// Whether the job's result is computed or written.
     pub(crate) fn works(&self, job: JobId) -> bool {
         self.rounds.get(&job).is_some_and(Round::works)
     }
@@ -134,6 +134,12 @@ impl Coordination {
 
     /// Performs the steps of a job that are possible now.
     pub(crate) fn drive(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Next {
+        let next = self.step(facts, out, job);
+        self.retain(facts, out, job);
+        next
+    }
+
+    fn step(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Next {
         if !facts.is_coordinator(job) {
             let resigned = self.rounds.remove(&job).is_some();
             return if resigned { Next::Resigned(job) } else { Next::Nothing };
@@ -173,13 +179,20 @@ impl Coordination {
                     return Next::Nothing;
                 }
                 let quiet = now >= round.progress_at + QUIET_BEFORE_GATHER;
-                if meta_complete(facts, job, &ends) {
+                if !meta_complete(facts, job, &ends) {
+                    return if quiet { self.gather(now, out, job, ends) } else { Next::Nothing };
+                }
+                // The job's rules may be the only sign of the protocol that this node has yet.
+                if facts.has_protocol_23() || plan.plan.rules().stores_whole() {
+                    round.phase = Phase::Stages(Box::new(Schedule::new(facts, &plan, ends)));
+                    round.retained_at = now;
+                    self.ask_stages(facts, out, job);
+                } else {
                     let all = SlotSet::first(usize::from(plan.spec.slots));
                     self.start_slots(facts, out, job, vec![SlotRound::fold(all)], Then::Finish);
-                } else if quiet {
-                    return self.gather(now, out, job, ends);
                 }
             }
+            Phase::Stages(_) => self.ask_stages(facts, out, job),
             Phase::Slots { .. } => self.ask_slots(facts, out, job),
             Phase::Compute | Phase::Write { .. } | Phase::Close | Phase::Ended => {}
         }
@@ -194,21 +207,38 @@ impl Coordination {
         Next::Gather { job, attempt, ends }
     }
 
-    /// All slots have folded: computes the result.
-    fn compute(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, outputs: Vec<(Slot, Run)>) {
-        let Some(plan) = facts.plan_of(job) else { return };
-        let Some(ends) = facts.jobs.get(job).and_then(JobLog::all_ends) else { return };
+    /// A worker has answered for a slot.
+    pub(crate) fn on_output(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, attempt, slot): (JobId, u64, Slot),
+        part: (u32, u32),
+        bytes: &Bytes,
+    ) -> Next {
+        if slot != META_SLOT {
+            return self.on_slot_output(facts, out, (job, attempt, slot), part, bytes);
+        }
+        let gathers = |round: &&mut Round| matches!(round.phase, Phase::Collect { gather: Some(of) } if of == attempt);
+        let Some(round) = self.rounds.get_mut(&job).filter(gathers) else { return Next::Nothing };
+        round.phase = Phase::Collect { gather: None };
+        round.missing.clear();
+        self.drive(facts, out, job)
+    }
+
+    /// Begins to compute the end of a job here. Returns what its receipt needs, or starts over.
+    fn begin_ending(&mut self, facts: &Facts, job: JobId) -> Option<Ending> {
+        let (plan, ends) = (facts.plan_of(job)?, facts.jobs.get(job).and_then(JobLog::all_ends)?);
         if !meta_complete(facts, job, &ends) {
-            // A record was found damaged while the slots folded: it has to be fetched first.
-            return self.start_over(facts.now, job);
+            // A record was found damaged meanwhile: it has to be fetched first.
+            self.start_over(facts.now, job);
+            return None;
         }
         let summaries = facts.located(job, up_to(&ends).iter(), SlotSet::META);
-        let (replicas, min_copies) = (facts.config.replicas, facts.config.min_copies);
-        let durability = Durability { replicas, min_copies };
+        let durability =
+            Durability { replicas: facts.config.replicas, min_copies: facts.config.min_copies };
         self.open(facts.now, job).phase = Phase::Compute;
-        let memory = facts.config.memory.operators;
-        let task = Task::Finish { plan, ends, durability, outputs, summaries, memory };
-        out.run(task, Purpose::Coordinate(job));
+        Some(Ending { plan, ends, durability, summaries })
     }
 
     /// The result, or a step towards it, was computed.
@@ -244,8 +274,8 @@ impl Coordination {
         Next::Nothing
     }
 
-    /// The slots' outputs do not match the batches, so the result must not be published. All slots
-    /// fold again; after [`MISMATCHES`] times the job fails.
+    /// What was computed does not match the batches, so the result must not be published. All stages
+    /// begin again; after [`MISMATCHES`] times the job fails.
     fn mismatch(&mut self, facts: &Facts, job: JobId, message: String) -> Next {
         let round = self.open(facts.now, job);
         round.mismatches += 1;
@@ -410,9 +440,7 @@ impl Coordination {
             self.open(facts.now, job);
         }
         let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
-        for slots in round.slots_mut() {
-            slots.give_up_of(|node| facts.members.is_lost(node));
-        }
+        round.give_up_of(|node| facts.members.is_lost(node));
         self.drive(facts, out, job)
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use cortado_engine::stages::Stages;
 use cortado_engine::{Layout, Plan};
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::entry::Entry;
@@ -12,7 +13,7 @@ use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobEntry, JobSpec, Manifest, TableFiles};
 use cortado_protocol::stream::Floors;
 use cortado_protocol::{
-    Coverage, Edge, EntryKey, JobId, META_SLOT, Rules, content_hash, frame, limits,
+    Coverage, Edge, EntryKey, JobId, META_SLOT, Rules, Slot, content_hash, frame, home_slot, limits,
 };
 use cortado_stream::StreamPlan;
 
@@ -73,6 +74,17 @@ impl BoundPlan {
         }
         let bytes = spec_bytes(&spec);
         Ok(Self { spec, plan, stream: None, layouts, bytes })
+    }
+
+    /// The slot that stores a batch of a table whole, if the job's rules say so.
+    pub(crate) fn home(&self, table: usize, number: u64) -> Option<Slot> {
+        let Self { spec, plan, .. } = self;
+        plan.rules().stores_whole().then(|| home_slot(spec.job, table as u16, number, spec.slots))
+    }
+
+    /// The stages that compute its result.
+    pub(crate) fn stages(&self) -> Stages {
+        Stages::new(&self.plan, self.spec.slots)
     }
 
     fn of_stream(spec: JobSpec, rules: Rules) -> Result<Self, ClientError> {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cortado_engine::stages::Stage;
 use cortado_protocol::peer::{EdgeCoverage, NotStored};
 use cortado_protocol::{JobId, NodeId};
 
@@ -10,8 +11,8 @@ use cortado_protocol::{JobId, NodeId};
 pub(crate) enum Step {
     /// Batches and ends arrive.
     Collect,
-    /// Slots fold, or look rows up.
-    Slots { folds: bool, done: u32, total: u32, workers: Vec<NodeId> },
+    /// Nodes compute these stages.
+    Stages(Vec<StageProgress>),
     /// The result is being computed.
     Compute,
     /// This number of result chunks is on the way to the replicas.
@@ -20,6 +21,19 @@ pub(crate) enum Step {
     Close,
     /// Nothing is left to do.
     Ended,
+}
+
+/// The progress of one stage.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct StageProgress {
+    pub(crate) stage: Stage,
+    /// Its partitions that are done, and all of them.
+    pub(crate) done: u32,
+    pub(crate) total: u32,
+    /// Rows and groups that they have made for later stages.
+    pub(crate) rows: u64,
+    /// The nodes that compute it now.
+    pub(crate) workers: Vec<NodeId>,
 }
 
 /// See the module's description.

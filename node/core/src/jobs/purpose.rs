@@ -3,7 +3,8 @@
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::entry::Source;
 use cortado_protocol::rights::Caller;
-use cortado_protocol::{EntryKey, JobId, NodeId};
+use cortado_protocol::stage::PieceAt;
+use cortado_protocol::{EntryKey, JobId, NodeId, Slot};
 
 /// The node to which a client is connected, and the number of the client's request there.
 pub(crate) type Origin = (NodeId, u64);
@@ -24,6 +25,8 @@ pub(crate) struct Mapping {
     pub(crate) ticket: u64,
     pub(crate) key: EntryKey,
     pub(crate) slots: u8,
+    /// The slot that stores it whole, if its rules say so.
+    pub(crate) home: Option<Slot>,
     pub(crate) source: Source,
 }
 
@@ -35,17 +38,27 @@ pub(crate) struct Fetch {
     pub(crate) round: u64,
 }
 
+/// A node that waits for a part of a piece.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Puller {
+    pub(crate) node: NodeId,
+    pub(crate) job: JobId,
+    pub(crate) part: PieceAt,
+    /// The length of the whole piece.
+    pub(crate) len: u64,
+}
+
 /// See the module's description.
 #[derive(Debug)]
 pub(crate) enum Purpose {
     /// A batch becomes an entry.
     Map(Mapping),
-    /// Slots fold, or look rows up.
+    /// Work on slots, or a task of a stage.
     Work(WorkKey),
-    /// The next part of the outputs of some work is read.
-    Output(WorkKey),
-    /// The job's coordinator moves outputs to scratch files.
-    Evict(JobId),
+    /// A part of a piece is read from scratch files.
+    Part(Puller),
+    /// The input or the output of a task moves to scratch files.
+    Evict(WorkKey),
     /// The job's coordinator reads this chunk of the result, to replicate it.
     Result(JobId, u64),
     /// The job's coordinator computes the result.

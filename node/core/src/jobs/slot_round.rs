@@ -1,5 +1,5 @@
 //! One round of work on a set of slots: the worker of each slot, and the outputs that have arrived.
-//! Coordinators of batch jobs and of streams have such rounds.
+//! Coordinators of streams have such rounds, and those of jobs while protocol 22 is in force.
 //!
 //! Once other workers have shown how long a slot takes, the next owner of each slot that a slow
 //! worker still has is asked too (backup tasks: Dean, Ghemawat, "MapReduce", 2004, §3.6). The first
@@ -8,8 +8,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bytes::Bytes;
-use cortado_engine::{Block, LookupRequest, Run};
+use bytes::{Bytes, BytesMut};
+use cortado_engine::LookupRequest;
 use cortado_protocol::peer::{EdgeCoverage, PeerMessage, Work};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, Slot, SlotSet, frame};
 
@@ -35,31 +35,6 @@ pub(crate) struct Asked {
     pub(crate) at: Duration,
     /// Whether another worker was asked for these slots too, or this request is the backup.
     pub(crate) backed_up: bool,
-    credit: Credit,
-}
-
-/// The flow of one worker's outputs. A part is named by its slot and its number.
-struct Credit {
-    /// The last part that has arrived.
-    received: (Slot, u32),
-    /// Bytes that have arrived since the last credit.
-    due: usize,
-    /// The part that the last credit named.
-    given: Option<(Slot, u32)>,
-}
-
-impl Asked {
-    /// A request that is due at once.
-    fn new(node: NodeId, slots: SlotSet, backed_up: bool) -> Self {
-        let credit = Credit { received: (Slot(0), 0), due: 0, given: None };
-        Self { node, slots, at: Duration::ZERO, backed_up, credit }
-    }
-
-    fn send_credit(&self, out: &mut Outbox, job: JobId, attempt: u64) {
-        if let Some((slot, part)) = self.credit.given {
-            out.send(self.node, PeerMessage::Credit { job, attempt, slot, part });
-        }
-    }
 }
 
 /// One round of work on a set of slots.
@@ -74,8 +49,10 @@ pub(crate) struct SlotRound {
     /// the missing batches.
     pub(crate) passed_on: BTreeMap<Slot, usize>,
     /// Parts of outputs, by attempt and slot.
-    parts: BTreeMap<(u64, Slot), Vec<Option<Block>>>,
-    pub(crate) done: BTreeMap<Slot, Run>,
+    parts: BTreeMap<(u64, Slot), Vec<Option<Bytes>>>,
+    pub(crate) done: BTreeMap<Slot, Bytes>,
+    /// Bytes of the parts and of the complete outputs.
+    pub(crate) bytes: usize,
     pub(crate) total: u32,
     began: Option<Duration>,
     /// The time after which an unfinished worker is slow.
@@ -115,8 +92,21 @@ impl SlotRound {
         let (asked, parts, done) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let (passed_on, total) = (BTreeMap::new(), open.len() as u32);
         let (began, slow_at) = (None, None);
-        let wanted = Bytes::new();
-        Self { work, keys, wanted, open, asked, passed_on, parts, done, total, began, slow_at }
+        let (bytes, wanted) = (0, Bytes::new());
+        Self {
+            work,
+            keys,
+            wanted,
+            open,
+            asked,
+            passed_on,
+            parts,
+            done,
+            bytes,
+            total,
+            began,
+            slow_at,
+        }
     }
 
     /// Open slots that no worker has.
@@ -146,58 +136,29 @@ impl SlotRound {
         .collect()
     }
 
-    /// Takes a part of a slot's output. Returns the part, if it is needed.
-    pub(crate) fn take(
-        &mut self,
-        attempt: u64,
-        slot: Slot,
-        part: (u32, u32),
-        bytes: Bytes,
-    ) -> Option<Block> {
-        let asked = self.asked.get_mut(&attempt)?;
-        asked.credit.received = (slot, part.0);
-        asked.credit.due += bytes.len();
+    pub(crate) fn take(&mut self, attempt: u64, slot: Slot, part: (u32, u32), bytes: Bytes) {
         let (part, parts) = (part.0 as usize, part.1 as usize);
-        if !asked.slots.contains(slot) || part >= parts || parts > 1 << 16 {
-            return None;
+        let asked = self.asked.get(&attempt);
+        if asked.is_none_or(|asked| !asked.slots.contains(slot)) || part >= parts || parts > 1 << 16
+        {
+            return;
         }
-        let (received, block) =
-            (self.parts.entry((attempt, slot)).or_default(), Block::from(bytes));
+        let received = self.parts.entry((attempt, slot)).or_default();
         received.resize(parts, None);
-        received[part] = Some(block.clone());
-        // The last part comes last.
-        if received.iter().rev().all(Option::is_some) {
-            let whole = std::mem::take(received).into_iter().flatten().collect();
-            self.finish(slot, whole);
+        self.bytes += bytes.len();
+        let before = received[part].replace(bytes);
+        self.bytes -= before.map_or(0, |before| before.len());
+        if received.iter().any(Option::is_none) {
+            return;
         }
-        Some(block)
-    }
-
-    /// Lets the workers send more, if they have sent at least a part since their last credit.
-    pub(crate) fn give_credit(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        for (attempt, asked) in &mut self.asked {
-            if asked.credit.due >= facts.config.memory.output_part && facts.has_protocol_23() {
-                (asked.credit.due, asked.credit.given) = (0, Some(asked.credit.received));
-                asked.send_credit(out, job, *attempt);
-            }
-        }
-    }
-
-    /// Bytes of the parts and of the complete outputs.
-    pub(crate) fn bytes(&self) -> usize {
-        let parts = self.parts.values().flatten().flatten().map(Block::len);
-        parts.chain(self.done.values().map(|output| output.len() as usize)).sum()
-    }
-
-    /// The outputs of a stream's round, which are never spilled.
-    pub(crate) fn into_outputs(self) -> BTreeMap<Slot, Bytes> {
-        self.done
-            .into_iter()
-            .filter_map(|(slot, output)| Some((slot, output.in_memory()?)))
-            .collect()
-    }
-
-    fn finish(&mut self, slot: Slot, whole: Run) {
+        let mut received = self.parts.remove(&(attempt, slot)).unwrap_or_default();
+        let whole = if let [Some(only)] = &mut received[..] {
+            std::mem::take(only)
+        } else {
+            let mut whole = BytesMut::new();
+            received.iter().flatten().for_each(|part| whole.extend_from_slice(part));
+            whole.freeze()
+        };
         // The parts of other workers' outputs are not needed any more.
         self.drop_parts(|(_, other)| other == slot);
         for asked in self.asked.values_mut() {
@@ -250,7 +211,7 @@ impl SlotRound {
     /// The tail of a request for these slots.
     fn tail(&self, slots: SlotSet) -> Bytes {
         match &self.work {
-            Work::Fold => Bytes::new(),
+            Work::Fold | Work::Stage(_) => Bytes::new(),
             Work::Windows | Work::Complete | Work::Events => self.wanted.clone(),
             Work::Lookup { .. } => {
                 let keys: Vec<_> = slots.iter().map(|s| (s, &self.keys[&s])).collect();
@@ -260,7 +221,9 @@ impl SlotRound {
     }
 
     fn drop_parts(&mut self, which: impl Fn((u64, Slot)) -> bool) {
-        self.parts.retain(|of, _| !which(*of));
+        let dropped = self.parts.extract_if(.., |of, _| which(*of));
+        self.bytes -=
+            dropped.flat_map(|(_, parts)| parts).flatten().map(|part| part.len()).sum::<usize>();
     }
 }
 
@@ -279,7 +242,9 @@ impl SlotRound {
         let mut news = false;
         for ((backed_up, node), of) in next_requests(facts, job, self) {
             news |= !backed_up;
-            self.asked.insert(out.fresh_id(), Asked::new(node, of, backed_up));
+            // At time zero, the request is due at once.
+            let (attempt, at) = (out.fresh_id(), Duration::ZERO);
+            self.asked.insert(attempt, Asked { node, slots: of, at, backed_up });
         }
         send_due(out, self, job, facts.now, ends);
         news
@@ -320,8 +285,6 @@ fn send_due(out: &mut Outbox, slots: &mut SlotRound, job: JobId, now: Duration, 
     let mut requests = Vec::new();
     for (attempt, asked) in slots.asked.iter_mut().filter(|(_, asked)| due(asked)) {
         asked.at = now;
-        // The last credit may be lost, like the request.
-        asked.send_credit(out, job, *attempt);
         requests.push((*attempt, asked.node, asked.slots));
     }
     for (attempt, node, of) in requests {
@@ -347,7 +310,7 @@ mod tests {
 
     fn ask(round: &mut SlotRound, attempt: u64, name: &str, numbers: &[u8], backed_up: bool) {
         let (node, slots) = (node(name), slots(numbers));
-        round.asked.insert(attempt, Asked { at: START, ..Asked::new(node, slots, backed_up) });
+        round.asked.insert(attempt, Asked { node, slots, at: START, backed_up });
     }
 
     #[test]
@@ -379,9 +342,9 @@ mod tests {
         round.take(3, Slot(2), (1, 2), Bytes::from_static(b"d"));
         assert!(!round.done.contains_key(&Slot(2)));
         round.take(3, Slot(2), (0, 2), Bytes::from_static(b"c"));
-        assert_eq!(round.done[&Slot(2)].read().unwrap(), "cd");
+        assert_eq!(round.done[&Slot(2)], "cd");
         round.take(2, Slot(2), (1, 2), Bytes::from_static(b"b"));
-        assert_eq!(round.done[&Slot(2)].read().unwrap(), "cd");
+        assert_eq!(round.done[&Slot(2)], "cd");
         assert!(round.parts.is_empty());
         // The slow worker may still be the first to answer the other slots.
         round.take(2, Slot(3), (0, 1), Bytes::from_static(b"b"));

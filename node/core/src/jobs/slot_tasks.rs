@@ -1,25 +1,30 @@
-//! Work on slots: wait until they are complete, close their gaps, then fold or look up.
+//! Work on slots: wait until they are complete, close their gaps, then compute.
 //!
 //! Missing batches are fetched from the slots' other owners, then from all nodes. If no node has
 //! them, the coordinator that requested the work receives the list, and in the end the client has
 //! to send them again.
 
-mod sending;
+mod exchange;
+mod pulling;
+mod resident;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_engine::stages::{Computed, Merged, Stages};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage, Work};
+use cortado_protocol::stage::{PieceAt, Producer, Starvation};
 use cortado_protocol::{Coverage, Edge, JobId, META_SLOT, NodeId, Slot, SlotSet, frame, limits};
 
-use self::sending::{Sending, lacks_credits};
+use self::exchange::{Exchange, say_starved};
 use crate::config::PlantedBug;
 use crate::facts::Facts;
+use crate::jobs::homes;
 use crate::jobs::log::up_to;
-use crate::jobs::purpose::{Purpose, WorkKey};
+use crate::jobs::purpose::{Puller, Purpose, WorkKey};
 use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::numbers;
@@ -30,11 +35,14 @@ const SOURCE_PATIENCE: Duration = Duration::from_secs(2);
 /// The work to do once the slots are complete.
 #[derive(Clone, Debug)]
 pub(crate) enum Kind {
+    /// Scan a job's batches.
+    Scan,
+    /// Compute a later stage from the outputs of these tasks. It needs no batches.
+    Stage(u8, Vec<Producer>),
+    /// Fold a job's slots, under protocol 22.
     Fold,
-    Lookup {
-        table: usize,
-        keys: Vec<(Slot, Vec<Vec<u8>>)>,
-    },
+    /// Look rows up, under protocol 22.
+    Lookup { table: usize, keys: Vec<(Slot, Vec<Vec<u8>>)> },
     /// Fold windows of a stream.
     Windows(Arc<cortado_stream::Wanted>),
     /// Read the events of a stream.
@@ -80,9 +88,6 @@ struct SlotWork {
 /// How long this node remembers that it has sent the outputs of some work.
 const SENT_FOR: Duration = Duration::from_secs(600);
 
-/// Outputs that no coordinator has asked for during this time are dropped, and their scratch files with them.
-const UNWANTED_AFTER: Duration = Duration::from_secs(10);
-
 /// How long the ids of a stream are kept after its last fold here.
 const IDS_FOR: Duration = Duration::from_secs(600);
 
@@ -101,15 +106,19 @@ pub(crate) struct SlotTasks {
     /// Work that is done. A coordinator that waits for the outputs asks again; while they are on their way,
     /// they are not computed again.
     sent: BTreeMap<WorkKey, Sent>,
-    /// Work whose outputs wait for credit.
-    sending: BTreeMap<WorkKey, Sending>,
+    exchange: Exchange,
     /// The known ids of streams, and the time when they were last used.
     ids: BTreeMap<JobId, (Duration, Arc<Mutex<SlotIds>>)>,
 }
 
 impl SlotTasks {
     pub(crate) fn is_busy(&self) -> bool {
-        !self.all.is_empty()
+        !self.all.is_empty() || self.exchange.is_busy()
+    }
+
+    /// Bytes of the exchange between stages that are in memory.
+    pub(crate) fn exchanged_bytes(&self) -> usize {
+        self.exchange.bytes()
     }
 }
 
@@ -125,20 +134,17 @@ impl SlotTasks {
         losses: u64,
     ) {
         let SlotRequest { job, slots, needs, kind } = wanted;
-        if self.all.contains_key(&key) {
+        if self.all.contains_key(&key) || self.exchange.is_repeated(facts, out, key) {
             return;
         }
         if self.sent.get(&key).is_some_and(|sent| sent.losses == losses) {
             return;
         }
-        if let Some(sending) = self.sending.get_mut(&key) {
-            sending.heard_at = facts.now;
-            if sending.is_loading() || sending.losses == losses && !lacks_credits(facts) {
-                return;
-            }
-            self.sending.remove(&key);
+        let mut sources = sources(facts, job, slots);
+        if kind.needs_plan() && facts.plan_of(job).is_none() && key.0 != facts.config.node {
+            // The coordinator has the specification.
+            sources.push_front(key.0);
         }
-        let sources = sources(facts, job, slots);
         let work =
             SlotWork { job, slots, needs, kind, sources, page: 0, asking: None, running: false };
         self.all.insert(key, work);
@@ -207,15 +213,23 @@ impl SlotTasks {
                 Task::ReadEvents { slots, entries, memory }
             }
             (_, None) => return,
-            (Kind::Fold, Some(plan)) => {
+            (Kind::Scan, Some(plan)) => {
                 let entries = facts.located(job, needs.iter(), slots);
                 let float_sums = facts.config.planted == Some(PlantedBug::FloatSums);
-                Task::Fold { plan, slots, entries, memory: operators, float_sums }
+                Task::Scan { plan, slots, entries, memory: operators, float_sums }
+            }
+            (Kind::Stage(stage, producers), Some(plan)) => {
+                self.all.remove(&key);
+                return self.exchange.start(facts, out, (key, plan), (stage, slots), &producers);
+            }
+            (Kind::Fold, Some(plan)) => {
+                let entries = facts.located(job, needs.iter(), slots);
+                Task::Fold { plan, slots, entries, memory: facts.config.memory }
             }
             (Kind::Lookup { table, keys }, Some(plan)) => {
                 let of_table = needs.iter().filter(|(edge, _)| *edge == Edge::table(table));
                 let entries = facts.located(job, of_table, slots);
-                Task::Lookup { plan, table, keys, entries, memory: operators }
+                Task::Lookup { plan, table, keys, entries, memory: facts.config.memory }
             }
             (Kind::Windows(wanted), Some(plan)) => {
                 let entries = facts.located(job, needs.iter(), slots);
@@ -229,7 +243,7 @@ impl SlotTasks {
     }
 
     /// A task of some work has ended. Records that it could not read count as missing, and are fetched
-    /// again.
+    /// again. Returns the end of a job's stages, which is for the coordinator on this node.
     pub(crate) fn on_task(
         &mut self,
         facts: &Facts,
@@ -237,91 +251,90 @@ impl SlotTasks {
         key: WorkKey,
         losses: u64,
         output: TaskOutput,
-    ) {
-        let Some(work) = self.all.get_mut(&key) else { return };
-        let job = work.job;
+    ) -> Option<(JobId, Merged)> {
+        if let TaskOutput::Unreadable(_) = output {
+            let work = self.all.get_mut(&key)?;
+            work.running = false;
+            work.sources = sources(facts, work.job, work.slots);
+            self.advance(facts, out, key);
+            return None;
+        }
+        let job = self.all.remove(&key).map(|work| work.job).or_else(|| self.exchange.end(key))?;
         match output {
-            TaskOutput::Runs(outputs) => {
-                self.all.remove(&key);
-                match Sending::new(facts, job, losses, outputs) {
-                    Ok(sending) => self.send(facts, out, key, sending),
-                    Err(message) => {
-                        out.send(key.0, PeerMessage::WorkFailed { job, attempt: key.1, message })
-                    }
-                }
+            TaskOutput::Computed(Computed::Output(output)) => {
+                self.exchange.keep(facts, out, (key, job), output)
+            }
+            TaskOutput::Computed(Computed::Merged(merged)) => {
+                return (key.0 == facts.config.node).then_some((job, merged));
             }
             TaskOutput::Outputs(outputs) => {
-                self.all.remove(&key);
-                self.note_sent(facts, key, job, losses);
-                for (slot, bytes) in outputs {
-                    send_output(out, key, job, slot, &bytes);
+                if key.0 == facts.config.node || facts.members.is_reachable(key.0) {
+                    self.sent.insert(key, Sent { job, at: facts.now, losses });
                 }
+                outputs.iter().for_each(|(slot, bytes)| send_output(out, key, job, *slot, bytes));
             }
-            TaskOutput::Unreadable(_) => {
-                work.running = false;
-                work.sources = sources(facts, job, work.slots);
-                self.advance(facts, out, key);
+            TaskOutput::Mismatch(message) => {
+                say_starved(out, key, job, Starvation::Mismatch(message))
             }
             TaskOutput::Failed(message) => {
-                self.all.remove(&key);
-                out.send(key.0, PeerMessage::WorkFailed { job, attempt: key.1, message });
+                out.send(key.0, PeerMessage::WorkFailed { job, attempt: key.1, message })
             }
             other => tracing::error!(?other, "a task of slot work gave something else"),
         }
+        None
     }
 
-    /// The coordinator has room for more outputs.
-    pub(crate) fn on_credit(
+    /// A coordinator names all tasks of a job's stages that it wants.
+    pub(crate) fn retain(
+        &mut self,
+        facts: &Facts,
+        (coordinator, job): (NodeId, JobId),
+        wanted: &[u64],
+    ) {
+        self.all.retain(|key, work| {
+            let is_of_stage = matches!(work.kind, Kind::Scan | Kind::Stage(..));
+            !is_of_stage || (key.0, work.job) != (coordinator, job) || wanted.contains(&key.1)
+        });
+        self.exchange.retain(facts, (coordinator, job), wanted);
+    }
+
+    /// A task of a stage asks for a part of its piece.
+    pub(crate) fn on_pull(
+        &self,
+        facts: &Facts,
+        out: &mut Outbox,
+        from: (NodeId, JobId),
+        part: PieceAt,
+        task: (u8, SlotSet),
+    ) {
+        self.exchange.on_pull(facts, out, from, part, task);
+    }
+
+    /// A part was read from scratch files, or could not be.
+    pub(crate) fn on_loaded(&mut self, out: &mut Outbox, puller: Puller, output: TaskOutput) {
+        self.exchange.on_loaded(out, puller, output);
+    }
+
+    /// A part of a piece has come, with the length of the piece.
+    pub(crate) fn on_part(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
-        key: WorkKey,
-        up_to: (Slot, u32),
+        answer: (PieceAt, Option<u64>),
+        bytes: Bytes,
     ) {
-        if let Some(mut sending) = self.sending.remove(&key) {
-            sending.credit(facts.now, up_to);
-            self.send(facts, out, key, sending);
-        }
+        self.exchange.on_part(facts, out, answer, bytes);
     }
 
-    /// A part of some outputs was read from scratch files.
-    pub(crate) fn on_loaded(
+    /// Blocks of a task were moved to scratch files, or could not be.
+    pub(crate) fn on_evicted(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         key: WorkKey,
         output: TaskOutput,
     ) {
-        let Some(mut sending) = self.sending.remove(&key) else { return };
-        match output {
-            TaskOutput::Loaded(bytes) => {
-                sending.loaded(out, key, bytes);
-                self.send(facts, out, key, sending);
-            }
-            TaskOutput::Failed(message) => {
-                out.send(
-                    key.0,
-                    PeerMessage::WorkFailed { job: sending.job, attempt: key.1, message },
-                );
-            }
-            other => tracing::error!(?other, "reading outputs gave something else"),
-        }
-    }
-
-    /// Sends outputs as far as there is credit, and keeps the others.
-    fn send(&mut self, facts: &Facts, out: &mut Outbox, key: WorkKey, mut sending: Sending) {
-        sending.go_on(out, key);
-        if sending.is_over() {
-            self.note_sent(facts, key, sending.job, sending.losses);
-        } else {
-            self.sending.insert(key, sending);
-        }
-    }
-
-    fn note_sent(&mut self, facts: &Facts, key: WorkKey, job: JobId, losses: u64) {
-        if key.0 == facts.config.node || facts.members.is_reachable(key.0) {
-            self.sent.insert(key, Sent { job, at: facts.now, losses });
-        }
+        self.exchange.on_evicted(facts, out, key, output);
     }
 
     /// A fetch of some work ended; returns whether the round was one of them.
@@ -380,7 +393,7 @@ impl SlotTasks {
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
         let now = facts.now;
         self.sent.retain(|_, sent| now < sent.at + SENT_FOR);
-        self.sending.retain(|_, of| of.is_loading() || now < of.heard_at + UNWANTED_AFTER);
+        self.exchange.tick(facts, out);
         self.ids.retain(|_, (used, _)| now < *used + IDS_FOR);
         self.retry(facts, out, |asking| now >= asking.since + SOURCE_PATIENCE);
     }
@@ -390,6 +403,7 @@ impl SlotTasks {
         self.retry(facts, out, |asking| !facts.members.is_reachable(asking.source));
         // A coordinator that is down will ask again, or its successor will.
         self.all.retain(|key, _| facts.members.is_reachable(key.0));
+        self.exchange.go_on(facts, out);
     }
 
     fn retry(&mut self, facts: &Facts, out: &mut Outbox, stuck: impl Fn(&Asking) -> bool) {
@@ -412,7 +426,7 @@ impl SlotTasks {
     pub(crate) fn forget(&mut self, job: JobId) {
         self.sent.retain(|_, sent| sent.job != job);
         self.all.retain(|_, work| work.job != job);
-        self.sending.retain(|_, sending| sending.job != job);
+        self.exchange.forget(job);
         self.ids.remove(&job);
     }
 }
@@ -425,6 +439,10 @@ pub(crate) fn wanted_of(
     (ends, tail): (&[u64], &Bytes),
 ) -> Option<(Kind, Vec<(Edge, Coverage)>)> {
     let read = match work {
+        Work::Stage(Stages::SCAN) => Ok((Kind::Scan, up_to(ends))),
+        Work::Stage(stage) => {
+            frame::from_postcard(tail).map(|producers| (Kind::Stage(stage, producers), Vec::new()))
+        }
         Work::Fold => Ok((Kind::Fold, up_to(ends))),
         Work::Lookup { table } => frame::from_postcard(tail)
             .map(|keys| (Kind::Lookup { table: usize::from(table), keys }, up_to(ends))),
@@ -483,13 +501,20 @@ fn gaps_of(facts: &Facts, work: &SlotWork) -> Vec<EdgeCoverage> {
         EdgeCoverage { edge, slots, coverage }
     });
     let wanted: Vec<_> = wanted.collect();
-    let mut gaps = match facts.ledger.job(work.job) {
-        Some(held) => held.missing(&wanted),
-        None => wanted.into_iter().filter(|gap| !gap.coverage.is_empty()).collect(),
+    let plan = facts.plan_of(work.job);
+    let (held, scans) = (facts.ledger.job(work.job), matches!(work.kind, Kind::Scan));
+    let mut gaps = match (&plan, held) {
+        // Only the specification says which batches these slots hold.
+        (None, _) if scans => Vec::new(),
+        (Some(plan), _) if scans && plan.plan.rules().stores_whole() => {
+            homes::missing(&plan.spec, held, &wanted)
+        }
+        (_, Some(held)) => held.missing(&wanted),
+        (_, None) => wanted.into_iter().filter(|gap| !gap.coverage.is_empty()).collect(),
     };
     let spec = facts.ledger.edge(work.job, Edge::JOB);
     let spec_held = spec.is_some_and(|edge| edge.slots(0, false).contains(META_SLOT));
-    if work.kind.needs_plan() && !spec_held && facts.plan_of(work.job).is_none() {
+    if work.kind.needs_plan() && !spec_held && plan.is_none() {
         let coverage = Coverage::range(0, JobEntry::NUMBERS);
         gaps.push(EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage });
     }

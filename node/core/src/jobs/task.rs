@@ -4,15 +4,17 @@
 //! returns as [`crate::Input::TaskDone`]. A task reads only this node's own log.
 
 mod finish;
-mod fold;
+mod protocol_22;
+mod scan;
 #[cfg(test)]
 mod tests;
 
 use std::sync::{Arc, Mutex};
 
 use bytes::{Bytes, BytesMut};
+use cortado_engine::stages::{Computed, Merged, Stage, compute};
 use cortado_engine::{
-    Block, Durability, LookupRequest, MAP_BYTES, MapError, Mapped, Run, Space, Spool, map_within,
+    Block, LookupRequest, MAP_BYTES, MapError, Mapped, Run, Space, Spool, map_within,
 };
 use cortado_protocol::client::Reject;
 use cortado_protocol::entry::Entry;
@@ -21,9 +23,12 @@ use cortado_protocol::stream::StreamHeader;
 use cortado_protocol::{EntryKey, JobId, META_SLOT, Slot, SlotSet, frame};
 use cortado_stream::{SchemaSet, StreamPlan, map_events};
 
-pub use self::finish::Finishing;
-use self::finish::{Finished, summarise};
+pub use self::finish::Ending;
+use self::finish::summarise;
+pub use self::protocol_22::Finishing;
+pub(crate) use self::protocol_22::too_large;
 use crate::jobs::log::BoundPlan;
+use crate::memory::Budget;
 use crate::storage::excerpt;
 pub use crate::storage::excerpt::Excerpt;
 pub use crate::storage::reading::Records;
@@ -62,8 +67,8 @@ pub enum Task {
         /// The events, one a line.
         payload: Bytes,
     },
-    /// Fold the ledgers of some slots.
-    Fold {
+    /// Scan the batches of some slots.
+    Scan {
         /// The job.
         plan: Arc<BoundPlan>,
         /// The slots.
@@ -75,7 +80,33 @@ pub enum Task {
         /// A fault for the simulator to find: see [`crate::PlantedBug::FloatSums`].
         float_sums: bool,
     },
-    /// Find the rows of a reference table with the given keys.
+    /// Compute some partitions of a stage after the scan.
+    Stage {
+        /// The job.
+        plan: Arc<BoundPlan>,
+        /// The number of the stage.
+        stage: u8,
+        /// The partitions.
+        partitions: SlotSet,
+        /// Its input.
+        pieces: Vec<Run>,
+        /// Bytes of memory it may take.
+        memory: usize,
+    },
+    /// Add the receipt to the result files, and cut them into chunks.
+    End(Ending, Merged),
+    /// Fold the ledgers of some slots, under protocol 22.
+    Fold {
+        /// The job.
+        plan: Arc<BoundPlan>,
+        /// The slots.
+        slots: SlotSet,
+        /// All entries of all tables that speak for any of them.
+        entries: Vec<Located>,
+        /// The limits of the task and of its outputs.
+        memory: Budget,
+    },
+    /// Find the rows of a reference table with the given keys, under protocol 22.
     Lookup {
         /// The job.
         plan: Arc<BoundPlan>,
@@ -85,30 +116,24 @@ pub enum Task {
         keys: Vec<(Slot, Vec<Vec<u8>>)>,
         /// The table's entries that speak for any of the slots.
         entries: Vec<Located>,
-        /// Bytes of memory it may take.
-        memory: usize,
+        /// The limits of the task and of its outputs.
+        memory: Budget,
     },
-    /// Merge the slots' outputs and the batch summaries.
+    /// Make the result of the slots' outputs, under protocol 22.
     Finish {
-        /// The job.
-        plan: Arc<BoundPlan>,
-        /// Declared number of batches per table.
-        ends: Vec<u64>,
-        /// The durability of the acknowledged batches, for the receipt.
-        durability: Durability,
+        /// What the receipt is made of.
+        ending: Ending,
         /// The output of every slot.
-        outputs: Vec<(Slot, Run)>,
-        /// All entries of all tables that speak for the meta slot.
-        summaries: Vec<Located>,
+        outputs: Vec<(Slot, Bytes)>,
         /// Bytes of memory it may take.
         memory: usize,
     },
-    /// Continue with rows that were looked up.
+    /// Continue with rows that were looked up, under protocol 22.
     Join {
         /// Where [`Task::Finish`] stopped.
         state: Box<Finishing>,
         /// Rows by table and slot.
-        rows: Vec<(usize, Slot, Run)>,
+        rows: Vec<(usize, Slot, Bytes)>,
         /// Bytes of memory it may take.
         memory: usize,
     },
@@ -171,9 +196,13 @@ impl Task {
         match self {
             Self::Map { .. } => "map",
             Self::MapEvents { .. } => "map_events",
+            Self::Scan { .. } => "scan",
+            Self::Stage { plan, stage, .. } => {
+                plan.stages().get(*stage).map_or("stage", Stage::kind)
+            }
             Self::Fold { .. } => "fold",
             Self::Lookup { .. } => "lookup",
-            Self::Finish { .. } => "finish",
+            Self::End(..) | Self::Finish { .. } => "finish",
             Self::Join { .. } => "join",
             Self::Evict(..) | Self::Load(_) => "scratch",
             Self::Windows { .. } => "fold_windows",
@@ -190,9 +219,12 @@ impl Task {
     pub fn of(&self) -> Option<(JobId, Option<u64>)> {
         match self {
             Self::Map { plan, header, .. } => Some((plan.spec.job, Some(header.trace))),
-            Self::Fold { plan, .. }
+            Self::Scan { plan, .. }
+            | Self::Stage { plan, .. }
+            | Self::End(Ending { plan, .. }, _)
+            | Self::Fold { plan, .. }
             | Self::Lookup { plan, .. }
-            | Self::Finish { plan, .. }
+            | Self::Finish { ending: Ending { plan, .. }, .. }
             | Self::Windows { plan, .. }
             | Self::Rejects { plan, .. } => Some((plan.spec.job, None)),
             Self::Join { state, .. } => Some((state.job(), None)),
@@ -228,17 +260,17 @@ impl Task {
 pub enum TaskOutput {
     /// Of [`Task::Map`] and [`Task::MapEvents`].
     Mapped(Result<Mapped, MapError>),
-    /// Of [`Task::Fold`] and [`Task::Lookup`]: the output of each slot, in slot order.
-    Runs(Vec<(Slot, Run)>),
+    /// Of [`Task::Scan`] and [`Task::Stage`].
+    Computed(Computed),
     /// Of [`Task::Evict`].
     Evicted,
     /// Of [`Task::Load`].
     Loaded(Bytes),
-    /// Of [`Task::Windows`] and [`Task::ReadEvents`]: the output of each slot.
+    /// Of [`Task::Fold`], [`Task::Lookup`], [`Task::Windows`] and [`Task::ReadEvents`]: the output of each slot.
     Outputs(Vec<(Slot, Bytes)>),
     /// Of [`Task::Finish`] and [`Task::Join`]: rows are needed.
     Lookups(Box<Finishing>, Vec<LookupRequest>),
-    /// Of [`Task::Finish`] and [`Task::Join`]: the result, cut into chunks.
+    /// Of [`Task::End`], [`Task::Finish`] and [`Task::Join`]: the result, cut into chunks.
     Results(Manifest, Vec<Run>),
     /// Of [`Task::Stream`].
     Stream(StreamOutput),
@@ -248,8 +280,7 @@ pub enum TaskOutput {
     Rejects(Vec<Reject>),
     /// These records can't be read; nothing else was done.
     Unreadable(Vec<Located>),
-    /// Of [`Task::Finish`], [`Task::Join`] and [`Task::Stream`]: the outputs of the slots do not match
-    /// the batches.
+    /// The task's input does not match the batches.
     Mismatch(String),
     /// The task can't be done, and repeating it would not help.
     Failed(String),
@@ -260,7 +291,7 @@ impl std::fmt::Debug for TaskOutput {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Mapped(_) => "Mapped",
-            Self::Runs(_) => "Runs",
+            Self::Computed(_) => "Computed",
             Self::Evicted => "Evicted",
             Self::Loaded(_) => "Loaded",
             Self::Outputs(_) => "Outputs",
@@ -281,21 +312,32 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
     let scratch = ScratchOf(records);
     let done = match task {
         Task::Map { plan, header, payload } => Ok(map(&plan, &header, &payload, records)),
-        Task::Fold { plan, slots, entries, memory, float_sums } => {
+        Task::Scan { plan, slots, entries, memory, float_sums } => {
             let space = Space::new(memory, &scratch);
-            fold::fold(&plan, slots, &entries, (records, &space), float_sums).map(TaskOutput::Runs)
+            scan::scan(&plan, slots, &entries, (records, &space), float_sums)
+                .map(TaskOutput::Computed)
+        }
+        Task::Stage { plan, stage, partitions, pieces, memory } => {
+            records.takes(memory.min(pieces.iter().map(|piece| piece.len() as usize).sum()));
+            let computed =
+                compute(&plan.stages(), (stage, partitions), pieces, &Space::new(memory, &scratch));
+            computed.map(TaskOutput::Computed).map_err(Stop::from)
+        }
+        Task::End(ending, merged) => ending.results(merged, records),
+        Task::Fold { plan, slots, entries, memory } => {
+            let space = Space::new(memory.operators, &scratch);
+            protocol_22::fold(&plan, slots, &entries, (records, &space))
+                .and_then(|outputs| protocol_22::loaded(outputs, memory.outputs))
         }
         Task::Lookup { plan, table, keys, entries, memory } => {
-            let space = Space::new(memory, &scratch);
-            fold::lookup(&plan, LookupRequest { table, keys }, &entries, (records, &space))
-                .map(TaskOutput::Runs)
+            let space = Space::new(memory.operators, &scratch);
+            protocol_22::lookup(&plan, LookupRequest { table, keys }, &entries, (records, &space))
+                .and_then(|outputs| protocol_22::loaded(outputs, memory.outputs))
         }
-        Task::Finish { plan, ends, durability, outputs, summaries, memory } => {
-            Finishing::new(plan, (ends, durability), outputs, &summaries, records)
-                .and_then(|state| step(Box::new(state), &Space::new(memory, &scratch)))
-        }
-        Task::Join { mut state, rows, memory } => {
-            state.add_rows(rows).and_then(|()| step(state, &Space::new(memory, &scratch)))
+        Task::Finish { ending, outputs, memory } => Finishing::new(ending, outputs)
+            .and_then(|state| state.step(Vec::new(), (records, &Space::new(memory, &scratch)))),
+        Task::Join { state, rows, memory } => {
+            state.step(rows, (records, &Space::new(memory, &scratch)))
         }
         Task::Evict(spool, blocks) => {
             let evicted = blocks.iter().try_for_each(|block| spool.evict(&scratch, block));
@@ -341,14 +383,11 @@ fn map(
         records.takes(MAP_BYTES);
         records.alone(&mut || mapped = within(MAP_BYTES));
     }
-    TaskOutput::Mapped(mapped)
-}
-
-fn step(mut state: Box<Finishing>, space: &Space<'_>) -> Result<TaskOutput, Stop> {
-    Ok(match state.step(space)? {
-        Finished::Not(requests) => TaskOutput::Lookups(state, requests),
-        Finished::With(manifest, chunks) => TaskOutput::Results(manifest, chunks),
-    })
+    let home = plan.home(usize::from(header.table), header.number);
+    TaskOutput::Mapped(mapped.map(|mapped| match home {
+        Some(home) => mapped.into_whole(home),
+        None => mapped,
+    }))
 }
 
 /// Reads the rejected rows of a job that is done from their chunks.

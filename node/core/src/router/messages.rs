@@ -64,10 +64,7 @@ impl Core {
             PeerMessage::Output { job, attempt, slot, part, parts } => {
                 self.on_output((job, attempt, slot), (part, parts), &tail);
             }
-            PeerMessage::Credit { job: _, attempt, slot, part } => {
-                let (key, up_to) = ((from, attempt), (slot, part));
-                self.slot_tasks.on_credit(&self.facts, &mut self.out, key, up_to);
-            }
+            PeerMessage::Stage(job, message) => self.on_stage(from, job, message, tail),
             PeerMessage::Incomplete { job, attempt, missing } => {
                 self.on_incomplete(job, attempt, &missing);
             }

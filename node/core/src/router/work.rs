@@ -4,7 +4,8 @@
 
 use bytes::Bytes;
 use cortado_protocol::peer::{EdgeCoverage, Work};
-use cortado_protocol::{JobId, Slot, SlotSet};
+use cortado_protocol::stage::StageMessage;
+use cortado_protocol::{JobId, NodeId, Slot, SlotSet};
 
 use super::Core;
 use crate::clients::answers::{self, answer};
@@ -24,7 +25,7 @@ impl Core {
         let mut notices = self.notices(key.0, job);
         let is_over = match work {
             Work::Events | Work::Complete => notices.forgotten(),
-            Work::Fold | Work::Lookup { .. } | Work::Windows => notices.ended(),
+            Work::Stage(_) | Work::Fold | Work::Lookup { .. } | Work::Windows => notices.ended(),
         };
         if !is_over && let Some((kind, needs)) = slot_tasks::wanted_of(key.0, work, input) {
             self.start_work(key, SlotRequest { job, slots, needs, kind });
@@ -37,6 +38,43 @@ impl Core {
         self.lead_coordination(next);
         let next = self.streams.on_output(&self.facts, &mut self.out, of, part, bytes);
         self.lead_streams(next);
+    }
+
+    /// A coordinator, a producer or a consumer says something about the stages of a job.
+    pub(super) fn on_stage(
+        &mut self,
+        from: NodeId,
+        job: JobId,
+        message: StageMessage,
+        tail: Bytes,
+    ) {
+        let (facts, out) = (&self.facts, &mut self.out);
+        match message {
+            StageMessage::Computed { attempt, made } => {
+                self.coordination.on_computed(facts, out, (job, attempt), made)
+            }
+            StageMessage::Starved { attempt, cause } => {
+                let next = self.coordination.on_starved(facts, out, (job, attempt), cause);
+                self.lead_coordination(next);
+            }
+            StageMessage::Retain { attempts } => {
+                self.slot_tasks.retain(facts, (from, job), &attempts)
+            }
+            StageMessage::Pull { part, stage, partitions } => {
+                self.slot_tasks.on_pull(facts, out, (from, job), part, (stage, partitions));
+            }
+            StageMessage::Part { part, len } => {
+                self.slot_tasks.on_part(facts, out, (part, len), tail)
+            }
+        }
+    }
+
+    /// A task that a coordinator asked for has ended. The last one of a job is this node's own.
+    fn on_work_done(&mut self, key: WorkKey, output: TaskOutput) {
+        let (facts, out, losses) = (&self.facts, &mut self.out, self.links.losses(key.0));
+        if let Some((job, merged)) = self.slot_tasks.on_task(facts, out, key, losses, output) {
+            self.coordination.on_merged(facts, out, (job, key.1), merged);
+        }
     }
 
     /// An owner lacks batches that no other node has sent it.
@@ -75,16 +113,10 @@ impl Core {
                 TaskOutput::Mapped(mapped) => self.on_mapped(mapping, mapped),
                 other => tracing::error!(?other, "mapping gave something else"),
             },
-            Purpose::Work(key) => {
-                let losses = self.links.losses(key.0);
-                self.slot_tasks.on_task(&self.facts, &mut self.out, key, losses, output);
-            }
-            Purpose::Output(key) => {
-                self.slot_tasks.on_loaded(&self.facts, &mut self.out, key, output)
-            }
-            Purpose::Evict(job) => {
-                let next = self.coordination.on_evicted(&self.facts, &mut self.out, job, output);
-                self.lead_coordination(next);
+            Purpose::Work(key) => self.on_work_done(key, output),
+            Purpose::Part(puller) => self.slot_tasks.on_loaded(&mut self.out, puller, output),
+            Purpose::Evict(key) => {
+                self.slot_tasks.on_evicted(&self.facts, &mut self.out, key, output)
             }
             Purpose::Result(job, chunk) => {
                 let next = self.coordination.on_loaded(&self.facts, (job, chunk), output);

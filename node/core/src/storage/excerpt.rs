@@ -59,6 +59,10 @@ impl Excerpt {
     fn read(&self, records: &dyn Records) -> Option<Entry> {
         let (key, record, slots) = self.located;
         let known = self.fingerprint.filter(|known| known.slots != slots)?;
+        // The hash of a whole batch is not that of its bytes, and the batch is nearly all of its record.
+        if known.slots.minus(SlotSet::META) == slots {
+            return None;
+        }
         let (head, mut at) = read_head(record, records)?;
         let is_known = (head.key, head.source) == (key, known.source)
             && head.slots.contains_all(known.slots)

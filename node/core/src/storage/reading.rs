@@ -75,7 +75,9 @@ impl From<ScratchError> for Stop {
 impl From<FinalError> for Stop {
     fn from(error: FinalError) -> Self {
         match error {
-            FinalError::Tally { .. } => Self::Mismatch(error.to_string()),
+            FinalError::Tally { .. } | FinalError::Exchange { .. } => {
+                Self::Mismatch(error.to_string())
+            }
             error => Self::Failed(error.to_string()),
         }
     }

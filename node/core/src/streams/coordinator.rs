@@ -250,7 +250,7 @@ impl Streams {
             Step::Gather(of) if *of == attempt => {
                 (stream.step, stream.gathered_at) = (Step::Idle, facts.now);
             }
-            Step::Fold { slots, .. } => drop(slots.take(attempt, slot, part, bytes.clone())),
+            Step::Fold { slots, .. } => slots.take(attempt, slot, part, bytes.clone()),
             _ => return Next::Nothing,
         }
         self.drive(facts, out, job)

@@ -1,10 +1,10 @@
-//! Runs the corpus as a job, with the tasks of a node.
+//! Runs the corpus as a job, with the tasks that a node has for protocol 22.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_core::task::{self, Records, Task, TaskOutput};
-use cortado_core::{BoundPlan, Located, RecordRef};
+use cortado_core::task::{self, Ending, Records, Task, TaskOutput};
+use cortado_core::{BoundPlan, Budget, Located, RecordRef};
 use cortado_engine::{Durability, Mapped};
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::frame::to_postcard;
@@ -52,9 +52,7 @@ impl Log {
 
     fn outputs(&self, task: Task) -> Vec<(Slot, Bytes)> {
         match self.execute(task) {
-            TaskOutput::Runs(outputs) => {
-                outputs.into_iter().map(|(slot, run)| (slot, read(&run))).collect()
-            }
+            TaskOutput::Outputs(outputs) => outputs,
             other => panic!("expected the outputs of slots, found {other:?}"),
         }
     }
@@ -89,21 +87,21 @@ pub(crate) fn run(corpus: &Corpus) -> Run {
     }
     let bound = BoundPlan::new(corpus.spec(), corpus.plan.rules()).expect("the files fit the plan");
     let plan = Arc::new(BoundPlan { plan: corpus.plan.clone(), ..bound });
+    let budget = Budget::of(MEMORY, 1);
     let folds = log.outputs(Task::Fold {
         plan: plan.clone(),
         slots: SlotSet::first(SLOTS),
         entries: log.all(),
-        memory: MEMORY,
-        float_sums: false,
+        memory: budget,
     });
-    let mut task = Task::Finish {
+    let durability = Durability { replicas: 3, min_copies: 2 };
+    let ending = Ending {
         plan: plan.clone(),
         ends: vec![1; TABLES.len()],
-        durability: Durability { replicas: 3, min_copies: 2 },
-        outputs: folds.iter().map(|(slot, output)| (*slot, output.clone().into())).collect(),
-        memory: MEMORY,
+        durability,
         summaries: log.all(),
     };
+    let mut task = Task::Finish { ending, outputs: folds.clone(), memory: MEMORY };
     let (mut keys, mut rows) = (Vec::new(), Vec::new());
     loop {
         let (state, requests) = match log.execute(task) {
@@ -124,11 +122,9 @@ pub(crate) fn run(corpus: &Corpus) -> Run {
             keys.push(to_postcard(&request.keys));
             let (plan, table, mut entries) = (plan.clone(), request.table, log.all());
             entries.retain(|(key, ..)| key.edge == Edge::table(table));
-            let lookup = Task::Lookup { plan, table, keys: request.keys, entries, memory: MEMORY };
+            let lookup = Task::Lookup { plan, table, keys: request.keys, entries, memory: budget };
             rows.extend(log.outputs(lookup).into_iter().map(|(slot, rows)| (table, slot, rows)));
         }
-        let found =
-            rows[before..].iter().map(|(table, slot, rows)| (*table, *slot, rows.clone().into()));
-        task = Task::Join { state, rows: found.collect(), memory: MEMORY };
+        task = Task::Join { state, rows: rows[before..].to_vec(), memory: MEMORY };
     }
 }

@@ -1,5 +1,6 @@
 //! The status of a job, as clients receive it.
 
+use cortado_engine::thousands;
 use cortado_protocol::client::TableCoverage;
 use cortado_protocol::job::{JobState, JobStatus, ListedJob, Manifest, StageStatus, TableStatus};
 use cortado_protocol::{Coverage, Edge, JobId, limits};
@@ -7,7 +8,7 @@ use cortado_protocol::{Coverage, Edge, JobId, limits};
 use crate::cluster::placement::names_of;
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
-use crate::jobs::progress::{Progress, ProgressOf, Step};
+use crate::jobs::progress::{Progress, ProgressOf, StageProgress, Step};
 
 /// The status of a job, if this node knows the job.
 pub(crate) fn of(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<JobStatus> {
@@ -161,13 +162,7 @@ fn waits_for(
         return Some(format!("waits for the client to upload {open}{lack}"));
     }
     match progress.map(|progress| &progress.step) {
-        Some(Step::Slots { done, total, workers, .. }) => {
-            let with = match &workers[..] {
-                [] => String::new(),
-                workers => format!(", the others are with {}", names_of(workers)),
-            };
-            Some(format!("waits for slots: {done} of {total} done{with}"))
-        }
+        Some(Step::Stages(stages)) => waits_for_stages(stages),
         Some(Step::Compute) => Some("is being put together at its coordinator".to_owned()),
         Some(Step::Write { .. } | Step::Close) => {
             Some("its result is being written to the replicas".to_owned())
@@ -197,14 +192,36 @@ fn ranges(coverage: &Coverage) -> String {
     text
 }
 
+/// Names the first stage that is not done and its nodes, and the rows that the stages have made.
+fn waits_for_stages(stages: &[StageProgress]) -> Option<String> {
+    let running = stages.iter().find(|stage| !stage.workers.is_empty());
+    let StageProgress { stage, done, total, workers, .. } =
+        running.or_else(|| stages.iter().find(|of| of.done < of.total))?;
+    let mut text = format!("waits for stage {stage}: {done} of {total} partitions done");
+    if !workers.is_empty() {
+        text += &format!(", the others are with {}", names_of(workers));
+    }
+    let made = stages
+        .iter()
+        .filter(|of| of.rows > 0)
+        .map(|of| format!("{} {}", of.stage, thousands(of.rows)));
+    let made = made.collect::<Vec<_>>().join(", ");
+    Some(if made.is_empty() { text } else { format!("{text}; rows made: {made}") })
+}
+
 fn stages(progress: &Progress) -> Vec<StageStatus> {
-    let (name, complete, total) = match &progress.step {
-        Step::Slots { folds: true, done, total, .. } => ("fold", *done, *total),
-        Step::Slots { folds: false, done, total, .. } => ("join", *done, *total),
-        Step::Write { left } => ("result", 0, *left),
-        Step::Collect | Step::Compute | Step::Close | Step::Ended => return Vec::new(),
+    let status = |of: &StageProgress| StageStatus {
+        name: of.stage.to_string(),
+        complete: of.done,
+        total: of.total,
     };
-    vec![StageStatus { name: name.to_owned(), complete, total }]
+    match &progress.step {
+        Step::Stages(stages) => stages.iter().map(status).collect(),
+        Step::Write { left } => {
+            vec![StageStatus { name: "result".to_owned(), complete: 0, total: *left }]
+        }
+        Step::Collect | Step::Compute | Step::Close | Step::Ended => Vec::new(),
+    }
 }
 
 /// The batches of a table that are here, for a client that resumes.

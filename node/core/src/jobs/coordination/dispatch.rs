@@ -1,153 +1,121 @@
-//! Dispatch: sends a job's slots to workers, and handles the answers.
+//! Dispatch: sends the tasks of a job's stages to nodes, and handles the answers.
 
-use bytes::Bytes;
+use std::time::Duration;
+
+use cortado_engine::stages::Merged;
 use cortado_protocol::client::ErrorKind;
 use cortado_protocol::job::Manifest;
-use cortado_protocol::peer::{self, EdgeCoverage, Work};
-use cortado_protocol::{JobId, META_SLOT, NodeId, Slot};
+use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
+use cortado_protocol::stage::{Exchanged, StageMessage, Starvation};
+use cortado_protocol::{JobId, NodeId};
 
-use super::resident::Resident;
-use super::round::{Phase, Round, Then};
+use super::round::Phase;
+use super::schedule::Schedule;
 use super::{Coordination, Next, RETRY_AFTER};
 use crate::facts::Facts;
-use crate::jobs::log::JobLog;
 use crate::jobs::purpose::Purpose;
-use crate::jobs::slot_round::SlotRound;
-use crate::jobs::task::{Task, TaskOutput};
+use crate::jobs::task::Task;
 use crate::outbox::Outbox;
 
+/// Pause between two lists of the attempts that a node has to keep.
+const RETAIN_EVERY: Duration = Duration::from_secs(2);
+
 impl Coordination {
-    pub(super) fn start_slots(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        job: JobId,
-        rounds: Vec<SlotRound>,
-        then: Then,
-    ) {
-        let round = self.open(facts.now, job);
-        round.phase = Phase::Slots { rounds, then, resident: Resident::default() };
-        round.missing.clear();
-        self.ask_slots(facts, out, job);
+    fn schedule(&mut self, job: JobId) -> Option<&mut Schedule> {
+        match &mut self.rounds.get_mut(&job)?.phase {
+            Phase::Stages(schedule) => Some(schedule),
+            _ => None,
+        }
     }
 
-    /// Sends each open slot that no worker has to one of its owners, beginning with the first.
-    pub(super) fn ask_slots(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        let Some(ends) = facts.jobs.get(job).and_then(JobLog::all_ends) else { return };
-        let Some(round) = self.rounds.get_mut(&job) else { return };
-        if facts.now < round.retry_at {
+    /// Asks for the tasks that can begin.
+    pub(super) fn ask_stages(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        let Some(round) = self.rounds.get_mut(&job).filter(|round| facts.now >= round.retry_at)
+        else {
             return;
-        }
-        let mut news = false;
-        for slots in round.slots_mut() {
-            news |= slots.ask(facts, out, job, &ends);
-        }
-        if news {
-            // The workers asked now report again what is missing.
+        };
+        let Phase::Stages(schedule) = &mut round.phase else { return };
+        if schedule.advance(facts, out) {
+            // The nodes that are asked now report again what is missing.
             round.missing.clear();
         }
-        self.go_on(facts, out, job);
+        round.workers.extend(schedule.by_node().into_keys());
     }
 
-    /// Starts the next step when every slot has answered.
-    fn go_on(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        let Some(round) = self.rounds.get_mut(&job) else { return };
-        let Phase::Slots { rounds, .. } = &round.phase else { return };
-        if rounds.iter().any(|slots| !slots.open.is_empty()) {
-            return self.make_room(facts, out, job);
-        }
-        match std::mem::replace(&mut round.phase, Phase::Compute) {
-            Phase::Slots { rounds, then: Then::Finish, .. } => {
-                let outputs = rounds.into_iter().flat_map(|slots| slots.done).collect();
-                self.compute(facts, out, job, outputs);
-            }
-            Phase::Slots { rounds, then: Then::Join(state), .. } => {
-                let mut rows = Vec::new();
-                for SlotRound { work, done, .. } in rounds {
-                    if let Work::Lookup { table } = work {
-                        let table = usize::from(table);
-                        rows.extend(done.into_iter().map(|(slot, bytes)| (table, slot, bytes)));
-                    }
-                }
-                let memory = facts.config.memory.operators;
-                out.run(Task::Join { state, rows, memory }, Purpose::Coordinate(job));
-            }
-            other => round.phase = other,
-        }
-    }
-
-    /// A worker sends a part of a slot's output.
-    pub(crate) fn on_output(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        (job, attempt, slot): (JobId, u64, Slot),
-        part: (u32, u32),
-        bytes: &Bytes,
-    ) -> Next {
-        let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
-        if slot == META_SLOT {
-            if matches!(round.phase, Phase::Collect { gather: Some(of) } if of == attempt) {
-                round.phase = Phase::Collect { gather: None };
-                round.missing.clear();
-                return self.drive(facts, out, job);
-            }
-            return Next::Nothing;
-        }
-        if let Phase::Slots { rounds, resident, .. } = &mut round.phase {
-            let taken = rounds
-                .iter_mut()
-                .filter_map(|slots| slots.take(attempt, slot, part, bytes.clone()));
-            taken.for_each(|block| resident.add(block));
-        }
-        self.go_on(facts, out, job);
-        Next::Nothing
-    }
-
-    /// Lets the job's workers send more. While the outputs of all jobs take more than half of their room, this job's
-    /// go to scratch files first. The other half is for what workers send without credit.
-    fn make_room(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        let is_full = self.output_bytes() > facts.config.memory.outputs / 2;
-        let Some(Phase::Slots { rounds, resident, .. }) =
-            self.rounds.get_mut(&job).map(|round| &mut round.phase)
+    /// Tells the nodes that were asked for tasks which of them still count: now and then, and when the stages are over.
+    pub(super) fn retain(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        let Some(round) = self.rounds.get_mut(&job).filter(|round| !round.workers.is_empty())
         else {
             return;
         };
-        if !is_full || resident.bytes() == 0 {
-            rounds.iter_mut().for_each(|slots| slots.give_credit(facts, out, job));
-        } else if let Some(task) = resident.evict() {
-            out.run(task, Purpose::Evict(job));
-        }
+        let mut wanted = match &round.phase {
+            Phase::Stages(_) if facts.now < round.retained_at + RETAIN_EVERY => return,
+            Phase::Stages(schedule) => schedule.by_node(),
+            _ => Default::default(),
+        };
+        round.retained_at = facts.now;
+        round.workers.retain(|node| {
+            let attempts = wanted.remove(node).unwrap_or_default();
+            let has_any = !attempts.is_empty();
+            out.send(*node, PeerMessage::Stage(job, StageMessage::Retain { attempts }));
+            has_any
+        });
     }
 
-    /// Outputs were moved to scratch files, or could not be.
-    pub(crate) fn on_evicted(
+    /// A node has computed a task, and keeps its output.
+    pub(crate) fn on_computed(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
-        job: JobId,
-        output: TaskOutput,
+        (job, attempt): (JobId, u64),
+        made: Vec<Exchanged>,
+    ) {
+        if let Some(schedule) = self.schedule(job) {
+            schedule.computed(facts.now, attempt, made);
+            self.ask_stages(facts, out, job);
+        }
+    }
+
+    /// A task does not get its input.
+    pub(crate) fn on_starved(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, attempt): (JobId, u64),
+        cause: Starvation,
     ) -> Next {
-        let Some(Phase::Slots { resident, .. }) =
-            self.rounds.get_mut(&job).map(|round| &mut round.phase)
-        else {
+        let Some(schedule) = self.schedule(job).filter(|schedule| schedule.has(attempt)) else {
             return Next::Nothing;
         };
-        if let TaskOutput::Failed(message) = output {
-            return self.close(facts, job, Manifest::Failed { message });
+        tracing::info!(%job, ?cause, "a task does not get its input");
+        match cause {
+            Starvation::Gone(producer) => schedule.input_gone(attempt, producer),
+            Starvation::Silent(producer) => {
+                schedule.input_silent(facts.config.node, attempt, producer)
+            }
+            Starvation::Mismatch(message) => return self.mismatch(facts, job, message),
         }
-        resident.evicted();
-        self.make_room(facts, out, job);
+        self.ask_stages(facts, out, job);
         Next::Nothing
     }
 
-    /// Bytes of slots' outputs that are in memory, for all jobs.
-    pub(crate) fn output_bytes(&self) -> usize {
-        self.rounds.values().map(Round::output_bytes).sum()
+    /// The last stage has made the result files.
+    pub(crate) fn on_merged(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, attempt): (JobId, u64),
+        merged: Merged,
+    ) {
+        if self.schedule(job).is_some_and(|schedule| schedule.has(attempt))
+            && let Some(ending) = self.begin_ending(facts, job)
+        {
+            out.run(Task::End(ending, merged), Purpose::Coordinate(job));
+        }
     }
 
     /// A worker can't complete its slots: no node has what is missing, or its disk is full. First
-    /// the next owners are asked. If all owners of these slots fail, the client has to send the
+    /// the other owners are asked. If all owners of a slot fail, the client has to send the
     /// missing batches again.
     pub(crate) fn on_incomplete(
         &mut self,
@@ -160,27 +128,23 @@ impl Coordination {
         let placement = facts.placement(job);
         let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
         let is_last = match &mut round.phase {
-            Phase::Collect { gather } if *gather == Some(attempt) => {
-                *gather = None;
-                true
-            }
-            Phase::Slots { rounds, .. } => {
-                let asked_all = rounds.iter_mut().find_map(|slots| {
-                    let of = slots.pass_on(attempt, missing)?;
-                    let all = |slot| slots.passed_on[&slot] >= placement.owners(slot).len();
-                    Some(of.iter().all(all))
-                });
-                let Some(asked_all) = asked_all else { return Next::Nothing };
-                asked_all
-            }
-            _ => return Next::Nothing,
+            Phase::Collect { gather } => gather.take_if(|gather| *gather == attempt).map(|_| true),
+            Phase::Stages(schedule) => schedule.incomplete(facts, attempt, missing),
+            Phase::Slots { rounds, .. } => rounds.iter_mut().find_map(|slots| {
+                let of = slots.pass_on(attempt, missing)?;
+                Some(of.iter().all(|slot| slots.passed_on[&slot] >= placement.owners(slot).len()))
+            }),
+            _ => None,
         };
-        if !is_last {
-            self.ask_slots(facts, out, job);
-            return Next::Nothing;
+        match is_last {
+            None => return Next::Nothing,
+            Some(false) => return self.drive(facts, out, job),
+            Some(true) => round.retry_at = facts.now + RETRY_AFTER,
         }
-        round.retry_at = facts.now + RETRY_AFTER;
-        round.missing.retain(|before| missing.iter().all(|gap| gap.edge != before.edge));
+        let is_news = |before: &EdgeCoverage, gap: &EdgeCoverage| {
+            gap.edge == before.edge && !gap.slots.and(before.slots).is_empty()
+        };
+        round.missing.retain(|before| !missing.iter().any(|gap| is_news(before, gap)));
         round.missing.extend_from_slice(missing);
         // One message limits how much the client is asked for at a time.
         round.missing = peer::first_page(std::mem::take(&mut round.missing));
@@ -195,18 +159,22 @@ impl Coordination {
         attempt: u64,
         message: String,
     ) -> Next {
-        let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
-        if round.slots_mut().iter_mut().any(|slots| slots.give_up(attempt)) {
+        let counts = match self.rounds.get_mut(&job).map(|round| &mut round.phase) {
+            Some(Phase::Stages(schedule)) => schedule.has(attempt),
+            Some(Phase::Slots { rounds, .. }) => {
+                rounds.iter_mut().any(|slots| slots.give_up(attempt))
+            }
+            _ => false,
+        };
+        if counts {
             tracing::error!(%job, %message, kind = ?ErrorKind::Ended, "slot work failed");
             return self.close(facts, job, Manifest::Failed { message });
         }
         Next::Nothing
     }
 
-    /// A peer was restarted: it has lost its requests, so they are given up.
+    /// A peer was restarted: it has lost its requests and its outputs.
     pub(crate) fn after_restart(&mut self, peer: NodeId) {
-        for slots in self.rounds.values_mut().flat_map(Round::slots_mut) {
-            slots.give_up_of(|node| node == peer);
-        }
+        self.rounds.values_mut().for_each(|round| round.give_up_of(|node| node == peer));
     }
 }

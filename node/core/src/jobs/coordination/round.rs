@@ -4,13 +4,14 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use cortado_engine::Run;
+use cortado_engine::stages::Stage;
 use cortado_protocol::NodeId;
 use cortado_protocol::job::Manifest;
 use cortado_protocol::peer::{EdgeCoverage, NotStored};
 
-use super::resident::Resident;
+use super::schedule::Schedule;
 use crate::jobs::log::JobLog;
-use crate::jobs::progress::{Progress, Step};
+use crate::jobs::progress::{Progress, StageProgress, Step};
 use crate::jobs::slot_round::SlotRound;
 use crate::jobs::task::Finishing;
 
@@ -23,8 +24,10 @@ const LACK_HOLDS: Duration = Duration::from_secs(10);
 pub(crate) enum Phase {
     /// Batches and ends arrive; `gather` is the attempt that closes gaps of the meta slot.
     Collect { gather: Option<u64> },
-    /// Slots fold, or look up rows.
-    Slots { rounds: Vec<SlotRound>, then: Then, resident: Resident },
+    /// Nodes compute the stages.
+    Stages(Box<Schedule>),
+    /// Slots fold, or look up rows, under protocol 22.
+    Slots { rounds: Vec<SlotRound>, then: Then },
     /// A task runs here.
     Compute,
     /// The result's chunks are replicated.
@@ -55,6 +58,9 @@ pub(crate) struct Round {
     /// The batches that the client has to send again.
     pub(crate) missing: Vec<EdgeCoverage>,
     pub(crate) retry_at: Duration,
+    /// Nodes that may have tasks or outputs of the stages, and when they were last told which ones count.
+    pub(crate) workers: BTreeSet<NodeId>,
+    pub(crate) retained_at: Duration,
     /// How many results did not match the batches.
     pub(crate) mismatches: u32,
     /// Time of the last request for a place in the queue.
@@ -75,6 +81,8 @@ impl Round {
             phase: Phase::Collect { gather: None },
             missing: Vec::new(),
             retry_at: now,
+            workers: BTreeSet::new(),
+            retained_at: now,
             mismatches: 0,
             asked_at: now.saturating_sub(ASK_EVERY),
             progress_at: now,
@@ -82,7 +90,7 @@ impl Round {
         }
     }
 
-    /// Whether its slots fold, or its result is computed or written.
+    /// Whether its result is computed or written.
     pub(crate) fn works(&self) -> bool {
         !matches!(self.phase, Phase::Collect { .. } | Phase::Ended)
     }
@@ -122,9 +130,17 @@ impl Round {
     /// Bytes of slots' outputs that it has in memory.
     pub(crate) fn output_bytes(&self) -> usize {
         match &self.phase {
-            Phase::Slots { resident, .. } => resident.bytes(),
+            Phase::Slots { rounds, .. } => rounds.iter().map(|round| round.bytes).sum(),
             _ => 0,
         }
+    }
+
+    /// Gives up the work at these nodes.
+    pub(crate) fn give_up_of(&mut self, gone: impl Fn(NodeId) -> bool) {
+        if let Phase::Stages(schedule) = &mut self.phase {
+            schedule.give_up_of(&gone);
+        }
+        self.slots_mut().iter_mut().for_each(|slots| slots.give_up_of(&gone));
     }
 
     /// The progress of the job.
@@ -136,15 +152,17 @@ impl Round {
     ) -> Progress {
         let step = match &self.phase {
             Phase::Collect { .. } => Step::Collect,
-            Phase::Slots { rounds, then, .. } => {
+            Phase::Stages(schedule) => Step::Stages(schedule.progress()),
+            Phase::Slots { rounds, then } => {
                 let asked = rounds.iter().flat_map(|round| round.asked.values());
                 let workers: BTreeSet<_> = asked.map(|asked| asked.node).collect();
-                Step::Slots {
-                    folds: matches!(then, Then::Finish),
+                Step::Stages(vec![StageProgress {
+                    stage: if matches!(then, Then::Finish) { Stage::Fold } else { Stage::Join(0) },
                     done: rounds.iter().map(|round| round.done.len() as u32).sum(),
                     total: rounds.iter().map(|round| round.total).sum(),
+                    rows: 0,
                     workers: workers.into_iter().collect(),
-                }
+                }])
             }
             Phase::Compute => Step::Compute,
             Phase::Write { waiting, in_flight, .. } => {
@@ -164,6 +182,7 @@ impl Round {
     pub(crate) fn describe(&self) -> String {
         match &self.phase {
             Phase::Collect { gather } => format!("collect, gather {gather:?}"),
+            Phase::Stages(schedule) => format!("{:?}", schedule.progress()),
             Phase::Slots { rounds, .. } => {
                 let open = rounds.iter().map(|round| round.open.len()).sum::<usize>();
                 format!("slots, {open} open")

@@ -1,6 +1,7 @@
 //! Coordination alone: what each phase of a job waits for, and how a coordinator goes on after a
 //! failure.
 
+use cortado_engine::Run;
 use cortado_protocol::client::ErrorKind;
 use cortado_protocol::peer::{Admission, EdgeCoverage, PeerMessage};
 use cortado_protocol::{Coverage, META_SLOT};
@@ -224,7 +225,7 @@ fn slots_of_a_worker_that_is_gone_or_ill_are_asked_of_the_others() {
 #[test]
 fn a_node_that_coordinates_a_job_no_more_resigns_and_begins_anew_when_it_is_back() {
     let mut bench = Bench::folding();
-    assert!(matches!(bench.progress().step, Step::Slots { .. }));
+    assert!(matches!(bench.progress().step, Step::Stages(_)));
     reach(&mut bench.facts, &["b", "c"]);
     assert!(matches!(bench.change_members(), Next::Resigned(job) if job == bench.job));
     assert!(matches!(bench.change_members(), Next::Nothing));

@@ -1,79 +1,47 @@
-//! The coordinator's tasks: the outputs of the slots and the summaries of the batches become the result.
+//! The coordinator's last task: the result files and the summaries of the batches become the receipt and the chunks
+//! of the result.
 
 use std::sync::Arc;
 
-use cortado_engine::{
-    Durability, Final, FinalStep, LookupRequest, Report, Run, Space, SummaryFold, hash_of,
-};
+use cortado_engine::stages::Merged;
+use cortado_engine::{Durability, Report, Run, SummaryFold, hash_of};
 use cortado_protocol::client::Reject;
 use cortado_protocol::job::{Manifest, ResultFile, TableTotal};
 use cortado_protocol::limits::CHUNK_BYTES;
-use cortado_protocol::{JobId, META_SLOT, Slot, frame};
+use cortado_protocol::{META_SLOT, frame};
 
+use super::TaskOutput;
 use crate::jobs::log::BoundPlan;
 use crate::storage::reading::{Records, Stop, for_each};
 use crate::storage::record::Located;
 
-/// A finish that waits for rows of reference tables.
-pub struct Finishing {
-    plan: Arc<BoundPlan>,
-    ends: Vec<u64>,
-    durability: Durability,
-    last: Final,
-    summary: SummaryFold,
+/// What the receipt of a job is made of.
+#[derive(Debug)]
+pub struct Ending {
+    /// The job.
+    pub plan: Arc<BoundPlan>,
+    /// Declared number of batches per table.
+    pub ends: Vec<u64>,
+    /// The durability of the acknowledged batches.
+    pub durability: Durability,
+    /// All entries of all tables that speak for the meta slot.
+    pub summaries: Vec<Located>,
 }
 
-/// The outcome of a step.
-pub(super) enum Finished {
-    /// These rows are needed first.
-    Not(Vec<LookupRequest>),
-    /// The manifest, and the chunks of the result.
-    With(Manifest, Vec<Run>),
-}
-
-impl Finishing {
-    pub(super) fn new(
-        plan: Arc<BoundPlan>,
-        (ends, durability): (Vec<u64>, Durability),
-        outputs: Vec<(Slot, Run)>,
-        summaries: &[Located],
+impl Ending {
+    pub(super) fn results(
+        &self,
+        merged: Merged,
         records: &dyn Records,
-    ) -> Result<Self, Stop> {
-        let summary = summarise(&plan, summaries, records)?;
-        let mut last = Final::new(&plan.plan, usize::from(plan.spec.slots));
-        for (slot, output) in outputs {
-            last.add(slot, output)?;
-        }
-        Ok(Self { plan, ends, durability, last, summary })
-    }
-
-    pub(super) fn job(&self) -> JobId {
-        self.plan.spec.job
-    }
-
-    pub(super) fn add_rows(&mut self, rows: Vec<(usize, Slot, Run)>) -> Result<(), Stop> {
-        Ok(rows
-            .into_iter()
-            .try_for_each(|(table, slot, rows)| self.last.add_rows(table, slot, rows))?)
-    }
-
-    pub(super) fn step(&mut self, space: &Space<'_>) -> Result<Finished, Stop> {
-        let Self { plan, ends, durability, summary, last } = self;
-        let mut files = match last.next(space)? {
-            FinalStep::Lookup(requests) => return Ok(Finished::Not(requests)),
-            FinalStep::Done(files) => files,
-        };
-        let receipt = summary.receipt(&plan.spec, ends, *durability, &files, last.folded())?;
-        files.push(receipt.to_file().into());
+    ) -> Result<TaskOutput, Stop> {
+        let (Self { plan, ends, durability, summaries }, Merged { mut reports, scanned }) =
+            (self, merged);
+        let summary = summarise(plan, summaries, records)?;
+        let receipt = summary.receipt(&plan.spec, ends, *durability, &reports, &scanned)?;
+        reports.push(receipt.to_file().into());
         let tables =
             (0..ends.len()).map(|table| (summary.total(table), summary.rejects(table, &plan.spec)));
-        package(files, tables)
-    }
-}
-
-impl std::fmt::Debug for Finishing {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Finishing").field("job", &self.job()).finish_non_exhaustive()
+        package(reports, tables)
     }
 }
 
@@ -97,7 +65,7 @@ pub(super) fn summarise(
 fn package(
     reports: Vec<Report>,
     tables: impl Iterator<Item = (TableTotal, Vec<Reject>)>,
-) -> Result<Finished, Stop> {
+) -> Result<TaskOutput, Stop> {
     let (mut all, mut files) = (Run::default(), Vec::new());
     for Report { name, content, rows } in reports {
         files.push(ResultFile { name, bytes: content.len(), rows });
@@ -113,5 +81,5 @@ fn package(
         TableTotal { rejects: (chunks.len() - before) as u64, ..total }
     });
     let tables = tables.collect();
-    Ok(Finished::With(Manifest::Done { files, chunks: of_files, hash, tables }, chunks))
+    Ok(TaskOutput::Results(Manifest::Done { files, chunks: of_files, hash, tables }, chunks))
 }

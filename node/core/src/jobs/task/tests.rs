@@ -67,7 +67,7 @@ fn map_rows(plan: &Arc<BoundPlan>, number: u64, rows: String, tape: &Tape) -> Ma
 }
 
 #[test]
-fn between_the_slices_of_a_fold_short_tasks_run() {
+fn between_the_slices_of_a_scan_short_tasks_run() {
     let plan = plan(
         "[[queries]]\noutput = 'q.csv'\nfrom = 'x'\ngroup_by = { n = 'n' }\naggregates = { c = 'count(*)' }\n",
     );
@@ -83,21 +83,23 @@ fn between_the_slices_of_a_fold_short_tasks_run() {
         tape.records.push(Entry::new(key, source, all, &mapped.deltas).encode());
         entries.push((key, RecordRef { segment: 1, offset, len: 1 }, all));
     }
-    let fold = |memory| {
-        let (slots, entries) = (SlotSet::first(1), entries.clone());
+    let scan = |memory| {
+        let (slots, entries) = (SlotSet::first(SLOTS.into()), entries.clone());
         let task =
-            Task::Fold { plan: Arc::clone(&plan), slots, entries, memory, float_sums: false };
-        match execute(task, &tape) {
-            TaskOutput::Runs(outputs) => (outputs[0].1.read().unwrap(), tape.pauses.take()),
-            TaskOutput::Failed(message) => panic!("{message}"),
-            other => panic!("{other:?}"),
-        }
+            Task::Scan { plan: Arc::clone(&plan), slots, entries, memory, float_sums: false };
+        let TaskOutput::Computed(Computed::Output(output)) = execute(task, &tape) else {
+            panic!("it fails")
+        };
+        let groups: u64 = output.sizes().iter().map(|made| made.rows).sum();
+        (groups, tape.pauses.take())
     };
-    let (output, pauses) = fold(1 << 30);
-    assert_eq!(pauses, 1, "all fits in one slice, and the output in one block");
-    // A slice is less than one entry.
-    let entry = tape.records[0].len();
-    assert_eq!(fold(24 * entry), (output, 3 + 1));
+    let (groups, pauses) = scan(1 << 30);
+    assert_eq!(groups, KEYS, "the groups of all batches are combined");
+    let (groups, more_pauses) = scan(1 << 20);
+    assert!(
+        (KEYS..=3 * KEYS).contains(&groups) && more_pauses >= pauses + 2,
+        "{groups}, {more_pauses}"
+    );
 }
 
 #[test]

@@ -5,8 +5,6 @@ use cortado_protocol::peer::NotStored;
 use cortado_protocol::{Edge, EntryKey, META_SLOT, Slot};
 
 use super::*;
-use crate::jobs::purpose::Purpose;
-use crate::jobs::task::TaskOutput;
 
 /// A job of which `b` was asked to fold some slots.
 struct Folding {
@@ -48,51 +46,39 @@ fn folding(bench: &mut Bench, count: usize) -> Vec<Folding> {
 }
 
 impl Bench {
-    /// Sends the first of two parts of a slot's output.
     fn output(&mut self, seq: u64, of: &Folding, slot: usize, bytes: usize) {
         let Folding { job, attempt, ref slots } = *of;
-        let message = PeerMessage::Output { job, attempt, slot: slots[slot], part: 0, parts: 2 };
+        let message = PeerMessage::Output { job, attempt, slot: slots[slot], part: 0, parts: 1 };
         let (conn, from) = (u64::from(b'b'), node("b"));
         self.input(Input::Message { conn, from, seq, message, tail: vec![0; bytes].into() });
     }
 
-    /// The slots that credits have named, and the bytes of outputs in memory.
-    fn credits(&self) -> (Vec<Slot>, usize) {
-        let credits = self.sent.iter().filter_map(|(_, message, _)| match message {
-            PeerMessage::Credit { slot, .. } => Some(*slot),
-            _ => None,
-        });
-        (credits.collect(), self.core.coordination.output_bytes())
-    }
-
-    fn end_eviction(&mut self, output: TaskOutput) {
-        let evicts = |(_, purpose): &(&u64, &Purpose)| matches!(purpose, Purpose::Evict(_));
-        let task = *self.core.tasks.iter().find(evicts).expect("a task evicts").0;
-        self.input(Input::TaskDone(task, output));
+    fn held(&self) -> usize {
+        self.core.coordination.output_bytes()
     }
 }
 
 #[test]
-fn a_worker_gets_credit_when_its_outputs_take_no_room_and_a_full_disk_fails_one_job() {
+fn under_protocol_22_of_jobs_that_do_not_fit_together_the_youngest_starts_over_and_one_alone_fails()
+{
     let mut bench = Bench::new(1);
-    bench.core.facts.agreement.fix(23);
     let jobs = folding(&mut bench, 2);
-    let [one, other] = &jobs[..] else { panic!("two jobs") };
-    let memory = &mut bench.core.facts.config.memory;
-    (memory.outputs, memory.output_part) = (200, 60);
-    bench.output(0, one, 0, 60);
-    assert_eq!(bench.credits(), (vec![one.slots[0]], 60));
-    bench.output(1, one, 1, 60);
-    assert_eq!(bench.credits(), (vec![one.slots[0]], 120));
-    bench.end_eviction(TaskOutput::Evicted);
-    assert_eq!(bench.credits(), (one.slots[..2].to_vec(), 0));
+    let [old, young] = &jobs[..] else { panic!("two jobs") };
+    bench.core.facts.config.memory.outputs = 100;
+    bench.output(0, young, 0, 60);
+    assert_eq!(bench.held(), 60);
+    bench.output(1, old, 0, 50);
+    assert_eq!(bench.held(), 50, "the younger one gave its own back");
+    // What still comes of its first round is nothing to it.
+    bench.output(2, young, 0, 60);
+    assert_eq!(bench.held(), 50);
+    assert_eq!(bench.core.status(young.job).unwrap().state, JobState::Finishing);
 
-    bench.output(2, other, 0, 120);
-    bench.end_eviction(TaskOutput::Failed("the disk is full".to_owned()));
+    bench.output(3, old, 1, 60);
     bench.sync();
-    let failed = Manifest::Failed { message: "the disk is full".to_owned() };
-    assert_eq!(bench.core.facts.jobs[other.job].manifest(), Some(&failed));
-    assert_eq!(bench.core.status(one.job).unwrap().state, JobState::Finishing);
+    let manifest = bench.core.facts.jobs[old.job].manifest();
+    let Some(Manifest::Failed { message }) = manifest else { panic!("{manifest:?}") };
+    assert!(message.contains("more than 0.0 MiB needs protocol 23"), "{message}");
 }
 
 #[test]

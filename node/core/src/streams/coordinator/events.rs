@@ -177,7 +177,7 @@ impl Reads {
         }
         // Events that do not fit an answer are dropped.
         let done =
-            |_: &Origin, read: &mut Read| read.slots.open.is_empty() || !fits(read.slots.bytes());
+            |_: &Origin, read: &mut Read| read.slots.open.is_empty() || !fits(read.slots.bytes);
         for (origin, read) in self.all.extract_if(.., done) {
             if read.for_stream {
                 self.checked.push((read.job, read.edge, read.whole(facts)));
@@ -308,11 +308,11 @@ impl Read {
 
     fn finish(self, facts: &Facts, out: &mut Outbox, origin: Origin) {
         match self.wanted {
-            RequestKind::Events { from, prefix, gone, .. } if !fits(self.slots.bytes()) => {
+            RequestKind::Events { from, prefix, gone, .. } if !fits(self.slots.bytes) => {
                 ask_for_fewer(out, origin, from, (prefix, gone));
             }
             RequestKind::Events { from, next, prefix, gone, left_out } => {
-                let mut parts = self.slots.into_outputs();
+                let mut parts = self.slots.done;
                 let counts = parts.remove(&META_SLOT).unwrap_or_default();
                 let parts: Vec<Bytes> = parts.into_values().collect();
                 let lost = if left_out.is_empty() { 0 } else { lacking(&counts, &parts) };

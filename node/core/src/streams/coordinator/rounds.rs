@@ -95,7 +95,7 @@ impl Stream {
             return;
         }
         if let Step::Fold { slots, then } = std::mem::replace(&mut self.step, Step::Idle) {
-            let parts = slots.into_outputs().into_iter().collect();
+            let parts = slots.done.into_iter().collect();
             match then {
                 Folded::Round(round) => self.publish(facts, out, job, round, parts),
                 Folded::Late(late) => self.tell_late(facts, out, job, late, parts),

@@ -1,9 +1,12 @@
-//! The tasks of an owner on its complete slots: folds and lookups. They spill what does not fit their memory.
+//! The tasks of a job while protocol 22 is in force, which has no stages. Owners fold their slots and look rows up.
+//! The coordinator makes the result of their outputs.
 
 use bytes::Bytes;
-use cortado_engine::{LookupFold, LookupRequest, Run, SlotFold, Space};
-use cortado_protocol::{EntryKey, Slot, SlotSet, limits};
+use cortado_engine::stages::Merged;
+use cortado_engine::{Final, FinalStep, LookupFold, LookupRequest, Run, SlotFold, Space, mebi};
+use cortado_protocol::{EntryKey, JobId, Slot, SlotSet, limits};
 
+use super::{Ending, TaskOutput};
 use crate::jobs::log::BoundPlan;
 use crate::storage::reading::{Records, Stop, for_each};
 use crate::storage::record::Located;
@@ -16,12 +19,8 @@ pub(super) fn fold(
     slots: SlotSet,
     entries: &[Located],
     (records, space): (&dyn Records, &Space<'_>),
-    float_sums: bool,
 ) -> Result<Vec<(Slot, Run)>, Stop> {
     let mut folds: Vec<_> = slots.iter().map(|slot| (slot, SlotFold::new(&plan.plan))).collect();
-    if float_sums {
-        folds.iter_mut().for_each(|(_, fold)| fold.plant_float_sums());
-    }
     let counted: Vec<_> = (0..plan.plan.tables().len()).map(|t| plan.plan.counts(t)).collect();
     let table =
         |key: &EntryKey| key.edge.as_table().filter(|table| counted.get(*table) == Some(&true));
@@ -111,4 +110,61 @@ pub(super) fn lookup(
         Ok(())
     })?;
     folds.into_iter().map(|(slot, fold)| Ok((slot, fold.finish(space)?))).collect()
+}
+
+/// Why a job fails whose outputs exceed this number of bytes.
+pub(crate) fn too_large(limit: usize) -> String {
+    format!(
+        "a result of more than {} needs protocol 23: upgrade all nodes first; see `cortado nodes`",
+        mebi(limit)
+    )
+}
+
+/// The outputs in memory, if they have at most `limit` bytes.
+pub(super) fn loaded(outputs: Vec<(Slot, Run)>, limit: usize) -> Result<TaskOutput, Stop> {
+    if outputs.iter().map(|(_, output)| output.len()).sum::<u64>() > limit as u64 {
+        return Err(Stop::Failed(too_large(limit)));
+    }
+    let loaded = outputs.into_iter().map(|(slot, output)| Ok((slot, output.read()?)));
+    loaded.collect::<Result<_, _>>().map(TaskOutput::Outputs)
+}
+
+/// A finish that waits for rows of reference tables.
+pub struct Finishing {
+    ending: Ending,
+    last: Final,
+}
+
+impl Finishing {
+    pub(super) fn new(ending: Ending, outputs: Vec<(Slot, Bytes)>) -> Result<Box<Self>, Stop> {
+        let mut last = Final::new(&ending.plan.plan, usize::from(ending.plan.spec.slots));
+        outputs.into_iter().try_for_each(|(slot, output)| last.add(slot, output.into()))?;
+        Ok(Box::new(Self { ending, last }))
+    }
+
+    pub(super) fn job(&self) -> JobId {
+        self.ending.plan.spec.job
+    }
+
+    /// Goes on with these rows, by table and slot.
+    pub(super) fn step(
+        mut self: Box<Self>,
+        rows: Vec<(usize, Slot, Bytes)>,
+        (records, space): (&dyn Records, &Space<'_>),
+    ) -> Result<TaskOutput, Stop> {
+        rows.into_iter()
+            .try_for_each(|(table, slot, rows)| self.last.add_rows(table, slot, rows.into()))?;
+        match self.last.next(space)? {
+            FinalStep::Lookup(requests) => Ok(TaskOutput::Lookups(self, requests)),
+            FinalStep::Done(reports) => self
+                .ending
+                .results(Merged { reports, scanned: self.last.folded().to_vec() }, records),
+        }
+    }
+}
+
+impl std::fmt::Debug for Finishing {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Finishing").field("job", &self.job()).finish_non_exhaustive()
+    }
 }

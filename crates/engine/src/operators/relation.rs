@@ -1,6 +1,7 @@
 //! The rows between two operators, encoded one after the other in a run.
 
 use crate::error::FinalError;
+use crate::plan::Query;
 use crate::rows::Rows;
 use crate::spill::{Cursor, Run, Space};
 use crate::types::ColumnType;
@@ -12,55 +13,72 @@ const SORT_BYTES: usize = 32;
 
 /// Rows of one type, in no order.
 #[derive(Clone)]
-pub(super) struct Relation {
-    pub(super) types: Vec<ColumnType>,
+pub(crate) struct Relation {
+    pub(crate) types: Vec<ColumnType>,
     count: u64,
     rows: Run,
 }
 
 impl Relation {
-    pub(super) fn new(types: Vec<ColumnType>, count: u64, rows: Run) -> Self {
+    pub(crate) fn new(types: Vec<ColumnType>, count: u64, rows: Run) -> Self {
         Self { types, count, rows }
     }
 
-    pub(super) fn empty(types: Vec<ColumnType>) -> Self {
+    pub(crate) fn empty(types: Vec<ColumnType>) -> Self {
         Self::new(types, 0, Run::default())
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    /// The row of an aggregate over no rows, unless `having` excludes it. The query has this place in its plan.
+    pub(crate) fn of_nothing(query: &Query, at: usize) -> Result<Self, DeltaError> {
+        let (mut nothing, mut row) = (Rows::new(query.base_types()), Vec::new());
+        nothing.push_nothing();
+        let held = query.having.as_ref().map(|having| having.holds(&nothing));
+        let held = held.transpose().map_err(|_| DeltaError::Having(at + 1))?;
+        if held.is_some_and(|held| !held[0]) {
+            return Ok(Self::empty(query.base_types()));
+        }
+        nothing.encode(0, &mut row);
+        Ok(Self::new(query.base_types(), 1, row.into()))
+    }
+
+    pub(crate) fn len(&self) -> u64 {
+        self.count
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
         self.count == 0
     }
 
-    pub(super) fn append(&mut self, count: u64, rows: Run) {
+    pub(crate) fn append(&mut self, count: u64, rows: Run) {
         self.count = self.count.saturating_add(count);
         self.rows.append(rows);
     }
 
     /// Moves the rows out, so that their reader frees them.
-    pub(super) fn take(&mut self) -> Self {
+    pub(crate) fn take(&mut self) -> Self {
         std::mem::replace(self, Self::empty(self.types.clone()))
     }
 
-    pub(super) fn scan(self) -> Scan {
+    pub(crate) fn scan(self) -> Scan {
         Scan { types: self.types, left: self.count, cursor: Cursor::new(self.rows) }
     }
 }
 
 /// Reads the rows of a relation, and checks their number.
-pub(super) struct Scan {
+pub(crate) struct Scan {
     types: Vec<ColumnType>,
     left: u64,
     cursor: Cursor,
 }
 
 impl Scan {
-    pub(super) fn is_over(&self) -> bool {
+    pub(crate) fn is_over(&self) -> bool {
         self.left == 0
     }
 
     /// The next row, encoded. Its texts are not checked.
     #[inline]
-    pub(super) fn row(&mut self) -> Result<Option<&[u8]>, FinalError> {
+    pub(crate) fn row(&mut self) -> Result<Option<&[u8]>, FinalError> {
         match (self.left, self.cursor.is_empty()) {
             (0, true) => return Ok(None),
             (0, false) => return Err(DeltaError::Malformed("trailing bytes").into()),
@@ -71,7 +89,7 @@ impl Scan {
     }
 
     /// As many of the next rows as can be sorted in memory.
-    pub(super) fn rows(&mut self, space: &Space<'_>) -> Result<Rows, FinalError> {
+    pub(crate) fn rows(&mut self, space: &Space<'_>) -> Result<Rows, FinalError> {
         let (mut rows, mut bytes) = (Rows::new(self.types.clone()), 0);
         let beside = self.types.len() * VALUE_BYTES + SORT_BYTES;
         while let Some(row) = self.row()? {
@@ -88,7 +106,7 @@ impl Scan {
 }
 
 /// The encoded value of a column in an encoded row; `None` if it is null.
-pub(super) fn value<'r>(
+pub(crate) fn value<'r>(
     row: &'r [u8],
     types: &[ColumnType],
     column: usize,

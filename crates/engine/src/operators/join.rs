@@ -1,69 +1,78 @@
-//! A sort-merge join of a query's rows with the rows that lookups have found. The matches of one key are a run,
+//! A sort-merge join of a query's rows with the rows of a reference table. The matches of one key are a run,
 //! so they need not fit in memory.
-
-use cortado_protocol::Slot;
 
 use super::relation::{Relation, value};
 use crate::error::FinalError;
-use crate::lookup::{for_each_found, put_key};
-use crate::plan::{Join, Plan, slot_of};
+use crate::plan::{Join, Plan};
 use crate::spill::{Merge, Run, ScratchError, Sorter, Space, Writer};
 use crate::types::ColumnType;
-use crate::wire::DeltaError;
+use crate::wire::{DeltaError, put_uint};
 
-/// What a slot has found of a reference table.
-pub(super) struct Answer {
-    pub(super) table: usize,
-    pub(super) slot: Slot,
-    pub(super) rows: Run,
+/// Makes `key` the key of an encoded value: the number of the keying, and the value.
+pub(crate) fn put_key(key: &mut Vec<u8>, keying: usize, value: &[u8]) {
+    key.clear();
+    put_uint(key, keying as u64);
+    key.extend_from_slice(value);
+}
+
+/// Makes `key` the key of a query's row. Null has the empty key, which matches nothing.
+pub(crate) fn put_key_of(
+    key: &mut Vec<u8>,
+    join: &Join,
+    row: &[u8],
+    types: &[ColumnType],
+) -> Result<(), DeltaError> {
+    match value(row, types, join.left)? {
+        Some(value) => put_key(key, join.keying, value),
+        None => key.clear(),
+    }
+    Ok(())
 }
 
 /// The columns that a join adds, sorted by their keys.
-pub(super) fn found(
-    plan: &Plan,
-    slots: usize,
-    join: &Join,
-    answers: &[Answer],
-    space: &Space<'_>,
-) -> Result<Sorter, FinalError> {
-    let keying = &plan.keyings()[join.keying];
-    let (types, mut found, mut picked) =
-        (plan.keying_columns(keying), Sorter::default(), Vec::new());
-    for answer in answers.iter().filter(|answer| answer.table == keying.table) {
-        for_each_found(plan, answer.table, answer.rows.clone(), |of, key, row| {
-            if slot_of(key, slots) != answer.slot {
-                return Err(DeltaError::Malformed("rows of another slot").into());
-            }
-            if of != join.keying {
-                return Ok(());
-            }
-            picked.clear();
-            for pick in &join.picks {
-                let value = value(row, &types, *pick)?;
-                picked.push(u8::from(value.is_some()));
-                picked.extend_from_slice(value.unwrap_or_default());
-            }
-            Ok(found.push(space, key, &picked)?)
-        })?;
+pub(crate) struct Reference<'j> {
+    picks: &'j [usize],
+    types: Vec<ColumnType>,
+    picked: Vec<u8>,
+    sorter: Sorter,
+}
+
+impl<'j> Reference<'j> {
+    pub(crate) fn new(plan: &Plan, join: &'j Join) -> Self {
+        let types = plan.keying_columns(&plan.keyings()[join.keying]);
+        Self { picks: &join.picks, types, picked: Vec::new(), sorter: Sorter::default() }
     }
-    found.flush(space)?;
-    Ok(found)
+
+    /// Adds a row with all columns of the join's keying.
+    pub(crate) fn add(
+        &mut self,
+        key: &[u8],
+        row: &[u8],
+        space: &Space<'_>,
+    ) -> Result<(), FinalError> {
+        self.picked.clear();
+        for pick in self.picks {
+            let value = value(row, &self.types, *pick)?;
+            self.picked.push(u8::from(value.is_some()));
+            self.picked.extend_from_slice(value.unwrap_or_default());
+        }
+        Ok(self.sorter.push(space, key, &self.picked)?)
+    }
 }
 
 /// Repeats each row for each match. A row without a match stays once with nulls, or is dropped.
-pub(super) fn join(
+pub(crate) fn join(
     plan: &Plan,
     join: &Join,
     input: Relation,
-    found: Sorter,
+    mut reference: Reference<'_>,
     space: &Space<'_>,
 ) -> Result<Relation, FinalError> {
-    let columns = plan.keying_columns(&plan.keyings()[join.keying]);
-    let added: Vec<_> =
-        join.picks.iter().map(|pick| ColumnType { nullable: true, ..columns[*pick] }).collect();
+    reference.sorter.flush(space)?;
+    let added = plan.joined_types(join);
     let (types, nulls) = ([&input.types[..], &added].concat(), vec![0; added.len()]);
     let mut left = by_key(join, input, space)?.finish(space)?;
-    let mut right = found.finish(space)?;
+    let mut right = reference.sorter.finish(space)?;
     let (mut count, mut joined) = (0, Writer::default());
     let mut put = |row: &[u8], added: &[u8]| {
         count += 1;
@@ -84,15 +93,12 @@ pub(super) fn join(
     Ok(Relation::new(types, count, joined.finish(space)?))
 }
 
-/// The rows with their keys. Null has the empty key, which matches nothing.
+/// The rows with their keys.
 fn by_key(join: &Join, input: Relation, space: &Space<'_>) -> Result<Sorter, FinalError> {
     let (types, mut scan) = (input.types.clone(), input.scan());
     let (mut sorter, mut key) = (Sorter::default(), Vec::new());
     while let Some(row) = scan.row()? {
-        match value(row, &types, join.left)? {
-            Some(value) => put_key(&mut key, join.keying, value),
-            None => key.clear(),
-        }
+        put_key_of(&mut key, join, row, &types)?;
         sorter.push(space, &key, row)?;
     }
     Ok(sorter)

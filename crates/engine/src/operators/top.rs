@@ -7,7 +7,7 @@ use crate::spill::{Merge, Run, Sorter, Space, Writer};
 use crate::wire::{Reader, put_uint};
 
 /// Takes the top of each part that fits in memory, and then the top of these tops.
-pub(super) fn top(top: &Top, input: Relation, space: &Space<'_>) -> Result<Relation, FinalError> {
+pub(crate) fn top(top: &Top, input: Relation, space: &Space<'_>) -> Result<Relation, FinalError> {
     let (types, mut scan, mut tops) = (input.types.clone(), input.scan(), Sorter::default());
     let per = top.per_order();
     loop {

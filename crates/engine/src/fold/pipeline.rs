@@ -1,34 +1,43 @@
-//! The rows or groups of one stage that a slot has in memory.
+//! The rows or groups of one pipeline that a slot has in memory.
 
 use super::keys::Keys;
 use super::states::{Pending, States};
 use crate::accumulate::Accumulator;
-use crate::plan::{Plan, Query, Shape, Stage};
+use crate::plan::{Pipeline, Plan, Query, Shape};
 use crate::wire::{DeltaError, Reader};
 
 /// See the module's description.
-pub(super) struct StageFold {
+pub(super) struct PipelineFold {
     pub(super) keys: Keys,
     pub(super) states: States,
     pub(super) grouped: bool,
+    /// Entries that were added.
+    entries: u64,
 }
 
-impl StageFold {
-    pub(super) fn new(plan: &Plan, stage: &Stage) -> Self {
-        let (states, grouped) = match &stage.shape {
+impl PipelineFold {
+    pub(super) fn new(plan: &Plan, pipeline: &Pipeline) -> Self {
+        let (states, grouped) = match &pipeline.shape {
             Shape::Rows(_) => (States::new(&[]), false),
             Shape::Groups { aggregates, .. } => (States::new(aggregates), true),
         };
-        Self { keys: Keys::new(plan.key_types(stage)), states, grouped }
+        Self { keys: Keys::new(plan.key_types(pipeline)), states, grouped, entries: 0 }
     }
 
-    /// Moves the content out. This is the plan's stage `at`.
+    /// Moves the content out. This is the plan's pipeline `at`.
     pub(super) fn take(&mut self, plan: &Plan, at: usize) -> Self {
-        std::mem::replace(self, Self::new(plan, &plan.stages()[at]))
+        std::mem::replace(self, Self::new(plan, &plan.pipelines()[at]))
     }
 
     pub(super) fn bytes(&self) -> usize {
         self.keys.bytes() + self.states.all.iter().map(Accumulator::bytes).sum::<usize>()
+    }
+
+    /// Makes room for so many entries.
+    pub(super) fn expect(&mut self, entries: usize) {
+        // Where most entries so far were of known groups, a small table fits the caches better.
+        let grows = self.grouped && 2 * self.keys.len() as u64 >= self.entries;
+        self.keys.expect(if grows { entries } else { 0 });
     }
 
     /// Adds the entries of a section, and returns what follows them.
@@ -41,6 +50,7 @@ impl StageFold {
         if entries > 0 && self.states.all.is_empty() && self.keys.types.is_empty() {
             return Err(DeltaError::Malformed("entry of nothing"));
         }
+        self.entries = self.entries.saturating_add(entries);
         if self.grouped {
             return self.states.merge(&mut self.keys, entries, content, run);
         }

@@ -5,44 +5,41 @@ use crate::error::FinalError;
 use crate::plan::Query;
 use crate::report::Report;
 use crate::rows::Rows;
-use crate::spill::{Sorter, Space, Writer};
+use crate::spill::{Merge, Sorter, Space, Writer};
 
-/// Sorts the rows in parts that fit in memory. If there are several parts, it merges their lines.
-pub(super) fn report(
+/// The lines of these rows, with the keys that order them. It sorts the rows in parts that fit in memory.
+pub(crate) fn lines(
     query: &Query,
     input: Relation,
     space: &Space<'_>,
-) -> Result<Report, FinalError> {
-    let limit =
-        query.limit.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX));
-    let (mut file, mut count, mut field) = (Writer::default(), 0, Vec::new());
-    for (at, (name, _)) in query.select.iter().enumerate() {
-        write_field(name.as_bytes(), query.select.len() == 1, at, &mut file.buffer);
-    }
-    file.buffer.push(b'\n');
-    let (mut scan, mut parts) = (input.scan(), Sorter::default());
+) -> Result<Merge, FinalError> {
+    let (mut scan, mut parts, mut field) = (input.scan(), Sorter::default(), Vec::new());
     loop {
         let rows = scan.rows(space)?;
-        let places = rows.sorted(&query.order).into_iter().take(limit);
-        if scan.is_over() && parts.is_empty() {
-            for row in places {
-                write_line(query, &rows, row, &mut field, &mut file.buffer);
-                file.wrote(space)?;
-                count += 1;
-            }
-            break;
-        }
+        let places = rows.sorted(&query.order).into_iter().take(query.most_rows());
         let order = rows.total_order(&query.order);
         parts.push_sorted(space, places, |row, key, line| {
             rows.put_sort_key(&order, row, key);
             write_line(query, &rows, row, &mut field, line);
         })?;
         if scan.is_over() {
-            break;
+            return parts.finish(space);
         }
     }
-    let mut lines = parts.finish(space)?;
-    while let Some((_, line)) = lines.peek().filter(|_| count < limit) {
+}
+
+/// The file with the header and the first lines.
+pub(crate) fn report(
+    query: &Query,
+    mut lines: Merge,
+    space: &Space<'_>,
+) -> Result<Report, FinalError> {
+    let (mut file, mut count) = (Writer::default(), 0);
+    for (at, (name, _)) in query.select.iter().enumerate() {
+        write_field(name.as_bytes(), query.select.len() == 1, at, &mut file.buffer);
+    }
+    file.buffer.push(b'\n');
+    while let Some((_, line)) = lines.peek().filter(|_| count < query.most_rows()) {
         file.buffer.extend_from_slice(line);
         file.wrote(space)?;
         count += 1;

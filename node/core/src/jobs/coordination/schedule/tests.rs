@@ -1,0 +1,179 @@
+//! The schedule alone. Node `a` of three coordinates a job with the stages scan (0), fold (1) and merge (2).
+
+use cortado_protocol::job::JobSpec;
+use cortado_protocol::{Coverage, Rules};
+
+use super::*;
+use crate::facts::tests::facts_of;
+use crate::testing::{node, own_jobs, reach, sent, spec_of};
+
+const MIB: u64 = 1 << 20;
+
+/// A request for a task.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Asked {
+    node: NodeId,
+    id: u64,
+    stage: u8,
+    partitions: SlotSet,
+}
+
+struct Bench {
+    facts: Facts,
+    out: Outbox,
+    schedule: Schedule,
+}
+
+impl Bench {
+    /// Each of three slots has so many bytes.
+    fn with(bytes: u64) -> Self {
+        let facts = facts_of(&["a", "b", "c"]);
+        let spec = spec_of(own_jobs(&facts).next().unwrap());
+        let spec =
+            JobSpec { plan_toml: spec.plan_toml.clone() + "group_by = ['n']", slots: 3, ..spec };
+        let schedule = Schedule::new(&facts, &BoundPlan::new(spec, Rules::V2).unwrap(), vec![3]);
+        Self {
+            facts,
+            out: Outbox::new(1),
+            schedule: Schedule { stored: vec![bytes; 3], ..schedule },
+        }
+    }
+
+    /// The requests for new attempts.
+    fn asked(&mut self) -> Vec<Asked> {
+        let known = self.schedule.attempts.keys().copied().collect::<Vec<_>>();
+        self.schedule.advance(&self.facts, &mut self.out);
+        let asked = |(node, message)| match message {
+            PeerMessage::Work {
+                attempt: id, slots: partitions, work: Work::Stage(stage), ..
+            } => Asked { node, id, stage, partitions },
+            other => panic!("{other:?}"),
+        };
+        sent(&mut self.out)
+            .into_iter()
+            .map(asked)
+            .filter(|asked| !known.contains(&asked.id))
+            .collect()
+    }
+
+    /// These tasks make so many bytes for each partition of the next stage.
+    fn compute(&mut self, tasks: &[Asked], bytes: u64) {
+        for Asked { id, stage, .. } in tasks {
+            let made =
+                (0..3).map(|at| Exchanged { to: stage + 1, partition: Slot(at), rows: 1, bytes });
+            self.schedule.computed(self.facts.now, *id, made.collect());
+        }
+    }
+
+    /// All three nodes have scanned, and fold.
+    fn folding() -> (Self, Vec<Asked>, Vec<Asked>) {
+        let mut bench = Self::with(100 * MIB);
+        let scans = bench.asked();
+        bench.compute(&scans, MIB);
+        let folds = bench.asked();
+        assert_eq!(
+            (places(&scans), places(&folds)),
+            ("a0 b0 c0".to_owned(), "a1 b1 c1".to_owned())
+        );
+        (bench, scans, folds)
+    }
+
+    fn lose(&mut self, name: &str, others: &[&str]) {
+        reach(&mut self.facts, others);
+        self.schedule.give_up_of(|lost| lost == node(name));
+    }
+}
+
+/// Node and stage of each request.
+fn places(asked: &[Asked]) -> String {
+    asked.iter().map(|asked| format!("{}{}", asked.node, asked.stage)).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn a_small_job_stays_on_its_coordinator() {
+    let mut bench = Bench::with(1_000);
+    for expected in ["a0", "a1", "a2"] {
+        let asked = bench.asked();
+        assert_eq!((places(&asked).as_str(), asked[0].partitions), (expected, SlotSet::first(3)));
+        assert_eq!(bench.asked(), [], "the next stage waits");
+        bench.compute(&asked, 100);
+    }
+}
+
+#[test]
+fn only_what_a_lost_node_had_is_computed_again() {
+    let (mut bench, scans, folds) = Bench::folding();
+    bench.compute(&folds[..2], 10);
+    bench.lose("c", &["a", "b"]);
+    for lost in [scans[2], folds[2]] {
+        let again = bench.asked();
+        assert_eq!(
+            again.iter().map(|of| (of.stage, of.partitions)).collect::<Vec<_>>(),
+            [(lost.stage, lost.partitions)]
+        );
+        bench.compute(&again, 10);
+    }
+    assert_eq!(places(&bench.asked()), "a2");
+}
+
+#[test]
+fn a_lost_output_that_no_task_needs_is_not_computed_again() {
+    let (mut bench, scans, folds) = Bench::folding();
+    bench.compute(&folds, 10);
+    bench.schedule.attempts.remove(&scans[1].id);
+    assert_eq!(places(&bench.asked()), "a2");
+}
+
+#[test]
+fn a_consumer_that_is_cut_off_from_a_producer_is_replaced_and_a_producer_that_no_one_reaches_too() {
+    let (mut bench, scans, folds) = Bench::folding();
+    bench.schedule.input_silent(node("a"), folds[1].id, scans[2].id);
+    let again = bench.asked();
+    assert!(
+        again.iter().all(|of| of.stage == 1 && of.node != node("b")) && !again.is_empty(),
+        "{again:?}"
+    );
+    bench.schedule.input_silent(node("a"), folds[0].id, scans[2].id);
+    assert_eq!(places(&bench.asked()), "a0");
+}
+
+#[test]
+fn a_slow_task_gets_one_backup_and_the_first_to_end_counts() {
+    let mut bench = Bench::with(100 * MIB);
+    let scans = bench.asked();
+    bench.facts.now += Duration::from_secs(1);
+    bench.compute(&scans[..2], 10);
+    bench.facts.now += Duration::from_secs(5);
+    assert_eq!(bench.asked(), []);
+    bench.facts.now += SLOW_AFTER;
+    let backup = bench.asked();
+    assert_eq!((places(&backup).as_str(), backup[0].partitions), ("a0", scans[2].partitions));
+    bench.facts.now += Duration::from_secs(3_600);
+    assert_eq!(bench.asked(), []);
+    bench.compute(&[backup[0], scans[2]], 10);
+    assert_eq!(bench.schedule.finished(0).count(), 3);
+    assert!(!bench.schedule.has(scans[2].id));
+}
+
+#[test]
+fn a_batch_is_missing_only_when_all_owners_of_its_slot_lack_it() {
+    let mut bench = Bench::with(1_000);
+    let missing = [EdgeCoverage {
+        edge: Edge::table(0),
+        slots: SlotSet::one(Slot(1)),
+        coverage: Coverage::range(0, 1),
+    }];
+    let mut answers = Vec::new();
+    for _ in 0..3 {
+        let scan = bench.asked().into_iter().find(|of| of.partitions.contains(Slot(1))).unwrap();
+        answers.push((
+            scan.node.to_string(),
+            bench.schedule.incomplete(&bench.facts, scan.id, &missing).unwrap(),
+        ));
+    }
+    assert_eq!(
+        answers.iter().map(|(_, is_last)| *is_last).collect::<Vec<_>>(),
+        [false, false, true]
+    );
+    assert_eq!(answers.iter().map(|(node, _)| node).collect::<BTreeSet<_>>().len(), 3);
+}
