@@ -1,10 +1,11 @@
-//! The cost of a batch: decoding it with filters and groups, and folding its deltas.
+//! The cost of a batch: decoding it with filters and groups, and computing the stages from its deltas.
 
 use std::fmt::Write;
 use std::hint::black_box;
 
 use cortado_engine::csv::read_header;
-use cortado_engine::{COFFEE, Plan, SlotFold, map_batch};
+use cortado_engine::stages::{Scan, Stages, compute_all};
+use cortado_engine::{COFFEE, Plan, Space, map_batch};
 use cortado_protocol::JobId;
 use cortado_protocol::job::{BatchHeader, trace_id};
 use cortado_protocol::{META_SLOT, content_hash};
@@ -154,18 +155,15 @@ fn batches(criterion: &mut Criterion) {
         group.throughput(Throughput::Bytes(
             BATCHES * deltas.iter().map(|(_, d)| d.len() as u64).sum::<u64>(),
         ));
-        group.bench_function("fold", |bencher| {
+        group.bench_function("stages", |bencher| {
             bencher.iter(|| {
-                for (_, delta) in &deltas {
-                    let mut fold = SlotFold::new(plan);
-                    // Most groups of a batch were in earlier ones, too.
-                    for _ in 0..BATCHES {
-                        fold.add(table, delta).expect("a delta of this plan");
-                    }
-                    black_box(
-                        fold.finish(&cortado_engine::Space::unlimited()).expect("no scratch files"),
-                    );
+                let (stages, space) = (Stages::new(plan, SLOTS as u8), Space::unlimited());
+                let mut scan = Scan::new(&stages);
+                // Most groups of a batch were in earlier ones, too.
+                for (slot, delta) in (0..BATCHES).flat_map(|_| &deltas) {
+                    scan.add(table, (*slot, delta), &space).expect("a delta of this plan");
                 }
+                black_box(compute_all(&stages, scan, &space).expect("no scratch files"));
             });
         });
         group.finish();

@@ -7,10 +7,10 @@ use crate::wire::DeltaError;
 /// Why there is no result. Nothing was published.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FinalError {
-    /// Outputs of slots are missing.
+    /// Not used: [`FinalError::Exchange`] says what is missing.
     #[error("the outputs of {0} slots are missing")]
     MissingSlots(usize),
-    /// Requested rows of reference tables are missing.
+    /// Not used: [`FinalError::Exchange`] says what is missing.
     #[error("the rows of {0} lookups are missing")]
     MissingRows(usize),
     /// The batches of a table are not exactly those declared.

@@ -1,5 +1,4 @@
-//! Tells which groups fulfil a query's `having`. Folds call it for the groups of their slot, and the
-//! finish for the one row of an aggregate over nothing.
+//! Tells which groups fulfil a query's `having`.
 
 use crate::batch::{Batch, Column, ERROR, VALUE, Values};
 use crate::budget::MAP_BYTES;
@@ -7,7 +6,7 @@ use crate::expr::{Evaluation, Op};
 use crate::plan::Having;
 use crate::rows::Rows;
 use crate::types::ColumnType;
-use crate::wire::{NOT_COMPUTED, Reader};
+use crate::wire::{DeltaError, Reader};
 
 /// Most groups that are evaluated at once, and after how many bytes no further one is added. They bound
 /// the memory, and the result does not depend on them.
@@ -23,28 +22,22 @@ pub(crate) enum Problem {
     Memory,
 }
 
-/// The rows that an output gets instead of the query's, as a number and bytes. The finish fails when
-/// it reads them.
-pub(crate) type Failure = (u64, Vec<u8>);
-
 impl Having {
     /// Whether each of `count` groups fulfils the condition. `encode` appends a group's columns, which have
-    /// these types.
+    /// these types. The query has the place `query` in its plan.
     pub(crate) fn groups(
         &self,
-        count: usize,
+        (query, count): (usize, usize),
         types: &[ColumnType],
         encode: impl Fn(usize, &mut Vec<u8>),
-    ) -> Result<Vec<bool>, Failure> {
+    ) -> Result<Vec<bool>, DeltaError> {
         let (mut held, mut row, mut most) = (Vec::with_capacity(count), Vec::new(), GROUPS);
         while held.len() < count {
             let (mut rows, mut bytes) = (Rows::new(types.to_vec()), 0);
             for at in (held.len()..count).take(most) {
                 row.clear();
                 encode(at, &mut row);
-                if rows.push_encoded(&mut Reader(&row)).is_err() {
-                    return Err((1, row));
-                }
+                rows.push_encoded(&mut Reader(&row))?;
                 bytes += row.len();
                 if bytes > BYTES {
                     break;
@@ -53,7 +46,7 @@ impl Having {
             match self.holds(&rows) {
                 Ok(more) => held.extend(more),
                 Err(Problem::Memory) if rows.len() > 1 => most = rows.len() / 2,
-                Err(_) => return Err((NOT_COMPUTED, Vec::new())),
+                Err(_) => return Err(DeltaError::Having(query + 1)),
             }
         }
         Ok(held)

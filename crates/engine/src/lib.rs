@@ -6,8 +6,6 @@
 //! from them, and [`SummaryFold`] makes the [`Receipt`]. [`Recompute`] does all of this in one process.
 //! Operators spill what does not fit their [`Space`].
 //!
-//! While protocol 22 is in force there are no stages: [`SlotFold`], [`LookupFold`] and [`Final`] make the result.
-//!
 //! Invariant: the result depends on the input and the [`Plan`] only. Batches may be cut anywhere
 //! between records, mapped on any node and folded in any order, over any number of slots.
 
@@ -19,16 +17,15 @@ mod calendar;
 pub mod csv;
 mod decimal;
 mod decode;
+mod delta;
 mod error;
 mod exact;
 mod expr;
-mod finish;
 mod float;
 mod fold;
 mod group;
 mod having;
 mod instant;
-mod lookup;
 mod map;
 mod names;
 mod nearest;
@@ -56,9 +53,6 @@ mod wire;
 pub use budget::{MAP_BYTES, MapError, mebi};
 pub use calendar::{parse_date, parse_time, write_date, write_time};
 pub use error::FinalError;
-pub use finish::{Final, FinalStep, LookupRequest};
-pub use fold::SlotFold;
-pub use lookup::LookupFold;
 pub use map::{Mapped, map_batch, map_within};
 pub use names::RECEIPT_FILE;
 pub use number::write_decimal;

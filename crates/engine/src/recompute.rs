@@ -1,8 +1,8 @@
 //! Computes a whole job in one process, without replicas, with the same result.
 //! `cortado verify --recompute` uses it.
 
+use cortado_protocol::META_SLOT;
 use cortado_protocol::job::{BatchHeader, JobSpec};
-use cortado_protocol::{META_SLOT, SlotSet};
 
 use crate::error::FinalError;
 use crate::map::map_batch;
@@ -10,12 +10,11 @@ use crate::plan::{Layout, Plan};
 use crate::receipt::Durability;
 use crate::report::{Report, ReportFile};
 use crate::spill::Space;
-use crate::stages::{Computed, Merged, Output, Scan, Stages, compute};
+use crate::stages::{Merged, Scan, Stages, compute_all};
 use crate::summary::SummaryFold;
 
 /// Computes a job from its batches, in any order. Its memory grows with the number of groups and
-/// with the needed columns of reference tables, which stay encoded until it is known which rows are
-/// needed.
+/// rows of the result, and with the needed columns of reference tables.
 pub struct Recompute {
     plan: Plan,
     spec: JobSpec,
@@ -82,17 +81,8 @@ impl Recompute {
     /// # Errors
     /// If a table's batches have a gap.
     pub fn finish(self, durability: Durability) -> Result<Vec<ReportFile>, FinalError> {
-        let (all, space) = (SlotSet::first(1), Space::unlimited());
-        let mut outputs: Vec<Output> = vec![self.scan.finish(all, &space)?];
-        let Merged { reports, scanned } = loop {
-            let stage = outputs.len() as u8;
-            let piece = |from: &u8| outputs[usize::from(*from)].piece(stage, all);
-            let pieces = self.stages.inputs(stage).iter().map(piece).collect();
-            match compute(&self.stages, (stage, all), pieces, &space)? {
-                Computed::Output(output) => outputs.push(output),
-                Computed::Merged(merged) => break merged,
-            }
-        };
+        let Merged { reports, scanned } =
+            compute_all(&self.stages, self.scan, &Space::unlimited())?;
         let receipt =
             self.summaries.receipt(&self.spec, &self.ends, durability, &reports, &scanned)?;
         let mut files = reports.iter().map(Report::load).collect::<Result<Vec<_>, _>>()?;

@@ -18,7 +18,7 @@ use crate::wire::{DeltaError, Reader, check_text, put_bytes, put_int};
 const MANY: u64 = 64;
 
 /// A number that orders texts as their first 16 bytes do.
-pub(crate) fn text_rank(text: &[u8]) -> u128 {
+fn text_rank(text: &[u8]) -> u128 {
     let mut first = [0; 16];
     let length = text.len().min(first.len());
     first[..length].copy_from_slice(&text[..length]);

@@ -21,7 +21,7 @@ mod sink;
 
 use cortado_protocol::limits::SLOTS;
 
-pub use self::compute::{Computed, Merged, compute};
+pub use self::compute::{Computed, Merged, compute, compute_all};
 pub use self::piece::Output;
 pub use self::scan::Scan;
 use crate::plan::{Plan, Query, Shape};

@@ -1,11 +1,10 @@
 //! Tallies: the sections of deltas that were made for a pipeline, and those that were folded. A
-//! batch's summary has the tally of what was made for all slots; each slot counts what it folds.
+//! batch's summary has the tally of what was made for all partitions; each scan counts what it reads.
 //! Before a result is published, both tallies must be equal: a delta that is missing, folded twice
 //! or changed makes a difference.
 
 use serde::{Deserialize, Serialize};
 
-use crate::wire::{DeltaError, Reader, put_uint};
 use cortado_protocol::content_hash;
 
 /// Counts sections of deltas of one pipeline, in any order.
@@ -30,13 +29,5 @@ impl Tally {
         self.sections = self.sections.wrapping_add(other.sections);
         self.entries = self.entries.wrapping_add(other.entries);
         self.hash = self.hash.wrapping_add(other.hash);
-    }
-
-    pub(crate) fn encode(self, out: &mut Vec<u8>) {
-        [self.sections, self.entries, self.hash].iter().for_each(|value| put_uint(out, *value));
-    }
-
-    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Self, DeltaError> {
-        Ok(Self { sections: reader.uint()?, entries: reader.uint()?, hash: reader.uint()? })
     }
 }

@@ -122,8 +122,8 @@ mod tests {
     #[test]
     fn stored_bytes_keep_their_meaning() {
         let deltas = vec![(Slot(5), Bytes::from(vec![b'a'; 60]))];
-        println!("{:?}", pack(&deltas));
-        let stored = Bytes::from_static(b"");
+        let stored =
+            Bytes::from_static(b"\x8cE\x85\xc0\x8f$y\xa4\x01>\0\0\0?\x05<a\x01\0\"`aaaaaa");
         assert_eq!(unpack(&stored), Ok(deltas));
     }
 

@@ -1,4 +1,4 @@
-//! The encoding of deltas, slot outputs and lookups: varints (LEB128, zigzag when signed), and
+//! The encoding of deltas and of the pieces between stages: varints (LEB128, zigzag when signed), and
 //! values whose length follows from their type. Readers check every length and count.
 
 use crate::types::ColumnType;
@@ -104,9 +104,6 @@ const TOO_LARGE: [u8; 19] = {
     bytes[18] = 0x05;
     bytes
 };
-
-/// Stands for the number of rows of a query whose `having` can't be computed.
-pub(crate) const NOT_COMPUTED: u64 = u64::MAX;
 
 /// Appends the sum `carry * 2^128 + rest`, as a number if it is one.
 pub(crate) fn put_sum(out: &mut Vec<u8>, carry: i64, rest: i128) {

@@ -1,10 +1,9 @@
-//! Limits on what a plan makes of a batch, and the memory that a fold reports.
+//! Limits on what a plan makes of a batch, and the memory that a scan reports.
 
 use std::fmt::Write;
 
-use cortado_engine::{
-    MAP_BYTES, MapError, Mapped, MemoryScratch, Plan, SlotFold, Space, map_batch,
-};
+use cortado_engine::stages::{Scan, Stages, compute_all};
+use cortado_engine::{MAP_BYTES, MapError, Mapped, MemoryScratch, Plan, Space, map_batch};
 use cortado_protocol::META_SLOT;
 use cortado_protocol::job::BatchHeader;
 
@@ -67,7 +66,7 @@ fn what_takes_too_much_memory_is_not_begun() {
 }
 
 #[test]
-fn a_fold_knows_what_it_takes_and_which_query_it_is() {
+fn groups_that_do_not_fit_spill_and_a_full_disk_says_so() {
     let plan = plan(
         "[[queries]]\noutput = 'few.csv'\nfrom = 'x'\ngroup_by = { t = 't' }\naggregates = { s = 'sum(n)' }\n\
          [[queries]]\noutput = 'many.csv'\nfrom = 'x'\ngroup_by = { n = 'n' }\naggregates = { c = 'count(*)' }\n",
@@ -75,25 +74,21 @@ fn a_fold_knows_what_it_takes_and_which_query_it_is() {
     const GROUPS: usize = 50_000;
     let mut rows = String::new();
     (0..GROUPS).for_each(|n| writeln!(rows, "{n},a").unwrap());
-    let mut fold = SlotFold::new(&plan);
-    assert!(fold.bytes() < 1000);
-    for (slot, delta) in map(&plan, &rows).unwrap().deltas {
-        if slot != META_SLOT {
-            fold.add(0, &delta).unwrap();
-        }
-    }
-    // A key of 3 bytes with its end, a hash, an entry of the table, a count; vectors may be half
-    // empty.
-    let least = GROUPS * (3 + 8 + 8 + 5 + 8);
-    let bytes = fold.bytes();
-    assert!((least..4 * least).contains(&bytes), "{bytes}");
-    // The larger pipeline spills, and a disk without room says so.
+    let (stages, deltas) = (Stages::new(&plan, 4), map(&plan, &rows).unwrap().deltas);
+    let scan = |space: &Space<'_>| {
+        let mut scan = Scan::new(&stages);
+        let mut deltas = deltas.iter().filter(|(slot, _)| *slot != META_SLOT);
+        deltas.try_for_each(|(slot, delta)| scan.add(0, (*slot, delta), space)).map(|()| scan)
+    };
     let (roomy, full) = (MemoryScratch::new(usize::MAX), MemoryScratch::new(100));
-    fold.spill(&Space::new(1 << 16, &roomy)).unwrap();
-    assert!(fold.bytes() < 1000 && roomy.used() > 3 * GROUPS, "{}", roomy.used());
-    let error = fold.finish(&Space::new(1 << 16, &full)).unwrap_err();
+    let space = Space::new(1 << 16, &roomy);
+    let scanned = scan(&space).unwrap();
+    assert!(scanned.bytes() < 1 << 16 && roomy.used() > 3 * GROUPS, "{}", roomy.used());
+    assert_eq!(compute_all(&stages, scanned, &space).unwrap().reports[1].rows, GROUPS as u64);
+    let error = scan(&Space::new(1 << 16, &full)).err().unwrap();
     assert!(error.to_string().ends_with("of 100 bytes"), "{error}");
-    assert_eq!((roomy.used(), full.used()), (0, 0), "the files of a fold that failed vanish");
+    drop(space);
+    assert_eq!((roomy.used(), full.used()), (0, 0), "the files of a task vanish");
 }
 
 #[test]
@@ -105,12 +100,13 @@ fn different_values_count_as_memory_once() {
     let mut rows = String::new();
     (0..VALUES).for_each(|n| writeln!(rows, "{n},a").unwrap());
     let deltas = map(&plan, &rows).unwrap().deltas;
-    let (_, delta) = deltas.iter().find(|(slot, _)| *slot != META_SLOT).unwrap();
-    let mut fold = SlotFold::new(&plan);
-    let mut bytes = Vec::new();
+    let (slot, delta) = deltas.iter().find(|(slot, _)| *slot != META_SLOT).unwrap();
+    let (mut scan, scratch) = (Scan::new(&Stages::new(&plan, 4)), MemoryScratch::new(0));
+    let (space, mut bytes) = (Space::new(16 << 20, &scratch), Vec::new());
+    // The deltas wait until there are enough of them.
     for _ in 0..3 {
-        fold.add(0, delta).unwrap();
-        bytes.push(fold.bytes());
+        (0..4).for_each(|_| scan.add(0, (*slot, delta), &space).unwrap());
+        bytes.push(scan.bytes());
     }
     // A value of 3 bytes with its place in the list, and an entry of the table.
     let least = VALUES * (3 + 16 + 5);

@@ -1,44 +1,25 @@
 //! Bytes from elsewhere are refused or harmless; nothing panics.
 
 use crate::support::{Random, coffee, cut, rides};
-use cortado_engine::{
-    COFFEE, DeltaError, Final, FinalError, FinalStep, LookupFold, Plan, Receipt, Run, SlotFold,
-    Space, SummaryFold, map_batch,
-};
+use bytes::Bytes;
+use cortado_engine::stages::{Scan, Stages, compute, compute_all};
+use cortado_engine::{COFFEE, DeltaError, Plan, Receipt, Space, SummaryFold, map_batch};
 use cortado_protocol::job::BatchHeader;
-use cortado_protocol::{META_SLOT, Slot};
+use cortado_protocol::{META_SLOT, Slot, SlotSet};
 use proptest::prelude::*;
-
-/// Finishes with this output of the only slot, and these rows for all lookups.
-fn finish(plan: &Plan, output: Run, rows: &[u8]) -> Result<(), FinalError> {
-    let mut last = Final::new(plan, 1);
-    last.add(Slot(0), output)?;
-    while let FinalStep::Lookup(requests) = last.next(&Space::unlimited())? {
-        for request in requests {
-            last.add_rows(request.table, Slot(0), rows.to_vec().into())?;
-        }
-    }
-    Ok(())
-}
 
 /// Passes the bytes to every decoder.
 fn feed(plan: &Plan, bytes: &[u8]) {
-    let space = Space::unlimited();
+    let (stages, space, delta) =
+        (Stages::new(plan, 1), Space::unlimited(), Bytes::copy_from_slice(bytes));
     for table in 0..=plan.tables().len() {
-        let mut fold = SlotFold::new(plan);
-        if fold.add(table, bytes).is_ok() {
-            let output = fold.finish(&space).unwrap();
-            finish(plan, output.clone(), &[0]).unwrap();
-            let _ = finish(plan, output, bytes);
+        let mut scan = Scan::new(&stages);
+        if scan.add(table, (Slot(0), &delta), &space).is_ok() {
+            let _ = compute_all(&stages, scan, &space);
         }
-        let mut lookup = LookupFold::new(plan, table, vec![bytes.to_vec(), vec![0, 2]]);
-        if lookup.add(bytes).is_ok() {
-            let _ = lookup.finish(&space);
-        }
-        let mut summaries = SummaryFold::new(plan);
-        let _ = summaries.add(table, 0, bytes);
+        let _ = SummaryFold::new(plan).add(table, 0, bytes);
     }
-    let _ = finish(plan, bytes.to_vec().into(), &[0]);
+    assert!(compute(&stages, (1, SlotSet::first(1)), vec![delta.into()], &space).is_err());
     let _ = Receipt::parse(bytes);
 }
 
@@ -99,15 +80,17 @@ proptest! {
                     let mapped = map_batch(&plan, 7, &layout, &header(table as u16), payload).unwrap();
                     prop_assert!(mapped.rejected <= mapped.rows);
                     prop_assert_eq!(mapped.deltas.last().unwrap().0, META_SLOT);
-                    let mut fold = SlotFold::new(&plan);
+                    let stages = Stages::new(&plan, 7);
+                    let mut scan = Scan::new(&stages);
                     let mut summaries = SummaryFold::new(&plan);
                     for (slot, delta) in &mapped.deltas {
                         if *slot == META_SLOT {
                             summaries.add(table, 0, delta).unwrap();
                         } else {
-                            fold.add(table, delta).unwrap();
+                            scan.add(table, (*slot, delta), &Space::unlimited()).unwrap();
                         }
                     }
+                    compute_all(&stages, scan, &Space::unlimited()).unwrap();
                 }
             }
         }
@@ -124,20 +107,8 @@ proptest! {
 }
 
 #[test]
-fn nothing_counts_twice_and_nothing_is_finished_early() {
+fn no_summary_counts_twice() {
     let plan = Plan::parse(COFFEE).unwrap();
-    let space = Space::unlimited();
-    let empty = SlotFold::new(&plan).finish(&space).unwrap();
-    let mut last = Final::new(&plan, 2);
-    assert_eq!(last.next(&space).unwrap_err(), FinalError::MissingSlots(2));
-    last.add(Slot(1), empty.clone()).unwrap();
-    assert_eq!(last.add(Slot(1), empty.clone()), Err(DeltaError::Twice(1).into()));
-    assert!(last.add(Slot(2), empty.clone()).is_err());
-    assert_eq!(last.next(&space).unwrap_err(), FinalError::MissingSlots(1));
-    last.add(Slot(0), empty.clone()).unwrap();
-    assert!(matches!(last.next(&space), Ok(FinalStep::Done(files)) if files.len() == 5));
-    assert!(last.add_rows(3, Slot(0), vec![0].into()).is_err());
-
     let layout = plan.bind_header(3, &[]).unwrap();
     let delta = map_batch(&plan, 1, &layout, &header(3), b"").unwrap().deltas.remove(0).1;
     let mut summaries = SummaryFold::new(&plan);

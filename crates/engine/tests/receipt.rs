@@ -1,8 +1,9 @@
 //! Rejects and receipts: receipts list rejected rows, and inconsistent receipts are detected.
 
 use crate::support::{Batch, DURABILITY, Dataset, Random, coffee, cut, ends, recompute};
+use cortado_engine::stages::{Scan, Stages, compute_all};
 use cortado_engine::{
-    COFFEE, Final, FinalError, Plan, RECEIPT_FILE, Receipt, SlotFold, SummaryFold, map_batch,
+    COFFEE, FinalError, Plan, RECEIPT_FILE, Receipt, Space, SummaryFold, map_batch,
 };
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::{META_SLOT, Slot};
@@ -113,7 +114,7 @@ fn gaps_are_no_receipt() {
 /// A slot, a table and the slot's delta of it.
 type Delta = (Slot, usize, bytes::Bytes);
 
-/// The slots must have folded exactly what was made of the batches, or there is no receipt.
+/// The scans must have read exactly what was made of the batches, or there is no receipt.
 #[test]
 fn what_a_slot_left_out_or_counted_twice_is_no_receipt() {
     const SLOTS: usize = 4;
@@ -137,15 +138,13 @@ fn what_a_slot_left_out_or_counted_twice_is_no_receipt() {
         }
     }
     let receipt = |deltas: &[Delta]| {
-        let mut last = Final::new(&plan, SLOTS);
-        for slot in (0..SLOTS as u8).map(Slot) {
-            let mut fold = SlotFold::new(&plan);
-            for (_, table, delta) in deltas.iter().filter(|(of, ..)| *of == slot) {
-                fold.add(*table, delta).unwrap();
-            }
-            last.add(slot, fold.finish(&cortado_engine::Space::unlimited()).unwrap()).unwrap();
-        }
-        summaries.receipt(&spec, &ends(&plan, &batches), DURABILITY, &[], last.folded())
+        let (stages, space) = (Stages::new(&plan, SLOTS as u8), Space::unlimited());
+        let mut scan = Scan::new(&stages);
+        deltas
+            .iter()
+            .for_each(|(slot, table, delta)| scan.add(*table, (*slot, delta), &space).unwrap());
+        let scanned = compute_all(&stages, scan, &space).unwrap().scanned;
+        summaries.receipt(&spec, &ends(&plan, &batches), DURABILITY, &[], &scanned)
     };
     let right = receipt(&deltas).unwrap();
     assert_eq!((right.batches_lost, right.batches_twice), (0, 0));

@@ -24,8 +24,6 @@ pub const JOBS_PER_ANSWER: usize = 200;
 pub const BATCHES_PER_ANSWER: usize = 50_000;
 /// Most intervals in one page of coverages ([`crate::peer::pages`]).
 pub const PAGE_INTERVALS: usize = 30_000;
-/// Most bytes of keys in one request for rows of a reference table.
-pub const LOOKUP_KEYS_BYTES: usize = 4 << 20;
 /// Size of the pieces in which nodes send and log results and large slot outputs.
 pub const CHUNK_BYTES: usize = 1 << 20;
 /// Entries on a job's edge of results have numbers below this.

@@ -367,8 +367,7 @@ pub enum PeerMessage {
         slots: SlotSet,
         /// Declared number of batches per table.
         ends: Vec<u64>,
-        /// The work. For lookups, the tail contains the keys (postcard, `Vec<(Slot,
-        /// Vec<Vec<u8>>)>`), for windows the windows and their batches.
+        /// The work. It says what the tail contains.
         work: Work,
     },
     /// A part of a slot's output; the bytes are the tail.
@@ -456,7 +455,7 @@ pub enum PeerMessage {
     /// The sender does not know a message of the receiver; the head of that message's frame is the tail. Every
     /// node with terms reads this message, too.
     Unknown,
-    /// A message about the stages of a job.
+    /// A message about the stages of a job. Every node with terms reads it, and [`Work::Stage`] too.
     Stage(JobId, StageMessage),
 }
 
@@ -469,7 +468,6 @@ impl PeerMessage {
             Self::JobIs {
                 admission: Admission::RunningUnder(_) | Admission::Stream(_), ..
             } => 23,
-            Self::Stage(..) | Self::Work { work: Work::Stage(_), .. } => 23,
             Self::Access(access) => access.since(),
             Self::Keep { fact, .. } => match &**fact {
                 Fact::Access(access) => access.since(),
@@ -540,9 +538,9 @@ impl NotStored {
 /// The work of an owner on its complete slots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Work {
-    /// Fold the ledger of every query and send the output of each slot.
+    /// Not sent: it belongs to releases without terms, which can't join.
     Fold,
-    /// Send the rows of a reference table with the given keys.
+    /// Not sent, for the same reason.
     Lookup {
         /// The table's index in the plan.
         table: u16,

@@ -161,7 +161,10 @@ mod tests {
     fn the_batches_of_a_table_take_the_slots_in_turn() {
         let homes =
             |table, slots| [0, 1, 2, 64].map(|number| home_slot(JobId(7), table, number, slots).0);
-        assert_eq!([homes(0, 64), homes(1, 64), homes(0, 3)], [[0; 4]; 3]);
+        assert_eq!(
+            [homes(0, 64), homes(1, 64), homes(0, 3)],
+            [[22, 23, 24, 22], [25, 26, 27, 25], [2, 0, 1, 0]]
+        );
     }
 
     #[test]

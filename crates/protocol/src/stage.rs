@@ -1,4 +1,4 @@
-//! What nodes tell each other about the stages of a job, from protocol 23 on.
+//! What nodes tell each other about the stages of a job.
 //!
 //! The coordinator asks for each task with [`Work::Stage`](crate::peer::Work::Stage). The task's node pulls its
 //! pieces from the nodes that computed the stages before, and keeps its own output for the later ones.

@@ -130,8 +130,6 @@ fn bytes_read(task: &Task) -> u64 {
     let of = |records: &[Located]| records.iter().map(|(_, at, _)| u64::from(at.len)).sum::<u64>();
     match task {
         Task::Scan { entries, .. }
-        | Task::Fold { entries, .. }
-        | Task::Lookup { entries, .. }
         | Task::Windows { entries, .. }
         | Task::ReadEvents { entries, .. } => of(entries),
         Task::Rejects { summaries, .. } => of(summaries),
@@ -140,11 +138,6 @@ fn bytes_read(task: &Task) -> u64 {
             of(&ending.summaries)
                 + merged.reports.iter().map(|report| report.content.len()).sum::<u64>()
         }
-        Task::Finish { ending, outputs, .. } => {
-            of(&ending.summaries)
-                + outputs.iter().map(|(_, output)| output.len() as u64).sum::<u64>()
-        }
-        Task::Join { rows, .. } => rows.iter().map(|(.., rows)| rows.len() as u64).sum(),
         Task::Map { .. }
         | Task::MapEvents { .. }
         | Task::Evict(..)

@@ -3,7 +3,8 @@
 
 use bytes::Bytes;
 use cortado_engine::csv::{Cut, Cutter, HeaderRead, read_header};
-use cortado_engine::{Layout, Plan, SlotFold, SummaryFold, map_batch};
+use cortado_engine::stages::{Scan, Stages, compute_all};
+use cortado_engine::{Layout, Plan, Space, SummaryFold, map_batch};
 use cortado_protocol::META_SLOT;
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::limits::{BATCH_TARGET_BYTES, RECORD_BYTES};
@@ -86,12 +87,13 @@ fn batches(file: &[u8], start: usize, line: u64, target: usize, chunk: usize) ->
 struct Counted {
     rows: u64,
     rejected: u64,
-    output: Bytes,
+    reports: Vec<Bytes>,
 }
 
 impl Counted {
     fn of(plan: &Plan, table: usize, layout: &Layout, file: &[u8], batches: &[Batch]) -> Self {
-        let mut fold = SlotFold::new(plan);
+        let (stages, space) = (Stages::new(plan, 1), Space::unlimited());
+        let mut scan = Scan::new(&stages);
         let mut summaries = SummaryFold::new(plan);
         let (mut rows, mut rejected) = (0, 0);
         for (number, (start, end, line)) in batches.iter().enumerate() {
@@ -109,14 +111,15 @@ impl Counted {
                 if *slot == META_SLOT {
                     summaries.add(table, number as u64, delta).unwrap();
                 } else {
-                    fold.add(table, delta).unwrap();
+                    scan.add(table, (*slot, delta), &space).unwrap();
                 }
             }
         }
+        let reports = compute_all(&stages, scan, &space).unwrap().reports;
         Self {
             rows,
             rejected,
-            output: fold.rows(&cortado_engine::Space::unlimited()).unwrap().read().unwrap(),
+            reports: reports.iter().map(|report| report.content.read().unwrap()).collect(),
         }
     }
 }

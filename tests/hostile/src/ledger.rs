@@ -1,16 +1,13 @@
-//! The contents of ledgers and the outputs of slots: deltas, summaries, rows, receipts.
+//! The contents of ledgers and of exchanges: deltas, whole batches, summaries, pieces, receipts.
 
 use bytes::Bytes;
-use cortado_engine::stages::{Computed, Scan, Stages, compute};
-use cortado_engine::{
-    Durability, Final, FinalError, FinalStep, LookupFold, Plan, Receipt, Report, Run, SlotFold,
-    Space, SummaryFold, whole,
-};
+use cortado_engine::stages::{Scan, Stages, compute, compute_all};
+use cortado_engine::{Durability, FinalError, Mapped, Plan, Receipt, Space, SummaryFold, whole};
 use cortado_protocol::{META_SLOT, Slot, SlotSet};
 
 use crate::{Pieces, sample};
 
-/// Input: a byte for the plan and the table, then a delta, an output, or another of these.
+/// Input: a byte for the plan and the table, then a delta, a piece, or another of these.
 pub fn check(bytes: &[u8]) {
     let mut pieces = Pieces::new(bytes);
     let choice = pieces.byte();
@@ -20,24 +17,12 @@ pub fn check(bytes: &[u8]) {
 }
 
 fn feed(plan: &Plan, table: usize, bytes: &[u8]) {
-    let mut fold = SlotFold::new(plan);
-    if fold.add(table, bytes).is_ok() {
-        // The output of a slot must be accepted.
-        let output = fold.finish(&Space::unlimited()).unwrap();
-        finish(plan, output.clone(), &[0]).unwrap();
-        let _ = finish(plan, output, bytes);
-    }
     stages(plan, table, &Bytes::copy_from_slice(bytes));
-    let mut lookup = LookupFold::new(plan, table, vec![bytes.to_vec(), vec![0, 2], vec![14]]);
-    if lookup.add(bytes).is_ok() {
-        let _ = lookup.finish(&Space::unlimited());
-    }
     let mut summaries = SummaryFold::new(plan);
     if summaries.add(table, 0, bytes).is_ok() {
         let _ = summaries.rejects(table, &sample::spec());
         assert!(summaries.add(table, 0, bytes).is_err(), "a batch counts once");
     }
-    let _ = finish(plan, bytes.to_vec().into(), &[0]);
     if let Ok(receipt) = Receipt::parse(bytes) {
         let again = receipt.to_file();
         assert_eq!(Receipt::parse(&again.bytes).unwrap().to_file(), again);
@@ -52,61 +37,39 @@ fn stages(plan: &Plan, table: usize, bytes: &Bytes) {
         let _ = compute(&stages, (stage, all), vec![bytes.clone().into()], &space);
     }
     let mut scan = Scan::new(&stages);
-    let scanned = scan.add(table, (Slot(0), bytes), &space).and_then(|()| scan.finish(all, &space));
-    let mut outputs: Vec<_> = scanned.into_iter().collect();
-    while let stage @ 1.. = outputs.len() as u8 {
-        let pieces =
-            stages.inputs(stage).iter().map(|from| outputs[usize::from(*from)].piece(stage, all));
-        match compute(&stages, (stage, all), pieces.collect(), &space) {
-            Ok(Computed::Output(output)) => outputs.push(output),
-            Err(error @ FinalError::Exchange { .. }) => {
-                panic!("a task refuses its own pieces: {error}")
-            }
-            Ok(Computed::Merged(_)) | Err(_) => break,
-        }
+    if scan.add(table, (Slot(0), bytes), &space).is_ok()
+        && let Err(error @ FinalError::Exchange { .. }) = compute_all(&stages, scan, &space)
+    {
+        panic!("a task refuses its own pieces: {error}");
     }
 }
 
-/// The reports for this output of the only slot, and these rows for all lookups.
-pub(crate) fn finish(plan: &Plan, output: Run, rows: &[u8]) -> Result<Vec<Report>, FinalError> {
-    let mut last = Final::new(plan, 1);
-    last.add(Slot(0), output)?;
-    loop {
-        let requests = match last.next(&Space::unlimited())? {
-            FinalStep::Done(reports) => return Ok(reports),
-            FinalStep::Lookup(requests) => requests,
-        };
-        for request in requests {
-            last.add_rows(request.table, Slot(0), rows.to_vec().into())?;
-        }
-    }
-}
-
-/// Deltas and summaries of each table, outputs of slots, and a receipt.
+/// Deltas, whole batches and summaries of each table, a piece, and a receipt.
 #[must_use]
 pub fn samples() -> Vec<Vec<u8>> {
-    let plan = sample::plan(0);
+    let (plan, space) = (sample::plan(0), Space::unlimited());
     let (mut samples, mut summaries) = (Vec::new(), SummaryFold::new(plan));
-    let mut folds: Vec<_> = (0..sample::SLOTS).map(|_| SlotFold::new(plan)).collect();
+    let stages = Stages::new(plan, sample::SLOTS);
+    let (mut scan, mut other) = (Scan::new(&stages), Scan::new(&Stages::new(plan, 1)));
     for (table, deltas) in sample::deltas().into_iter().enumerate() {
+        let whole = Mapped { deltas: deltas.clone(), rows: 0, rejected: 0 }.into_whole(Slot(0));
+        samples.push([&[0], &whole.deltas[0].1[..]].concat());
         for (slot, delta) in deltas {
             samples.push([&[(table as u8) << 1], &delta[..]].concat());
             if slot == META_SLOT {
                 summaries.add(table, 0, &delta).unwrap();
             } else {
-                folds[usize::from(slot.0)].add(table, &delta).unwrap();
+                scan.add(table, (slot, &delta), &space).unwrap();
+                other.add(table, (Slot(0), &delta), &space).unwrap();
             }
         }
     }
-    let mut last = Final::new(plan, usize::from(sample::SLOTS));
-    for (slot, fold) in (0..sample::SLOTS).map(Slot).zip(folds) {
-        let output = fold.finish(&Space::unlimited()).unwrap();
-        samples.push([&[0], &output.read().unwrap()[..]].concat());
-        last.add(slot, output).unwrap();
-    }
-    let durability = Durability { replicas: 3, min_copies: 2 };
+    let piece = other.finish(SlotSet::first(1), &space).unwrap().piece(1, SlotSet::first(1));
+    samples.push([&[0], &piece.read().unwrap()[..]].concat());
+    let (durability, merged) =
+        (Durability { replicas: 3, min_copies: 2 }, compute_all(&stages, scan, &space).unwrap());
     let receipt =
-        summaries.receipt(&sample::spec(), &[1; 5], durability, &[], last.folded()).unwrap();
+        summaries.receipt(&sample::spec(), &[1; 5], durability, &[], &merged.scanned).unwrap();
     samples.push([&[0], &receipt.to_file().bytes[..]].concat());
     samples
 }

@@ -14,7 +14,7 @@
 //! | [`csv::check`] | a user's files | headers, batch boundaries, rows |
 //! | [`plan::check`] | a user, a client | plans |
 //! | [`events::check`] | publishers, users, nodes | events, schemas and plans of streams, deltas, summaries, outputs |
-//! | [`ledger::check`] | a node, a disk | deltas, summaries, outputs of slots, receipts |
+//! | [`ledger::check`] | a node, a disk | deltas, whole batches, summaries, pieces of stages, receipts |
 //! | [`certificate::check`] | any program | the name in a certificate |
 #![expect(clippy::unwrap_used, reason = "a check fails by panicking")]
 

@@ -1,7 +1,8 @@
 //! Plans that users write and clients submit.
 
 use cortado_engine::csv::{HeaderRead, read_header};
-use cortado_engine::{COFFEE, Plan, SlotFold, Space, SummaryFold, map_batch};
+use cortado_engine::stages::{Scan, Stages, compute_all};
+use cortado_engine::{COFFEE, Plan, Space, SummaryFold, map_batch};
 use cortado_protocol::META_SLOT;
 
 use crate::sample::{RIDES, only_batch};
@@ -23,7 +24,8 @@ pub fn check(bytes: &[u8]) {
 
 /// Every column takes each value in turn; all rows go through one slot.
 fn run(plan: &Plan) {
-    let mut fold = SlotFold::new(plan);
+    let (stages, space) = (Stages::new(plan, 1), Space::unlimited());
+    let mut scan = Scan::new(&stages);
     let mut summaries = SummaryFold::new(plan);
     for table in 0..plan.tables().len() {
         let names: Vec<_> =
@@ -42,12 +44,11 @@ fn run(plan: &Plan) {
             if slot == META_SLOT {
                 summaries.add(table, 0, &delta).unwrap();
             } else {
-                fold.add(table, &delta).unwrap();
+                scan.add(table, (slot, &delta), &space).unwrap();
             }
         }
     }
-    let output = fold.finish(&Space::unlimited()).unwrap();
-    for report in crate::ledger::finish(plan, output, &[0]).unwrap() {
+    for report in compute_all(&stages, scan, &space).unwrap().reports {
         let file = report.load().unwrap();
         assert!(matches!(read_header(&file.bytes, true), Ok(HeaderRead::Header { .. })));
     }

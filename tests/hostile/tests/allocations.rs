@@ -7,13 +7,14 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use cortado_engine::csv::read_header;
-use cortado_engine::{COFFEE, Final, LookupFold, Plan, Receipt, SlotFold, SummaryFold, map_batch};
+use cortado_engine::stages::{Scan, Stages, compute};
+use cortado_engine::{COFFEE, Plan, Receipt, Space, SummaryFold, map_batch, whole};
 use cortado_protocol::client::{BatchReply, ClientRequest, ClientResponse};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::frame::{PREFIX_BYTES, decode, from_postcard};
 use cortado_protocol::job::{BatchHeader, JobEntry, JobSpec};
 use cortado_protocol::peer::{Hello, LinkFrame};
-use cortado_protocol::{Coverage, Slot};
+use cortado_protocol::{Coverage, Slot, SlotSet};
 use cortado_transport::Identity;
 use hostile::{CHECKS, only_batch};
 use peak_alloc::PeakAlloc;
@@ -53,14 +54,13 @@ fn head<T: DeserializeOwned>(bytes: &Bytes) {
 }
 
 fn deltas(bytes: &Bytes) {
+    let (stages, all, space) = (Stages::new(&PLAN, 1), SlotSet::first(1), Space::unlimited());
     for table in 0..PLAN.tables().len() {
-        let _ = SlotFold::new(&PLAN).add(table, bytes);
-        let _ = LookupFold::new(&PLAN, table, vec![vec![0, 2]]).add(bytes);
+        let mut scan = Scan::new(&stages);
+        let _ = scan.add(table, (Slot(0), bytes), &space).and_then(|()| scan.finish(all, &space));
     }
-    let mut last = Final::new(&PLAN, 1);
-    if last.add(Slot(0), bytes.clone().into()).is_ok() {
-        let _ = last.next(&cortado_engine::Space::unlimited());
-    }
+    let _ = compute(&stages, (1, all), vec![bytes.clone().into()], &space);
+    let _ = whole::unpack(bytes);
 }
 
 fn summaries(bytes: &Bytes) {

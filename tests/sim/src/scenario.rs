@@ -535,8 +535,7 @@ fn strikes(seed: u64, nodes: usize) -> Vec<Strike> {
 fn spilling(seed: u64) -> Option<Spilling> {
     let rng = &mut StdRng::seed_from_u64(seed ^ 0x5_b111);
     let (operators, output_part) = (rng.random_range(100..20_000), rng.random_range(100..1_000));
-    // The protocol before an upgrade has no stages, and fails jobs whose outputs do not fit.
-    let outputs = if upgrade(seed).is_some() { 1 << 26 } else { rng.random_range(100..4_000) };
+    let outputs = rng.random_range(100..4_000);
     (seed % 4 == 1).then_some(Spilling { operators, outputs, output_part })
 }
 

@@ -237,11 +237,6 @@ fn an_idle_node_sends_no_more_among_24_nodes_than_among_6() {
 }
 
 #[test]
-fn a_worker_that_does_not_know_the_protocol_yet_computes_a_large_output() {
-    run(572_001_165, Scenario::drawn(572_001_165));
-}
-
-#[test]
 fn a_job_that_an_absent_member_reported_as_done_can_be_deleted() {
     run(572_001_952, Scenario::drawn(572_001_952));
 }

@@ -1,4 +1,4 @@
-//! The rows or keys of a pipeline in one slot, as they are encoded, and the search for a key's group.
+//! The keys of a pipeline in one partition, as they are encoded, and the search for a key's group.
 
 use cortado_protocol::content_hash;
 use hashbrown::HashTable;
@@ -7,7 +7,7 @@ use crate::group::{first_bytes, hash_words};
 use crate::types::ColumnType;
 use crate::wire::{DeltaError, Reader};
 
-/// Encoded rows or keys, one after the other.
+/// Encoded keys, one after the other.
 #[derive(Default)]
 pub(super) struct Encoded {
     bytes: Vec<u8>,
@@ -39,7 +39,7 @@ const LONG: u64 = u64::MAX;
 pub(super) struct Keys {
     pub(super) types: Vec<ColumnType>,
     pub(super) encoded: Encoded,
-    /// One for each group; empty for rows.
+    /// One for each group.
     prints: Vec<Print>,
     table: HashTable<u32>,
 }
@@ -67,15 +67,6 @@ impl Keys {
         let hash = |group: &u32| hash_words(&self.prints[*group as usize]);
         self.table.shrink_to(2 * (self.prints.len() + groups), hash);
         self.table.reserve(groups, hash);
-    }
-
-    /// Reads a row, and keeps it.
-    pub(super) fn add_row(&mut self, reader: &mut Reader<'_>) -> Result<(), DeltaError> {
-        if reader.is_empty() {
-            return Err(DeltaError::Truncated);
-        }
-        self.encoded.push(reader.values(&self.types)?);
-        Ok(())
     }
 
     /// Reads a key, and returns the number of its group. A new key gets the next number.

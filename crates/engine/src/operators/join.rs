@@ -9,7 +9,7 @@ use crate::types::ColumnType;
 use crate::wire::{DeltaError, put_uint};
 
 /// Makes `key` the key of an encoded value: the number of the keying, and the value.
-pub(crate) fn put_key(key: &mut Vec<u8>, keying: usize, value: &[u8]) {
+fn put_key(key: &mut Vec<u8>, keying: usize, value: &[u8]) {
     key.clear();
     put_uint(key, keying as u64);
     key.extend_from_slice(value);

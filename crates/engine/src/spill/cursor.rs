@@ -52,10 +52,6 @@ impl Cursor {
         &self.buffer[self.at - len..self.at]
     }
 
-    pub(crate) fn uint(&mut self) -> Result<u64, FinalError> {
-        Ok(self.record(|reader| reader.uint())?.1)
-    }
-
     /// The bytes that follow their length.
     pub(crate) fn bytes(&mut self) -> Result<&[u8], FinalError> {
         let len = self.record(|reader| Ok(reader.bytes()?.len()))?.1;

@@ -6,16 +6,16 @@ use hashbrown::HashTable;
 use super::piece::{Content, Input, Output};
 use super::route::route;
 use super::sink::Sink;
-use super::{Stage, Stages};
+use super::{Scan, Stage, Stages};
 use crate::error::FinalError;
-use crate::fold::SlotFold;
+use crate::fold::Fold;
 use crate::operators::join::{Reference, join, put_key_of};
 use crate::operators::{Relation, order, top};
 use crate::plan::{Join, Plan, Query, slot_of};
 use crate::report::Report;
 use crate::spill::{Run, Sorter, Space};
 use crate::tally::Tally;
-use crate::wire::{DeltaError, NOT_COMPUTED, Reader};
+use crate::wire::{DeltaError, Reader};
 
 /// What a task has made.
 pub enum Computed {
@@ -78,6 +78,24 @@ pub fn compute(
     Ok(Computed::Output(sink.finish((number, partitions), input.scanned, space)?))
 }
 
+/// Computes all stages of a job in one task each, from a scan of all its deltas.
+///
+/// # Errors
+/// If the plan can't be computed for these rows, or scratch files fail.
+pub fn compute_all(stages: &Stages, scan: Scan, space: &Space<'_>) -> Result<Merged, FinalError> {
+    let all = SlotSet::first(stages.partitions);
+    let mut outputs = vec![scan.finish(all, space)?];
+    loop {
+        let stage = outputs.len() as u8;
+        let pieces =
+            stages.inputs(stage).iter().map(|from| outputs[usize::from(*from)].piece(stage, all));
+        match compute(stages, (stage, all), pieces.collect(), space)? {
+            Computed::Output(output) => outputs.push(output),
+            Computed::Merged(merged) => return Ok(merged),
+        }
+    }
+}
+
 /// The rows that each query gets of the groups. One partition at a time is in memory.
 fn fold(
     stages: &Stages,
@@ -91,7 +109,7 @@ fn fold(
     input.sections.sort_by_key(|section| section.partition);
     for sections in std::mem::take(&mut input.sections).chunk_by(|a, b| a.partition == b.partition)
     {
-        let mut fold = SlotFold::new(plan);
+        let mut fold = Fold::new(plan);
         for section in sections {
             let Content::Groups(at) = section.content else { continue };
             fold.merge(&[(at, section.entries, section.bytes.read()?)])?;
@@ -101,12 +119,7 @@ fn fold(
             }
             space.between();
         }
-        for (at, (count, rows)) in fold.outputs(space)?.into_iter().enumerate() {
-            if count == NOT_COMPUTED {
-                return Err(DeltaError::Having(at + 1).into());
-            }
-            all[at].append(count, rows);
-        }
+        fold.finish(&mut all, space)?;
     }
     let without_keys = slot_of(&[], stages.partitions);
     for (at, query) in plan.queries().iter().enumerate() {

@@ -11,8 +11,8 @@ use cortado_protocol::{Slot, SlotSet, frame};
 use serde::{Deserialize, Serialize};
 
 use super::Stages;
+use crate::delta::section;
 use crate::error::FinalError;
-use crate::fold::section;
 use crate::spill::{Block, Cursor, Run};
 use crate::tally::Tally;
 use crate::wire::{DeltaError, put_bytes};
@@ -184,9 +184,8 @@ fn read_sections(
 ) -> Result<Tally, FinalError> {
     let (mut cursor, mut tally) = (Cursor::new(run.clone()), Tally::default());
     while !cursor.is_empty() {
-        let (whole, (number, entries, len)) = cursor.record(|reader| {
-            section(reader).map(|of| (of.number, of.entries, of.content.0.len()))
-        })?;
+        let (whole, (number, entries, len)) = cursor
+            .record(|reader| section(reader).map(|of| (of.number, of.entries, of.content.len())))?;
         tally.add(entries, whole);
         let _head = run.split_to((whole.len() - len) as u64);
         let (content, bytes) = (Content::of(number), run.split_to(len as u64));

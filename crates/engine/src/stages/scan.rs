@@ -10,13 +10,14 @@ use super::piece::{Content, Output};
 use super::route::route;
 use super::sink::Sink;
 use super::{Stage, Stages};
+use crate::delta::{Made, Section, made_by, section};
 use crate::error::FinalError;
-use crate::fold::{Made, Section, SlotFold, made_by, sections};
+use crate::fold::Fold;
 use crate::operators::{Relation, top};
 use crate::plan::Shape;
 use crate::spill::{Space, Writer};
 use crate::tally::Tally;
-use crate::wire::DeltaError;
+use crate::wire::{DeltaError, Reader};
 
 /// Most bytes of deltas that are collected before their groups are combined.
 const WAITING_BYTES: usize = 16 << 20;
@@ -27,7 +28,7 @@ const COMBINED_BYTES: usize = 256 << 20;
 pub struct Scan {
     stages: Stages,
     /// By partition: the groups, and the lists that wait for them.
-    groups: Vec<(SlotFold, Vec<(usize, u64, Bytes)>)>,
+    groups: Vec<(Fold, Vec<(usize, u64, Bytes)>)>,
     waiting_bytes: usize,
     /// By pipeline: the rows, and their number.
     rows: Vec<(u64, Writer)>,
@@ -51,7 +52,7 @@ impl Scan {
         }
         Self {
             stages: stages.clone(),
-            groups: (0..stages.partitions).map(|_| (SlotFold::new(plan), Vec::new())).collect(),
+            groups: (0..stages.partitions).map(|_| (Fold::new(plan), Vec::new())).collect(),
             waiting_bytes: 0,
             rows: plan.pipelines().iter().map(|_| Default::default()).collect(),
             joins,
@@ -85,29 +86,30 @@ impl Scan {
         let plan = &self.stages.plan;
         let groups = self.groups.get_mut(usize::from(partition.0));
         let (_, waiting) = groups.ok_or(DeltaError::Malformed("unknown partition"))?;
-        for section in sections(delta) {
-            let Section { number, entries, content } = section?;
+        let mut reader = Reader(delta);
+        while !reader.is_empty() {
+            let Section { number, entries, content } = section(&mut reader)?;
             match made_by(plan, table, number)? {
                 Made::Keying(at) => {
                     for to in &self.joins[at] {
                         self.sink.put(
                             (*to, partition, Content::Keyed(at)),
                             entries,
-                            content.0,
+                            content,
                             space,
                         )?;
                     }
                 }
                 Made::Pipeline(at) => {
-                    self.scanned[at].add(entries, content.0);
+                    self.scanned[at].add(entries, content);
                     let pipeline = &plan.pipelines()[at];
                     if let Shape::Groups { .. } = pipeline.shape {
-                        waiting.push((pipeline.into, entries, delta.slice_ref(content.0)));
+                        waiting.push((pipeline.into, entries, delta.slice_ref(content)));
                         continue;
                     }
                     let (count, rows) = &mut self.rows[pipeline.into];
                     *count = count.saturating_add(entries);
-                    rows.buffer.extend_from_slice(content.0);
+                    rows.buffer.extend_from_slice(content);
                     rows.wrote(space)?;
                 }
             }

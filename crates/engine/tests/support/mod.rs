@@ -12,8 +12,7 @@ use bytes::Bytes;
 use cortado_engine::csv::{Cut, Cutter, HeaderRead, read_header_in};
 use cortado_engine::stages::Merged;
 use cortado_engine::{
-    Durability, Final, FinalStep, LookupFold, MemoryScratch, Plan, Recompute, ReportFile, SlotFold,
-    Space, SummaryFold, map_batch,
+    Durability, MemoryScratch, Plan, Recompute, ReportFile, Space, SummaryFold, map_batch,
 };
 use cortado_protocol::job::{BatchHeader, FileSpec, JobSpec, TableFiles};
 use cortado_protocol::{JobId, META_SLOT, Slot, content_hash};
@@ -198,7 +197,7 @@ pub(crate) fn ledger(
 }
 
 /// The path through a cluster: deltas in any order, and stages whose partitions share tasks at random. It runs
-/// once in memory, and once with so little memory that all operators spill. So does the finish of protocol 22.
+/// once in memory, and once with so little memory that all operators spill.
 pub(crate) fn cluster(
     plan: &Plan,
     spec: &JobSpec,
@@ -208,66 +207,22 @@ pub(crate) fn cluster(
     let mut ledger = ledger(plan, spec, batches);
     random.shuffle(&mut ledger);
     let ends = ends(plan, batches);
-    let files = finish(plan, (spec, &ends), &ledger, &Space::unlimited(), random);
+    let finish = |space: &Space<'_>, random: &mut Random| {
+        let merged = stages::run(plan, spec.slots, &ledger, space, random, |_, _| ()).unwrap();
+        with_receipt(plan, (spec, &ends), &ledger, merged)
+    };
+    let files = finish(&Space::unlimited(), random);
     let scratch = MemoryScratch::new(usize::MAX);
     let bytes: usize = ledger.iter().map(|(.., delta)| delta.len()).sum();
     let memory = bytes >> random.below(7);
-    let spilled = finish(plan, (spec, &ends), &ledger, &Space::new(memory, &scratch), random);
+    let spilled = finish(&Space::new(memory, &scratch), random);
     assert!(spilled == files, "the result differs with {memory} bytes of memory");
-    for space in [Space::unlimited(), Space::new(memory, &scratch)] {
-        let staged = stages::run(plan, spec.slots, &ledger, &space, random, |_, _| ()).unwrap();
-        assert!(with_receipt(plan, (spec, &ends), &ledger, staged) == files, "the stages differ");
-    }
     assert_eq!(scratch.used(), 0, "scratch files vanish");
     files
 }
 
 /// Slot, table, batch and delta.
 pub(crate) type Ledger = [(Slot, usize, u64, Bytes)];
-
-/// The result of a ledger under protocol 22.
-fn finish(
-    plan: &Plan,
-    (spec, ends): (&JobSpec, &[u64]),
-    ledger: &Ledger,
-    space: &Space<'_>,
-    random: &mut Random,
-) -> Vec<ReportFile> {
-    let slots = usize::from(spec.slots);
-    let of_slot = |wanted: Slot| ledger.iter().filter(move |(slot, ..)| *slot == wanted);
-    let mut order: Vec<_> = (0..slots).map(|slot| Slot(slot as u8)).collect();
-    random.shuffle(&mut order);
-    let mut last = Final::new(plan, slots);
-    for slot in order {
-        let mut fold = SlotFold::new(plan);
-        for (_, table, _, delta) in of_slot(slot) {
-            fold.add(*table, delta).unwrap();
-            if fold.bytes() > space.working() {
-                fold.spill(space).unwrap();
-            }
-        }
-        last.add(slot, fold.finish(space).unwrap()).unwrap();
-    }
-    let reports = loop {
-        let requests = match last.next(space).unwrap() {
-            FinalStep::Done(reports) => break reports,
-            FinalStep::Lookup(requests) => requests,
-        };
-        for request in requests {
-            for (slot, keys) in request.keys {
-                let mut lookup = LookupFold::new(plan, request.table, keys);
-                for (.., delta) in of_slot(slot).filter(|(_, table, ..)| *table == request.table) {
-                    lookup.add(delta).unwrap();
-                    if lookup.bytes() > space.working() {
-                        lookup.spill(space).unwrap();
-                    }
-                }
-                last.add_rows(request.table, slot, lookup.finish(space).unwrap()).unwrap();
-            }
-        }
-    };
-    with_receipt(plan, (spec, ends), ledger, Merged { reports, scanned: last.folded().to_vec() })
-}
 
 fn with_receipt(
     plan: &Plan,

@@ -21,24 +21,22 @@ use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{JobEntry, Manifest};
 use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::peer::NotStored;
-use cortado_protocol::{Edge, EntryKey, JobId, META_SLOT, NodeId, Slot, SlotSet};
+use cortado_protocol::{Edge, EntryKey, JobId, NodeId, SlotSet};
 
 use crate::facts::Facts;
 use crate::jobs::log::{JobLog, job_log_entry, up_to};
 use crate::jobs::progress::Progress;
 use crate::jobs::purpose::Purpose;
-use crate::jobs::slot_round::SlotRound;
 use crate::jobs::task::{Ending, Task, TaskOutput};
 use crate::outbox::Outbox;
 
 mod dispatch;
 mod places;
 mod placing;
-mod protocol_22;
 mod round;
 mod schedule;
 
-use round::{ASK_EVERY, Phase, Round, Then};
+use round::{ASK_EVERY, Phase, Round};
 use schedule::Schedule;
 
 /// Pause before a failed step is repeated.
@@ -182,18 +180,11 @@ impl Coordination {
                 if !meta_complete(facts, job, &ends) {
                     return if quiet { self.gather(now, out, job, ends) } else { Next::Nothing };
                 }
-                // The job's rules may be the only sign of the protocol that this node has yet.
-                if facts.has_protocol_23() || plan.plan.rules().stores_whole() {
-                    round.phase = Phase::Stages(Box::new(Schedule::new(facts, &plan, ends)));
-                    round.retained_at = now;
-                    self.ask_stages(facts, out, job);
-                } else {
-                    let all = SlotSet::first(usize::from(plan.spec.slots));
-                    self.start_slots(facts, out, job, vec![SlotRound::fold(all)], Then::Finish);
-                }
+                round.phase = Phase::Stages(Box::new(Schedule::new(facts, &plan, ends)));
+                round.retained_at = now;
+                self.ask_stages(facts, out, job);
             }
             Phase::Stages(_) => self.ask_stages(facts, out, job),
-            Phase::Slots { .. } => self.ask_slots(facts, out, job),
             Phase::Compute | Phase::Write { .. } | Phase::Close | Phase::Ended => {}
         }
         Next::Nothing
@@ -207,18 +198,14 @@ impl Coordination {
         Next::Gather { job, attempt, ends }
     }
 
-    /// A worker has answered for a slot.
-    pub(crate) fn on_output(
+    /// Some work on the meta slot has ended: its gaps may be closed.
+    pub(crate) fn on_gathered(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
-        (job, attempt, slot): (JobId, u64, Slot),
-        part: (u32, u32),
-        bytes: &Bytes,
+        job: JobId,
+        attempt: u64,
     ) -> Next {
-        if slot != META_SLOT {
-            return self.on_slot_output(facts, out, (job, attempt, slot), part, bytes);
-        }
         let gathers = |round: &&mut Round| matches!(round.phase, Phase::Collect { gather: Some(of) } if of == attempt);
         let Some(round) = self.rounds.get_mut(&job).filter(gathers) else { return Next::Nothing };
         round.phase = Phase::Collect { gather: None };
@@ -241,7 +228,7 @@ impl Coordination {
         Some(Ending { plan, ends, durability, summaries })
     }
 
-    /// The result, or a step towards it, was computed.
+    /// The receipt and the chunks of the result were computed.
     pub(crate) fn on_task(
         &mut self,
         facts: &Facts,
@@ -253,10 +240,6 @@ impl Coordination {
             return Next::Nothing;
         }
         match output {
-            TaskOutput::Lookups(state, requests) => {
-                let rounds = requests.into_iter().map(SlotRound::lookup).collect();
-                self.start_slots(facts, out, job, rounds, Then::Join(state));
-            }
             TaskOutput::Results(manifest, chunks) => {
                 let waiting: VecDeque<_> = (0..).zip(chunks).collect();
                 let in_flight = BTreeSet::new();

@@ -1,5 +1,5 @@
 //! One round of work on a set of slots: the worker of each slot, and the outputs that have arrived.
-//! Coordinators of streams have such rounds, and those of jobs while protocol 22 is in force.
+//! Coordinators of streams have such rounds.
 //!
 //! Once other workers have shown how long a slot takes, the next owner of each slot that a slow
 //! worker still has is asked too (backup tasks: Dean, Ghemawat, "MapReduce", 2004, §3.6). The first
@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use cortado_engine::LookupRequest;
 use cortado_protocol::peer::{EdgeCoverage, PeerMessage, Work};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, Slot, SlotSet, frame};
 
@@ -40,8 +39,7 @@ pub(crate) struct Asked {
 /// One round of work on a set of slots.
 pub(crate) struct SlotRound {
     pub(crate) work: Work,
-    keys: BTreeMap<Slot, Vec<Vec<u8>>>,
-    /// The request of work on a stream (postcard).
+    /// The tail of each request.
     wanted: Bytes,
     pub(crate) open: SlotSet,
     pub(crate) asked: BTreeMap<u64, Asked>,
@@ -60,25 +58,15 @@ pub(crate) struct SlotRound {
 }
 
 impl SlotRound {
-    pub(crate) fn fold(slots: SlotSet) -> Self {
-        Self::new(Work::Fold, slots, BTreeMap::new())
-    }
-
-    pub(crate) fn lookup(request: LookupRequest) -> Self {
-        let keys: BTreeMap<_, _> = request.keys.into_iter().collect();
-        let slots = keys.keys().copied().collect();
-        Self::new(Work::Lookup { table: request.table as u16 }, slots, keys)
-    }
-
     /// A fold of windows of a stream; `wanted` goes with each request.
     pub(crate) fn windows(slots: SlotSet, wanted: Bytes) -> Self {
-        Self { wanted, ..Self::new(Work::Windows, slots, BTreeMap::new()) }
+        Self { wanted, ..Self::new(Work::Windows, slots) }
     }
 
     /// A read of the events of some batches of a stream.
     pub(crate) fn events(slots: SlotSet, edge: Edge, batches: &Coverage) -> Self {
         let wanted = frame::to_postcard(&(edge, batches));
-        Self { wanted, ..Self::new(Work::Events, slots, BTreeMap::new()) }
+        Self { wanted, ..Self::new(Work::Events, slots) }
     }
 
     /// A check whether an owner of each slot has some batches of a stream, or can fetch them. It begins
@@ -88,25 +76,12 @@ impl SlotRound {
         Self { work: Work::Complete, passed_on, ..Self::events(slots, edge, batches) }
     }
 
-    fn new(work: Work, open: SlotSet, keys: BTreeMap<Slot, Vec<Vec<u8>>>) -> Self {
+    fn new(work: Work, open: SlotSet) -> Self {
         let (asked, parts, done) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let (passed_on, total) = (BTreeMap::new(), open.len() as u32);
         let (began, slow_at) = (None, None);
         let (bytes, wanted) = (0, Bytes::new());
-        Self {
-            work,
-            keys,
-            wanted,
-            open,
-            asked,
-            passed_on,
-            parts,
-            done,
-            bytes,
-            total,
-            began,
-            slow_at,
-        }
+        Self { work, wanted, open, asked, passed_on, parts, done, bytes, total, began, slow_at }
     }
 
     /// Open slots that no worker has.
@@ -208,18 +183,6 @@ impl SlotRound {
         }
     }
 
-    /// The tail of a request for these slots.
-    fn tail(&self, slots: SlotSet) -> Bytes {
-        match &self.work {
-            Work::Fold | Work::Stage(_) => Bytes::new(),
-            Work::Windows | Work::Complete | Work::Events => self.wanted.clone(),
-            Work::Lookup { .. } => {
-                let keys: Vec<_> = slots.iter().map(|s| (s, &self.keys[&s])).collect();
-                frame::to_postcard(&keys)
-            }
-        }
-    }
-
     fn drop_parts(&mut self, which: impl Fn((u64, Slot)) -> bool) {
         let dropped = self.parts.extract_if(.., |of, _| which(*of));
         self.bytes -=
@@ -229,25 +192,15 @@ impl SlotRound {
 
 impl SlotRound {
     /// Sends each open slot that no worker has to one of its owners, beginning with the first, and
-    /// repeats the requests that are due. `ends` goes with each request. Returns whether a worker was
-    /// asked for slots that no other has.
-    pub(crate) fn ask(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        job: JobId,
-        ends: &[u64],
-    ) -> bool {
+    /// repeats the requests that are due.
+    pub(crate) fn ask(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
         self.watch(facts.now);
-        let mut news = false;
         for ((backed_up, node), of) in next_requests(facts, job, self) {
-            news |= !backed_up;
             // At time zero, the request is due at once.
             let (attempt, at) = (out.fresh_id(), Duration::ZERO);
             self.asked.insert(attempt, Asked { node, slots: of, at, backed_up });
         }
-        send_due(out, self, job, facts.now, ends);
-        news
+        send_due(out, self, job, facts.now);
     }
 }
 
@@ -280,7 +233,7 @@ fn next_requests(
 }
 
 /// Sends the requests that are due.
-fn send_due(out: &mut Outbox, slots: &mut SlotRound, job: JobId, now: Duration, ends: &[u64]) {
+fn send_due(out: &mut Outbox, slots: &mut SlotRound, job: JobId, now: Duration) {
     let due = |asked: &Asked| asked.at.is_zero() || now >= asked.at + ASK_AGAIN_AFTER;
     let mut requests = Vec::new();
     for (attempt, asked) in slots.asked.iter_mut().filter(|(_, asked)| due(asked)) {
@@ -288,9 +241,9 @@ fn send_due(out: &mut Outbox, slots: &mut SlotRound, job: JobId, now: Duration, 
         requests.push((*attempt, asked.node, asked.slots));
     }
     for (attempt, node, of) in requests {
-        let (ends, work) = (ends.to_vec(), slots.work.clone());
+        let (ends, work) = (Vec::new(), slots.work.clone());
         let message = PeerMessage::Work { job, attempt, slots: of, ends, work };
-        out.send_with(node, message, slots.tail(of));
+        out.send_with(node, message, slots.wanted.clone());
     }
 }
 
@@ -304,6 +257,10 @@ mod tests {
         numbers.iter().map(|number| Slot(*number)).collect()
     }
 
+    fn round_of(numbers: &[u8]) -> SlotRound {
+        SlotRound::windows(slots(numbers), Bytes::new())
+    }
+
     fn node(name: &str) -> NodeId {
         name.parse().unwrap()
     }
@@ -315,7 +272,7 @@ mod tests {
 
     #[test]
     fn slots_of_a_slow_worker_are_asked_of_others_once_and_the_first_output_is_used() {
-        let mut round = SlotRound::fold(slots(&[0, 1, 2, 3]));
+        let mut round = round_of(&[0, 1, 2, 3]);
         ask(&mut round, 1, "a", &[0, 1], false);
         ask(&mut round, 2, "b", &[2, 3], false);
         round.watch(START);
@@ -353,7 +310,7 @@ mod tests {
 
     #[test]
     fn a_slow_worker_keeps_its_slots_if_its_backup_fails() {
-        let mut round = SlotRound::fold(slots(&[0, 1]));
+        let mut round = round_of(&[0, 1]);
         ask(&mut round, 1, "a", &[0, 1], true);
         ask(&mut round, 2, "b", &[0, 1], true);
         assert_eq!(round.pass_on(2, &[lacks(Edge::table(0), &[0, 1])]), Some(slots(&[0, 1])));
@@ -370,7 +327,7 @@ mod tests {
     /// worker would ever complete them.
     #[test]
     fn only_what_a_worker_lacks_is_asked_of_the_next_one() {
-        let mut round = SlotRound::fold(slots(&[0, 1, 2]));
+        let mut round = round_of(&[0, 1, 2]);
         ask(&mut round, 1, "a", &[0, 1, 2], false);
         let missing = [lacks(Edge::table(0), &[1]), lacks(Edge::table(1), &[1, 7])];
         assert_eq!(round.pass_on(1, &missing), Some(slots(&[1])));

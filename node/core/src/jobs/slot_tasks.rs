@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::stages::{Computed, Merged, Stages};
+use cortado_protocol::frame::FrameError;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage, Work};
 use cortado_protocol::stage::{PieceAt, Producer, Starvation};
@@ -39,10 +40,6 @@ pub(crate) enum Kind {
     Scan,
     /// Compute a later stage from the outputs of these tasks. It needs no batches.
     Stage(u8, Vec<Producer>),
-    /// Fold a job's slots, under protocol 22.
-    Fold,
-    /// Look rows up, under protocol 22.
-    Lookup { table: usize, keys: Vec<(Slot, Vec<Vec<u8>>)> },
     /// Fold windows of a stream.
     Windows(Arc<cortado_stream::Wanted>),
     /// Read the events of a stream.
@@ -221,15 +218,6 @@ impl SlotTasks {
             (Kind::Stage(stage, producers), Some(plan)) => {
                 self.all.remove(&key);
                 return self.exchange.start(facts, out, (key, plan), (stage, slots), &producers);
-            }
-            (Kind::Fold, Some(plan)) => {
-                let entries = facts.located(job, needs.iter(), slots);
-                Task::Fold { plan, slots, entries, memory: facts.config.memory }
-            }
-            (Kind::Lookup { table, keys }, Some(plan)) => {
-                let of_table = needs.iter().filter(|(edge, _)| *edge == Edge::table(table));
-                let entries = facts.located(job, of_table, slots);
-                Task::Lookup { plan, table, keys, entries, memory: facts.config.memory }
             }
             (Kind::Windows(wanted), Some(plan)) => {
                 let entries = facts.located(job, needs.iter(), slots);
@@ -443,9 +431,7 @@ pub(crate) fn wanted_of(
         Work::Stage(stage) => {
             frame::from_postcard(tail).map(|producers| (Kind::Stage(stage, producers), Vec::new()))
         }
-        Work::Fold => Ok((Kind::Fold, up_to(ends))),
-        Work::Lookup { table } => frame::from_postcard(tail)
-            .map(|keys| (Kind::Lookup { table: usize::from(table), keys }, up_to(ends))),
+        Work::Fold | Work::Lookup { .. } => Err(FrameError::Unknown),
         Work::Windows => frame::from_postcard::<cortado_stream::Wanted>(tail).map(|wanted| {
             let needs = wanted.all_batches().into_iter().collect();
             (Kind::Windows(Arc::new(wanted)), needs)

@@ -4,7 +4,6 @@
 //! returns as [`crate::Input::TaskDone`]. A task reads only this node's own log.
 
 mod finish;
-mod protocol_22;
 mod scan;
 #[cfg(test)]
 mod tests;
@@ -13,9 +12,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::{Bytes, BytesMut};
 use cortado_engine::stages::{Computed, Merged, Stage, compute};
-use cortado_engine::{
-    Block, LookupRequest, MAP_BYTES, MapError, Mapped, Run, Space, Spool, map_within,
-};
+use cortado_engine::{Block, MAP_BYTES, MapError, Mapped, Run, Space, Spool, map_within};
 use cortado_protocol::client::Reject;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{BatchHeader, Manifest};
@@ -25,10 +22,7 @@ use cortado_stream::{SchemaSet, StreamPlan, map_events};
 
 pub use self::finish::Ending;
 use self::finish::summarise;
-pub use self::protocol_22::Finishing;
-pub(crate) use self::protocol_22::too_large;
 use crate::jobs::log::BoundPlan;
-use crate::memory::Budget;
 use crate::storage::excerpt;
 pub use crate::storage::excerpt::Excerpt;
 pub use crate::storage::reading::Records;
@@ -95,48 +89,6 @@ pub enum Task {
     },
     /// Add the receipt to the result files, and cut them into chunks.
     End(Ending, Merged),
-    /// Fold the ledgers of some slots, under protocol 22.
-    Fold {
-        /// The job.
-        plan: Arc<BoundPlan>,
-        /// The slots.
-        slots: SlotSet,
-        /// All entries of all tables that speak for any of them.
-        entries: Vec<Located>,
-        /// The limits of the task and of its outputs.
-        memory: Budget,
-    },
-    /// Find the rows of a reference table with the given keys, under protocol 22.
-    Lookup {
-        /// The job.
-        plan: Arc<BoundPlan>,
-        /// The table's index.
-        table: usize,
-        /// The keys, per slot.
-        keys: Vec<(Slot, Vec<Vec<u8>>)>,
-        /// The table's entries that speak for any of the slots.
-        entries: Vec<Located>,
-        /// The limits of the task and of its outputs.
-        memory: Budget,
-    },
-    /// Make the result of the slots' outputs, under protocol 22.
-    Finish {
-        /// What the receipt is made of.
-        ending: Ending,
-        /// The output of every slot.
-        outputs: Vec<(Slot, Bytes)>,
-        /// Bytes of memory it may take.
-        memory: usize,
-    },
-    /// Continue with rows that were looked up, under protocol 22.
-    Join {
-        /// Where [`Task::Finish`] stopped.
-        state: Box<Finishing>,
-        /// Rows by table and slot.
-        rows: Vec<(usize, Slot, Bytes)>,
-        /// Bytes of memory it may take.
-        memory: usize,
-    },
     /// Move blocks from memory to scratch files.
     Evict(Spool, Vec<Block>),
     /// Read a run from scratch files.
@@ -200,10 +152,7 @@ impl Task {
             Self::Stage { plan, stage, .. } => {
                 plan.stages().get(*stage).map_or("stage", Stage::kind)
             }
-            Self::Fold { .. } => "fold",
-            Self::Lookup { .. } => "lookup",
-            Self::End(..) | Self::Finish { .. } => "finish",
-            Self::Join { .. } => "join",
+            Self::End(..) => "finish",
             Self::Evict(..) | Self::Load(_) => "scratch",
             Self::Windows { .. } => "fold_windows",
             Self::ReadEvents { .. } => "read_events",
@@ -222,12 +171,8 @@ impl Task {
             Self::Scan { plan, .. }
             | Self::Stage { plan, .. }
             | Self::End(Ending { plan, .. }, _)
-            | Self::Fold { plan, .. }
-            | Self::Lookup { plan, .. }
-            | Self::Finish { ending: Ending { plan, .. }, .. }
             | Self::Windows { plan, .. }
             | Self::Rejects { plan, .. } => Some((plan.spec.job, None)),
-            Self::Join { state, .. } => Some((state.job(), None)),
             Self::MapEvents { key: EntryKey { job, .. }, .. } | Self::Stream(job, _) => {
                 Some((*job, None))
             }
@@ -266,11 +211,9 @@ pub enum TaskOutput {
     Evicted,
     /// Of [`Task::Load`].
     Loaded(Bytes),
-    /// Of [`Task::Fold`], [`Task::Lookup`], [`Task::Windows`] and [`Task::ReadEvents`]: the output of each slot.
+    /// Of [`Task::Windows`] and [`Task::ReadEvents`]: the output of each slot.
     Outputs(Vec<(Slot, Bytes)>),
-    /// Of [`Task::Finish`] and [`Task::Join`]: rows are needed.
-    Lookups(Box<Finishing>, Vec<LookupRequest>),
-    /// Of [`Task::End`], [`Task::Finish`] and [`Task::Join`]: the result, cut into chunks.
+    /// Of [`Task::End`]: the result, cut into chunks.
     Results(Manifest, Vec<Run>),
     /// Of [`Task::Stream`].
     Stream(StreamOutput),
@@ -295,7 +238,6 @@ impl std::fmt::Debug for TaskOutput {
             Self::Evicted => "Evicted",
             Self::Loaded(_) => "Loaded",
             Self::Outputs(_) => "Outputs",
-            Self::Lookups(..) => "Lookups",
             Self::Results(..) => "Results",
             Self::Stream(_) => "Stream",
             Self::Entries(_) => "Entries",
@@ -324,21 +266,6 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
             computed.map(TaskOutput::Computed).map_err(Stop::from)
         }
         Task::End(ending, merged) => ending.results(merged, records),
-        Task::Fold { plan, slots, entries, memory } => {
-            let space = Space::new(memory.operators, &scratch);
-            protocol_22::fold(&plan, slots, &entries, (records, &space))
-                .and_then(|outputs| protocol_22::loaded(outputs, memory.outputs))
-        }
-        Task::Lookup { plan, table, keys, entries, memory } => {
-            let space = Space::new(memory.operators, &scratch);
-            protocol_22::lookup(&plan, LookupRequest { table, keys }, &entries, (records, &space))
-                .and_then(|outputs| protocol_22::loaded(outputs, memory.outputs))
-        }
-        Task::Finish { ending, outputs, memory } => Finishing::new(ending, outputs)
-            .and_then(|state| state.step(Vec::new(), (records, &Space::new(memory, &scratch)))),
-        Task::Join { state, rows, memory } => {
-            state.step(rows, (records, &Space::new(memory, &scratch)))
-        }
         Task::Evict(spool, blocks) => {
             let evicted = blocks.iter().try_for_each(|block| spool.evict(&scratch, block));
             evicted.map(|()| TaskOutput::Evicted).map_err(Stop::from)

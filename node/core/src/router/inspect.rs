@@ -106,7 +106,7 @@ impl Core {
     fn memory(&self) -> [(&'static str, usize, usize); 6] {
         let limits = self.facts.config.memory;
         let plans = self.facts.jobs.iter().map(|(_, log)| log.bytes()).sum();
-        let outputs = self.slot_tasks.exchanged_bytes() + self.coordination.output_bytes();
+        let outputs = self.slot_tasks.exchanged_bytes();
         let (index, _) = self.facts.ledger.bytes();
         let [appends, link] = self.queues();
         [

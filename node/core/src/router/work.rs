@@ -34,7 +34,7 @@ impl Core {
 
     /// An owner sends a part of a slot's output.
     pub(super) fn on_output(&mut self, of: (JobId, u64, Slot), part: (u32, u32), bytes: &Bytes) {
-        let next = self.coordination.on_output(&self.facts, &mut self.out, of, part, bytes);
+        let next = self.coordination.on_gathered(&self.facts, &mut self.out, of.0, of.1);
         self.lead_coordination(next);
         let next = self.streams.on_output(&self.facts, &mut self.out, of, part, bytes);
         self.lead_streams(next);

@@ -145,7 +145,7 @@ impl Streams {
         match &mut stream.step {
             Step::Idle => return stream.go_on(facts, out, (job, log), &mut self.reads),
             Step::Fold { slots, .. } if !is_suspended => {
-                slots.ask(facts, out, job, &[]);
+                slots.ask(facts, out, job);
                 stream.folded(facts, out, job);
             }
             // The next owners would crash, too.

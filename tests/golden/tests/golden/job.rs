@@ -1,13 +1,13 @@
-//! Runs the corpus as a job, with the tasks that a node has for protocol 22.
+//! Runs the corpus as a job, with the tasks of a node.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use cortado_core::task::{self, Ending, Records, Task, TaskOutput};
-use cortado_core::{BoundPlan, Budget, Located, RecordRef};
+use cortado_core::{BoundPlan, Located, RecordRef};
+use cortado_engine::stages::{Computed, Stages};
 use cortado_engine::{Durability, Mapped};
 use cortado_protocol::entry::{Entry, Source};
-use cortado_protocol::frame::to_postcard;
 use cortado_protocol::job::Manifest;
 use cortado_protocol::{Edge, EntryKey, Slot, SlotSet};
 
@@ -49,13 +49,6 @@ impl Log {
             output => output,
         }
     }
-
-    fn outputs(&self, task: Task) -> Vec<(Slot, Bytes)> {
-        match self.execute(task) {
-            TaskOutput::Outputs(outputs) => outputs,
-            other => panic!("expected the outputs of slots, found {other:?}"),
-        }
-    }
 }
 
 fn read(run: &cortado_engine::Run) -> Bytes {
@@ -68,13 +61,8 @@ impl Records for Log {
     }
 }
 
-/// What the nodes send to each other and store while they run the job.
+/// What the nodes store of the job.
 pub(crate) struct Run {
-    pub(crate) folds: Vec<(Slot, Bytes)>,
-    /// The tail of each request for a lookup.
-    pub(crate) keys: Vec<Bytes>,
-    /// The answers, with table and slot.
-    pub(crate) rows: Vec<(usize, Slot, Bytes)>,
     pub(crate) manifest: Manifest,
     pub(crate) chunks: Vec<Bytes>,
 }
@@ -87,44 +75,39 @@ pub(crate) fn run(corpus: &Corpus) -> Run {
     }
     let bound = BoundPlan::new(corpus.spec(), corpus.plan.rules()).expect("the files fit the plan");
     let plan = Arc::new(BoundPlan { plan: corpus.plan.clone(), ..bound });
-    let budget = Budget::of(MEMORY, 1);
-    let folds = log.outputs(Task::Fold {
-        plan: plan.clone(),
-        slots: SlotSet::first(SLOTS),
-        entries: log.all(),
-        memory: budget,
-    });
-    let durability = Durability { replicas: 3, min_copies: 2 };
-    let ending = Ending {
-        plan: plan.clone(),
-        ends: vec![1; TABLES.len()],
-        durability,
-        summaries: log.all(),
-    };
-    let mut task = Task::Finish { ending, outputs: folds.clone(), memory: MEMORY };
-    let (mut keys, mut rows) = (Vec::new(), Vec::new());
+    let (slots, entries) = (SlotSet::first(SLOTS), log.all());
+    let mut task =
+        Task::Scan { plan: plan.clone(), slots, entries, memory: MEMORY, float_sums: false };
+    let (stages, mut outputs) = (Stages::new(&plan.plan, SLOTS as u8), Vec::new());
     loop {
-        let (state, requests) = match log.execute(task) {
-            TaskOutput::Lookups(state, requests) => (state, requests),
-            TaskOutput::Results(manifest, chunks) => {
-                return Run {
-                    folds,
-                    keys,
-                    rows,
-                    manifest,
-                    chunks: chunks.iter().map(read).collect(),
-                };
+        task = match log.execute(task) {
+            TaskOutput::Computed(Computed::Output(output)) => {
+                outputs.push(output);
+                let stage = outputs.len() as u8;
+                let pieces = stages
+                    .inputs(stage)
+                    .iter()
+                    .map(|from| outputs[usize::from(*from)].piece(stage, slots));
+                Task::Stage {
+                    plan: plan.clone(),
+                    stage,
+                    partitions: slots,
+                    pieces: pieces.collect(),
+                    memory: MEMORY,
+                }
             }
-            other => panic!("expected lookups or results, found {other:?}"),
+            TaskOutput::Computed(Computed::Merged(merged)) => {
+                let (ends, durability) =
+                    (vec![1; TABLES.len()], Durability { replicas: 3, min_copies: 2 });
+                Task::End(
+                    Ending { plan: plan.clone(), ends, durability, summaries: log.all() },
+                    merged,
+                )
+            }
+            TaskOutput::Results(manifest, chunks) => {
+                return Run { manifest, chunks: chunks.iter().map(read).collect() };
+            }
+            other => panic!("expected a stage or results, found {other:?}"),
         };
-        let before = rows.len();
-        for request in requests {
-            keys.push(to_postcard(&request.keys));
-            let (plan, table, mut entries) = (plan.clone(), request.table, log.all());
-            entries.retain(|(key, ..)| key.edge == Edge::table(table));
-            let lookup = Task::Lookup { plan, table, keys: request.keys, entries, memory: budget };
-            rows.extend(log.outputs(lookup).into_iter().map(|(slot, rows)| (table, slot, rows)));
-        }
-        task = Task::Join { state, rows: rows[before..].to_vec(), memory: MEMORY };
     }
 }

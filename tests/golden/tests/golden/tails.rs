@@ -11,7 +11,7 @@ use cortado_stream::{
 use golden::{Format, Golden};
 
 use crate::corpus::{ALL_SLOTS, Corpus, SLOTS};
-use crate::job::{self, Log};
+use crate::job::Log;
 use crate::values::{cut, output, publisher, schemas, spec};
 
 #[test]
@@ -42,16 +42,6 @@ fn every_tail_has_its_released_bytes() {
 fn the_outputs_of_slots_have_their_released_bytes() {
     let mut golden = Golden::new(Format::Protocol, "slots");
     let corpus = Corpus::under(1);
-    let run = job::run(&corpus);
-    for (slot, output) in &run.folds {
-        golden.bytes(&format!("fold, slot {}", slot.0), output);
-    }
-    for (at, keys) in run.keys.iter().enumerate() {
-        golden.bytes(&format!("keys of lookup {at}"), keys);
-    }
-    for (table, slot, rows) in &run.rows {
-        golden.bytes(&format!("lookup in table {table}, slot {}", slot.0), rows);
-    }
     let log = log_of_events(&corpus);
     windows(&mut golden, &corpus, &log);
     events(&mut golden, &log);

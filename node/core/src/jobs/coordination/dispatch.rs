@@ -125,15 +125,10 @@ impl Coordination {
         attempt: u64,
         missing: &[EdgeCoverage],
     ) -> Next {
-        let placement = facts.placement(job);
         let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
         let is_last = match &mut round.phase {
             Phase::Collect { gather } => gather.take_if(|gather| *gather == attempt).map(|_| true),
             Phase::Stages(schedule) => schedule.incomplete(facts, attempt, missing),
-            Phase::Slots { rounds, .. } => rounds.iter_mut().find_map(|slots| {
-                let of = slots.pass_on(attempt, missing)?;
-                Some(of.iter().all(|slot| slots.passed_on[&slot] >= placement.owners(slot).len()))
-            }),
             _ => None,
         };
         match is_last {
@@ -159,14 +154,7 @@ impl Coordination {
         attempt: u64,
         message: String,
     ) -> Next {
-        let counts = match self.rounds.get_mut(&job).map(|round| &mut round.phase) {
-            Some(Phase::Stages(schedule)) => schedule.has(attempt),
-            Some(Phase::Slots { rounds, .. }) => {
-                rounds.iter_mut().any(|slots| slots.give_up(attempt))
-            }
-            _ => false,
-        };
-        if counts {
+        if self.schedule(job).is_some_and(|schedule| schedule.has(attempt)) {
             tracing::error!(%job, %message, kind = ?ErrorKind::Ended, "slot work failed");
             return self.close(facts, job, Manifest::Failed { message });
         }

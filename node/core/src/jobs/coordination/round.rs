@@ -4,16 +4,13 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use cortado_engine::Run;
-use cortado_engine::stages::Stage;
 use cortado_protocol::NodeId;
 use cortado_protocol::job::Manifest;
 use cortado_protocol::peer::{EdgeCoverage, NotStored};
 
 use super::schedule::Schedule;
 use crate::jobs::log::JobLog;
-use crate::jobs::progress::{Progress, StageProgress, Step};
-use crate::jobs::slot_round::SlotRound;
-use crate::jobs::task::Finishing;
+use crate::jobs::progress::{Progress, Step};
 
 /// Pause between two requests for a place in the queue.
 pub(crate) const ASK_EVERY: Duration = Duration::from_millis(300);
@@ -26,8 +23,6 @@ pub(crate) enum Phase {
     Collect { gather: Option<u64> },
     /// Nodes compute the stages.
     Stages(Box<Schedule>),
-    /// Slots fold, or look up rows, under protocol 22.
-    Slots { rounds: Vec<SlotRound>, then: Then },
     /// A task runs here.
     Compute,
     /// The result's chunks are replicated.
@@ -36,12 +31,6 @@ pub(crate) enum Phase {
     Close,
     /// Nothing is left to do.
     Ended,
-}
-
-/// The step after all slots have answered.
-pub(crate) enum Then {
-    Finish,
-    Join(Box<Finishing>),
 }
 
 /// The coordinator's state of one job.
@@ -119,28 +108,11 @@ impl Round {
         self.client_at.max(self.progress_at)
     }
 
-    /// The rounds of slots in progress.
-    pub(crate) fn slots_mut(&mut self) -> &mut [SlotRound] {
-        match &mut self.phase {
-            Phase::Slots { rounds, .. } => rounds,
-            _ => &mut [],
-        }
-    }
-
-    /// Bytes of slots' outputs that it has in memory.
-    pub(crate) fn output_bytes(&self) -> usize {
-        match &self.phase {
-            Phase::Slots { rounds, .. } => rounds.iter().map(|round| round.bytes).sum(),
-            _ => 0,
-        }
-    }
-
     /// Gives up the work at these nodes.
     pub(crate) fn give_up_of(&mut self, gone: impl Fn(NodeId) -> bool) {
         if let Phase::Stages(schedule) = &mut self.phase {
-            schedule.give_up_of(&gone);
+            schedule.give_up_of(gone);
         }
-        self.slots_mut().iter_mut().for_each(|slots| slots.give_up_of(&gone));
     }
 
     /// The progress of the job.
@@ -153,17 +125,6 @@ impl Round {
         let step = match &self.phase {
             Phase::Collect { .. } => Step::Collect,
             Phase::Stages(schedule) => Step::Stages(schedule.progress()),
-            Phase::Slots { rounds, then } => {
-                let asked = rounds.iter().flat_map(|round| round.asked.values());
-                let workers: BTreeSet<_> = asked.map(|asked| asked.node).collect();
-                Step::Stages(vec![StageProgress {
-                    stage: if matches!(then, Then::Finish) { Stage::Fold } else { Stage::Join(0) },
-                    done: rounds.iter().map(|round| round.done.len() as u32).sum(),
-                    total: rounds.iter().map(|round| round.total).sum(),
-                    rows: 0,
-                    workers: workers.into_iter().collect(),
-                }])
-            }
             Phase::Compute => Step::Compute,
             Phase::Write { waiting, in_flight, .. } => {
                 Step::Write { left: (waiting.len() + in_flight.len()) as u32 }
@@ -183,10 +144,6 @@ impl Round {
         match &self.phase {
             Phase::Collect { gather } => format!("collect, gather {gather:?}"),
             Phase::Stages(schedule) => format!("{:?}", schedule.progress()),
-            Phase::Slots { rounds, .. } => {
-                let open = rounds.iter().map(|round| round.open.len()).sum::<usize>();
-                format!("slots, {open} open")
-            }
             Phase::Compute => "compute".to_owned(),
             Phase::Write { in_flight, .. } => format!("write {in_flight:?}"),
             Phase::Close => "close".to_owned(),

@@ -2,9 +2,10 @@
 //! failure.
 
 use cortado_engine::Run;
+use cortado_engine::stages::Merged;
 use cortado_protocol::client::ErrorKind;
 use cortado_protocol::peer::{Admission, EdgeCoverage, PeerMessage};
-use cortado_protocol::{Coverage, META_SLOT};
+use cortado_protocol::{Coverage, Slot};
 
 use super::*;
 use crate::facts::tests::facts_of;
@@ -13,7 +14,7 @@ use crate::jobs::progress::Step;
 use crate::outbox::Out;
 use crate::testing::{node, own_jobs, reach, restore, sent, spec_of};
 
-/// Requests to fold: the worker, the attempt and the slots.
+/// Requests for tasks: the worker, the attempt and the slots.
 type Asked = (NodeId, u64, SlotSet);
 
 /// Node `a` of three, the coordinator of a job with two batches.
@@ -38,9 +39,10 @@ impl Bench {
         Self { facts, out: Outbox::new(1), coordination: Coordination::default(), job }
     }
 
-    /// The job has a place and all its batches, and its slots fold.
-    fn folding() -> Self {
+    /// The job has a place and all its batches, and each node scans some of them.
+    fn scanning() -> Self {
         let mut bench = Self::with(2);
+        bench.facts.config.memory.task = 0;
         assert!(matches!(bench.drive(), Next::Nothing));
         bench.admit(0);
         bench
@@ -59,13 +61,6 @@ impl Bench {
         self.coordination.after_change(&self.facts, &mut self.out, self.job)
     }
 
-    fn output(&mut self, attempt: u64, slot: Slot) {
-        let (of, part) = ((self.job, attempt, slot), (0, 1));
-        let (facts, out) = (&self.facts, &mut self.out);
-        let next = self.coordination.on_output(facts, out, of, part, &Bytes::new());
-        assert!(matches!(next, Next::Nothing));
-    }
-
     /// The requests that were sent to workers since the last call.
     fn asked(&mut self) -> Vec<Asked> {
         let asked = |(to, message)| match message {
@@ -75,11 +70,19 @@ impl Bench {
         sent(&mut self.out).into_iter().filter_map(asked).collect()
     }
 
-    /// All slots fold, and then a task computes this.
+    /// The scans and the merge end, and then the last task computes this.
     fn compute(&mut self, output: TaskOutput) -> Next {
-        for (_, attempt, slots) in self.asked() {
-            slots.iter().for_each(|slot| self.output(attempt, slot));
+        for (_, attempt, _) in self.asked() {
+            self.coordination.on_computed(
+                &self.facts,
+                &mut self.out,
+                (self.job, attempt),
+                Vec::new(),
+            );
         }
+        let [(_, merge, _)] = self.asked()[..] else { panic!("one task merges") };
+        let merged = Merged { reports: Vec::new(), scanned: Vec::new() };
+        self.coordination.on_merged(&self.facts, &mut self.out, (self.job, merge), merged);
         assert!(matches!(self.out.next(), Some(Out::Run(_, _, Purpose::Coordinate(_)))));
         self.coordination.on_task(&self.facts, &mut self.out, self.job, output)
     }
@@ -113,7 +116,7 @@ fn replicated(next: Next) -> Vec<Entry> {
 }
 
 #[test]
-fn slots_fold_once_the_job_has_a_place_and_this_node_all_summaries() {
+fn the_scan_begins_once_the_job_has_a_place_and_this_node_all_summaries() {
     let mut bench = Bench::with(1);
     bench.admit(1);
     assert!(matches!(bench.drive(), Next::Nothing));
@@ -125,13 +128,13 @@ fn slots_fold_once_the_job_has_a_place_and_this_node_all_summaries() {
     assert!(matches!(bench.drive(), Next::Nothing));
     assert!(bench.asked().is_empty());
     restore(&mut bench.facts, batch(bench.job, 1));
-    bench.output(attempt, META_SLOT);
+    let _ = bench.coordination.on_gathered(&bench.facts, &mut bench.out, bench.job, attempt);
     assert_eq!(all(&bench.asked()), SlotSet::first(4));
 }
 
 #[test]
 fn the_manifest_is_written_after_all_chunks_and_published_once_it_is_durable_too() {
-    let mut bench = Bench::folding();
+    let mut bench = Bench::scanning();
     let chunks = chunks_in_flight(&bench.facts) + 4;
     let result = TaskOutput::Results(done(chunks as u64), vec![Run::default(); chunks]);
     let mut written = VecDeque::from(replicated(bench.compute(result)));
@@ -161,7 +164,7 @@ fn the_manifest_is_written_after_all_chunks_and_published_once_it_is_durable_too
 
 #[test]
 fn a_result_that_does_not_match_its_batches_is_computed_again_and_the_third_one_fails_the_job() {
-    let mut bench = Bench::folding();
+    let mut bench = Bench::scanning();
     let wrong = || TaskOutput::Mismatch("a row is missing".to_owned());
     for _ in 1..MISMATCHES {
         assert!(matches!(bench.compute(wrong()), Next::Nothing));
@@ -177,20 +180,20 @@ fn a_result_that_does_not_match_its_batches_is_computed_again_and_the_third_one_
 
 #[test]
 fn a_batch_is_asked_of_the_client_when_no_owner_of_its_slot_has_it() {
-    let mut bench = Bench::folding();
+    let mut bench = Bench::scanning();
     let (job, slot, key) = (bench.job, Slot(0), batch(bench.job, 1));
     let lost =
         EdgeCoverage { edge: key.edge, slots: SlotSet::one(slot), coverage: Coverage::range(1, 2) };
-    let owners: Vec<_> = bench.facts.placement(job).owners(slot).collect();
-    for owner in &owners {
+    let mut owners: Vec<_> = bench.facts.placement(job).owners(slot).collect();
+    while !owners.is_empty() {
         assert!(bench.progress().missing.is_empty());
         let asked = bench.asked().into_iter().find(|(.., slots)| slots.contains(slot));
         let (worker, attempt, _) = asked.unwrap();
-        assert_eq!(worker, *owner);
+        assert_eq!(owners.extract_if(.., |owner| *owner == worker).count(), 1);
         let (facts, out) = (&bench.facts, &mut bench.out);
         let missing = std::slice::from_ref(&lost);
         let next = bench.coordination.on_incomplete(facts, out, job, attempt, missing);
-        assert_eq!(matches!(next, Next::News(_)), Some(owner) == owners.last());
+        assert_eq!(matches!(next, Next::News(_)), owners.is_empty());
     }
     assert_eq!(bench.progress().missing, [lost]);
     // The client has sent it again.
@@ -204,7 +207,7 @@ fn a_batch_is_asked_of_the_client_when_no_owner_of_its_slot_has_it() {
 #[test]
 fn slots_of_a_worker_that_is_gone_or_ill_are_asked_of_the_others() {
     for is_ill in [false, true] {
-        let mut bench = Bench::folding();
+        let mut bench = Bench::scanning();
         let asked = bench.asked();
         let (lost, _, slots) = asked.into_iter().find(|(worker, ..)| *worker != node("a")).unwrap();
         let left = ["a", "b", "c"].into_iter().filter(|name| *name != lost.as_str());
@@ -224,7 +227,7 @@ fn slots_of_a_worker_that_is_gone_or_ill_are_asked_of_the_others() {
 
 #[test]
 fn a_node_that_coordinates_a_job_no_more_resigns_and_begins_anew_when_it_is_back() {
-    let mut bench = Bench::folding();
+    let mut bench = Bench::scanning();
     assert!(matches!(bench.progress().step, Step::Stages(_)));
     reach(&mut bench.facts, &["b", "c"]);
     assert!(matches!(bench.change_members(), Next::Resigned(job) if job == bench.job));
@@ -239,7 +242,7 @@ fn a_node_that_coordinates_a_job_no_more_resigns_and_begins_anew_when_it_is_back
 #[test]
 fn a_manifest_that_could_not_be_stored_is_written_again_unchanged_if_it_is_in_a_log() {
     for is_known in [true, false] {
-        let mut bench = Bench::folding();
+        let mut bench = Bench::scanning();
         let written = replicated(bench.compute(TaskOutput::Results(done(0), Vec::new())));
         let manifest = job_entry(&written[0]).unwrap();
         if is_known {
@@ -258,7 +261,7 @@ fn a_manifest_that_could_not_be_stored_is_written_again_unchanged_if_it_is_in_a_
 
 #[test]
 fn a_job_ends_although_other_nodes_have_another_failure_of_it() {
-    let mut bench = Bench::folding();
+    let mut bench = Bench::scanning();
     let written = replicated(bench.compute(TaskOutput::Failed("more than 64 MiB".to_owned())));
     bench.facts.jobs.apply(bench.job, bench.facts.now, 0, job_entry(&written[0]).unwrap());
     let error = ClientError::new(ErrorKind::Conflict, "another entry has this number");

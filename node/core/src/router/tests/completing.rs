@@ -81,7 +81,7 @@ fn a_peer_that_names_batches_of_a_job_that_is_done_receives_the_manifest() {
     bench.hear("b", 2, PeerMessage::HaveEnded { jobs: vec![job, JobId(5)] });
     bench.hear("b", 3, PeerMessage::Offer { job, round: 1, held });
     bench.hear("b", 4, PeerMessage::Fetch { job, round: 2, wanted, urgent: true });
-    let work = cortado_protocol::peer::Work::Fold;
+    let work = cortado_protocol::peer::Work::Stage(0);
     bench.hear("b", 5, PeerMessage::Work { job, attempt: 3, slots, ends: vec![9], work });
     bench.hear_with("b", 6, PeerMessage::Store, batch(job, 1));
     let told = bench.sent_to("b", |message| match message {

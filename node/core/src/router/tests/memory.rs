@@ -1,85 +1,9 @@
 //! Budgets at a job's coordinator.
 
-use cortado_protocol::job::{JobState, Manifest};
 use cortado_protocol::peer::NotStored;
-use cortado_protocol::{Edge, EntryKey, META_SLOT, Slot};
+use cortado_protocol::{Edge, EntryKey};
 
 use super::*;
-
-/// A job of which `b` was asked to fold some slots.
-struct Folding {
-    job: JobId,
-    attempt: u64,
-    slots: Vec<Slot>,
-}
-
-/// Jobs whose coordinator is `a`, the oldest first, all of whose tables are empty: their slots fold.
-fn folding(bench: &mut Bench, count: usize) -> Vec<Folding> {
-    let first = spec(&mut bench.core);
-    let ids = (1..).map(|last| JobId::v7(1_700_000_000_000, last));
-    let fits = |job: &JobId| {
-        let placement = bench.core.facts.placement(*job);
-        let first = |slot: u8| placement.owners(Slot(slot)).next() == Some(node("b"));
-        placement.owners(META_SLOT).next() == Some(node("a"))
-            && (0..4).filter(|slot| first(*slot)).count() >= 2
-    };
-    let mine = ids.into_iter().filter(fits);
-    let jobs: Vec<_> = mine.take(count).collect();
-    let mut all = Vec::new();
-    for (ticket, job) in (1..).zip(jobs) {
-        let spec = JobSpec { job, ..first.clone() };
-        bench.input(request_of(ticket, ClientRequest::Submit(spec)));
-        bench.sync();
-        let log = bench.core.facts.jobs.get_mut(job).unwrap();
-        (0..5).for_each(|table| log.ends.declare(table, 0));
-        bench.core.on_admitted(job, 0);
-        bench.input(Input::Tick);
-        let asked = bench.sent.iter().find_map(|(to, message, _)| match message {
-            PeerMessage::Work { job: of, attempt, slots, .. } if *of == job && *to == node("b") => {
-                Some(Folding { job, attempt: *attempt, slots: slots.iter().collect() })
-            }
-            _ => None,
-        });
-        all.push(asked.unwrap());
-    }
-    all
-}
-
-impl Bench {
-    fn output(&mut self, seq: u64, of: &Folding, slot: usize, bytes: usize) {
-        let Folding { job, attempt, ref slots } = *of;
-        let message = PeerMessage::Output { job, attempt, slot: slots[slot], part: 0, parts: 1 };
-        let (conn, from) = (u64::from(b'b'), node("b"));
-        self.input(Input::Message { conn, from, seq, message, tail: vec![0; bytes].into() });
-    }
-
-    fn held(&self) -> usize {
-        self.core.coordination.output_bytes()
-    }
-}
-
-#[test]
-fn under_protocol_22_of_jobs_that_do_not_fit_together_the_youngest_starts_over_and_one_alone_fails()
-{
-    let mut bench = Bench::new(1);
-    let jobs = folding(&mut bench, 2);
-    let [old, young] = &jobs[..] else { panic!("two jobs") };
-    bench.core.facts.config.memory.outputs = 100;
-    bench.output(0, young, 0, 60);
-    assert_eq!(bench.held(), 60);
-    bench.output(1, old, 0, 50);
-    assert_eq!(bench.held(), 50, "the younger one gave its own back");
-    // What still comes of its first round is nothing to it.
-    bench.output(2, young, 0, 60);
-    assert_eq!(bench.held(), 50);
-    assert_eq!(bench.core.status(young.job).unwrap().state, JobState::Finishing);
-
-    bench.output(3, old, 1, 60);
-    bench.sync();
-    let manifest = bench.core.facts.jobs[old.job].manifest();
-    let Some(Manifest::Failed { message }) = manifest else { panic!("{manifest:?}") };
-    assert!(message.contains("more than 0.0 MiB needs protocol 23"), "{message}");
-}
 
 #[test]
 fn a_job_that_does_not_fit_beside_the_others_is_refused_with_the_numbers() {

@@ -267,25 +267,27 @@ fn exactly_the_handled_numbers_are_acknowledged() {
 #[test]
 fn an_output_on_its_way_is_not_computed_again() {
     let (mut bench, job) = coordinator_of_a_job();
-    let fold = || PeerMessage::Work {
+    let batches =
+        frame::to_postcard(&(Edge::publisher("p", 0), cortado_protocol::Coverage::default()));
+    let read = || PeerMessage::Work {
         job,
         attempt: 5,
         slots: SlotSet::first(1),
         ends: vec![0; 5],
-        work: cortado_protocol::peer::Work::Fold,
+        work: cortado_protocol::peer::Work::Events,
     };
-    bench.hear("b", 1, fold());
+    bench.hear_with("b", 1, read(), batches.clone());
     let [task] = bench.tasks[..] else { panic!("{:?}", bench.tasks) };
     // The coordinator is impatient, but it is being done, and then on its way.
-    bench.hear("b", 2, fold());
+    bench.hear_with("b", 2, read(), batches.clone());
     let outputs = vec![(cortado_protocol::Slot(0), Bytes::from_static(b"output"))];
     bench.input(Input::TaskDone(task, TaskOutput::Outputs(outputs)));
-    bench.hear("b", 3, fold());
+    bench.hear_with("b", 3, read(), batches.clone());
     assert_eq!(bench.tasks, [task]);
     // It was lost with everything else that was queued for the coordinator.
     bench.sees(&["a", "c"]);
     bench.sees(&["a", "b", "c"]);
-    bench.hear("b", 4, fold());
+    bench.hear_with("b", 4, read(), batches.clone());
     assert_eq!(bench.tasks.len(), 2);
 }
 

@@ -114,7 +114,7 @@ impl Reads {
             return self.checked.push((job, edge, Some(Coverage::default())));
         }
         let mut read = Read::whole_of(facts, (job, edge), there, true);
-        read.slots.ask(facts, out, job, &[]);
+        read.slots.ask(facts, out, job);
         self.all.insert((facts.config.node, out.fresh_id()), read);
     }
 
@@ -134,7 +134,7 @@ impl Reads {
             let message = "many clients read events: try again";
             return Some(ClientResponse::error(ErrorKind::Unavailable, message));
         }
-        read.slots.ask(facts, out, read.job, &[]);
+        read.slots.ask(facts, out, read.job);
         self.all.insert(origin, read);
         None
     }
@@ -172,7 +172,7 @@ impl Reads {
             if !few.is_empty() && *turns < usize::from(facts.config.replicas) {
                 *slots = SlotRound::complete(few, *turns, *edge, &there.coverage());
                 *turns += 1;
-                slots.ask(facts, out, *job, &[]);
+                slots.ask(facts, out, *job);
             }
         }
         // Events that do not fit an answer are dropped.
@@ -226,7 +226,7 @@ impl Reads {
                         };
                         read.slots = SlotRound::complete(all, 0, read.edge, &there.coverage());
                         (*holders, *turns) = (BTreeMap::new(), 1);
-                        read.slots.ask(facts, out, read.job, &[]);
+                        read.slots.ask(facts, out, read.job);
                     }
                 }
             }
@@ -270,7 +270,7 @@ impl Reads {
             refuse(out, origin, ErrorKind::Unavailable, message);
         }
         for read in self.all.values_mut() {
-            read.slots.ask(facts, out, read.job, &[]);
+            read.slots.ask(facts, out, read.job);
         }
     }
 

@@ -22,7 +22,7 @@ impl Stream {
         let Some(late) = self.state.next_late() else { return false };
         let numbers: Coverage = late.batches.iter().map(|batch| batch.number).collect();
         let mut slots = Box::new(SlotRound::events(self.slots, late.edge, &numbers));
-        slots.ask(facts, out, job, &[]);
+        slots.ask(facts, out, job);
         self.step = Step::Fold { slots, then: Folded::Late(late) };
         true
     }

@@ -65,7 +65,7 @@ impl Stream {
             return true;
         }
         let mut slots = Box::new(SlotRound::windows(self.slots, frame::to_postcard(&round.wanted)));
-        slots.ask(facts, out, job, &[]);
+        slots.ask(facts, out, job);
         self.step = Step::Fold { slots, then: Folded::Round(round) };
         true
     }
