@@ -124,6 +124,11 @@ impl SimPublisher {
 
     /// Looks for the next generation, which will name the newest schema set.
     fn follow(&mut self, now: Duration, status: &StreamStatus) {
+        if status.stopping || status.ended {
+            // The stream takes no new generation, and may have retired this one.
+            (self.watches, self.step) = (false, Publishing::Send);
+            return;
+        }
         let own = self.feed.publisher();
         if status.publishers.iter().all(|of| of.publisher.edge() != own.edge()) {
             // A coordinator that others do not see would open a generation that there is already.
@@ -161,5 +166,26 @@ impl SimPublisher {
             Ok(None) => self.step = Publishing::Over,
             Err(message) => self.failed = Some(message),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cortado_protocol::JobId;
+
+    use super::*;
+    use crate::Scenario;
+    use crate::stream::feed::Feed;
+
+    #[test]
+    fn a_publisher_waits_for_no_next_generation_of_a_stream_that_has_ended() {
+        let feed = Feed::drawn(1, 0, &Scenario::drawn(1));
+        let mut publisher = SimPublisher::new(JobId::v7(0, 0), feed, None, Duration::ZERO);
+        (publisher.watches, publisher.step) = (true, Publishing::Follow(None));
+
+        // The stream has retired the publisher, so the status does not name it.
+        publisher.follow(Duration::ZERO, &StreamStatus { ended: true, ..StreamStatus::default() });
+
+        assert!(matches!(publisher.step, Publishing::Send) && !publisher.watches);
     }
 }
