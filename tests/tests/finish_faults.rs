@@ -1,6 +1,6 @@
 //! Faults while a job finishes. To hit that moment, a test uploads everything without declaring the
-//! tables, pauses a node that must fold, and only then declares the ends of the tables. The job
-//! can't complete the slots of that node until the node is marked as down.
+//! tables, pauses all owners of a batch, and only then declares the ends of the tables. The job
+//! can't scan that batch until an owner is back.
 #![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::sync::Arc;
@@ -9,20 +9,41 @@ use std::time::Duration;
 use cortado::dataset::TableWork;
 use cortado::job::{PlanSource, new_job_id, submit};
 use cortado::{Cluster as Client, Target, dataset, upload};
-use cortado_protocol::Coverage;
+use cortado_membership::ring;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::{Coverage, JobId, META_SLOT, NodeId, home_slot};
 use serde_json::Value;
 use tests::cluster::{Cluster, Coffee, Shape, job_id, path_text, wait_for};
 
-/// Uploads a dataset, pauses a node other than the coordinator, and declares the tables. Returns
-/// the job, its coordinator and the paused node.
-fn stuck_in_finish(cluster: &Cluster, data: &Coffee) -> (String, String, String) {
+/// A new job whose first batch belongs to the last `replicas` nodes, and whose meta slot begins with the others.
+/// Clients ask the first node first, so that one must go on answering.
+fn job_with_a_batch_at_the_last(nodes: &[NodeId], replicas: usize, slots: u8) -> JobId {
+    let (others, last) = nodes.split_at(nodes.len() - replicas);
+    let fits = |job: &JobId| {
+        let owners = |slot| ring::owners(ring::slot_key(*job, slot), nodes);
+        let home = owners(home_slot(*job, 0, 0, slots));
+        owners(META_SLOT).starts_with(others) && home[..replicas].iter().all(|of| last.contains(of))
+    };
+    std::iter::repeat_with(new_job_id).find(fits).unwrap()
+}
+
+/// Uploads a dataset, pauses the owners of its first batch, and declares the tables. Returns the
+/// job, its coordinator and the paused nodes.
+fn stuck_in_finish(
+    cluster: &Cluster,
+    data: &Coffee,
+    replicas: usize,
+) -> (String, String, Vec<String>) {
+    let nodes: Vec<NodeId> = cluster.nodes().iter().map(|node| node.name()).collect();
+    let stopped: Vec<_> = nodes[nodes.len() - replicas..].iter().map(NodeId::to_string).collect();
+    stopped.iter().for_each(|node| cluster.await_slots(nodes[0].as_str(), node));
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
         let client = Arc::new(Client::from_folder(&cluster.dir()).unwrap());
         let source = PlanSource::load("coffee").unwrap();
         let files = dataset::scan(data.dir(), &source.plan).unwrap();
-        let job = new_job_id();
+        let slots = client.view().await.unwrap().slots;
+        let job = job_with_a_batch_at_the_last(&nodes, replicas, slots);
         let spec = Arc::new(submit(&client, job, &source, files).await.unwrap());
         // A table of which only some batches are sent is not declared.
         let all = |table| TableWork {
@@ -36,21 +57,13 @@ fn stuck_in_finish(cluster: &Cluster, data: &Coffee) -> (String, String, String)
         let status = cluster.status(&job_text);
         assert_eq!(status["state"], "uploading", "{status}");
         let coordinator = status["coordinator"].as_str().unwrap().to_owned();
-        let stopped = last_other(cluster, &coordinator);
-        cluster.await_slots(&coordinator, &stopped);
-        cluster.pause(&stopped);
+        stopped.iter().for_each(|node| cluster.pause(node));
         for (table, status) in (0..).zip(status["tables"].as_array().unwrap()) {
             let batches = status["batches"].as_u64().unwrap();
             client.request(&ClientRequest::EndTable { job, table, batches }).await.unwrap();
         }
         (job_text, coordinator, stopped)
     })
-}
-
-fn last_other(cluster: &Cluster, coordinator: &str) -> String {
-    let names = cluster.nodes().into_iter().map(|node| node.name().to_string());
-    // Clients ask the first one first, so it must be a node that answers.
-    names.into_iter().rev().find(|name| name != coordinator).unwrap()
 }
 
 /// Waits until the job is at its finish, with slots left to do.
@@ -74,28 +87,29 @@ fn nodes_are_killed_during_the_finish() {
     let cluster = Cluster::up(5);
     let data = Coffee::new(Shape { transactions_per_month: 5_000, users: 3_000, seed: 4 });
 
-    // The paused node, which has not folded its slots, is killed.
-    let (job, coordinator, stopped) = stuck_in_finish(&cluster, &data);
+    // An owner that has not scanned its slots is killed.
+    let (job, coordinator, stopped) = stuck_in_finish(&cluster, &data, 3);
     let status = await_finish(&cluster, &job);
-    cluster.kill(&stopped);
+    cluster.kill(&stopped[0]);
+    stopped[1..].iter().for_each(|node| cluster.resume(node));
     assert!(status["stages"][0]["complete"].as_u64() < status["stages"][0]["total"].as_u64());
     fetch_and_check(&cluster, &data, &job);
     assert_eq!(cluster.coordinator(&job), coordinator);
-    cluster.start(&stopped);
+    cluster.start(&stopped[0]);
     cluster.await_members();
 
     // The job's coordinator is killed.
-    let (job, coordinator, stopped) = stuck_in_finish(&cluster, &data);
+    let (job, coordinator, stopped) = stuck_in_finish(&cluster, &data, 3);
     await_finish(&cluster, &job);
     cluster.kill(&coordinator);
-    cluster.resume(&stopped);
+    stopped.iter().for_each(|node| cluster.resume(node));
     fetch_and_check(&cluster, &data, &job);
     assert_ne!(cluster.coordinator(&job), coordinator);
     cluster.start(&coordinator);
     cluster.await_members();
 
     // All nodes are killed, the coordinator among them.
-    let (job, ..) = stuck_in_finish(&cluster, &data);
+    let (job, ..) = stuck_in_finish(&cluster, &data, 3);
     await_finish(&cluster, &job);
     cluster.kill_all();
     cluster.local("up").run().ok();
@@ -109,11 +123,12 @@ fn batches_that_no_node_has_any_more_are_asked_of_the_client() {
     let cluster = Cluster::empty();
     cluster.local("up").args(&["--nodes", "3", "--replicas", "1", "--min-copies", "1"]).run().ok();
     let data = Coffee::new(Shape { transactions_per_month: 5_000, users: 3_000, seed: 5 });
-    let (job, coordinator, lost) = stuck_in_finish(&cluster, &data);
+    let (job, coordinator, stopped) = stuck_in_finish(&cluster, &data, 1);
+    let lost = &stopped[0];
     await_finish(&cluster, &job);
-    cluster.kill(&lost);
-    cluster.local("wipe-disk").args(&[&lost]).run().ok();
-    cluster.start(&lost);
+    cluster.kill(lost);
+    cluster.local("wipe-disk").args(&[lost]).run().ok();
+    cluster.start(lost);
     let waits = wait_for("the job to say what it misses", 30, || {
         let explained = cluster.json(&["explain", &job])["explanation"].as_str()?.to_owned();
         explained.contains("batches that no live node has").then_some(explained)

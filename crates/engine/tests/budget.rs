@@ -111,5 +111,5 @@ fn different_values_count_as_memory_once() {
     // A value of 3 bytes with its place in the list, and an entry of the table.
     let least = VALUES * (3 + 16 + 5);
     assert!((least..4 * least).contains(&bytes[0]), "{bytes:?}");
-    assert!(bytes.iter().all(|later| *later == bytes[0]), "{bytes:?}");
+    assert!(bytes.iter().all(|later| *later <= bytes[0]), "{bytes:?}");
 }

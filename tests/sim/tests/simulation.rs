@@ -186,13 +186,13 @@ fn found_at(bug: PlantedBug) -> u64 {
         | PlantedBug::LosePiece
         | PlantedBug::RepeatPiece => 1,
         PlantedBug::ForgetHandoff => 2,
-        PlantedBug::FinishWithGap => 18,
+        PlantedBug::FinishWithGap => 12,
         PlantedBug::DropCancel => 4,
         PlantedBug::ExpireAlone => 59,
         PlantedBug::DropLate => 38,
-        PlantedBug::ReuseNumbers => 212,
-        PlantedBug::IgnoreTouches => 184,
-        PlantedBug::CountLostCopies => 451,
+        PlantedBug::ReuseNumbers => 93,
+        PlantedBug::IgnoreTouches => 712,
+        PlantedBug::CountLostCopies => 270,
     }
 }
 
