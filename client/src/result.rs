@@ -19,11 +19,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cortado_engine::Plan;
-use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobState, JobStatus, Manifest, ResultFile};
+use cortado_protocol::{ContentHasher, JobId};
 use tokio::task::JoinHandle;
-use twox_hash::XxHash3_64;
 
 pub use self::format::ResultFormat;
 pub(crate) use self::formulas::Formulas;
@@ -116,7 +115,7 @@ struct Splitter<'a> {
     files: std::slice::Iter<'a, ResultFile>,
     current: Option<&'a ResultFile>,
     left: u64,
-    hash: XxHash3_64,
+    hash: ContentHasher,
     receipt: Vec<u8>,
     sink: &'a mut (dyn Sink + Send),
 }
@@ -127,7 +126,7 @@ impl<'a> Splitter<'a> {
             files: files.iter(),
             current: None,
             left: 0,
-            hash: XxHash3_64::new(),
+            hash: ContentHasher::new(),
             receipt: Vec::new(),
             sink,
         }

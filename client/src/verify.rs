@@ -7,8 +7,7 @@ use std::sync::Arc;
 
 use cortado_engine::{Durability, FinalError, Plan, Receipt, Recompute, ReportFile, ResultReceipt};
 use cortado_protocol::job::{JobSpec, ResultFile};
-use cortado_protocol::{JobId, content_hash};
-use twox_hash::XxHash3_64;
+use cortado_protocol::{ContentHasher, JobId, content_hash};
 
 use crate::dataset::TableReader;
 use crate::result::{self, Finished, Sink};
@@ -90,7 +89,7 @@ pub fn recompute(
 
 /// Hashes files as they arrive, for the comparison with the receipt.
 #[derive(Default)]
-struct Hashes(Vec<(String, u64, XxHash3_64)>);
+struct Hashes(Vec<(String, u64, ContentHasher)>);
 
 impl Hashes {
     fn compare(&self, receipt: &Receipt) -> Vec<String> {
@@ -109,7 +108,7 @@ impl Hashes {
 
 impl Sink for Hashes {
     fn begin(&mut self, file: &ResultFile) -> Result<(), Error> {
-        self.0.push((file.name.clone(), 0, XxHash3_64::new()));
+        self.0.push((file.name.clone(), 0, ContentHasher::new()));
         Ok(())
     }
 

@@ -3,7 +3,7 @@
 use std::hash::Hasher as _;
 
 use bytes::Bytes;
-use twox_hash::XxHash3_64;
+use cortado_protocol::ContentHasher;
 
 use crate::spill::{Run, ScratchError};
 
@@ -50,7 +50,7 @@ impl From<ReportFile> for Report {
 /// # Errors
 /// If a scratch file can't be read.
 pub fn hash_of(run: &Run) -> Result<u64, ScratchError> {
-    let mut hash = XxHash3_64::new();
+    let mut hash = ContentHasher::new();
     for block in run.blocks() {
         hash.write(&block.read()?);
     }

@@ -1,5 +1,8 @@
 //! Hashes for messages and logs, the same on every machine.
 
+/// Computes [`content_hash`] of bytes that arrive in pieces.
+pub type ContentHasher = twox_hash::XxHash3_64;
+
 /// Hash of a client's name (the identity in its certificate), by which nodes distinguish clients.
 /// Never 0, which means that the client is not known.
 #[must_use]

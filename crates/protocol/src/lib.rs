@@ -47,7 +47,7 @@ pub mod version;
 
 pub use coverage::Coverage;
 pub use entry::{Edge, EntryKey};
-pub use hash::{client_key, content_hash, wide_hash};
+pub use hash::{ContentHasher, client_key, content_hash, wide_hash};
 pub use id::{IdError, JobId, LogId, NodeId};
 pub use record::RecordRef;
 pub use rules::Rules;
