@@ -11,10 +11,11 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import tpch
 from cluster import Cluster, measured
 
 SCRIPTS = Path(__file__).resolve().parent.parent / "scripts"
-MEASURES = "idle work quota containers groups sort"
+MEASURES = "idle work quota containers parquet groups sort"
 IDLE_SECONDS = 30
 # Three nodes of this budget spill.
 MEMORY_MIB = 64
@@ -92,6 +93,15 @@ class Scale:
         with self.cluster(5) as local, self.compose() as profile:
             medians = in_turns(self.runs, lambda: self.seconds(local.folder), lambda: self.seconds(profile))
         return "the coffee job on five local nodes, and in five containers", "seconds", *medians
+
+    def parquet(self) -> Row:
+        data = self.folder / "tpch"
+        tpch.make(data)
+        with self.cluster(5) as cluster:
+            job = (data, data / "out", tpch.PLAN)
+            medians = in_turns(self.runs, lambda: tpch.answer(data), lambda: cluster.job(*job).seconds)
+        tpch.compare(data / "out" / "q1.csv", data / "duckdb.csv")
+        return "query 1 of TPC-H from Parquet at scale 1, DuckDB and five nodes", "seconds", *medians
 
     def groups(self) -> Row:
         query = QUERY + "group_by = ['k']\naggregates = { n = 'sum(n)' }\n"

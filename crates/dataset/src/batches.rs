@@ -23,7 +23,7 @@ const BUFFERS: usize = 16;
 pub struct Batch {
     /// Its place in the dataset, and its hashes.
     pub header: BatchHeader,
-    /// Its bytes in the file's text.
+    /// Its bytes in the file's text, or its columns.
     pub payload: Bytes,
     /// Line breaks in it, which is about its number of records.
     pub lines: u64,
@@ -50,6 +50,8 @@ struct OpenFile {
     bytes: u64,
     /// Whether the text need not be checked, because the plan names an encoding.
     encoded: bool,
+    /// The target of batches, if they have columns instead of text.
+    of_columns: Option<usize>,
     cutter: Cutter,
     buffers: BufferPool,
     buffer: Buffer,
@@ -162,6 +164,7 @@ impl OpenFile {
             bytes: spec.bytes,
             // What is converted was checked before, if it is text.
             encoded: !encoding::is_checked(&schema.files) || schema.files.is_converted(),
+            of_columns: schema.files.sends_columns().then_some(target),
             cutter,
             buffer,
             buffers: buffers.clone(),
@@ -188,6 +191,20 @@ impl OpenFile {
     }
 
     fn next_piece(&mut self) -> Result<Option<Piece>, Error> {
+        if let Some(target) = self.of_columns {
+            let Some((payload, lines)) = self.source.columns(target)? else {
+                return self.check_end(true);
+            };
+            let piece = Piece {
+                payload: payload.into(),
+                offset: self.offset,
+                line: self.line,
+                lines: lines.into(),
+            };
+            self.offset += piece.payload.len() as u64;
+            self.line += piece.lines;
+            return Ok(Some(piece));
+        }
         loop {
             match self.cutter.next(&self.buffer[self.start..self.end], self.eof) {
                 Cut::Batch { len, lines } => {
@@ -202,18 +219,20 @@ impl OpenFile {
                 }
                 Cut::Skip { len, lines } => self.pass(len, lines),
                 Cut::NeedMore if !self.eof => self.fill(self.cutter.window())?,
-                Cut::NeedMore | Cut::End => {
-                    let bytes = self.source.consumed().unwrap_or(self.offset);
-                    if !self.eof || bytes != self.bytes {
-                        return Err(self.changed("its length is another one"));
-                    }
-                    if !self.source.is_unchanged()? {
-                        return Err(self.changed("it was written to while it was read"));
-                    }
-                    return Ok(None);
-                }
+                Cut::NeedMore | Cut::End => return self.check_end(self.eof),
             }
         }
+    }
+
+    /// There is no further piece: checks that the file was read as it was submitted.
+    fn check_end(&self, eof: bool) -> Result<Option<Piece>, Error> {
+        if !eof || self.source.consumed().unwrap_or(self.offset) != self.bytes {
+            return Err(self.changed("its length is another one"));
+        }
+        if !self.source.is_unchanged()? {
+            return Err(self.changed("it was written to while it was read"));
+        }
+        Ok(None)
     }
 
     /// Takes the next `len` bytes out of the buffer. If they fill most of it, they keep the buffer

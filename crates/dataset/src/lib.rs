@@ -11,6 +11,7 @@ mod archive;
 mod arriving;
 mod batches;
 mod compressed;
+mod converter;
 mod encoding;
 mod error;
 mod footer;

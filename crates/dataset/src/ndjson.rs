@@ -1,20 +1,22 @@
-//! Converts NDJSON to the text that nodes read ([`Row`]): of each line the values of the needed
+//! Converts NDJSON to columns of texts: of each line the values of the needed
 //! columns. Numbers stay as they are written, so nothing is rounded.
 
 mod columns;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
 
-use cortado_engine::csv::Row;
+use cortado_engine::columns::{Columns as Batch, Kind};
 use cortado_engine::{Filler, TableSchema};
 use serde::de::IgnoredAny;
 
 use self::columns::Columns;
+use super::converter::Converter;
 use super::encoding;
 use crate::error::invalid;
 
-/// Bytes that are converted at once.
+/// Bytes that are read at once.
 const CHUNK_BYTES: usize = 256 << 10;
 /// Longest line; a longer one is rejected as a row.
 const LINE_BYTES: usize = 64 << 20;
@@ -27,15 +29,15 @@ pub(super) struct Lines<R> {
     is_on_top: bool,
     /// Whether the plan names an encoding; otherwise all of the text must be UTF-8.
     encoded: bool,
-    /// Bytes that are not converted yet.
+    /// Bytes that were read. Those from `at` to `whole` are whole lines that are checked, and not converted yet.
     pending: Vec<u8>,
+    at: usize,
+    whole: usize,
     /// Whether `pending` belongs to a line that is too long.
     too_long: bool,
     ended: bool,
-    /// Rows that are not read yet, from `at` on.
-    rows: Vec<u8>,
-    at: usize,
-    /// Bytes and lines before `pending`.
+    batch: Batch<'static>,
+    /// Bytes before `pending`, and lines before `at`.
     offset: u64,
     lines: u64,
 }
@@ -50,17 +52,19 @@ impl<R: Read> Lines<R> {
             pending: Vec::new(),
             too_long: false,
             ended: false,
-            rows: Vec::new(),
+            batch: Batch::new(table.columns.iter().map(|_| Kind::Text)),
             at: 0,
+            whole: 0,
             offset: 0,
             lines: 0,
         }
     }
 
-    /// Converts the lines that end within the next bytes.
-    fn convert(&mut self) -> io::Result<()> {
-        self.rows.clear();
-        self.at = 0;
+    /// Reads the next bytes, and checks the lines that end in them.
+    fn read_lines(&mut self) -> io::Result<()> {
+        self.offset += self.whole as u64;
+        self.pending.drain(..self.whole);
+        (self.at, self.whole) = (0, 0);
         let before = self.pending.len();
         let read = (&mut self.source).take(CHUNK_BYTES as u64).read_to_end(&mut self.pending)?;
         self.ended = read == 0;
@@ -77,29 +81,34 @@ impl<R: Read> Lines<R> {
         {
             return Err(invalid(problem));
         }
-        for line in lines.split_inclusive(|byte| *byte == b'\n') {
-            if !self.too_long {
-                self.is_on_top &= is_comment(line);
-                put_row(&self.columns, if self.is_on_top { &[] } else { line }, &mut self.rows);
-            }
-            self.too_long = line.last() != Some(&b'\n');
-            self.lines += u64::from(!self.too_long);
-        }
-        self.offset += whole as u64;
-        self.pending.drain(..whole);
+        self.whole = whole;
         Ok(())
     }
 }
 
-impl<R: Read> Read for Lines<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.at == self.rows.len() && !self.ended {
-            self.convert()?;
+impl<R: Read + Send> Converter for Lines<R> {
+    fn next(&mut self, target: usize) -> io::Result<&mut Batch<'static>> {
+        loop {
+            let mut values = Vec::new();
+            while self.at < self.whole {
+                let rest = &self.pending[self.at..self.whole];
+                let line = &rest[..memchr::memchr(b'\n', rest).map_or(rest.len(), |end| end + 1)];
+                if !self.too_long {
+                    self.is_on_top &= is_comment(line);
+                    let row = if self.is_on_top { &[] } else { line };
+                    if !put_line(&self.columns, (row, &mut values), target, &mut self.batch) {
+                        return Ok(&mut self.batch);
+                    }
+                }
+                self.too_long = line.last() != Some(&b'\n');
+                self.lines += u64::from(!self.too_long);
+                self.at += line.len();
+            }
+            if self.ended {
+                return Ok(&mut self.batch);
+            }
+            self.read_lines()?;
         }
-        let len = buffer.len().min(self.rows.len() - self.at);
-        buffer[..len].copy_from_slice(&self.rows[self.at..self.at + len]);
-        self.at += len;
-        Ok(len)
     }
 }
 
@@ -111,37 +120,59 @@ fn last_character(text: &[u8]) -> usize {
     last.map_or(text.len(), |at| start + at)
 }
 
-/// Appends the row of a line; a blank one stays a blank line.
-fn put_row(columns: &Columns, line: &[u8], out: &mut Vec<u8>) {
-    if line.trim_ascii().is_empty() {
-        return out.push(b'\n');
+/// The values of a line.
+type Values<'l> = Vec<Option<Cow<'l, str>>>;
+
+/// Appends a line to a batch that aims for `target`; returns whether it fits. The caller reuses `values`.
+fn put_line<'l>(
+    columns: &'l Columns,
+    (line, values): (&'l [u8], &mut Values<'l>),
+    target: usize,
+    batch: &mut Batch<'_>,
+) -> bool {
+    let is_row = !line.trim_ascii().is_empty()
+        && line.len() <= LINE_BYTES
+        && read_values(columns, line, values).is_ok();
+    let line = line.trim_ascii_end();
+    let weight = match is_row {
+        true => values
+            .iter()
+            .map(|value| Kind::Text.weight() + value.as_deref().map_or(0, str::len))
+            .sum(),
+        false => Batch::weight_of_skipped(line),
+    };
+    let fits = batch.fitting(target, [weight]) == 1;
+    if fits && is_row {
+        let columns = batch.values.iter_mut().zip(values);
+        columns.for_each(|(column, value)| column.push(value.as_deref().map(str::as_bytes)));
+        batch.count(1, weight);
+    } else if fits {
+        batch.skip(line);
     }
-    let start = out.len();
-    if put_values(columns, line, &mut Row(out)).is_err() || line.len() > LINE_BYTES {
-        out.truncate(start);
-        Row(out).unreadable(line.trim_ascii_end());
-    }
+    fits
 }
 
-fn put_values(columns: &Columns, line: &[u8], row: &mut Row<'_>) -> serde_json::Result<()> {
+fn read_values<'l>(
+    columns: &'l Columns,
+    line: &'l [u8],
+    values: &mut Values<'l>,
+) -> serde_json::Result<()> {
+    values.clear();
     for value in columns.values(line)? {
         let value = match value {
             Ok(value) if value.get() != "null" => value.get(),
             other => {
-                row.optional(other.err().and_then(Filler::text));
+                values.push(other.err().and_then(Filler::text).map(Cow::Borrowed));
                 continue;
             }
         };
-        match value.strip_prefix('"').and_then(|text| text.strip_suffix('"')) {
-            Some(text) if text.contains('\\') => {
-                row.value(serde_json::from_str::<String>(value)?.as_bytes());
-            }
-            Some(text) => row.value(text.as_bytes()),
+        values.push(Some(match value.strip_prefix('"').and_then(|text| text.strip_suffix('"')) {
+            Some(text) if text.contains('\\') => Cow::Owned(serde_json::from_str(value)?),
+            Some(text) => Cow::Borrowed(text),
             // Numbers, truth values, and the JSON of lists and objects.
-            None => row.value(value.as_bytes()),
-        }
+            None => Cow::Borrowed(value),
+        }));
     }
-    row.0.push(b'\n');
     Ok(())
 }
 

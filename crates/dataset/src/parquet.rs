@@ -1,4 +1,4 @@
-//! Converts Parquet files to the text that nodes read ([`Row`]): the needed columns, row group by row
+//! Converts Parquet files to batches of columns: the needed columns, row group by row
 //! group. In memory are at most two pages of each of these columns (one is their dictionary), and some
 //! rows of their values.
 
@@ -6,22 +6,21 @@ mod pages;
 mod values;
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::sync::Arc;
 
-use cortado_engine::csv::Row;
+use cortado_engine::columns::{Columns, Kind};
 use cortado_engine::{Layout, TableSchema};
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader, RowGroupMetaData};
 use parquet::schema::types::SchemaDescriptor;
 
+use crate::converter::Converter;
 use crate::error::invalid;
 use values::Column;
 
 /// Rows whose values are read at once.
 const ROWS: usize = 4_096;
-/// Bytes of text after which no more of these rows are converted.
-const CHUNK_BYTES: usize = 1 << 20;
 /// Most rows for each byte of a file. Equal values take little room: a thousand rows a byte or so.
 const MOST_RATIO: u64 = 100_000;
 
@@ -56,11 +55,10 @@ pub(super) struct Rows {
     columns: Vec<Box<dyn Column>>,
     /// Its rows whose values are not read yet.
     left: usize,
-    /// Rows whose values are read, but not converted yet.
-    ready: usize,
-    /// Converted rows that are not read yet, from `at` on.
-    rows: Vec<u8>,
+    /// The weights of the rows whose values are read. Those from `at` on are in no batch yet.
+    weights: Vec<usize>,
     at: usize,
+    batch: Columns<'static>,
 }
 
 impl Rows {
@@ -78,6 +76,13 @@ impl Rows {
                 metadata.row_groups().iter().try_for_each(|group| check_column(group, *leaf))?;
             }
         }
+        let kind = |origin: &Origin| match origin {
+            Origin::Leaf { leaf, .. } => {
+                values::kind(&metadata.file_metadata().schema_descr().column(*leaf))
+            }
+            Origin::Constant(_) => Ok(Kind::Text),
+        };
+        let batch = Columns::new(origins.iter().map(kind).collect::<Result<Vec<_>, _>>()?);
         Ok(Self {
             file: Arc::new(file),
             metadata,
@@ -86,59 +91,55 @@ impl Rows {
             next_group: 0,
             columns: Vec::new(),
             left: 0,
-            ready: 0,
-            rows: Vec::new(),
+            weights: Vec::new(),
             at: 0,
+            batch,
         })
     }
 
-    /// Converts the next rows; false at the end.
-    fn convert(&mut self) -> Result<bool, ParquetError> {
-        if self.ready == 0 {
-            while self.left == 0 {
-                let Some(group) = self.metadata.row_groups().get(self.next_group) else {
-                    return Ok(false);
-                };
-                self.next_group += 1;
-                self.left = usize::try_from(group.num_rows())?;
-                let open = |origin: &Origin| match origin {
-                    Origin::Constant(value) => Ok(values::constant(value.clone())),
-                    Origin::Leaf { leaf, has_zone } => {
-                        let column = group.column(*leaf);
-                        let pages = pages::open(&self.file, column, self.left)?;
-                        values::column(column.column_descr_ptr(), pages, *has_zone)
-                    }
-                };
-                self.columns = self.origins.iter().map(open).collect::<Result<_, _>>()?;
-            }
-            self.ready = self.left.min(ROWS);
-            self.left -= self.ready;
-            self.columns.iter_mut().try_for_each(|column| column.read(self.ready))?;
+    /// Reads the values of the next rows; false at the end.
+    fn read_rows(&mut self) -> Result<bool, ParquetError> {
+        while self.left == 0 {
+            let Some(group) = self.metadata.row_groups().get(self.next_group) else {
+                return Ok(false);
+            };
+            self.next_group += 1;
+            self.left = usize::try_from(group.num_rows())?;
+            let open = |origin: &Origin| match origin {
+                Origin::Constant(value) => Ok(values::constant(value.clone())),
+                Origin::Leaf { leaf, has_zone } => {
+                    let column = group.column(*leaf);
+                    let pages = pages::open(&self.file, column, self.left)?;
+                    values::column(column.column_descr_ptr(), pages, *has_zone)
+                }
+            };
+            self.columns = self.origins.iter().map(open).collect::<Result<_, _>>()?;
         }
-        self.rows.clear();
-        self.at = 0;
-        while self.ready > 0 && self.rows.len() < CHUNK_BYTES {
-            self.ready -= 1;
-            let mut row = Row(&mut self.rows);
-            self.columns.iter_mut().for_each(|column| column.put(&mut row));
-            row.end();
-        }
+        let rows = self.left.min(ROWS);
+        (self.left, self.at) = (self.left - rows, 0);
+        self.weights.clear();
+        self.weights.resize(rows, self.columns.iter().map(|column| column.weight()).sum());
+        self.columns.iter_mut().try_for_each(|column| column.read(&mut self.weights))?;
         Ok(true)
     }
 }
 
-impl Read for Rows {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.at == self.rows.len() {
-            let more = self.convert();
-            if !more.map_err(|error| invalid(damaged(&error)))? {
-                return Ok(0);
+impl Converter for Rows {
+    fn next(&mut self, target: usize) -> io::Result<&mut Columns<'static>> {
+        while self.at < self.weights.len()
+            || self.read_rows().map_err(|error| invalid(damaged(&error)))?
+        {
+            let weights = &self.weights[self.at..];
+            let rows = self.batch.fitting(target, weights.iter().copied());
+            if rows == 0 {
+                break;
             }
+            let columns = self.columns.iter_mut().zip(&mut self.batch.values);
+            columns.for_each(|(column, values)| column.append(rows, values));
+            self.batch.count(rows, weights[..rows].iter().sum());
+            self.at += rows;
         }
-        let len = buffer.len().min(self.rows.len() - self.at);
-        buffer[..len].copy_from_slice(&self.rows[self.at..self.at + len]);
-        self.at += len;
-        Ok(len)
+        Ok(&mut self.batch)
     }
 }
 

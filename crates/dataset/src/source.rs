@@ -1,6 +1,5 @@
-//! The text of a file: unpacked, as UTF-8, with line feeds at its line ends, and CSV whatever its
-//! format is. Readers of a dataset get every file through it, so that batches are cut and nodes decode
-//! one form only.
+//! The text of a file: unpacked, as UTF-8, with line feeds at its line ends. Files of NDJSON and Parquet
+//! are converted. Readers of a dataset get every file through it.
 //!
 //! A plain UTF-8 file of CSV is read as it is. The choice depends on the file's first bytes and the plan
 //! only, so a file always gives the same text.
@@ -15,6 +14,7 @@ use std::time::SystemTime;
 use cortado_engine::{Compression, FileOptions, Format, Layout, TableSchema};
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
+use super::converter::Converted;
 use super::footer::WithoutFooter;
 use super::text::{LineFeeds, Transcoded, has_only_returns};
 use super::{archive, compressed, foreign, ndjson, parquet, workbook};
@@ -64,6 +64,7 @@ pub(super) struct Kind {
 enum Reader {
     Plain(File),
     Other(Stream),
+    Converted(Converted),
 }
 
 impl Source {
@@ -119,8 +120,9 @@ impl Source {
                 Box::new(Counted { file, bytes: Arc::clone(&self.consumed) })
             }
             Reader::Other(text) => text,
+            Reader::Converted(text) => Box::new(text),
         };
-        let reader = Reader::Other(Box::new(ndjson::Lines::new(text, name, table)));
+        let reader = Reader::Converted(Converted::new(ndjson::Lines::new(text, name, table)));
         Self { reader, start: 0, ..self }
     }
 
@@ -134,7 +136,7 @@ impl Source {
         source.consumed.store(source.bytes, Ordering::Relaxed);
         Ok(Self {
             layout: Some(rows.layout.clone()),
-            reader: Reader::Other(Box::new(rows)),
+            reader: Reader::Converted(Converted::new(rows)),
             ..source
         })
     }
@@ -260,7 +262,9 @@ impl Source {
                 .seek(SeekFrom::End(-(SAMPLE_BYTES as i64) / 8))
                 .map(|_| SAMPLE_BYTES as u64)
                 .ok()?,
-            Reader::Other(_) => RATIO * std::mem::replace(budget, budget.checked_sub(self.bytes)?),
+            Reader::Other(_) | Reader::Converted(_) => {
+                RATIO * std::mem::replace(budget, budget.checked_sub(self.bytes)?)
+            }
         };
         let mut text = Vec::new();
         ((self.read(&mut text, most).ok()? as u64) < most)
@@ -301,7 +305,17 @@ impl Source {
         match &mut self.reader {
             Reader::Plain(file) => file,
             Reader::Other(reader) => reader,
+            Reader::Converted(reader) => reader,
         }
+    }
+
+    /// The next batch of a file that is converted to columns, and its number of lines.
+    ///
+    /// # Errors
+    /// Like [`Source::read`].
+    pub(super) fn columns(&mut self, target: usize) -> Result<Option<(Vec<u8>, u32)>, Error> {
+        let Reader::Converted(converted) = &mut self.reader else { return Ok(None) };
+        converted.batch(target).map_err(|source| Error::reading(&self.path, source))
     }
 
     /// Whether nothing was written to the file since it was opened.
@@ -318,7 +332,7 @@ impl Source {
     pub(super) fn consumed(&self) -> Option<u64> {
         match self.reader {
             Reader::Plain(_) => None,
-            Reader::Other(_) => Some(self.consumed.load(Ordering::Relaxed)),
+            Reader::Other(_) | Reader::Converted(_) => Some(self.consumed.load(Ordering::Relaxed)),
         }
     }
 }

@@ -49,6 +49,9 @@ pub enum MapError {
         /// Rows of the batch.
         rows: usize,
     },
+    /// A batch begins like one of columns, and is none.
+    #[error("a batch of columns is malformed: send it with the client of this release")]
+    Columns,
 }
 
 impl MapError {

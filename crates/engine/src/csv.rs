@@ -20,6 +20,7 @@ mod separators;
 mod spreadsheet;
 mod survey;
 
+pub(crate) use converted::REJECT_ROW_BYTES;
 pub use converted::{ROW_END, Row};
 pub use cutter::{Cut, Cutter};
 pub use dialect::Dialect;

@@ -14,6 +14,7 @@ mod batch;
 mod bool_uuid;
 mod budget;
 mod calendar;
+pub mod columns;
 pub mod csv;
 mod decimal;
 mod decode;

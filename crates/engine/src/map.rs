@@ -70,7 +70,8 @@ pub fn map_within(
     let index = usize::from(header.table);
     let table = &plan.tables()[index];
     let program = plan.program(index);
-    let Decoded { batch, starts, mut problems } = decode(table, &program.literals, layout, payload);
+    let Decoded { batch, starts, mut problems } =
+        decode(table, &program.literals, layout, payload)?;
     let rejected = problems.iter().filter(|(_, problem)| !problem.is_no_data()).count() as u32;
     let rows = batch.rows as u32 + rejected;
     let needed = map_bytes(plan, index, batch.rows);

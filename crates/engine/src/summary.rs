@@ -11,16 +11,15 @@ use cortado_protocol::limits::REJECTS_KEPT;
 use cortado_protocol::{Coverage, content_hash, frame};
 use serde::{Deserialize, Serialize};
 
-use crate::csv::{Dialect, Records, Scan, Scanner};
-use crate::decode::Problem;
+use crate::columns::Columns;
+use crate::csv::{Dialect, REJECT_ROW_BYTES, Records, Scan, Scanner};
+use crate::decode::{Problem, has_columns};
 use crate::plan::{Plan, TableSchema};
 use crate::tally::Tally;
 use crate::wire::DeltaError;
 
 /// Most rejected rows that one batch keeps in full.
 pub(crate) const REJECTS_PER_BATCH: usize = 250;
-/// Most bytes kept of a rejected row.
-const REJECT_ROW_BYTES: usize = 1_000;
 /// Most different reasons of a table. Reasons contain column names and only few numbers, so a plan
 /// within its limits never has as many.
 const REASONS: usize = 4_096;
@@ -100,25 +99,8 @@ impl BatchSummary<Problem> {
             problems.iter().copied().filter(|(_, of)| !of.is_no_data()).collect();
         first.sort_by_key(|(start, _)| *start);
         first.truncate(REJECTS_PER_BATCH);
-        let dialect = table.files.dialect();
-        let (mut line, mut at) = (header.first_line, 0);
-        let mut kept = Vec::with_capacity(first.len());
-        for (start, problem) in first {
-            let start = start as usize;
-            line = line.saturating_add(count_lines(&payload[at..start]));
-            at = start;
-            let row = match problem {
-                Problem::Fields { .. } if table.files.is_converted() => {
-                    let mut records = Records::new(dialect, &payload[start..], true);
-                    let row = records.next().and_then(|fields| fields.into_iter().next());
-                    let mut row = row.unwrap_or_default().into_owned();
-                    row.truncate(REJECT_ROW_BYTES);
-                    row
-                }
-                _ => raw_row(payload, start, &dialect).to_vec(),
-            };
-            kept.push(Kept { line, reason: problem, row });
-        }
+        let keep = if has_columns(table, payload) { kept_of_columns } else { kept_of_text };
+        let kept = keep(table, (header.first_line, payload), &first);
         Self {
             file: header.file,
             content: header.content,
@@ -164,6 +146,62 @@ impl BatchSummary<String> {
             false => frame::from_postcard(delta),
         }
     }
+}
+
+/// The rejected rows that start at these places of a text, whose first line has this number.
+fn kept_of_text(
+    table: &TableSchema,
+    (mut line, payload): (u64, &[u8]),
+    rejected: &[(u32, Problem)],
+) -> Vec<Kept<Problem>> {
+    let mut at = 0;
+    let keep = |&(start, reason): &(u32, Problem)| {
+        let start = start as usize;
+        line = line.saturating_add(count_lines(&payload[std::mem::replace(&mut at, start)..start]));
+        Kept { line, reason, row: rejected_row(table, payload, (start, reason)) }
+    };
+    rejected.iter().map(keep).collect()
+}
+
+/// The same for these lines of a batch of columns.
+fn kept_of_columns(
+    table: &TableSchema,
+    (first, payload): (u64, &[u8]),
+    rejected: &[(u32, Problem)],
+) -> Vec<Kept<Problem>> {
+    let from = |line| &rejected[rejected.partition_point(|(other, _)| *other < line)..];
+    let of_line = |line| from(line).iter().take_while(move |(other, _)| *other == line);
+    let mut kept = Vec::new();
+    if let Some(Ok(columns)) =
+        (!rejected.is_empty()).then(|| Columns::decode(payload, table.columns.len()))
+    {
+        columns.spell(
+            |line| of_line(line).next().is_some(),
+            |line, text| {
+                let keep = |&(_, reason): &(u32, Problem)| Kept {
+                    line: first.saturating_add(line.into()),
+                    reason,
+                    row: rejected_row(table, text, (0, reason)),
+                };
+                kept.extend(of_line(line).map(keep));
+            },
+        );
+    }
+    kept
+}
+
+/// What is kept of the row that starts there.
+fn rejected_row(table: &TableSchema, text: &[u8], (start, problem): (usize, Problem)) -> Vec<u8> {
+    let dialect = table.files.dialect();
+    if !(matches!(problem, Problem::Fields { .. }) && table.files.is_converted()) {
+        return raw_row(text, start, &dialect).to_vec();
+    }
+    let row = Records::new(dialect, &text[start..], true)
+        .next()
+        .and_then(|fields| fields.into_iter().next());
+    let mut row = row.unwrap_or_default().into_owned();
+    row.truncate(REJECT_ROW_BYTES);
+    row
 }
 
 fn count_lines(bytes: &[u8]) -> u64 {

@@ -6,6 +6,7 @@
 mod aggregates;
 mod budget;
 mod coffee;
+mod columns;
 mod converted;
 mod csv;
 mod dialects;

@@ -24,8 +24,8 @@ impl Rules {
     /// rules mean these.
     pub const V1: Self = Self(1);
     /// Reasons are stored as codes with arguments. Events may have any form of id and time that their plan
-    /// names, and any value in a field that it counts by. Files are read with [`Rules::checks_files`], and
-    /// stored with [`Rules::stores_whole`].
+    /// names, and any value in a field that it counts by. Files are read with [`Rules::checks_files`], sent with
+    /// [`Rules::sends_columns`], and stored with [`Rules::stores_whole`].
     pub const V2: Self = Self(2);
     /// The newest rules that this program knows.
     pub const NEWEST: Self = Self::V2;
@@ -59,6 +59,12 @@ impl Rules {
     /// in every slot.
     #[must_use]
     pub const fn stores_whole(self) -> bool {
+        self.0 >= Self::V2.0
+    }
+
+    /// Whether clients send NDJSON and Parquet as columns. Under older rules they convert them to CSV.
+    #[must_use]
+    pub const fn sends_columns(self) -> bool {
         self.0 >= Self::V2.0
     }
 

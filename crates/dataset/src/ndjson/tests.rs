@@ -13,10 +13,14 @@ fn table(options: &str) -> TableSchema {
     Plan::parse(&plan).unwrap().tables()[0].clone()
 }
 
-fn rows(options: &str, text: impl Read) -> io::Result<String> {
-    let mut rows = String::new();
-    Lines::new(text, "t", &table(options)).read_to_string(&mut rows)?;
-    Ok(rows)
+fn rows(options: &str, text: impl Read + Send) -> io::Result<String> {
+    let (mut lines, mut rows) = (Lines::new(text, "t", &table(options)), Vec::new());
+    while let batch = lines.next(100)?
+        && batch.lines() > 0
+    {
+        batch.take_text(&mut rows);
+    }
+    Ok(String::from_utf8(rows).unwrap())
 }
 
 #[test]

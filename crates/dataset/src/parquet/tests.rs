@@ -1,9 +1,11 @@
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use parquet::data_type::{ByteArray, ByteArrayType};
 use parquet::file::writer::SerializedFileWriter;
 
 use super::*;
+use crate::converter::Converted;
 
 fn data(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/parquet").join(name)
@@ -20,7 +22,7 @@ fn table(columns: &str) -> TableSchema {
 
 fn read(file: File, columns: &str) -> Result<Vec<u8>, String> {
     let mut text = Vec::new();
-    let mut rows = Rows::open(file, "t", &table(columns))?;
+    let mut rows = Converted::new(Rows::open(file, "t", &table(columns))?);
     rows.read_to_end(&mut text).map_err(|error| error.to_string())?;
     Ok(text)
 }
@@ -63,6 +65,18 @@ fn every_type_has_its_text() {
             "{column}"
         );
     }
+}
+
+#[test]
+fn batches_of_columns_hold_all_rows_within_their_target() {
+    let file = File::open(data("duckdb.parquet")).unwrap();
+    let mut rows = Converted::new(Rows::open(file, "t", &table("n = 'int', d = 'date'")).unwrap());
+    let batches: Vec<_> = std::iter::from_fn(|| rows.batch(1_000).unwrap()).collect();
+    assert_eq!(batches.iter().map(|(_, lines)| *lines).collect::<Vec<_>>(), [58, 58, 34]);
+    assert!(
+        batches.iter().all(|(batch, lines)| batch.len() < 40 + 2 * *lines as usize),
+        "a byte for each value"
+    );
 }
 
 #[test]
@@ -153,9 +167,11 @@ fn a_value_that_repeats_takes_little_memory() {
     std::io::Write::write_all(&mut file, &bytes).unwrap();
     let mut rows = Rows::open(file, "t", &table("k = 'text'")).unwrap();
     let mut count = 0;
-    while rows.convert().unwrap() {
-        assert!(rows.rows.len() < 2 * CHUNK_BYTES);
-        count += rows.rows.split(|byte| *byte == b'\n').count() - 1;
+    while let batch = rows.next(1 << 20).unwrap()
+        && batch.lines() > 0
+    {
+        count += batch.lines() as usize;
+        assert!(batch.take_batch().len() <= 1 << 20);
     }
     assert_eq!(count, 2 * ROWS);
 }

@@ -1,32 +1,35 @@
-//! The values of Parquet columns as text, in the spelling that nodes read.
+//! The values of Parquet columns as numbers of 64 bits, or else as texts in the spelling that nodes read.
 
 use std::io::Write;
 
-use cortado_engine::csv::Row;
+use cortado_engine::columns::{Kind, Values};
 use cortado_engine::{ColumnSchema, Type as Wanted, write_date, write_decimal, write_time};
 use cortado_protocol::limits::RECORD_BYTES;
 use parquet::basic::{ConvertedType, LogicalType, TimeUnit, Type};
 use parquet::column::page::PageReader;
 use parquet::column::reader::{ColumnReaderImpl, get_column_reader, get_typed_column_reader};
 use parquet::data_type::{
-    BoolType, ByteArray, ByteArrayType, DataType, DoubleType, FixedLenByteArray,
-    FixedLenByteArrayType, FloatType, Int32Type, Int64Type, Int96, Int96Type,
+    AsBytes, BoolType, ByteArrayType, DataType, DoubleType, FixedLenByteArrayType, FloatType,
+    Int32Type, Int64Type, Int96, Int96Type,
 };
 use parquet::errors::{ParquetError, Result};
 use parquet::schema::types::{ColumnDescPtr, ColumnDescriptor};
 
 /// Most digits of a decimal.
 const DIGITS: i32 = 38;
-const NANOS_PER_DAY: i128 = 86_400_000_000_000;
+/// The weight of a value that is spelled here: no such text is longer.
+const SPELLED_WEIGHT: usize = 42;
 /// The Julian day number of 1970-01-01, in which old timestamps count.
 const JULIAN_EPOCH: i64 = 2_440_588;
 
 /// A column of a row group.
 pub(super) trait Column: Send {
-    /// Reads so many rows, which must be there.
-    fn read(&mut self, rows: usize) -> Result<()>;
-    /// Appends the value of the next one of these rows.
-    fn put(&mut self, row: &mut Row<'_>);
+    /// What each row weighs in a batch, at least.
+    fn weight(&self) -> usize;
+    /// Reads a row for each weight, which must be there, and adds what the row weighs beyond that.
+    fn read(&mut self, weights: &mut [usize]) -> Result<()>;
+    /// Appends the values of the next ones of these rows.
+    fn append(&mut self, rows: usize, to: &mut Values<'_>);
 }
 
 /// What the numbers or bytes of a column mean.
@@ -133,8 +136,30 @@ fn meaning(column: &ColumnDescriptor) -> std::result::Result<Meaning, String> {
     }
 }
 
-/// A column whose values are written by a function.
-struct Typed<T: DataType, W> {
+/// How a column travels in batches.
+pub(super) fn kind(column: &ColumnDescriptor) -> std::result::Result<Kind, String> {
+    Ok(match (column.physical_type(), meaning(column)?) {
+        (Type::BOOLEAN, _) => Kind::Bool,
+        (Type::DOUBLE, _) => Kind::Float,
+        (Type::FLOAT | Type::INT96, _)
+        | (Type::INT64, Meaning::Unsigned)
+        | (_, Meaning::Time(_)) => Kind::Text,
+        (Type::INT32 | Type::INT64, meaning) => match meaning {
+            Meaning::Decimal(scale) => Kind::Decimal(scale),
+            Meaning::Date => Kind::Date,
+            Meaning::Timestamp(unit, is_utc) => Kind::Timestamp { unit: unit as u32, is_utc },
+            _ => Kind::Decimal(0),
+        },
+        // More bytes could hold more digits than the column says.
+        (Type::FIXED_LEN_BYTE_ARRAY, Meaning::Decimal(scale)) if column.type_length() <= 8 => {
+            Kind::Decimal(scale)
+        }
+        _ => Kind::Text,
+    })
+}
+
+/// A column whose values a function appends.
+struct Typed<T: DataType, A> {
     reader: ColumnReaderImpl<T>,
     /// The level of values that are not null.
     present: i16,
@@ -143,31 +168,52 @@ struct Typed<T: DataType, W> {
     /// The next row and the next value that is not null.
     row: usize,
     value: usize,
-    write: W,
+    /// The weight of each value; `None` if it is a text of the file.
+    weight: Option<usize>,
+    append: A,
 }
 
-impl<T: DataType, W: Fn(&T::T, &mut Row<'_>) + Send> Column for Typed<T, W> {
-    fn read(&mut self, rows: usize) -> Result<()> {
+impl<T: DataType, A: Fn(&[T::T], &mut Values<'_>) + Send> Column for Typed<T, A> {
+    fn weight(&self) -> usize {
+        self.weight.unwrap_or(Kind::Text.weight())
+    }
+
+    fn read(&mut self, weights: &mut [usize]) -> Result<()> {
         self.levels.clear();
         self.values.clear();
         (self.row, self.value) = (0, 0);
-        let levels = Some(&mut self.levels);
+        let (rows, levels) = (weights.len(), Some(&mut self.levels));
         let (read, ..) = self.reader.read_records(rows, levels, None, &mut self.values)?;
         if read < rows {
             return Err(ParquetError::General(format!("a column lacks {} values", rows - read)));
         }
+        if self.values.len() == rows {
+            self.levels.clear();
+        }
+        if self.weight.is_none() {
+            let is_present =
+                |row: &usize| self.levels.get(*row).is_none_or(|level| *level == self.present);
+            for (row, value) in (0..rows).filter(is_present).zip(&self.values) {
+                weights[row] += text(value.as_bytes()).len();
+            }
+        }
         Ok(())
     }
 
-    fn put(&mut self, row: &mut Row<'_>) {
-        let present = self.levels.get(self.row).is_none_or(|level| *level == self.present);
-        self.row += 1;
-        match self.values.get(self.value).filter(|_| present) {
-            Some(value) => {
-                (self.write)(value, row);
-                self.value += 1;
+    fn append(&mut self, rows: usize, to: &mut Values<'_>) {
+        let end = self.row + rows;
+        while self.row < end {
+            let levels = self.levels.get(self.row..end);
+            let present = levels.map_or(end - self.row, |of| {
+                of.iter().take_while(|of| **of == self.present).count()
+            });
+            let values = &self.values[self.value..];
+            let values = &values[..present.min(values.len())];
+            (self.append)(values, to);
+            if values.is_empty() {
+                to.push_null();
             }
-            None => row.null(),
+            (self.row, self.value) = (self.row + values.len().max(1), self.value + values.len());
         }
     }
 }
@@ -178,12 +224,71 @@ pub(super) fn constant(value: Option<String>) -> Box<dyn Column> {
 }
 
 impl Column for Option<String> {
-    fn read(&mut self, _: usize) -> Result<()> {
+    fn weight(&self) -> usize {
+        Kind::Text.weight() + self.as_deref().map_or(0, str::len)
+    }
+
+    fn read(&mut self, _: &mut [usize]) -> Result<()> {
         Ok(())
     }
 
-    fn put(&mut self, row: &mut Row<'_>) {
-        row.optional(self.as_deref());
+    fn append(&mut self, rows: usize, to: &mut Values<'_>) {
+        (0..rows).for_each(|_| to.push(self.as_deref().map(str::as_bytes)));
+    }
+}
+
+/// Makes columns of one leaf.
+struct Leaf {
+    column: ColumnDescPtr,
+    pages: Box<dyn PageReader>,
+    kind: Kind,
+}
+
+impl Leaf {
+    fn typed<T: DataType>(
+        self,
+        weight: Option<usize>,
+        append: impl Fn(&[T::T], &mut Values<'_>) + Send + 'static,
+    ) -> Box<dyn Column> {
+        let (present, levels, values) = (self.column.max_def_level(), Vec::new(), Vec::new());
+        let reader = get_typed_column_reader::<T>(get_column_reader(self.column, self.pages));
+        Box::new(Typed { reader, present, levels, values, row: 0, value: 0, weight, append })
+    }
+
+    fn numbers<T: DataType>(
+        self,
+        number: impl Fn(&T::T) -> i64 + Send + 'static,
+    ) -> Box<dyn Column> {
+        let weight = Some(self.kind.weight());
+        self.typed::<T>(weight, move |values, to| to.push_numbers(values.iter().map(&number)))
+    }
+
+    fn spelled<T: DataType>(
+        self,
+        spell: impl Fn(&T::T, &mut Vec<u8>) + Send + 'static,
+    ) -> Box<dyn Column> {
+        self.typed::<T>(Some(SPELLED_WEIGHT), move |values, to| {
+            values.iter().for_each(|value| to.push_text(|out| spell(value, out)));
+        })
+    }
+
+    /// A column of byte arrays.
+    fn bytes<T: DataType>(self, meaning: Meaning) -> Box<dyn Column> {
+        match meaning {
+            _ if self.kind != Kind::Text => {
+                self.numbers::<T>(|value| mantissa(value.as_bytes()) as i64)
+            }
+            Meaning::Decimal(scale) => self.spelled::<T>(move |value, out| {
+                write_decimal(mantissa(value.as_bytes()), scale, out)
+            }),
+            Meaning::Uuid if self.column.type_length() == 16 => self.spelled::<T>(|value, out| {
+                let _ =
+                    write!(out, "{}", uuid::Uuid::from_slice(value.as_bytes()).unwrap_or_default());
+            }),
+            _ => self.typed::<T>(None, |values, to| {
+                values.iter().for_each(|of| to.push(Some(text(of.as_bytes()))))
+            }),
+        }
     }
 }
 
@@ -193,70 +298,37 @@ pub(super) fn column(
     pages: Box<dyn PageReader>,
     has_zone: bool,
 ) -> Result<Box<dyn Column>> {
-    fn typed<T: DataType>(
-        column: &ColumnDescPtr,
-        pages: Box<dyn PageReader>,
-        write: impl Fn(&T::T, &mut Row<'_>) + Send + 'static,
-    ) -> Result<Box<dyn Column>> {
-        let reader = get_typed_column_reader::<T>(get_column_reader(column.clone(), pages));
-        let (present, levels, values) = (column.max_def_level(), Vec::new(), Vec::new());
-        Ok(Box::new(Typed { reader, present, levels, values, row: 0, value: 0, write }))
-    }
-    let meaning = meaning(&column).map_err(ParquetError::General)?;
-    let of = &column;
-    match column.physical_type() {
-        Type::BOOLEAN => typed::<BoolType>(of, pages, |value, row| {
-            row.value(if *value { b"true" } else { b"false" });
+    let (meaning, physical) =
+        (meaning(&column).map_err(ParquetError::General)?, column.physical_type());
+    let leaf = Leaf { kind: kind(&column).map_err(ParquetError::General)?, column, pages };
+    Ok(match (physical, meaning) {
+        (Type::BOOLEAN, _) => leaf.numbers::<BoolType>(|value| i64::from(*value)),
+        (Type::INT32, Meaning::Unsigned) => {
+            leaf.numbers::<Int32Type>(|value| value.cast_unsigned().into())
+        }
+        (Type::INT32, Meaning::Time(unit)) => leaf.spelled::<Int32Type>(move |value, out| {
+            write_time(i64::from(*value).wrapping_mul(unit), out)
         }),
-        Type::INT32 => typed::<Int32Type>(of, pages, move |value, row| match meaning {
-            Meaning::Unsigned => put_number(i128::from(*value as u32), meaning, row),
-            _ => put_number(i128::from(*value), meaning, row),
-        }),
-        Type::INT64 => typed::<Int64Type>(of, pages, move |value, row| match meaning {
-            Meaning::Unsigned => put_number(i128::from(*value as u64), meaning, row),
-            _ => put_number(i128::from(*value), meaning, row),
-        }),
-        Type::INT96 => typed::<Int96Type>(of, pages, move |value, row| {
-            row.plain(|out| {
-                old_time(value, out);
-                out.extend(has_zone.then_some(b'Z'));
-            })
+        (Type::INT32, _) => leaf.numbers::<Int32Type>(|value| i64::from(*value)),
+        (Type::INT64, Meaning::Unsigned) => leaf
+            .spelled::<Int64Type>(|value, out| write_decimal(value.cast_unsigned().into(), 0, out)),
+        (Type::INT64, Meaning::Time(unit)) => {
+            leaf.spelled::<Int64Type>(move |value, out| write_time(value.wrapping_mul(unit), out))
+        }
+        (Type::INT64, _) => leaf.numbers::<Int64Type>(|value| *value),
+        (Type::INT96, _) => leaf.spelled::<Int96Type>(move |value, out| {
+            old_time(value, out);
+            out.extend(has_zone.then_some(b'Z'));
         }),
         // The shortest digits that give the same number.
         // As results write them: other writers choose another one of two texts that are equally short.
-        Type::FLOAT => typed::<FloatType>(of, pages, |value, row| {
-            row.plain(|out| out.extend_from_slice(zmij::Buffer::new().format(*value).as_bytes()));
+        (Type::FLOAT, _) => leaf.spelled::<FloatType>(|value, out| {
+            out.extend_from_slice(zmij::Buffer::new().format(*value).as_bytes());
         }),
-        Type::DOUBLE => typed::<DoubleType>(of, pages, |value, row| {
-            row.plain(|out| out.extend_from_slice(zmij::Buffer::new().format(*value).as_bytes()));
-        }),
-        Type::BYTE_ARRAY => typed::<ByteArrayType>(of, pages, move |value: &ByteArray, row| {
-            put_bytes(value.data(), meaning, row);
-        }),
-        Type::FIXED_LEN_BYTE_ARRAY => {
-            typed::<FixedLenByteArrayType>(of, pages, move |value: &FixedLenByteArray, row| {
-                put_bytes(value.data(), meaning, row);
-            })
-        }
-    }
-}
-
-fn put_number(value: i128, meaning: Meaning, row: &mut Row<'_>) {
-    row.plain(|out| match meaning {
-        Meaning::Plain | Meaning::Unsigned | Meaning::Uuid => write_decimal(value, 0, out),
-        Meaning::Decimal(scale) => write_decimal(value, scale, out),
-        Meaning::Date => write_date(value as i64, out),
-        Meaning::Time(unit) => write_time((value * i128::from(unit)) as i64, out),
-        Meaning::Timestamp(unit, utc) => {
-            let nanos = value * i128::from(unit);
-            write_date(nanos.div_euclid(NANOS_PER_DAY) as i64, out);
-            out.push(b' ');
-            write_time(nanos.rem_euclid(NANOS_PER_DAY) as i64, out);
-            if utc {
-                out.push(b'Z');
-            }
-        }
-    });
+        (Type::DOUBLE, _) => leaf.numbers::<DoubleType>(|value| value.to_bits().cast_signed()),
+        (Type::BYTE_ARRAY, _) => leaf.bytes::<ByteArrayType>(meaning),
+        (Type::FIXED_LEN_BYTE_ARRAY, _) => leaf.bytes::<FixedLenByteArrayType>(meaning),
+    })
 }
 
 /// A timestamp of 96 bits: nanoseconds of the day, and the Julian day.
@@ -267,20 +339,13 @@ fn old_time(value: &Int96, out: &mut Vec<u8>) {
     write_time((u64::from(*high) << 32 | u64::from(*low)) as i64, out);
 }
 
-fn put_bytes(value: &[u8], meaning: Meaning, row: &mut Row<'_>) {
-    match (meaning, value.try_into()) {
-        (Meaning::Uuid, Ok(uuid)) => {
-            row.plain(|out| drop(write!(out, "{}", uuid::Uuid::from_bytes(uuid))));
-        }
-        (Meaning::Decimal(scale), _) => {
-            // Two's complement, the highest byte first; the plan's digits fit the last 16 bytes.
-            let negative = value.first().is_some_and(|byte| *byte >= 0x80);
-            let start = if negative { -1 } else { 0 };
-            let number =
-                value.iter().fold(start, |number: i128, byte| number << 8 | i128::from(*byte));
-            row.plain(|out| write_decimal(number, scale, out));
-        }
-        // A longer value is rejected with its row anyway.
-        _ => row.value(&value[..value.len().min(RECORD_BYTES + 1)]),
-    }
+/// Two's complement, the highest byte first; the plan's digits fit the last 16 bytes.
+fn mantissa(value: &[u8]) -> i128 {
+    let start = if value.first().is_some_and(|byte| *byte >= 0x80) { -1 } else { 0 };
+    value.iter().fold(start, |number: i128, byte| number << 8 | i128::from(*byte))
+}
+
+/// A longer value is rejected with its row anyway.
+fn text(value: &[u8]) -> &[u8] {
+    &value[..value.len().min(RECORD_BYTES + 1)]
 }

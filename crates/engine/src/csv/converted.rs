@@ -1,4 +1,4 @@
-//! The text that clients make of files in other formats, for example NDJSON: the needed columns of
+//! The text that clients make of files in other formats under rules 0 and 1: the needed columns of
 //! each row, in the plan's order, in [`Dialect::CONVERTED`]. Clients write it, nodes decode it.
 //!
 //! Each row is one line, so that line numbers are those of the file. Unlike in files of CSV, a null
@@ -11,8 +11,8 @@ use super::Dialect;
 /// only its rows end with.
 pub const ROW_END: &str = "(end)";
 
-/// Most bytes that are kept of a row that can't be read.
-const UNREADABLE_BYTES: usize = 1_000;
+/// Most bytes that are kept of a rejected row.
+pub(crate) const REJECT_ROW_BYTES: usize = 1_000;
 
 /// Appends a row to a text, value by value.
 ///
@@ -67,7 +67,7 @@ impl Row<'_> {
     /// Appends a row that can't be read instead of its values: nodes reject it, and keep how it
     /// starts.
     pub fn unreadable(mut self, row: &[u8]) {
-        let start = &row[..row.len().min(UNREADABLE_BYTES)];
+        let start = &row[..row.len().min(REJECT_ROW_BYTES)];
         self.quoted(String::from_utf8_lossy(start).as_bytes());
         self.end();
     }

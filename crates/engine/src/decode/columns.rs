@@ -23,7 +23,12 @@ pub(super) struct ColumnReader<'t> {
     pub(super) column: &'t ColumnSchema,
     pub(super) files: &'t FileOptions,
     pub(super) dialect: Dialect,
+    /// Whether the batch has columns instead of text.
+    pub(super) of_columns: bool,
 }
+
+/// A null in a batch of columns, whose mark stands there.
+pub(super) const NULL_SPAN: Span = (0, 0);
 
 /// Why a field gives no number of 64 bits. It is small, since every field of a column returns one or
 /// a number.
@@ -67,6 +72,9 @@ impl ColumnReader<'_> {
                 // In what clients convert, null has no bytes at all: an empty text has quotes, and what
                 // was trimmed has blanks beside it.
                 let nothing = |(start, end): Span| {
+                    if self.of_columns {
+                        return (start, end) == NULL_SPAN;
+                    }
                     let before = (start as usize).checked_sub(1).map(|at| texts.payload.get(at));
                     let starts = matches!(before, None | Some(Some(b',' | b'\n')));
                     converted && starts && texts.payload.get(end as usize) == Some(&b',')
@@ -301,17 +309,17 @@ fn read_texts(
 }
 
 /// The rows of a column without a value.
-struct Nulls {
+pub(super) struct Nulls {
     allowed: bool,
     states: Vec<u8>,
 }
 
 impl Nulls {
-    fn new(allowed: bool) -> Self {
+    pub(super) fn new(allowed: bool) -> Self {
         Self { allowed, states: Vec::new() }
     }
 
-    fn add(&mut self, row: usize) -> Result<(), ValueProblem> {
+    pub(super) fn add(&mut self, row: usize) -> Result<(), ValueProblem> {
         if !self.allowed {
             return Err(ValueProblem::Empty);
         }
@@ -320,7 +328,7 @@ impl Nulls {
         Ok(())
     }
 
-    fn close(mut self, rows: usize) -> Vec<u8> {
+    pub(super) fn close(mut self, rows: usize) -> Vec<u8> {
         if !self.states.is_empty() {
             self.states.resize(rows, VALUE);
         }

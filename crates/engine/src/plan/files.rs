@@ -2,7 +2,7 @@
 //! author says it in `[tables.NAME]`; what the client found out itself stands in `[sniffed.NAME]`, and what was
 //! given with the command (`cortado run --read`) in `[given.NAME]`.
 //!
-//! Nodes get CSV whatever the format is: clients convert the other ones ([`crate::csv::Row`]).
+//! Nodes read CSV. Clients convert the other formats ([`crate::columns`]).
 
 use cortado_protocol::Rules;
 
@@ -174,7 +174,13 @@ impl FileOptions {
         }
     }
 
-    /// Whether clients convert the files to CSV.
+    /// Whether clients send the files as [columns](crate::columns).
+    #[must_use]
+    pub fn sends_columns(&self) -> bool {
+        self.is_converted() && self.rules.sends_columns()
+    }
+
+    /// Whether clients convert the files, to columns or to CSV.
     #[must_use]
     pub fn is_converted(&self) -> bool {
         self.format.unwrap_or_default() != Format::Csv

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use cortado_engine::columns::{Columns, Kind};
 use cortado_engine::{MapError, Mapped};
 use cortado_protocol::Rules;
 use cortado_stream::{DeadLetters, Reason};
@@ -69,6 +70,33 @@ fn rows_map_to_their_released_deltas() {
         add("texts", "more rejected rows than are kept", "a,b\n".repeat(300).as_bytes());
         add("texts", "more fields than are counted", ("a,".repeat(2_000) + "\n").as_bytes());
     });
+}
+
+/// A client that resumes an upload compares its batches with the stored ones.
+#[test]
+fn columns_have_their_released_bytes() {
+    let mut golden = Golden::of_version(Format::Rules, 2, "columns");
+    let time = Kind::Timestamp { unit: 1_000, is_utc: true };
+    for kind in [Kind::Text, Kind::Decimal(2), Kind::Float, Kind::Bool, Kind::Date, time] {
+        let mut columns = Columns::new([kind, Kind::Text]);
+        for (number, line) in [(1, &b""[..]), (300, b"{"), (70_000, b"")] {
+            columns.values[0].push_null();
+            match kind {
+                Kind::Text => columns.values[0].push(Some(number.to_string().as_bytes())),
+                _ => columns.values[0].push_numbers([number].into_iter()),
+            }
+            (0..2).for_each(|_| columns.values[1].push(Some(b"ab")));
+            columns.count(2, 2 * kind.weight());
+            columns.skip(line);
+        }
+        let (fitting, batch) = (columns.fitting(100, [1; 100]), columns.take_batch());
+        golden.bytes(&format!("{kind:?}, with room for {fitting}"), &batch);
+        golden.text(
+            &format!("{kind:?}, mapped"),
+            outcome(Corpus::under(2).map_rows("converted", &batch)),
+        );
+    }
+    golden.check();
 }
 
 /// An event that is valid if its body fits the schema `kind`.
