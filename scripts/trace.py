@@ -35,10 +35,12 @@ STYLE = """
 KINDS = {
     "batch": ("batch", "a batch, until it is acknowledged"),
     "map": ("map", "map: rows become deltas"),
-    "fold": ("fold", "fold slots"),
-    "lookup": ("join", "look rows up, join"),
+    "scan": ("fold", "scan and fold"),
+    "fold": ("fold", None),
+    "top": ("join", "top and join"),
     "join": ("join", None),
-    "finish": ("finish", "finish: sort, write"),
+    "merge": ("finish", "merge and finish"),
+    "finish": ("finish", None),
 }
 
 
@@ -161,7 +163,7 @@ def draw(spans):
             parts.append(f'<text x="{x + 20}" y="64">{meaning}</text>')
             x += 44 + 7 * len(meaning)
     height, batches = top + 24, sum(span.name == "batch" for span in spans)
-    about = f"{batches} batches are mapped on {len(nodes)} nodes, which then fold their slots; one node finishes the job."
+    about = f"{batches} batches are mapped on {len(nodes)} nodes, which then compute the stages; one node finishes the job."
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" width="{WIDTH}" height="{height}" '
         f'role="img" aria-labelledby="t d">\n<title id="t">The trace of a job</title>\n<desc id="d">{about}</desc>\n'

@@ -58,10 +58,12 @@ fn a_job_is_one_trace_through_all_nodes() {
     let spans = wait_for("all nodes' spans, and the batch of each mapping", 20, || {
         let spans = of(spans(&collector));
         let (batches, maps) = (ids(&spans, "batch", "spanId"), ids(&spans, "map", "parentSpanId"));
-        let is_whole = nodes(&spans, "fold").len() == 3
-            && nodes(&spans, "finish").len() == 1
-            && !maps.is_empty()
-            && maps.is_subset(&batches);
+        let is_whole =
+            ["scan", "fold", "top", "join"].iter().all(|stage| !nodes(&spans, stage).is_empty())
+                && nodes(&spans, "merge").len() == 1
+                && nodes(&spans, "merge") == nodes(&spans, "finish")
+                && !maps.is_empty()
+                && maps.is_subset(&batches);
         is_whole.then_some(spans)
     });
     for (node, span) in &spans {
