@@ -18,7 +18,7 @@ const APPENDS: usize = 256 << 20;
 const CLIENTS: usize = 64 << 20;
 
 /// Less input is computed in the time that it takes to spread it.
-const TASK: usize = 2 << 20;
+const TASK: usize = 512 << 10;
 
 /// Limits in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -264,7 +264,7 @@ impl Scenario {
             filling_files: 0,
             task_ms: None,
             spilling: None,
-            task_bytes: 500,
+            task_bytes: 128,
             strikes: Vec::new(),
             queues: None,
             index: 1 << 26,
@@ -353,7 +353,7 @@ impl Scenario {
             beyond_end,
             job_ttl,
             spilling: spilling(seed),
-            task_bytes: [50, 500, 5_000, 1 << 20][(seed / 4 % 4) as usize],
+            task_bytes: [16, 128, 1_024, 512 << 10][(seed / 4 % 4) as usize],
             strikes: strikes(seed, nodes),
             // A few entries of the simulated datasets.
             queues: (seed % 8 == 3).then_some(16 << 10),

@@ -24,11 +24,14 @@ const WAITING_BYTES: usize = 16 << 20;
 /// Most memory of combined groups. One group is one record, and records have a limit.
 const COMBINED_BYTES: usize = 256 << 20;
 
+/// Encoded groups: their pipeline, their number and their bytes.
+type GroupList = (usize, u64, Bytes);
+
 /// A task of the scan. It takes deltas in any order.
 pub struct Scan {
     stages: Stages,
     /// By partition: the groups, and the lists that wait for them.
-    groups: Vec<(Fold, Vec<(usize, u64, Bytes)>)>,
+    groups: Vec<(Fold, Vec<GroupList>)>,
     waiting_bytes: usize,
     /// By pipeline: the rows, and their number.
     rows: Vec<(u64, Writer)>,

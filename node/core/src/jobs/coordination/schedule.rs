@@ -223,7 +223,7 @@ impl Schedule {
                 usable(if new.is_empty() { placement.owners(slot).collect() } else { new })
             };
             // Scanning costs little for each byte that was sent.
-            return place(open, bytes, owners, (4 * least, me));
+            return place(open, bytes, owners, (16 * least, me));
         }
         let count = open.iter().map(&bytes).sum::<u64>().div_ceil(least.max(1)).max(1) as usize;
         let mut nodes =
