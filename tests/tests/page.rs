@@ -92,6 +92,37 @@ fn a_node_is_seen_down_and_revived_and_a_job_done() {
     check_console(&browser);
 }
 
+/// The page shows that a node takes slots when it joins under an upload, and that copies move to it.
+#[test]
+fn the_page_shows_the_rebalancing() {
+    let cluster = Cluster::up(4);
+    let Some(browser) = Browser::start(&cluster) else { return };
+    cluster.local("stop").args(&["node-4"]).run().ok();
+    let (coffee, job) = (Coffee::new(Shape::MIDDLE), job_id(1));
+    let upload = cluster.run_coffee(coffee.dir(), &job, "out").gate(coffee.dir(), 95).spawn();
+    cluster.await_upload(&job, 60);
+    browser.open(&format!("http://{}/", cluster.http("node-3").addr()));
+    browser.wait_until(
+        "the ring",
+        20,
+        "document.getElementById('if-left').textContent.includes('Choose')",
+    );
+    let told = |event: &str| {
+        let line = format!("document.querySelector('#log [data-event={event}]')");
+        browser.wait_until(event, 30, &line);
+    };
+
+    // The node has no room at first, so the page can't miss the moves.
+    cluster.start_with_settings("node-4", "disk_reserve_mib = 100000000");
+    told("ring");
+    told("moving");
+    cluster.restart_with("node-4", "");
+    told("rebalanced");
+    upload.wait().ok();
+    coffee.check(&cluster, &job, "out");
+    check_console(&browser);
+}
+
 /// Windows have the published numbers, an alert appears, and when the node that serves the page is killed,
 /// the page says so and continues with another one.
 #[test]

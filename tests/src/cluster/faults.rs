@@ -60,14 +60,19 @@ impl Cluster {
     }
 
     /// Kills a node, and starts it with more settings. They count for this start.
+    pub fn restart_with(&self, name: &str, settings: &str) {
+        self.kill(name);
+        self.start_with_settings(name, settings);
+    }
+
+    /// Starts a node with more settings. They count for this start.
     ///
     /// # Panics
     /// If its configuration can't be written.
-    pub fn restart_with(&self, name: &str, settings: &str) {
+    pub fn start_with_settings(&self, name: &str, settings: &str) {
         let file = self.node(name).path().join("node.toml");
         let before = std::fs::read_to_string(&file).expect("a node has a configuration");
         let write = |text: &str| std::fs::write(&file, text).expect("it can be written");
-        self.kill(name);
         write(&format!("{settings}\n{before}"));
         self.start(name);
         write(&before);
