@@ -92,6 +92,10 @@ impl ScratchFile for Unnamed {
         let read = self.file().and_then(|file| file.read_exact_at(into, at));
         read.map_err(|error| self.space.failed("read", &error))
     }
+
+    fn damaged(&self) -> ScratchError {
+        self.space.failed("read", &io::Error::other("its checksum is wrong"))
+    }
 }
 
 impl Drop for Unnamed {

@@ -158,7 +158,9 @@ impl World {
                 self.clients.iter().try_for_each(|of| of.compare_sealed(owner))?;
             }
         }
+        let is_aborted = |of: &&Actor| matches!(of, Actor::Job(client) if client.is_aborted());
         Ok(Outcome {
+            aborted: self.clients.iter().filter(is_aborted).count(),
             trace: self.trace.finish(),
             took: self.now,
             seen: self.seen,

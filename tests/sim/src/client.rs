@@ -55,6 +55,8 @@ enum Step {
     Deleted(Option<Bytes>),
     /// Its job was gone first.
     Expired,
+    /// Its job has failed for a node's scratch space.
+    Aborted,
     Failed(String),
 }
 
@@ -78,6 +80,8 @@ pub(crate) struct SimClient {
     pub(crate) asked_to_delete: bool,
     /// Jobs live for so short a time that this one may be gone before it is done.
     may_expire: bool,
+    /// Whether a node's scratch space may fail its job.
+    may_abort: bool,
     /// Nodes join the cluster. One that has just done so may not know how many others there are, and say that
     /// there is no such job.
     nodes_join: bool,
@@ -124,6 +128,7 @@ impl SimClient {
             deletes: false,
             asked_to_delete: false,
             may_expire,
+            may_abort: false,
             nodes_join: false,
             resumed: false,
             stop: None,
@@ -166,6 +171,15 @@ impl SimClient {
         Self { deletes, ..self }
     }
 
+    /// The same, in a cluster whose scratch space may be bad.
+    pub(crate) fn with_bad_scratch(self, may_abort: bool) -> Self {
+        Self { may_abort, ..self }
+    }
+
+    pub(crate) fn is_aborted(&self) -> bool {
+        matches!(self.step, Step::Aborted)
+    }
+
     /// Whether it has the answer that its job is deleted.
     pub(crate) fn has_deleted(&self) -> bool {
         matches!(self.step, Step::Deleted(_))
@@ -175,7 +189,7 @@ impl SimClient {
     pub(crate) fn is_over(&self) -> bool {
         match self.step {
             Step::Done(_) | Step::Cancelled => !self.deletes,
-            Step::Expired | Step::Deleted(_) => true,
+            Step::Expired | Step::Aborted | Step::Deleted(_) => true,
             _ => false,
         }
     }
@@ -213,8 +227,8 @@ impl SimClient {
         fresh.acknowledged = std::mem::take(&mut self.acknowledged);
         fresh.todo.retain(|key| !fresh.acknowledged.contains(key));
         let (life, pace, nodes_join) = (self.life + 1, self.pace, self.nodes_join);
-        let (quick, began) = (self.quick, self.began);
-        *self = Self { life, resumed: true, pace, nodes_join, quick, began, ..fresh };
+        let (quick, began, may_abort) = (self.quick, self.began, self.may_abort);
+        *self = Self { life, resumed: true, pace, nodes_join, quick, began, may_abort, ..fresh };
         true
     }
 
@@ -232,6 +246,7 @@ impl SimClient {
             Step::Deleted(_) => "deleted",
             Step::Done(_) => "done",
             Step::Expired => "expired",
+            Step::Aborted => "aborted",
             Step::Failed(_) => "failed",
         };
         format!("{step}, {} to send, {} in flight", self.todo.len(), self.in_flight.len())
@@ -354,6 +369,7 @@ impl SimClient {
             | Step::Cancelled
             | Step::Expired
             | Step::Deleted(_)
+            | Step::Aborted
             | Step::Failed(_) => None,
         }
     }
@@ -428,6 +444,11 @@ impl SimClient {
                 self.rest_until = now + Duration::from_millis(500);
             }
             (_, ClientResponse::Error(error)) => self.step = Step::Failed(error.message),
+            (_, ClientResponse::Status(status))
+                if self.may_abort && blames_scratch(&status.state) =>
+            {
+                self.step = Step::Aborted;
+            }
             (Step::Delete(result), ClientResponse::Accepted) => {
                 self.step = Step::Deleted(result.take());
             }
@@ -498,4 +519,8 @@ impl SimClient {
             _ => {}
         }
     }
+}
+
+fn blames_scratch(state: &JobState) -> bool {
+    matches!(state, JobState::Failed { message } if message.contains("scratch file"))
 }

@@ -24,6 +24,7 @@ mod node;
 mod requests;
 mod scale;
 mod scenario;
+mod scratch;
 mod shrink;
 mod stream;
 mod upgrade;
@@ -32,7 +33,8 @@ mod world;
 
 pub use data::Dataset;
 pub use scale::{Phase, run_at_scale};
-pub use scenario::{Fault, Lasting, Outcome, Retention, Scenario, Strike};
+pub use scenario::{Fault, Lasting, Outcome, Retention, Scenario, Spilling, Strike};
+pub use scratch::BadScratch;
 pub use shrink::{Shrunk, shrink};
 pub use versions::Upgraded;
 pub use world::World;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_core::task::Records;
 use cortado_core::{Config, Core, RecordRef, StateFile};
-use cortado_engine::{MemoryScratch, Scratch, ScratchError, ScratchFile};
+use cortado_engine::{ScratchError, ScratchFile};
 use cortado_log::{Fate, Log, LogConfig, LogReader, MemStorage};
 use cortado_membership::{
     DetectorConfig, Identity, KnownPeer, Membership, Profile, next_generation,
@@ -19,6 +19,7 @@ use rand::RngExt;
 use rand::rngs::StdRng;
 
 use crate::copies::{Copy, copy_of};
+use crate::scratch::{self, BadScratch};
 
 /// What a process has while it runs.
 pub(crate) struct Process {
@@ -60,8 +61,8 @@ pub(crate) struct SimNode {
     pub(crate) workers: [Duration; 2],
 }
 
-/// Reads a simulated log for tasks.
-pub(crate) struct SimRecords(pub(crate) LogReader);
+/// A simulated log and scratch space, for tasks.
+pub(crate) struct SimRecords(pub(crate) LogReader, pub(crate) Option<BadScratch>);
 
 impl Records for SimRecords {
     fn read(&self, record: RecordRef) -> Option<Bytes> {
@@ -73,7 +74,7 @@ impl Records for SimRecords {
     }
 
     fn scratch_file(&self) -> Result<Arc<dyn ScratchFile>, ScratchError> {
-        MemoryScratch::new(usize::MAX).create()
+        scratch::create(self.1)
     }
 }
 
@@ -174,7 +175,7 @@ impl SimNode {
         let detector = Membership::new(detector_config, me, self.known.clone(), now, unix_ms);
         let reader = log.reader();
         // What is damaged in a sealed segment shows when it is read.
-        copies.retain(|(record, ..)| SimRecords(reader.clone()).read(*record).is_some());
+        copies.retain(|(record, ..)| reader.read(*record).is_ok());
         self.process = Some(Process {
             core,
             detector,

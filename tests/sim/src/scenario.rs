@@ -12,6 +12,8 @@ use rand::{RngExt, SeedableRng};
 
 use crate::versions::Upgraded;
 
+use crate::scratch::BadScratch;
+
 /// How a stream forgets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retention {
@@ -211,6 +213,8 @@ pub struct Scenario {
     pub task_ms: Option<u64>,
     /// Limits of memory that are so low that jobs spill.
     pub spilling: Option<Spilling>,
+    /// A node whose scratch space is bad. A job may then fail, and say why, but no result may be wrong.
+    pub bad_scratch: Option<(usize, BadScratch)>,
     /// Bytes for which a stage takes one more node.
     pub task_bytes: usize,
     /// Faults that come while stages are computed.
@@ -264,6 +268,7 @@ impl Scenario {
             filling_files: 0,
             task_ms: None,
             spilling: None,
+            bad_scratch: None,
             task_bytes: 128,
             strikes: Vec::new(),
             queues: None,
@@ -353,6 +358,7 @@ impl Scenario {
             beyond_end,
             job_ttl,
             spilling: spilling(seed),
+            bad_scratch: bad_scratch(seed, nodes),
             task_bytes: [16, 128, 1_024, 512 << 10][(seed / 4 % 4) as usize],
             strikes: strikes(seed, nodes),
             // A few entries of the simulated datasets.
@@ -539,6 +545,15 @@ fn spilling(seed: u64) -> Option<Spilling> {
     (seed % 4 == 1).then_some(Spilling { operators, outputs, output_part })
 }
 
+/// In one of five clusters that spill, a node has bad scratch space.
+fn bad_scratch(seed: u64, nodes: usize) -> Option<(usize, BadScratch)> {
+    let rng = &mut StdRng::seed_from_u64(seed ^ 0xbad_5c4a);
+    let bytes = rng.random_range(0..5_000);
+    let bad =
+        if rng.random() { BadScratch::Full(bytes) } else { BadScratch::Damaged(bytes as u64) };
+    (seed % 20 == 5).then(|| (rng.random_range(0..nodes), bad))
+}
+
 /// A stream of its own, too: every fifth cluster is upgraded while it works.
 fn upgrade(seed: u64) -> Option<(Duration, Duration)> {
     let rng = &mut StdRng::seed_from_u64(seed ^ 0x0b_94ade);
@@ -583,6 +598,8 @@ pub struct Outcome {
     pub seen: BTreeMap<Fault, u32>,
     /// Batches acknowledged.
     pub acknowledged: usize,
+    /// Jobs that failed for bad scratch space.
+    pub aborted: usize,
     /// Frames sent between nodes.
     pub frames: u64,
     /// The longest time from a client's first question to its result.

@@ -166,7 +166,7 @@ impl World {
             let joins = scenario.faults.iter().any(|(_, fault)| matches!(fault, Fault::Join));
             let client = client.lasting(scenario.upload).stopping(stop).deleting(deletes);
             let client = client.among_joining(joins).quick(scenario.quick);
-            Actor::Job(Box::new(client))
+            Actor::Job(Box::new(client.with_bad_scratch(scenario.bad_scratch.is_some())))
         };
         let mut clients: Vec<_> = (0..scenario.clients).map(client).collect();
         if scenario.publishers > 0 {
@@ -508,7 +508,9 @@ impl World {
             Effect::Run(id, task) => {
                 self.strike(node, task.name());
                 let Some(process) = &self.nodes[node].process else { return };
-                let output = Box::new(execute(*task, &SimRecords(process.reader.clone())));
+                let scratch = self.scenario.bad_scratch.filter(|(at, _)| *at == node);
+                let records = SimRecords(process.reader.clone(), scratch.map(|(_, bad)| bad));
+                let output = Box::new(execute(*task, &records));
                 let longest = self.scenario.task_ms.unwrap_or(20);
                 let took = self.delay(100, 1_000 * longest);
                 let done = match self.scenario.task_ms {

@@ -126,6 +126,26 @@ fn a_node_may_die_hang_or_be_cut_off_in_each_stage() {
 }
 
 #[test]
+fn scratch_space_that_is_full_or_damaged_fails_a_job_instead_of_changing_its_result() {
+    let spilling = Some(sim::Spilling { operators: 100, outputs: 100, output_part: 100 });
+    for bad in [sim::BadScratch::Full(10), sim::BadScratch::Damaged(10)] {
+        let scenario = Scenario { spilling, bad_scratch: Some((0, bad)), ..Scenario::calm(1, 1) };
+        assert_eq!(run(1, scenario).aborted, 1, "{bad:?}");
+    }
+}
+
+#[test]
+fn a_job_ends_although_a_node_damages_each_output_that_others_pull() {
+    let spilling = Some(sim::Spilling { operators: 1 << 20, outputs: 100, output_part: 100 });
+    let begin = Duration::from_secs(3)..Duration::from_secs(4);
+    let aborted = |node| {
+        let (bad_scratch, begin) = (Some((node, sim::BadScratch::Damaged(10))), begin.clone());
+        run(1, Scenario { spilling, bad_scratch, begin, ..Scenario::calm(5, 1) }).aborted
+    };
+    assert!((0..5).map(aborted).sum::<usize>() > 1);
+}
+
+#[test]
 fn a_piece_that_is_lost_or_read_twice_fails_the_job_instead_of_changing_its_result() {
     for (bug, problem) in
         [(PlantedBug::LosePiece, "is missing"), (PlantedBug::RepeatPiece, "has come twice")]

@@ -64,9 +64,7 @@ impl Block {
                 let mut bytes = vec![0; len];
                 file.read(at, &mut bytes)?;
                 if content_hash(&bytes) != hash {
-                    let message =
-                        "a scratch file is damaged: check the node's disk, and run the job again";
-                    return Err(ScratchError(message.to_owned()));
+                    return Err(file.damaged());
                 }
                 bytes.into()
             }

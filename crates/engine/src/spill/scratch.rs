@@ -33,6 +33,11 @@ pub trait ScratchFile: Send + Sync {
     /// # Errors
     /// If the disk fails.
     fn read(&self, at: u64, into: &mut [u8]) -> Result<(), ScratchError>;
+
+    /// The error for bytes that differ from those that were written.
+    fn damaged(&self) -> ScratchError {
+        ScratchError("a scratch file is damaged".to_owned())
+    }
 }
 
 /// Scratch files in memory, on a disk of a given size: for simulations and tests.

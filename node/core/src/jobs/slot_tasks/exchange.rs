@@ -152,16 +152,20 @@ impl Exchange {
         }
     }
 
-    /// A part was read from scratch files. If it could not be, the output is lost.
+    /// A part was read from scratch files. If it could not be, its job fails.
     pub(super) fn on_loaded(&mut self, out: &mut Outbox, puller: Puller, output: TaskOutput) {
-        let Puller { node, job, part, .. } = puller;
         match output {
             TaskOutput::Loaded(bytes) => send_part(out, puller, bytes),
-            _ => {
-                tracing::error!(%job, "a scratch file can't be read: its content is computed again");
-                self.attempts.remove(&(part.coordinator, part.producer));
-                out.send(node, PeerMessage::Stage(job, StageMessage::Part { part, len: None }));
-            }
+            output => self.fail(out, (puller.part.coordinator, puller.part.producer), output),
+        }
+    }
+
+    /// Reports a failure of scratch files. To compute their content again would not end, if the disk stays bad.
+    fn fail(&mut self, out: &mut Outbox, key: WorkKey, output: TaskOutput) {
+        if let TaskOutput::Failed(message) = output
+            && let Some(Attempt { job, .. }) = self.attempts.remove(&key)
+        {
+            out.send(key.0, PeerMessage::WorkFailed { job, attempt: key.1, message });
         }
     }
 
@@ -193,11 +197,7 @@ impl Exchange {
         output: TaskOutput,
     ) {
         self.evicting = 0;
-        if let TaskOutput::Failed(message) = output
-            && let Some(Attempt { job, .. }) = self.attempts.remove(&key)
-        {
-            out.send(key.0, PeerMessage::WorkFailed { job, attempt: key.1, message });
-        }
+        self.fail(out, key, output);
         self.go_on(facts, out);
     }
 
