@@ -80,11 +80,12 @@ impl ProcessReviver {
         self.with(node, acted, || Err("the attempt failed".into()))
     }
 
-    /// All nodes beside this one that run, with their processes.
-    fn running(&self) -> BTreeMap<NodeId, ProcessId> {
+    /// The nodes beside this one that run and are not watched, with their processes.
+    fn unwatched(&self, watched: &Watched) -> BTreeMap<NodeId, ProcessId> {
         let entries = std::fs::read_dir(&self.folder).into_iter().flatten().flatten();
         let names = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-        names.filter_map(|node| Some((node, self.node_dir(node)?.process()?))).collect()
+        let new = names.filter(|node| !watched.0.contains_key(node));
+        new.filter_map(|node| Some((node, self.node_dir(node)?.process()?))).collect()
     }
 }
 
@@ -129,7 +130,7 @@ impl Reviver for ProcessReviver {
         let (ends, ended) = mpsc::channel(ENDS);
         // Read before this function returns, so that an end right after the call is noticed.
         let mut watched = Watched::default();
-        watched.add(self.running());
+        watched.add(self.unwatched(&watched));
         let watching =
             std::thread::Builder::new().name("process-ends".to_owned()).spawn(move || {
                 while !ends.is_closed() {
@@ -137,7 +138,7 @@ impl Reviver for ProcessReviver {
                         // If the queue is full, the failure detector still notices the end.
                         let _ = ends.try_send(node);
                     }
-                    watched.add(self.running());
+                    watched.add(self.unwatched(&watched));
                 }
             });
         if let Err(error) = watching {
@@ -149,23 +150,17 @@ impl Reviver for ProcessReviver {
 
 /// Processes whose ends are awaited, each with its pidfd.
 #[derive(Default)]
-struct Watched(BTreeMap<NodeId, (ProcessId, OwnedFd)>);
+struct Watched(BTreeMap<NodeId, OwnedFd>);
 
 impl Watched {
     /// Awaits the ends of these processes, too.
     fn add(&mut self, runs: BTreeMap<NodeId, ProcessId>) {
-        for (node, process) in runs {
-            if self.0.get(&node).is_none_or(|(known, _)| *known != process)
-                && let Some(handle) = process.open()
-            {
-                self.0.insert(node, (process, handle));
-            }
-        }
+        self.0.extend(runs.into_iter().filter_map(|(node, process)| Some((node, process.open()?))));
     }
 
     /// Waits until processes end, but no longer than `limit`; returns their nodes.
     fn next_ends(&mut self, limit: Duration) -> Vec<NodeId> {
-        let handles = self.0.values().map(|(_, handle)| PollFd::new(handle, PollFlags::IN));
+        let handles = self.0.values().map(|handle| PollFd::new(handle, PollFlags::IN));
         let mut handles: Vec<_> = handles.collect();
         let timeout =
             Timespec { tv_sec: limit.as_secs() as i64, tv_nsec: limit.subsec_nanos().into() };
