@@ -9,7 +9,8 @@ use std::borrow::Cow;
 use cortado_protocol::frame;
 use cortado_protocol::limits::RECORD_BYTES;
 
-use super::{Columns, Gap, Kind, Values};
+use super::batch::{Columns, Gap, Values};
+use super::kind::Kind;
 use crate::csv::REJECT_ROW_BYTES;
 use crate::wire::{DeltaError, Reader, put_bytes, put_int64, put_uint};
 
@@ -18,7 +19,24 @@ pub(crate) const MARK: &[u8] = b"\\columns\n";
 const DAMAGED: DeltaError = DeltaError::Malformed("batch of columns");
 
 impl<'t> Columns<'t> {
-    pub(super) fn encode(&mut self) -> Vec<u8> {
+    /// Removes all lines, and returns them as a batch.
+    pub fn take_batch(&mut self) -> Vec<u8> {
+        // Only a line that is alone can be so heavy.
+        let mut text = Vec::new();
+        if self.weight > RECORD_BYTES {
+            self.spell(|_| true, |_, line| text.extend_from_slice(line));
+        }
+        if text.len() > RECORD_BYTES {
+            self.clear();
+            (self.lines, self.gaps) =
+                (1, vec![(0, Gap::TooLong(text[..REJECT_ROW_BYTES].to_vec()))]);
+        }
+        let batch = self.encode();
+        self.clear();
+        batch
+    }
+
+    fn encode(&mut self) -> Vec<u8> {
         let mut out = Vec::with_capacity(self.weight / 2);
         out.extend_from_slice(MARK);
         put_uint(&mut out, self.lines.into());

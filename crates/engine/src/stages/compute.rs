@@ -3,10 +3,11 @@
 use cortado_protocol::{SlotSet, content_hash};
 use hashbrown::HashTable;
 
+use super::graph::{Stage, Stages};
 use super::piece::{Content, Input, Output};
 use super::route::route;
+use super::scan::Scan;
 use super::sink::Sink;
-use super::{Scan, Stage, Stages};
 use crate::error::FinalError;
 use crate::fold::Fold;
 use crate::operators::join::{Reference, join, put_key_of};

@@ -10,7 +10,7 @@ use cortado_protocol::stage::Exchanged;
 use cortado_protocol::{Slot, SlotSet, frame};
 use serde::{Deserialize, Serialize};
 
-use super::Stages;
+use super::graph::Stages;
 use crate::delta::section;
 use crate::error::FinalError;
 use crate::spill::{Block, Cursor, Run};

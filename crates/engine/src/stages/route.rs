@@ -2,9 +2,9 @@
 
 use cortado_protocol::Slot;
 
+use super::graph::{Stage, Stages, path};
 use super::piece::Content;
 use super::sink::Sink;
-use super::{Stage, Stages, path};
 use crate::error::FinalError;
 use crate::operators::join::put_key_of;
 use crate::operators::{Relation, order, value};

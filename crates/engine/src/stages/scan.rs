@@ -6,10 +6,10 @@
 use bytes::Bytes;
 use cortado_protocol::{Slot, SlotSet};
 
+use super::graph::{Stage, Stages};
 use super::piece::{Content, Output};
 use super::route::route;
 use super::sink::Sink;
-use super::{Stage, Stages};
 use crate::delta::{Made, Section, made_by, section};
 use crate::error::FinalError;
 use crate::fold::Fold;

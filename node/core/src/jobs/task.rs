@@ -265,7 +265,9 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
                 compute(&plan.stages(), (stage, partitions), pieces, &Space::new(memory, &scratch));
             computed.map(TaskOutput::Computed).map_err(Stop::from)
         }
-        Task::End(ending, merged) => ending.results(merged, records),
+        Task::End(ending, merged) => ending
+            .results(merged, records)
+            .map(|(manifest, chunks)| TaskOutput::Results(manifest, chunks)),
         Task::Evict(spool, blocks) => {
             let evicted = blocks.iter().try_for_each(|block| spool.evict(&scratch, block));
             evicted.map(|()| TaskOutput::Evicted).map_err(Stop::from)

@@ -10,7 +10,6 @@ use cortado_protocol::job::{Manifest, ResultFile, TableTotal};
 use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::{META_SLOT, frame};
 
-use super::TaskOutput;
 use crate::jobs::log::BoundPlan;
 use crate::storage::reading::{Records, Stop, for_each};
 use crate::storage::record::Located;
@@ -33,7 +32,7 @@ impl Ending {
         &self,
         merged: Merged,
         records: &dyn Records,
-    ) -> Result<TaskOutput, Stop> {
+    ) -> Result<(Manifest, Vec<Run>), Stop> {
         let (Self { plan, ends, durability, summaries }, Merged { mut reports, scanned }) =
             (self, merged);
         let summary = summarise(plan, summaries, records)?;
@@ -65,7 +64,7 @@ pub(super) fn summarise(
 fn package(
     reports: Vec<Report>,
     tables: impl Iterator<Item = (TableTotal, Vec<Reject>)>,
-) -> Result<TaskOutput, Stop> {
+) -> Result<(Manifest, Vec<Run>), Stop> {
     let (mut all, mut files) = (Run::default(), Vec::new());
     for Report { name, content, rows } in reports {
         files.push(ResultFile { name, bytes: content.len(), rows });
@@ -81,5 +80,5 @@ fn package(
         TableTotal { rejects: (chunks.len() - before) as u64, ..total }
     });
     let tables = tables.collect();
-    Ok(TaskOutput::Results(Manifest::Done { files, chunks: of_files, hash, tables }, chunks))
+    Ok((Manifest::Done { files, chunks: of_files, hash, tables }, chunks))
 }
