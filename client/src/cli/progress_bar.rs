@@ -178,6 +178,7 @@ fn status_text(status: &JobStatus) -> String {
     match &status.state {
         JobState::Queued { position } => format!("queued: place {position}"),
         JobState::Done => "done".into(),
+        _ if stages.is_empty() && waits.is_empty() => "finishing".into(),
         _ if stages.is_empty() => format!("finishing: {waits}"),
         _ if waits.is_empty() => format!("finishing: {stages}"),
         _ => format!("finishing: {stages}; {waits}"),
