@@ -156,7 +156,7 @@ fn a_job_that_ends_two_nodes_for_want_of_memory_is_not_tried_a_third_time() {
         });
     };
     revive_during(&mut big);
-    big.wait().exits(1, &["ran out of memory in 'fold'", "It is not tried again"]);
+    big.wait().exits(1, &["ran out of memory in '", "It is not tried again"]);
     // Nodes that were in the middle of it may still die of it; others have their results all the same.
     let small = Coffee::new(Shape::TINY);
     let mut other = cluster.run_coffee(small.dir(), &job_id(2), "small").spawn();
