@@ -27,5 +27,5 @@ pub(crate) use aggregate::{Aggregate, Outcome, Spread, State, parse_aggregate};
 pub(crate) use aggregate::{AggregateKind, RowOrder};
 pub(crate) use compile::{Compiler, parse_sql};
 pub(crate) use eval::Evaluation;
-pub(crate) use parse::on_large_stack;
+pub(crate) use parse::{is_operator, on_large_stack};
 pub(crate) use program::{NodeId, Op, Program};

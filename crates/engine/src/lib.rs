@@ -41,6 +41,7 @@ mod report;
 mod rows;
 mod sort_key;
 mod spill;
+pub mod sql;
 pub mod stages;
 mod summary;
 mod tally;

@@ -9,7 +9,8 @@ use crate::decimal::MAX_DIGITS;
 use crate::{bool_uuid, calendar, float, instant, number};
 
 /// The type of a value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Type {
     /// Whole number, 64 bits.
     Int,

@@ -56,7 +56,7 @@ pub(crate) fn parse_sql(text: &str) -> Result<Expr, String> {
 }
 
 /// Whether a token can make the tree deeper: all tokens except operands and separators.
-fn is_operator(token: &Token) -> bool {
+pub(crate) fn is_operator(token: &Token) -> bool {
     match token {
         Token::Word(word) => word.keyword != Keyword::NoKeyword,
         Token::Number(..) | Token::SingleQuotedString(_) | Token::DoubleQuotedString(_) => false,
