@@ -122,6 +122,16 @@ pub enum ClientRequest {
     /// Asks for the rules of a job, or of a stream's newest schema set. Answered by
     /// [`ClientResponse::Rules`].
     Rules(JobId),
+    /// Asks for the loads of stored tables ([`crate::table`]), in pages like [`ClientRequest::JobStates`]. Answered by
+    /// [`ClientResponse::JobStates`], or with [`ErrorKind::Unavailable`] if the list might be incomplete.
+    Loads {
+        /// Only the loads of the table with this name.
+        table: Option<String>,
+        /// Only loads with a larger id.
+        after: Option<JobId>,
+    },
+    /// Asks what the stages of a recent job have done. Answered by [`ClientResponse::Profile`].
+    Profile(JobId),
 }
 
 impl ClientRequest {
@@ -148,6 +158,8 @@ impl ClientRequest {
         match self {
             Self::SubmitUnder(..)
             | Self::Rules(_)
+            | Self::Loads { .. }
+            | Self::Profile(_)
             | Self::Access(AccessRequest::AddPublisher(..))
             | Self::Stream(
                 _,
@@ -166,6 +178,7 @@ impl ClientRequest {
             Self::Submit(spec) | Self::SubmitUnder(_, spec) => Some(spec.job),
             Self::Spec(job)
             | Self::Rules(job)
+            | Self::Profile(job)
             | Self::Coverage { job, .. }
             | Self::Upload(job)
             | Self::Cancel(job)
@@ -178,6 +191,7 @@ impl ClientRequest {
             Self::Cluster
             | Self::Jobs { .. }
             | Self::JobStates { .. }
+            | Self::Loads { .. }
             | Self::Ring
             | Self::Log { .. }
             | Self::Chaos(_)
@@ -223,10 +237,28 @@ pub enum ClientResponse {
     Stream(StreamResponse),
     /// To [`AccessRequest::List`]: the tokens, without their hashes.
     Access(Vec<Token>),
-    /// To [`ClientRequest::JobStates`].
+    /// To [`ClientRequest::JobStates`] and [`ClientRequest::Loads`].
     JobStates(Vec<ListedJob>),
     /// To [`ClientRequest::Rules`].
     Rules(Rules),
+    /// To [`ClientRequest::Profile`]: the stages in their order. Empty if the job's coordinator has not computed
+    /// them, or does not remember them.
+    Profile(Vec<StageProfile>),
+}
+
+/// What one stage of a job has done.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StageProfile {
+    /// The stage's name.
+    pub name: String,
+    /// Its number of tasks.
+    pub tasks: u32,
+    /// Rows or groups that it has made.
+    pub rows: u64,
+    /// Their bytes.
+    pub bytes: u64,
+    /// Milliseconds from the start of its first task to the end of its last one.
+    pub millis: u64,
 }
 
 /// The kind of an error, which decides exit codes and retries.

@@ -16,7 +16,8 @@ use crate::{Coverage, Edge, JobId, NodeId, Rules};
 pub struct JobSpec {
     /// The job.
     pub job: JobId,
-    /// The name of the client that it belongs to. Nodes fill it in; clients leave it empty.
+    /// The name of the client that it belongs to. Nodes fill it in. Clients leave it empty, except in an
+    /// `INSERT`, which names the owner of its table.
     pub owner: String,
     /// The plan's name in listings, for example `coffee`.
     pub plan_name: String,
@@ -37,6 +38,24 @@ pub struct TableFiles {
     /// Its files, ordered by name. A header that several files share is encoded once.
     #[serde(with = "shared_headers")]
     pub files: Vec<FileSpec>,
+}
+
+impl TableFiles {
+    /// The name of [`TableFiles::none`].
+    const NONE: &'static str = "-";
+
+    /// The only table of a query that uploads nothing, since a job without tables is a stream. It has ended with no
+    /// batches from the start.
+    #[must_use]
+    pub fn none() -> Self {
+        Self { name: Self::NONE.to_owned(), files: Vec::new() }
+    }
+
+    /// Whether it is [`TableFiles::none`].
+    #[must_use]
+    pub fn is_none(&self) -> bool {
+        self.name == Self::NONE && self.files.is_empty()
+    }
 }
 
 /// One file of an upload.
@@ -287,8 +306,8 @@ impl JobEntry {
     }
 }
 
-/// How a job ended. A node drops the batches of a job that is done, unless it is a stream, when the
-/// manifest is in the node's log. Two coordinators that finish the same job write the same manifest, byte
+/// How a job ended. A node drops the batches of a job that is done, unless it is a stream or a load, when
+/// the manifest is in the node's log. Two coordinators that finish the same job write the same manifest, byte
 /// for byte.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Manifest {

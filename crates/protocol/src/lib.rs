@@ -43,6 +43,7 @@ mod rules;
 mod slot;
 pub mod stage;
 pub mod stream;
+pub mod table;
 pub mod version;
 
 pub use coverage::Coverage;

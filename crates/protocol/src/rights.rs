@@ -116,10 +116,11 @@ impl ClientRequest {
     pub fn right(&self) -> Right {
         match self {
             Self::Cluster | Self::Ring | Self::Log { .. } => Right::Any,
-            Self::Jobs { .. } | Self::JobStates { .. } => Right::Any,
+            Self::Jobs { .. } | Self::JobStates { .. } | Self::Loads { .. } => Right::Any,
             Self::Submit(_) | Self::SubmitUnder(..) => Right::Submit,
             Self::Spec(_)
             | Self::Rules(_)
+            | Self::Profile(_)
             | Self::Coverage { .. }
             | Self::Status { .. }
             | Self::Result { .. }

@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{NodeId, Slot, SlotSet};
+use crate::{JobId, NodeId, Slot, SlotSet};
 
 /// A task whose output another task reads: its node, and the number of its attempt.
 pub type Producer = (NodeId, u64);
@@ -74,6 +74,15 @@ pub enum StageMessage {
         part: PieceAt,
         /// The length of the whole piece; `None` if the sender does not have the output.
         len: Option<u64>,
+    },
+    /// To the coordinator: a task waits for batches of a load that no live node has.
+    Lacking {
+        /// From the request.
+        attempt: u64,
+        /// The load.
+        load: JobId,
+        /// How many batches are missing.
+        batches: u64,
     },
 }
 

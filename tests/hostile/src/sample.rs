@@ -382,6 +382,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(stage(StageMessage::Retain { attempts: vec![3, 4] })),
         empty(stage(StageMessage::Pull { part, stage: 1, partitions: SlotSet::first(2) })),
         (stage(StageMessage::Part { part, len: Some(7) }), Bytes::from_static(&[0, 0])),
+        empty(stage(StageMessage::Lacking { attempt: 4, load: job, batches: 2 })),
         empty(PeerMessage::InForce(23)),
         (PeerMessage::Unknown, Bytes::from_static(&[0, 1, 99])),
         (
@@ -436,6 +437,8 @@ pub fn requests() -> Vec<ClientRequest> {
         ClientRequest::Submit(spec()),
         ClientRequest::SubmitUnder(Rules::V2, spec()),
         ClientRequest::Rules(job),
+        ClientRequest::Loads { table: Some("sales".to_owned()), after: Some(job) },
+        ClientRequest::Profile(job),
         ClientRequest::Cluster,
         ClientRequest::Spec(job),
         ClientRequest::Coverage { job, table: 1, from: 2 },
@@ -537,6 +540,13 @@ pub fn responses() -> Vec<ClientResponse> {
         ClientResponse::Ring(RingView { version: 1, slots, moves: vec![(JOB, node("b"), 3)] }),
         ClientResponse::Accepted,
         ClientResponse::Rules(Rules::V2),
+        ClientResponse::Profile(vec![cortado_protocol::client::StageProfile {
+            name: "scan".to_owned(),
+            tasks: 1,
+            rows: 2,
+            bytes: 3,
+            millis: 4,
+        }]),
         ClientResponse::Error(error()),
         ClientResponse::Stream(StreamResponse::Status(Box::new(StreamStatus {
             webhooks: vec![WebhookStatus {

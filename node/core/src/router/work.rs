@@ -57,6 +57,7 @@ impl Core {
                 let next = self.coordination.on_starved(facts, out, (job, attempt), cause);
                 self.lead_coordination(next);
             }
+            StageMessage::Lacking { .. } => {}
             StageMessage::Retain { attempts } => {
                 self.slot_tasks.retain(facts, (from, job), &attempts)
             }

@@ -130,6 +130,7 @@ impl Answers {
                 let of_set = log.stream().schemas.last_key_value().map(|(_, set)| set.rules);
                 answer(out, origin, ClientResponse::Rules(of_set.unwrap_or(brief.rules)));
             }
+            ClientRequest::Profile(_) => answer(out, origin, ClientResponse::Profile(Vec::new())),
             ClientRequest::Stream(..) if !brief.is_stream() => {
                 let message = format!("job {job} is no stream");
                 answer(out, origin, ClientResponse::error(ErrorKind::BadInput, message));
@@ -240,6 +241,7 @@ impl Answers {
             | ClientRequest::Cluster
             | ClientRequest::Jobs { .. }
             | ClientRequest::JobStates { .. }
+            | ClientRequest::Loads { .. }
             | ClientRequest::Ring
             | ClientRequest::Log { .. }
             | ClientRequest::Chaos(_)

@@ -1,0 +1,224 @@
+//! Stored tables. A table is a list of *loads*: jobs whose batches are kept. The id of a load names its table, so
+//! the list of jobs is the only catalog.
+//!
+//! The load with the number 0 is the *head*. A table exists while its head is done. A dropped head leaves a
+//! tombstone, so the next table of that name has another *generation*, and no old load belongs to it.
+//!
+//! ```
+//! use cortado_protocol::table::LoadId;
+//!
+//! let insert = LoadId::new("sales", 2, 7);
+//! assert!(insert.job().to_string().starts_with("ffffffff-"));
+//! assert_eq!(LoadId::of(insert.job()), Some(insert));
+//! assert_eq!(insert.head(), LoadId::new("sales", 2, 0));
+//! ```
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use crate::job::{JobState, ListedJob};
+use crate::{JobId, content_hash};
+
+/// The bits that are the same in the ids of all loads: the first 32, and the version.
+const FIXED: u128 = 0xffff_ffff_0000_f000 << 64;
+/// Their values. The version is 8, which RFC 9562 leaves to applications.
+const MARK: u128 = 0xffff_ffff_0000_8000 << 64;
+/// Bits of [`LoadId::table`].
+const TABLE_BITS: u32 = 44;
+
+/// The parts of a load's id, which is written `ffffffff-HHHH-8HHH-HHHH-GGGGNNNNNNNN`: the table's hash, the
+/// generation and the number. Loads sort behind other jobs, and by these parts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct LoadId {
+    /// 44 bits of a hash of the table's name.
+    pub table: u64,
+    /// Tells apart the tables that had this name.
+    pub generation: u16,
+    /// 0 for the head, and any other number for an `INSERT`.
+    pub number: u32,
+}
+
+impl LoadId {
+    /// A load of the table with this name.
+    #[must_use]
+    pub fn new(name: &str, generation: u16, number: u32) -> Self {
+        Self {
+            table: content_hash(name.as_bytes()) >> (u64::BITS - TABLE_BITS),
+            generation,
+            number,
+        }
+    }
+
+    /// The parts of an id, if it is that of a load.
+    #[must_use]
+    pub const fn of(job: JobId) -> Option<Self> {
+        if !job.is_load() {
+            return None;
+        }
+        let (before, behind) = ((job.0 >> 80) as u64 & 0xffff, (job.0 >> 48) as u64 & 0xfff_ffff);
+        let (generation, number) = ((job.0 >> 32) as u16, job.0 as u32);
+        Some(Self { table: before << 28 | behind, generation, number })
+    }
+
+    /// The id of the job.
+    #[must_use]
+    pub const fn job(self) -> JobId {
+        let (before, behind) = (self.table as u128 >> 28 & 0xffff, self.table as u128 & 0xfff_ffff);
+        let of_table = (self.generation as u128) << 32 | self.number as u128;
+        JobId(MARK | before << 80 | behind << 48 | of_table)
+    }
+
+    /// Whether it is a load of a table with this name.
+    #[must_use]
+    pub fn is_of(self, name: &str) -> bool {
+        self.table == Self::new(name, 0, 0).table
+    }
+
+    /// The load that created its table.
+    #[must_use]
+    pub const fn head(self) -> Self {
+        Self { number: 0, ..self }
+    }
+
+    /// Whether it creates its table.
+    #[must_use]
+    pub const fn is_head(self) -> bool {
+        self.number == 0
+    }
+
+    /// A range with the ids of all loads of a name, or of all tables.
+    #[must_use]
+    pub fn range(name: Option<&str>) -> RangeInclusive<JobId> {
+        let table = name.map(|name| Self::new(name, 0, 0).table);
+        let first = Self { table: table.unwrap_or(0), generation: 0, number: 0 };
+        let table = table.unwrap_or((1 << TABLE_BITS) - 1);
+        first.job()..=Self { table, generation: u16::MAX, number: u32::MAX }.job()
+    }
+}
+
+impl JobId {
+    /// Whether it is the id of a load of a stored table.
+    #[must_use]
+    pub const fn is_load(self) -> bool {
+        self.0 & FIXED == MARK
+    }
+}
+
+/// The loads that have one name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TableState {
+    /// The table's name.
+    pub name: String,
+    /// The client that it belongs to.
+    pub owner: String,
+    /// The load that creates it. The table exists if this one is done.
+    pub head: ListedJob,
+    /// The loads that hold its rows: those of the head's generation and owner that are done, the head first. Empty
+    /// unless the head is done.
+    pub loads: Vec<JobId>,
+    /// All other loads of the name, except the head: unfinished ones, failed ones, and those of dropped tables.
+    pub others: Vec<JobId>,
+}
+
+impl TableState {
+    /// Whether queries can read the table.
+    #[must_use]
+    pub fn exists(&self) -> bool {
+        self.head.state == JobState::Done
+    }
+}
+
+/// The state of each name that has a head in a list of jobs, ordered by name. Of several heads, one that is done
+/// counts, then one that can still get done, then the newest.
+#[must_use]
+pub fn states(jobs: &[ListedJob]) -> Vec<TableState> {
+    let mut names: BTreeMap<&str, BTreeMap<LoadId, &ListedJob>> = BTreeMap::new();
+    for job in jobs {
+        if let Some(id) = LoadId::of(job.job).filter(|id| id.is_of(&job.plan)) {
+            names.entry(&job.plan).or_default().insert(id, job);
+        }
+    }
+    names.values().filter_map(state).collect()
+}
+
+fn state(loads: &BTreeMap<LoadId, &ListedJob>) -> Option<TableState> {
+    let is_done = |job: &ListedJob| job.state == JobState::Done;
+    let heads = loads.iter().filter(|(id, _)| id.is_head());
+    let (head_id, head) = heads.max_by_key(|(_, job)| (is_done(job), !job.state.is_final()))?;
+    let mut state = TableState {
+        name: head.plan.clone(),
+        owner: head.owner.clone(),
+        head: (*head).clone(),
+        loads: Vec::new(),
+        others: Vec::new(),
+    };
+    for (id, job) in loads {
+        if is_done(head) && is_done(job) && id.head() == *head_id && job.owner == head.owner {
+            state.loads.push(job.job);
+        } else if id != head_id {
+            state.others.push(job.job);
+        }
+    }
+    Some(state)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn an_id_shows_its_parts() {
+        let id = LoadId { table: 0x123_4567_89ab, generation: 0xc, number: 0xde };
+        assert_eq!(id.job().to_string(), "ffffffff-1234-8567-89ab-000c000000de");
+        for other in [JobId(0), JobId(u128::MAX), JobId::v7(u64::MAX, 1)] {
+            assert_eq!(LoadId::of(other), None);
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn ids_keep_their_parts_and_their_order(a: (String, u16, u32), b: (String, u16, u32)) {
+            let (first, second) = (LoadId::new(&a.0, a.1, a.2), LoadId::new(&b.0, b.1, b.2));
+            prop_assert_eq!(LoadId::of(first.job()), Some(first));
+            prop_assert_eq!(first.cmp(&second), first.job().cmp(&second.job()));
+            prop_assert!(LoadId::range(None).contains(&first.job()));
+            prop_assert_eq!(LoadId::range(Some(&a.0)).contains(&second.job()), a.0 == b.0);
+        }
+    }
+
+    fn load(name: &str, (generation, number): (u16, u32), state: JobState) -> ListedJob {
+        let job = LoadId::new(name, generation, number).job();
+        let (owner, coordinator) = ("me".to_owned(), "a".parse().unwrap());
+        ListedJob { job, owner, plan: name.to_owned(), is_stream: false, state, coordinator }
+    }
+
+    #[test]
+    fn a_table_has_the_done_loads_of_its_generation_and_owner() {
+        let jobs = [
+            load("t", (0, 5), JobState::Done),
+            load("t", (1, 0), JobState::Done),
+            load("t", (1, 3), JobState::Uploading),
+            ListedJob { owner: "you".to_owned(), ..load("t", (1, 4), JobState::Done) },
+            load("t", (1, 9), JobState::Done),
+            load("t", (2, 0), JobState::Cancelled),
+        ];
+        let [table] = &states(&jobs)[..] else { panic!("one table") };
+        assert!(table.exists());
+        assert_eq!(table.loads, [1, 4].map(|at| jobs[at].job));
+        assert_eq!(table.others, [0, 2, 3, 5].map(|at| jobs[at].job));
+    }
+
+    #[test]
+    fn a_table_exists_only_while_its_head_is_done() {
+        let jobs = [
+            load("dropped", (0, 1), JobState::Done),
+            load("new", (0, 0), JobState::Finishing),
+            load("new", (0, 1), JobState::Done),
+        ];
+        let [table] = &states(&jobs)[..] else { panic!("one name with a head") };
+        assert_eq!((table.name.as_str(), table.exists()), ("new", false));
+        assert_eq!((&table.loads[..], &table.others[..]), (&[][..], &[jobs[2].job][..]));
+    }
+}
