@@ -23,10 +23,15 @@ pub fn job_key(job: JobId) -> u64 {
     key(b'j', job, 0, 0)
 }
 
-/// Key of a slot of a job. The owners of [`META_SLOT`] are the owners of the job itself.
+/// Key of a slot of a job. The owners of [`META_SLOT`] are the owners of the job itself. Each other slot has the same
+/// key in all loads of stored tables, so that one task can read all of them.
 #[must_use]
 pub fn slot_key(job: JobId, slot: Slot) -> u64 {
-    if slot == META_SLOT { job_key(job) } else { key(b's', job, u16::from(slot.0), 0) }
+    match slot {
+        META_SLOT => job_key(job),
+        _ if job.is_load() => key(b'l', JobId(0), u16::from(slot.0), 0),
+        _ => key(b's', job, u16::from(slot.0), 0),
+    }
 }
 
 /// Key of a batch of a table: the first live owner is the batch's mapper.
@@ -119,6 +124,15 @@ mod tests {
         all.sort_unstable();
         all.dedup();
         assert_eq!(all.len(), count);
+    }
+
+    #[test]
+    fn loads_share_the_owners_of_their_batches_but_not_of_their_logs() {
+        let loads = ["a", "b"].map(|name| cortado_protocol::table::LoadId::new(name, 0, 0).job());
+        let [first, second, meta] =
+            [Slot(0), Slot(1), META_SLOT].map(|slot| loads.map(|load| slot_key(load, slot)));
+        assert!(first[0] == first[1] && second[0] == second[1] && first != second);
+        assert_ne!(meta[0], meta[1]);
     }
 
     #[test]

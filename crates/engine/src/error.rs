@@ -52,6 +52,9 @@ pub enum FinalError {
     /// A delta or output is damaged.
     #[error(transparent)]
     Delta(#[from] DeltaError),
+    /// A stored batch can't be read.
+    #[error("a stored batch is damaged")]
+    Damaged,
     /// A scratch file can't be written or read.
     #[error(transparent)]
     Scratch(#[from] ScratchError),

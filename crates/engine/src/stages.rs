@@ -13,6 +13,7 @@
 //! Invariant: the result does not depend on which partitions share a task. So any task can be computed again, on
 //! any node, whole or in parts.
 
+mod batches;
 mod compute;
 mod graph;
 mod piece;
@@ -20,7 +21,8 @@ mod route;
 mod scan;
 mod sink;
 
-pub use self::compute::{Computed, Merged, compute, compute_all};
-pub use self::graph::{Stage, Stages};
+pub use self::batches::{Batches, Held, compute};
+pub use self::compute::{Computed, Merged, compute_all, compute_pieces};
+pub use self::graph::{Source, Stage, Stages};
 pub use self::piece::Output;
 pub use self::scan::Scan;

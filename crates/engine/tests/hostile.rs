@@ -2,7 +2,7 @@
 
 use crate::support::{Random, coffee, cut, rides};
 use bytes::Bytes;
-use cortado_engine::stages::{Scan, Stages, compute, compute_all};
+use cortado_engine::stages::{Scan, Stages, compute_all, compute_pieces as compute};
 use cortado_engine::{COFFEE, DeltaError, Plan, Receipt, Space, SummaryFold, map_batch};
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::{META_SLOT, Slot, SlotSet};

@@ -1,6 +1,6 @@
 //! A task computes nothing of pieces that are not exactly its input.
 
-use cortado_engine::stages::{Computed, Scan, Stages, compute};
+use cortado_engine::stages::{Computed, Scan, Stages, compute_pieces as compute};
 use cortado_engine::{COFFEE, FinalError, Plan, Run, Space};
 use cortado_protocol::{META_SLOT, SlotSet};
 

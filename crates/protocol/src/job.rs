@@ -219,6 +219,9 @@ pub enum JobEntry {
     },
     /// The crashes with these numbers ([`Crash::number`]) do not suspend the stream any more.
     Pardon(Vec<u64>),
+    /// A coordinator is about to write the specification with this hash for the head of a stored table. It does so
+    /// only if it then finds no other claim.
+    Claim(u64),
 }
 
 impl JobEntry {
@@ -237,6 +240,7 @@ impl JobEntry {
     /// First number of the crashes, which are numbered by [`Crash::number`].
     const CRASHES: u64 = 1 << 43;
     const PARDONS: u64 = Self::CRASHES + (1 << 40);
+    const CLAIMS: u64 = Self::PARDONS + (1 << 40);
     /// All numbers are below this one.
     pub const NUMBERS: u64 = 1 << 44;
     /// The numbers of the entries that open publishers.
@@ -261,7 +265,9 @@ impl JobEntry {
     #[must_use]
     pub const fn since(&self) -> u32 {
         match self {
-            Self::SpecUnder(..) | Self::SchemasUnder { .. } | Self::Pardon(_) => 23,
+            Self::SpecUnder(..) | Self::SchemasUnder { .. } | Self::Pardon(_) | Self::Claim(_) => {
+                23
+            }
             _ => 22,
         }
     }
@@ -298,6 +304,7 @@ impl JobEntry {
             Self::Publisher(publisher) => Self::numbers_of(publisher.edge())[0],
             Self::Seal { edge, .. } => Self::numbers_of(*edge)[1],
             Self::Crash(crash) => Self::CRASHES + crash.number(),
+            Self::Claim(hash) => Self::CLAIMS + (hash & ((1 << 40) - 1)),
             Self::Pardon(crashes) => {
                 let hash = crate::content_hash(&crate::frame::to_postcard(crashes));
                 Self::PARDONS + (hash & ((1 << 40) - 1))
@@ -354,7 +361,7 @@ impl Manifest {
     }
 
     /// Whether the batches can be dropped. Those of a stream, which has no tables, are kept as long
-    /// as the job, because its events are read after its end, too.
+    /// as the job, because its events are read after its end, too. So are those of a load, which only its id shows.
     #[must_use]
     pub fn drops_batches(&self) -> bool {
         matches!(self, Self::Done { tables, .. } if !tables.is_empty())

@@ -553,7 +553,7 @@ pub enum Work {
     /// Send the events of some batches of a stream; the tail names them (postcard, edge and coverage).
     Events,
     /// Compute the stage with this number, for the partitions that the slots name. The tail lists the
-    /// [producers](crate::stage::Producer) of its input.
+    /// [producers](crate::stage::Producer) of its input. The job's rules and specification may follow.
     Stage(u8),
 }
 

@@ -81,6 +81,8 @@ pub enum StageMessage {
         attempt: u64,
         /// The load.
         load: JobId,
+        /// The slots that lack them.
+        slots: SlotSet,
         /// How many batches are missing.
         batches: u64,
     },
@@ -89,7 +91,8 @@ pub enum StageMessage {
 /// Why a task does not get its input.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Starvation {
-    /// The node of this attempt does not have its output any more.
+    /// The node of this attempt does not have its output any more. If it is the task's own attempt, the node has lost
+    /// batches that the task reads.
     Gone(u64),
     /// The node of this attempt does not answer.
     Silent(u64),

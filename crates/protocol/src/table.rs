@@ -16,6 +16,8 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use serde::{Deserialize, Serialize};
+
 use crate::job::{JobState, ListedJob};
 use crate::{JobId, content_hash};
 
@@ -86,6 +88,12 @@ impl LoadId {
         self.number == 0
     }
 
+    /// The head that has to be dropped before this generation can begin.
+    #[must_use]
+    pub fn earlier_head(self) -> Option<Self> {
+        Some(Self { generation: self.generation.checked_sub(1)?, ..self.head() })
+    }
+
     /// A range with the ids of all loads of a name, or of all tables.
     #[must_use]
     pub fn range(name: Option<&str>) -> RangeInclusive<JobId> {
@@ -102,6 +110,22 @@ impl JobId {
     pub const fn is_load(self) -> bool {
         self.0 & FIXED == MARK
     }
+}
+
+/// What one member knows of the loads that [`ClientRequest::Loads`](crate::client::ClientRequest::Loads) asks for: the
+/// tail of its answer to the entry node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownLoads {
+    /// Those whose specification it has.
+    pub listed: Vec<ListedJob>,
+    /// Those of which it has a manifest that says done.
+    pub done: Vec<JobId>,
+    /// The heads whose tombstone it has.
+    pub dropped: Vec<JobId>,
+    /// The number of members, as far as it knows.
+    pub members: u16,
+    /// Whether it may have lost entries with its log, and its copies are not restored yet.
+    pub lost_log: bool,
 }
 
 /// The loads that have one name.

@@ -9,9 +9,10 @@ use cortado_membership::ring;
 use cortado_protocol::access::Access;
 use cortado_protocol::client::{ClientError, ErrorKind, TableCoverage};
 use cortado_protocol::expiry::needed;
-use cortado_protocol::limits::BATCHES_PER_ANSWER;
+use cortado_protocol::limits::{BATCHES_PER_ANSWER, SLOTS};
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::Seal;
+use cortado_protocol::table::LoadId;
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, META_SLOT, NodeId, Rules, SlotSet};
 
 use crate::cluster::absence::Absence;
@@ -21,6 +22,7 @@ use crate::cluster::placement::{Members, Placement, Placements};
 use crate::cluster::reach::Reach;
 use crate::cluster::roster::Roster;
 use crate::config::Config;
+use crate::jobs::claims::CLAIMED_FOR;
 use crate::jobs::log::{BoundPlan, JobLog};
 use crate::jobs::registry::Jobs;
 use crate::storage::ledger::Ledger;
@@ -144,9 +146,11 @@ impl Facts {
         self.placements.borrow_mut().of(job, self.slots(job), replicas, live)
     }
 
-    /// Number of the job's slots with entries, without the meta slot: 0 once the job is done.
+    /// Number of the job's slots with entries, without the meta slot: 0 once its batches are dropped. Most holders of a
+    /// load never see its specification, so all nodes place all slots of a load.
     fn slots(&self, job: JobId) -> u8 {
         match self.ledger.job(job) {
+            _ if job.is_load() => SLOTS as u8,
             Some(held) if held.is_complete() => 0,
             _ => self.jobs.get(job).map_or(self.config.slots, |log| log.slots(&self.config)),
         }
@@ -212,11 +216,25 @@ impl Facts {
 
     /// Time since the last sign of life of a job, as far as this node knows. It is zero while the
     /// coordinator `works` on the job, however long that takes, while a new entry of the job is
-    /// being written, and while it is a stream that runs.
+    /// being written, while it is a stream that runs, and while it is a part of a stored table.
     pub(crate) fn idle(&self, job: JobId, works: bool) -> Option<Duration> {
         let log = self.jobs.get(job)?;
-        let is_alive = works || self.ledger.awaits(job) || log.is_running_stream();
+        let is_stored = log.is_done() && job.is_load() && self.dropped_head(job).is_none();
+        let is_alive = works || self.ledger.awaits(job) || log.is_running_stream() || is_stored;
         Some(if is_alive { Duration::ZERO } else { self.unseen(log) })
+    }
+
+    /// How long a job is kept without a sign of life.
+    pub(crate) fn ttl(&self, job: JobId) -> Duration {
+        let is_only_claimed =
+            job.is_load() && self.jobs.get(job).is_some_and(JobLog::is_only_claimed);
+        self.config.job_ttl.min(if is_only_claimed { CLAIMED_FOR } else { Duration::MAX })
+    }
+
+    /// The head of a load's table, if it was dropped.
+    pub(crate) fn dropped_head(&self, job: JobId) -> Option<JobId> {
+        let head = LoadId::of(job)?.head().job();
+        self.ledger.is_forgotten(head).then_some(head)
     }
 
     /// Time since anything new of a job arrived.

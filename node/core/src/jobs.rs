@@ -2,12 +2,12 @@
 
 pub(crate) mod admission;
 pub(crate) mod blame;
+pub(crate) mod claims;
 pub(crate) mod completion;
 pub(crate) mod coordination;
 pub(crate) mod crashes;
 pub(crate) mod ends;
 pub(crate) mod expiry;
-pub(crate) mod homes;
 pub(crate) mod log;
 pub(crate) mod notices;
 pub(crate) mod progress;
@@ -15,4 +15,6 @@ pub(crate) mod purpose;
 pub(crate) mod registry;
 pub(crate) mod slot_round;
 pub(crate) mod slot_tasks;
+pub(crate) mod slow;
+pub(crate) mod sources;
 pub mod task;

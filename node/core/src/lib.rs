@@ -21,6 +21,7 @@
 //! | `streams::coordinator` | which windows of a stream are closed, and what is published of them |
 //! | `admission` | which jobs may run |
 //! | `forwarding` | where a client's request goes |
+//! | `catalog` | which loads the stored tables have, and whether that list is complete |
 //! | `expiry` | when a job is over |
 //! | `completion` | whose coordinator is asked whether a job is done, so that its batches can be dropped |
 //! | `crashes` | which ends of this node's processes are written into jobs' logs |

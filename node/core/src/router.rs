@@ -16,6 +16,7 @@ use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{JobId, LogId, NodeId};
 
 use crate::clients::answers::Answers;
+use crate::clients::catalog::Catalog;
 use crate::clients::forwarding::Forwarding;
 use crate::clients::mapper::Mapper;
 use crate::cluster::link::Links;
@@ -81,6 +82,7 @@ pub struct Core {
     crashes: Crashes,
     queue: Queue,
     forwarding: Forwarding,
+    catalog: Catalog,
     expiry: Expiry,
     state_files: StateFiles,
     keeping: Keeping,
@@ -117,6 +119,7 @@ impl Core {
             crashes: Crashes::default(),
             queue: Queue::default(),
             forwarding: Forwarding::default(),
+            catalog: Catalog::default(),
             expiry: Expiry::default(),
             state_files: StateFiles::default(),
             keeping: Keeping::default(),
@@ -198,7 +201,10 @@ impl Core {
                 let (of, batch) = ((job, caller), (header, payload));
                 self.mapper.on_batch(&self.facts, &mut self.out, ticket, of, batch);
             }
-            Input::ClientLeft(ticket) => self.forwarding.client_left(ticket),
+            Input::ClientLeft(ticket) => {
+                self.forwarding.client_left(ticket);
+                self.catalog.client_left(ticket);
+            }
             Input::Appended(records) => self.on_appended(&records),
             Input::Moved { segment, records } => self.on_moved(segment, &records),
             Input::Damaged(record, head) => self.facts.ledger.damaged(record, &head),
@@ -233,6 +239,9 @@ impl Core {
             ClientRequest::Jobs { .. } | ClientRequest::JobStates { .. } => {
                 return self.forwarding.list(&self.facts, &mut self.out, ticket, &asked);
             }
+            ClientRequest::Loads { .. } => {
+                return self.catalog.list(&self.facts, &mut self.out, ticket, asked);
+            }
             // The shell answers these itself.
             ClientRequest::Upload(_) | ClientRequest::Log { .. } | ClientRequest::Chaos(_) => {
                 ClientResponse::error(ErrorKind::BadInput, "not a request for the core")
@@ -250,6 +259,7 @@ impl Core {
         self.tick_replicator();
         self.mapper.tick(&self.facts, &mut self.out);
         self.forwarding.tick(&self.facts, &mut self.out);
+        self.catalog.tick(&self.facts, &mut self.out);
         self.tick_catch_up();
         self.tick_coordination();
         self.slot_tasks.tick(&self.facts, &mut self.out);

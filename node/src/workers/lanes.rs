@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use cortado_core::Located;
 use cortado_core::task::Task;
-use cortado_engine::Run;
 
 /// How long short tasks go before a long one that could begin.
 const PATIENCE: Duration = Duration::from_millis(10);
@@ -129,11 +128,9 @@ impl Lanes {
 fn bytes_read(task: &Task) -> u64 {
     let of = |records: &[Located]| records.iter().map(|(_, at, _)| u64::from(at.len)).sum::<u64>();
     match task {
-        Task::Scan { entries, .. }
-        | Task::Windows { entries, .. }
-        | Task::ReadEvents { entries, .. } => of(entries),
+        Task::Windows { entries, .. } | Task::ReadEvents { entries, .. } => of(entries),
         Task::Rejects { summaries, .. } => of(summaries),
-        Task::Stage { pieces, .. } => pieces.iter().map(Run::len).sum(),
+        Task::Stage { pieces, batches, .. } => cortado_core::task::input_bytes(pieces, batches),
         Task::End(ending, merged) => {
             of(&ending.summaries)
                 + merged.reports.iter().map(|report| report.content.len()).sum::<u64>()
@@ -176,14 +173,13 @@ mod tests {
                 .into(),
         };
         let key = EntryKey { job: spec.job, edge: Edge::JOB, number: 0 };
-        Task::Scan {
+        let record = (key, RecordRef { segment: 1, offset: 0, len: bytes }, SlotSet::first(1));
+        Task::Stage {
             plan: Arc::new(BoundPlan::new(spec, cortado_protocol::Rules::NEWEST).unwrap()),
-            slots: SlotSet::first(1),
-            entries: vec![(
-                key,
-                RecordRef { segment: 1, offset: 0, len: bytes },
-                SlotSet::first(1),
-            )],
+            stage: 0,
+            partitions: SlotSet::first(1),
+            pieces: Vec::new(),
+            batches: vec![(cortado_engine::stages::Source::Upload(0), vec![record])],
             memory: 1 << 20,
             float_sums: false,
         }

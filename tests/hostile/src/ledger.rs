@@ -1,7 +1,7 @@
 //! The contents of ledgers and of exchanges: deltas, whole batches, summaries, pieces, receipts.
 
 use bytes::Bytes;
-use cortado_engine::stages::{Scan, Stages, compute, compute_all};
+use cortado_engine::stages::{Scan, Stages, compute_all, compute_pieces as compute};
 use cortado_engine::{Durability, FinalError, Mapped, Plan, Receipt, Space, SummaryFold, whole};
 use cortado_protocol::{META_SLOT, Slot, SlotSet};
 

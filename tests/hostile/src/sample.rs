@@ -163,6 +163,7 @@ fn log_entries() -> Vec<Entry> {
     let of_stream = [
         JobEntry::Stop,
         JobEntry::Pardon(vec![4, 5]),
+        JobEntry::Claim(6),
         JobEntry::Schemas { set: 0, files: schemas() },
         JobEntry::SchemasUnder { rules: Rules::V2, set: 1, files: schemas() },
         JobEntry::SpecUnder(Rules::V2, spec()),
@@ -382,7 +383,12 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(stage(StageMessage::Retain { attempts: vec![3, 4] })),
         empty(stage(StageMessage::Pull { part, stage: 1, partitions: SlotSet::first(2) })),
         (stage(StageMessage::Part { part, len: Some(7) }), Bytes::from_static(&[0, 0])),
-        empty(stage(StageMessage::Lacking { attempt: 4, load: job, batches: 2 })),
+        empty(stage(StageMessage::Lacking {
+            attempt: 4,
+            load: job,
+            slots: SlotSet::META,
+            batches: 2,
+        })),
         empty(PeerMessage::InForce(23)),
         (PeerMessage::Unknown, Bytes::from_static(&[0, 1, 99])),
         (

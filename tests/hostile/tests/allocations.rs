@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use cortado_engine::csv::read_header;
-use cortado_engine::stages::{Scan, Stages, compute};
+use cortado_engine::stages::{Scan, Stages, compute_pieces as compute};
 use cortado_engine::{COFFEE, Plan, Receipt, Space, SummaryFold, map_batch, whole};
 use cortado_protocol::client::{BatchReply, ClientRequest, ClientResponse};
 use cortado_protocol::entry::Entry;

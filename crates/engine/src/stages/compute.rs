@@ -40,7 +40,7 @@ pub struct Merged {
 /// # Errors
 /// [`FinalError::Exchange`] if the pieces are not exactly the task's input. Other errors if the plan can't be
 /// computed for these rows, or scratch files fail.
-pub fn compute(
+pub fn compute_pieces(
     stages: &Stages,
     (number, partitions): (u8, SlotSet),
     pieces: Vec<Run>,
@@ -90,7 +90,7 @@ pub fn compute_all(stages: &Stages, scan: Scan, space: &Space<'_>) -> Result<Mer
         let stage = outputs.len() as u8;
         let pieces =
             stages.inputs(stage).iter().map(|from| outputs[usize::from(*from)].piece(stage, all));
-        match compute(stages, (stage, all), pieces.collect(), space)? {
+        match compute_pieces(stages, (stage, all), pieces.collect(), space)? {
             Computed::Output(output) => outputs.push(output),
             Computed::Merged(merged) => return Ok(merged),
         }

@@ -42,6 +42,20 @@ impl std::fmt::Display for Stage {
     }
 }
 
+/// Batches that a stage reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// A table of the job itself.
+    Upload(usize),
+    /// A load of a stored table.
+    Load {
+        /// The load.
+        load: crate::sql::Load,
+        /// The key of the table's owner.
+        owner: u64,
+    },
+}
+
 /// The stages of a job. They are numbered from the scan to the merge, and each reads only earlier ones.
 #[derive(Clone, Debug)]
 pub struct Stages {
@@ -50,6 +64,8 @@ pub struct Stages {
     all: Vec<Stage>,
     /// By stage, the stages that it reads.
     inputs: Vec<Vec<u8>>,
+    uploads: Vec<Source>,
+    pub(super) float_sums: bool,
 }
 
 impl Stages {
@@ -65,8 +81,9 @@ impl Stages {
         all.sort_unstable();
         all.dedup();
         let partitions = usize::from(slots).clamp(1, SLOTS);
-        let mut stages =
-            Self { plan: plan.clone(), partitions, inputs: vec![Vec::new(); all.len()], all };
+        let uploads = (0..plan.tables().len()).map(Source::Upload).collect();
+        let (plan, inputs) = (plan.clone(), vec![Vec::new(); all.len()]);
+        let mut stages = Self { plan, partitions, inputs, all, uploads, float_sums: false };
         for step in paths.iter().flat_map(|path| path.windows(2)) {
             let (from, to) = (stages.number(step[0]), stages.number(step[1]));
             let inputs = &mut stages.inputs[usize::from(to)];
@@ -94,6 +111,19 @@ impl Stages {
     #[must_use]
     pub fn inputs(&self, stage: u8) -> &[u8] {
         self.inputs.get(usize::from(stage)).map_or(&[], Vec::as_slice)
+    }
+
+    /// The batches that a stage reads.
+    #[must_use]
+    pub fn reads(&self, stage: u8) -> &[Source] {
+        if stage == Self::SCAN { &self.uploads } else { &[] }
+    }
+
+    /// Sums in floating point, which loses digits: a fault that the simulator must find.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_float_sums(self) -> Self {
+        Self { float_sums: true, ..self }
     }
 
     pub(super) fn number(&self, stage: Stage) -> u8 {

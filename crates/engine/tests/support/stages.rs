@@ -1,6 +1,6 @@
 //! The stages of a job, with partitions that share tasks at random.
 
-use cortado_engine::stages::{Computed, Merged, Output, Scan, Stages, compute};
+use cortado_engine::stages::{Computed, Merged, Output, Scan, Stages, compute_pieces as compute};
 use cortado_engine::{FinalError, Plan, Run, Space};
 use cortado_protocol::{META_SLOT, Slot, SlotSet};
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::expiry::Reason;
-use cortado_protocol::job::JobEntry;
+use cortado_protocol::job::{JobEntry, JobState};
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{EntryKey, JobId};
 
@@ -19,10 +19,12 @@ use crate::jobs::purpose::{Asked, Origin};
 use crate::outbox::Outbox;
 
 mod catch_up;
+mod loads;
 mod reply;
 mod requests;
 mod search;
 mod status;
+mod submit;
 
 pub(crate) use reply::{answer, on_chunk, on_rejects, on_rows, on_spec, on_stream_summary};
 #[cfg(test)]
@@ -43,8 +45,26 @@ struct Clients {
     entries: BTreeMap<u64, Vec<Origin>>,
     /// They wait for the job to be deleted.
     deletions: Vec<Origin>,
+    /// The claim that this coordinator makes, if the job is the head of a table.
+    claim: Option<Claim>,
     /// Every reachable member was asked for the job's log since this node became the coordinator.
     fresh: bool,
+}
+
+/// A coordinator's [claim](crate::jobs::claims).
+struct Claim {
+    /// The hash of the specification.
+    hash: u64,
+    /// Whether W nodes have it. A catch-up that ends now has begun after that.
+    is_durable: bool,
+    /// The submissions that wait for it.
+    parked: Vec<(Origin, Asked)>,
+}
+
+impl Claim {
+    fn has_number(&self, number: u64) -> bool {
+        JobEntry::Claim(self.hash).number() == number
+    }
 }
 
 /// The requests that wait at this coordinator, from clients of any node.
@@ -69,6 +89,8 @@ pub(crate) enum Next {
     Delete(JobId),
     /// The job was deleted before this client asked for it, perhaps because it did not receive the answer.
     Deleted(JobId, Origin),
+    /// Send this client the job's profile.
+    Profile(JobId, Origin),
     /// Handle a request about a stream.
     Stream {
         origin: Origin,
@@ -92,11 +114,21 @@ impl Answers {
     /// Whether a client waits for the job.
     pub(crate) fn waits(&self, job: JobId) -> bool {
         let waits = |clients: &Clients| {
+            let claims = |claim: &Claim| !claim.is_durable || self.searches.contains_key(&job);
             !(clients.waiting.is_empty()
                 && clients.entries.is_empty()
                 && clients.deletions.is_empty())
+                || clients.claim.as_ref().is_some_and(claims)
         };
         self.clients.get(&job).is_some_and(waits)
+    }
+
+    /// Asks the router to write an entry to the job log, and lets the client wait for it.
+    pub(crate) fn record(&mut self, origin: Origin, job: JobId, entry: JobEntry) -> Next {
+        let clients = self.clients.entry(job).or_default();
+        clients.fresh |= entry.number() == JobEntry::SPEC;
+        clients.wait_for_entry(entry.number(), [origin]);
+        Next::Record { job, entry: Box::new(entry) }
     }
 
     /// Other nodes may have written entries without this one: ask them before the next answer.
@@ -159,7 +191,9 @@ impl Answers {
     /// An entry of the job's log could not be stored.
     pub(crate) fn entry_failed(&mut self, out: &mut Outbox, key: EntryKey, error: &ClientError) {
         let Some(clients) = self.clients.get_mut(&key.job) else { return };
-        for origin in clients.entries.remove(&key.number).unwrap_or_default() {
+        let claim = clients.claim.take_if(|claim| claim.has_number(key.number));
+        let claiming = claim.into_iter().flat_map(|claim| claim.parked).map(|(origin, _)| origin);
+        for origin in clients.entries.remove(&key.number).into_iter().flatten().chain(claiming) {
             answer(out, origin, ClientResponse::Error(error.clone()));
         }
     }
@@ -221,7 +255,10 @@ impl Answers {
         clients: Vec<Origin>,
     ) {
         for origin in clients {
-            if let Some(status) = status::of(facts, progress, job) {
+            if let Some(mut status) = status::of(facts, progress, job) {
+                if loads::unconfirmed(facts, job).is_some() {
+                    (status.state, status.manifest) = (JobState::Finishing, None);
+                }
                 answer(out, origin, ClientResponse::Status(status));
             }
         }
@@ -231,7 +268,8 @@ impl Answers {
 impl Clients {
     /// Answers all clients.
     fn answer_all(self, out: &mut Outbox, response: &ClientResponse) {
-        let waiting = self.waiting.into_iter().map(|(origin, _)| origin);
+        let claiming = self.claim.into_iter().flat_map(|claim| claim.parked).map(|of| of.0);
+        let waiting = self.waiting.into_iter().map(|(origin, _)| origin).chain(claiming);
         for origin in waiting.chain(self.entries.into_values().flatten()).chain(self.deletions) {
             answer(out, origin, response.clone());
         }

@@ -10,13 +10,16 @@
 //!    ▲                                                                  │
 //!    └─ retry after a failure           ended ◀── manifest ◀── write chunks
 //! ```
+//!
+//! Before the stages of a load, the coordinator checks the [`copies`] of its batches.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::Durability;
-use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_engine::stages::Source;
+use cortado_protocol::client::{ClientError, ErrorKind, StageProfile};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{JobEntry, Manifest};
 use cortado_protocol::limits::CHUNK_BYTES;
@@ -27,15 +30,18 @@ use crate::facts::Facts;
 use crate::jobs::log::{JobLog, job_log_entry, up_to};
 use crate::jobs::progress::Progress;
 use crate::jobs::purpose::Purpose;
+use crate::jobs::sources::TableBatches;
 use crate::jobs::task::{Ending, Task, TaskOutput};
 use crate::outbox::Outbox;
 
+mod copies;
 mod dispatch;
 mod places;
 mod placing;
 mod round;
 mod schedule;
 
+use copies::Copies;
 use round::{ASK_EVERY, Phase, Round};
 use schedule::Schedule;
 
@@ -47,10 +53,15 @@ const QUIET_BEFORE_GATHER: Duration = Duration::from_millis(300);
 /// A job fails after so many results that do not match its batches.
 const MISMATCHES: u32 = 3;
 
+/// The profiles of so many jobs are kept.
+const PROFILES: usize = 256;
+
 /// The jobs this node coordinates.
 #[derive(Default)]
 pub(crate) struct Coordination {
     rounds: BTreeMap<JobId, Round>,
+    /// What the stages of the last jobs have done, the newest job first.
+    profiles: VecDeque<(JobId, Vec<StageProfile>)>,
     /// Time of the last report to the queue keeper, and whether it named any job.
     reported_at: Duration,
     reported_any: bool,
@@ -105,6 +116,12 @@ impl Coordination {
     pub(crate) fn progress(&self, facts: &Facts, job: JobId) -> Option<Progress> {
         let (now, limit) = (facts.now, facts.config.upload_idle);
         self.rounds.get(&job).map(|round| round.progress(now, limit, facts.jobs.get(job)))
+    }
+
+    /// What the stages of a job have done; nothing unless this node has computed the job lately.
+    pub(crate) fn profile(&self, job: JobId) -> Vec<StageProfile> {
+        let profile = self.profiles.iter().find(|(of, _)| *of == job);
+        profile.map(|(_, stages)| stages.clone()).unwrap_or_default()
     }
 
     /// The job's state here, in one line for diagnosis.
@@ -180,9 +197,24 @@ impl Coordination {
                 if !meta_complete(facts, job, &ends) {
                     return if quiet { self.gather(now, out, job, ends) } else { Next::Nothing };
                 }
-                round.phase = Phase::Stages(Box::new(Schedule::new(facts, &plan, ends)));
+                round.phase = match job.is_load() {
+                    true => Phase::Copies(Copies::new(TableBatches::of(
+                        &plan,
+                        &ends,
+                        Source::Upload(0),
+                    ))),
+                    false => Phase::Stages(Box::new(Schedule::new(facts, plan, ends))),
+                };
                 round.retained_at = now;
-                self.ask_stages(facts, out, job);
+                return self.step(facts, out, job);
+            }
+            Phase::Copies(copies) => {
+                if copies.ask(facts, out)
+                    && let Some(ends) = ends
+                {
+                    round.phase = Phase::Stages(Box::new(Schedule::new(facts, plan, ends)));
+                    self.ask_stages(facts, out, job);
+                }
             }
             Phase::Stages(_) => self.ask_stages(facts, out, job),
             Phase::Compute | Phase::Write { .. } | Phase::Close | Phase::Ended => {}
@@ -198,7 +230,7 @@ impl Coordination {
         Next::Gather { job, attempt, ends }
     }
 
-    /// Some work on the meta slot has ended: its gaps may be closed.
+    /// A slot is complete: the meta slot here, or a slot of a load at one of its owners.
     pub(crate) fn on_gathered(
         &mut self,
         facts: &Facts,
@@ -206,10 +238,18 @@ impl Coordination {
         job: JobId,
         attempt: u64,
     ) -> Next {
-        let gathers = |round: &&mut Round| matches!(round.phase, Phase::Collect { gather: Some(of) } if of == attempt);
-        let Some(round) = self.rounds.get_mut(&job).filter(gathers) else { return Next::Nothing };
-        round.phase = Phase::Collect { gather: None };
-        round.missing.clear();
+        let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
+        match &mut round.phase {
+            Phase::Collect { gather } if *gather == Some(attempt) => {
+                *gather = None;
+                round.missing.clear();
+            }
+            Phase::Copies(copies) => {
+                let Some(slot) = copies.confirmed(attempt) else { return Next::Nothing };
+                round.missing.retain(|gap| !gap.slots.contains(slot));
+            }
+            _ => return Next::Nothing,
+        }
         self.drive(facts, out, job)
     }
 

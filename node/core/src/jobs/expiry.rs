@@ -28,6 +28,9 @@
 //! none refuses, because an ended job gets no new entries. The proof contains the reason. The client is
 //! answered once enough members have the proof on disk: with one disk it could be lost.
 //!
+//! A load of a stored table that is done is alive until the table's head is dropped. A node that holds only its
+//! batches may not know that it is done, but each quorum has a member with its manifest, which refuses.
+//!
 //! Each process measures elapsed time and uses no wall clock. After a restart it continues from the
 //! last value on disk. Moving a job's entries to another node is no sign of life; the elapsed time
 //! moves with them.
@@ -153,7 +156,7 @@ impl Expiry {
         let proposals = self.proposals.iter().filter(|(_, proposal)| late(proposal));
         let late: Vec<_> = proposals.map(|(job, _)| *job).collect();
         for job in &late {
-            self.withdraw(facts, out, *job, (facts.config.job_ttl / 4).max(2 * PATIENCE));
+            self.withdraw(facts, out, *job, (facts.ttl(*job) / 4).max(2 * PATIENCE));
         }
         late
     }
@@ -256,7 +259,7 @@ impl Expiry {
             (Some(_), ExpireAnswer::Active { idle_ms }) => {
                 let idle = Duration::from_millis(idle_ms);
                 tracing::debug!(%job, %from, ?idle, "it is not over: a member has seen it");
-                let rest = facts.config.job_ttl.saturating_sub(idle);
+                let rest = facts.ttl(job).saturating_sub(idle);
                 self.withdraw(facts, out, job, rest.max(Duration::from_secs(1)));
                 Some(Heard::Idle(idle))
             }
@@ -305,10 +308,9 @@ impl Expiry {
 
 /// Jobs of which this node has seen no sign of life for their time to live.
 fn over<'a>(facts: &'a Facts, works: Works<'a>) -> impl Iterator<Item = JobId> + 'a {
-    let ttl = facts.config.job_ttl;
-    let old = facts.jobs.iter().filter(move |(_, log)| facts.unseen(log) >= ttl);
+    let old = facts.jobs.iter().filter(move |(job, log)| facts.unseen(log) >= facts.ttl(*job));
     let old = old.map(|(job, _)| job);
-    old.filter(move |job| facts.idle(*job, works(*job)).is_some_and(|idle| idle >= ttl))
+    old.filter(move |job| facts.idle(*job, works(*job)).is_some_and(|idle| idle >= facts.ttl(*job)))
 }
 
 /// A coordinator proposes to drop the job. Refuses if this node saw a sign of life within its time
@@ -324,7 +326,7 @@ pub(crate) fn agrees(
     if reason == Reason::Deleted {
         return true;
     }
-    let idle = facts.idle(job, works).filter(|idle| *idle < facts.config.job_ttl);
+    let idle = facts.idle(job, works).filter(|idle| *idle < facts.ttl(job));
     let alone = facts.config.planted == Some(PlantedBug::ExpireAlone);
     if let Some(idle) = idle.filter(|_| !alone) {
         let answer = ExpireAnswer::Active { idle_ms: idle.as_millis() as u64 };

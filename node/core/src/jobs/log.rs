@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use cortado_engine::sql::{Load, StoredTable};
 use cortado_engine::stages::Stages;
 use cortado_engine::{Layout, Plan};
 use cortado_protocol::client::{ClientError, ErrorKind};
@@ -12,6 +13,7 @@ use cortado_protocol::entry::Entry;
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobEntry, JobSpec, Manifest, TableFiles};
 use cortado_protocol::stream::Floors;
+use cortado_protocol::table::LoadId;
 use cortado_protocol::{
     Coverage, Edge, EntryKey, JobId, META_SLOT, Rules, Slot, content_hash, frame, home_slot, limits,
 };
@@ -19,6 +21,7 @@ use cortado_stream::StreamPlan;
 
 use crate::config::Config;
 use crate::jobs::blame::Blame;
+use crate::jobs::claims::Claims;
 use crate::jobs::ends::Ends;
 use crate::streams::log::StreamLog;
 
@@ -54,14 +57,19 @@ impl BoundPlan {
         let plan = Plan::parse(&spec.plan_toml).map_err(|error| bad(format!("plan: {error}")))?;
         let plan = plan.under(rules);
         plan.check_rules().map_err(bad)?;
-        if plan.tables().len() != spec.tables.len() {
+        check_stored(&spec, &plan).map_err(bad)?;
+        let uploaded = match &spec.tables[..] {
+            [only] if only.is_none() && plan.tables().is_empty() => &[],
+            tables => tables,
+        };
+        if spec.tables.is_empty() || plan.tables().len() != uploaded.len() {
             return Err(bad("the file list does not name the plan's tables".to_owned()));
         }
         if spec.tables.iter().map(|table| table.files.len()).sum::<usize>() > limits::FILES {
             return Err(bad(format!("a job has at most {} files", limits::FILES)));
         }
         let mut layouts = Vec::with_capacity(spec.tables.len());
-        for (index, table) in spec.tables.iter().enumerate() {
+        for (index, table) in uploaded.iter().enumerate() {
             if plan.tables()[index].name != table.name {
                 return Err(bad(format!("table {index} of the file list is not the plan's")));
             }
@@ -82,6 +90,18 @@ impl BoundPlan {
         plan.rules().stores_whole().then(|| home_slot(spec.job, table as u16, number, spec.slots))
     }
 
+    /// Whether it has tables of files. A query over stored tables has none.
+    pub(crate) fn uploads(&self) -> bool {
+        !self.layouts.is_empty()
+    }
+
+    /// The name of the stored table that has this load.
+    pub(crate) fn table_of(&self, load: JobId) -> &str {
+        let mut tables = self.plan.stored().iter();
+        let table = tables.find(|table| table.loads.iter().any(|of| of.job == load));
+        table.map_or("", |table| &table.name)
+    }
+
     /// The stages that compute its result.
     pub(crate) fn stages(&self) -> Stages {
         Stages::new(&self.plan, self.spec.slots)
@@ -89,6 +109,9 @@ impl BoundPlan {
 
     fn of_stream(spec: JobSpec, rules: Rules) -> Result<Self, ClientError> {
         let bad = |message: String| ClientError::new(ErrorKind::BadInput, message);
+        if spec.job.is_load() {
+            return Err(bad(format!("{} is the id of a load, not of a stream", spec.job)));
+        }
         let stream = StreamPlan::parse_under(&spec.plan_toml, rules)
             .map_err(|error| bad(format!("plan: {error}")))?;
         if spec.plan_name.is_empty() || spec.plan_name.len() > limits::NAME_BYTES {
@@ -98,6 +121,36 @@ impl BoundPlan {
         let (plan, layouts, bytes) = (Plan::none().under(rules), Vec::new(), spec_bytes(&spec));
         Ok(Self { spec, plan, stream: Some(Arc::new(stream)), layouts, bytes })
     }
+}
+
+/// Checks that exactly the loads of a table have its ids, and that the loads which a plan reads fit the job.
+fn check_stored(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
+    let JobSpec { job, plan_name, .. } = spec;
+    match (LoadId::of(*job), plan.target()) {
+        (None, None) => {}
+        (Some(id), Some(table)) if id.is_of(table) && table == plan_name => {}
+        (Some(_), None) => return Err(format!("{job} is the id of a load: choose another id")),
+        (_, Some(table)) => {
+            return Err(format!("a load of '{table}' needs that name, and an id of that table"));
+        }
+    }
+    let fits = |load: &Load| {
+        load.job.is_load()
+            && (1..=spec.slots).contains(&load.slots)
+            && load.batches <= limits::BATCHES
+    };
+    match plan.stored().iter().find(|table| !table.loads.iter().all(fits)) {
+        Some(StoredTable { name, .. }) => Err(format!(
+            "the plan names a load of '{name}' that no table has, or that has more than the job's {} slots",
+            spec.slots
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Whether a job's batches are dropped once it has this manifest.
+pub(crate) fn drops_batches(job: JobId, manifest: &Manifest) -> bool {
+    manifest.drops_batches() && !job.is_load()
 }
 
 /// Estimated memory of a specification, decoded and bound: its texts, and a little for each file.
@@ -234,7 +287,8 @@ impl Brief {
     }
 }
 
-fn hash_of(spec: &JobSpec) -> u64 {
+/// Content hash of an encoded specification.
+pub(crate) fn hash_of(spec: &JobSpec) -> u64 {
     content_hash(&frame::to_postcard(spec))
 }
 
@@ -251,6 +305,10 @@ pub(crate) struct JobLog {
     pub(crate) ends: Ends,
     pub(crate) cancelled: bool,
     manifest: Option<Manifest>,
+    /// Whether this process has seen W nodes confirm the manifest.
+    pub(crate) is_manifest_confirmed: bool,
+    /// The claims on the head of a stored table.
+    pub(crate) claims: Claims,
     /// The ends of nodes' processes that it is likely to have caused.
     blame: Option<Box<Blame>>,
     /// What a stream's own entries say. Other jobs spend no memory on it.
@@ -308,6 +366,7 @@ impl JobLog {
             JobEntry::Spec(spec) => self.specify(spec, Rules::V1, wall_ms),
             JobEntry::SpecUnder(rules, spec) => self.specify(spec, rules, wall_ms),
             JobEntry::Cancel => self.cancelled = true,
+            JobEntry::Claim(hash) => self.claims.add(hash),
             JobEntry::Crash(crash) => self.blame.get_or_insert_default().add(crash),
             JobEntry::Pardon(crashes) => self.blame.get_or_insert_default().pardon(crashes),
             JobEntry::Stop => self.stream_mut().stopping = true,
@@ -339,6 +398,9 @@ impl JobLog {
     fn specify(&mut self, spec: JobSpec, rules: Rules, wall_ms: u64) {
         if self.brief.is_none() {
             self.ends.expect(spec.tables.len());
+            if spec.tables.first().is_some_and(TableFiles::is_none) {
+                self.ends.declare(0, 0);
+            }
             self.submitted_ms = wall_ms;
             self.brief = Some(Box::new(Brief::new(&spec, rules)));
             self.uncompiled = (!self.is_done()).then(|| Box::new(spec));
@@ -365,6 +427,12 @@ impl JobLog {
     /// Whether its result is complete.
     pub(crate) fn is_done(&self) -> bool {
         matches!(self.manifest, Some(Manifest::Done { .. }))
+    }
+
+    /// Whether it is the head of a table, and its log has nothing but claims.
+    pub(crate) fn is_only_claimed(&self) -> bool {
+        let has_more = self.brief.is_some() || self.manifest.is_some() || self.ends.tables() > 0;
+        self.claims != Claims::None && !has_more
     }
 
     /// Whether there is a manifest.

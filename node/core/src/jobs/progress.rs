@@ -11,8 +11,10 @@ use cortado_protocol::{JobId, NodeId};
 pub(crate) enum Step {
     /// Batches and ends arrive.
     Collect,
-    /// Nodes compute these stages.
-    Stages(Vec<StageProgress>),
+    /// This number of a load's slots is not known to be on W nodes.
+    Copies { left: u32 },
+    /// Nodes compute these stages. One of them may wait for a load.
+    Stages(Vec<StageProgress>, Option<MissingLoad>),
     /// The result is being computed.
     Compute,
     /// This number of result chunks is on the way to the replicas.
@@ -21,6 +23,14 @@ pub(crate) enum Step {
     Close,
     /// Nothing is left to do.
     Ended,
+}
+
+/// Batches of a stored table that a query needs, and that no live node has.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct MissingLoad {
+    pub(crate) table: String,
+    pub(crate) load: JobId,
+    pub(crate) batches: u64,
 }
 
 /// The progress of one stage.

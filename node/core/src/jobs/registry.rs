@@ -71,6 +71,20 @@ impl Jobs {
         log.compile(job);
     }
 
+    /// An entry of a job's log that this node has sent is durable on W nodes, and takes effect.
+    pub(crate) fn acknowledged(
+        &mut self,
+        job: JobId,
+        now: Duration,
+        wall_ms: u64,
+        entry: JobEntry,
+    ) {
+        let is_manifest = entry.number() == JobEntry::MANIFEST;
+        self.seen(job, now, false);
+        self.apply(job, now, wall_ms, entry);
+        self.logs.entry(job).or_default().is_manifest_confirmed |= is_manifest;
+    }
+
     /// A record of the job has this place in the log.
     pub(crate) fn recorded(&mut self, job: JobId, record: RecordRef) {
         if let Some(log) = self.logs.get_mut(&job) {

@@ -2,7 +2,7 @@
 //! Coordinators of streams have such rounds.
 //!
 //! Once other workers have shown how long a slot takes, the next owner of each slot that a slow
-//! worker still has is asked too (backup tasks: Dean, Ghemawat, "MapReduce", 2004, §3.6). The first
+//! worker still has is asked too ([`slow`]). The first
 //! output of a slot is used; all owners compute the same bytes.
 
 use std::collections::BTreeMap;
@@ -13,18 +13,8 @@ use cortado_protocol::peer::{EdgeCoverage, PeerMessage, Work};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, Slot, SlotSet, frame};
 
 use crate::facts::Facts;
+use crate::jobs::slow::{self, ASK_AGAIN_AFTER};
 use crate::outbox::Outbox;
-
-/// A request without an answer is repeated after this time: the worker may have dropped it while it
-/// saw its coordinator as down. A worker that still works on it ignores the repeat.
-const ASK_AGAIN_AFTER: Duration = Duration::from_secs(2);
-
-/// When one slot in so many is done, the time for all slots is estimated.
-const SAMPLE_SHARE: u32 = 3;
-/// A worker is slow after so many times the estimated time, plus [`SLOW_AFTER`].
-const SLOW_TIMES: u32 = 2;
-/// Additional time before a worker is slow, for short rounds.
-const SLOW_AFTER: Duration = Duration::from_millis(250);
 
 /// A request to one worker.
 pub(crate) struct Asked {
@@ -92,10 +82,8 @@ impl SlotRound {
     /// Measures the round, and sets `slow_at` when enough slots are done.
     fn watch(&mut self, now: Duration) {
         let began = *self.began.get_or_insert(now);
-        if self.slow_at.is_none() && self.done.len() as u32 * SAMPLE_SHARE >= self.total {
-            let all = (now - began) * SAMPLE_SHARE;
-            self.slow_at = Some(began + SLOW_TIMES * all + SLOW_AFTER);
-        }
+        let patience = slow::patience(self.done.len() as u64, self.total.into(), now - began);
+        self.slow_at = self.slow_at.or(patience.map(|patience| began + patience));
     }
 
     /// Each slow worker without a backup, and its open slots.
@@ -286,7 +274,7 @@ mod tests {
         }
         let sampled = Duration::from_secs(1);
         round.watch(START + sampled);
-        let slow_at = START + 2 * 3 * sampled + SLOW_AFTER;
+        let slow_at = START + 2 * 3 * sampled + slow::SLOW_AFTER;
         assert_eq!(round.take_slow(slow_at - Duration::from_millis(1)), []);
         assert_eq!(round.take_slow(slow_at), [(node("b"), slots(&[2, 3]))]);
         assert_eq!(round.take_slow(slow_at), []);

@@ -2,30 +2,32 @@
 //!
 //! Missing batches are fetched from the slots' other owners, then from all nodes. If no node has
 //! them, the coordinator that requested the work receives the list, and in the end the client has
-//! to send them again.
+//! to send them again. A task of a stage may need the batches of several loads: their gaps are closed
+//! one load after the other. Then the task goes to the [`Exchange`], which pulls its pieces and runs it.
 
 mod exchange;
 mod pulling;
 mod resident;
+mod stage_task;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_engine::stages::{Computed, Merged, Stages};
+use cortado_engine::stages::{Computed, Merged};
 use cortado_protocol::frame::FrameError;
-use cortado_protocol::job::JobEntry;
+use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage, Work};
-use cortado_protocol::stage::{PieceAt, Producer, Starvation};
-use cortado_protocol::{Coverage, Edge, JobId, META_SLOT, NodeId, Slot, SlotSet, frame, limits};
+use cortado_protocol::stage::{Producer, StageMessage, Starvation};
+use cortado_protocol::{Coverage, Edge, JobId, NodeId, Rules, Slot, SlotSet, frame, limits};
 
 use self::exchange::{Exchange, say_starved};
+use self::stage_task::{Lack, StageTask};
 use crate::config::PlantedBug;
 use crate::facts::Facts;
-use crate::jobs::homes;
-use crate::jobs::log::up_to;
-use crate::jobs::purpose::{Puller, Purpose, WorkKey};
+use crate::jobs::log::BoundPlan;
+use crate::jobs::purpose::{Purpose, WorkKey};
 use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::numbers;
@@ -33,13 +35,23 @@ use crate::streams::task::slots::SlotIds;
 
 /// Time that a source has to answer before the next one is asked.
 const SOURCE_PATIENCE: Duration = Duration::from_secs(2);
+
+/// A coordinator's request for a task of a stage.
+#[derive(Clone, Debug)]
+pub(crate) struct StageRequest {
+    stage: u8,
+    /// Declared number of batches of each of the job's tables.
+    ends: Vec<u64>,
+    producers: Vec<Producer>,
+    /// The job's specification, if the coordinator lends it. Then this node does not have to log it.
+    lent: Option<(Rules, JobSpec)>,
+}
+
 /// The work to do once the slots are complete.
 #[derive(Clone, Debug)]
 pub(crate) enum Kind {
-    /// Scan a job's batches.
-    Scan,
-    /// Compute a later stage from the outputs of these tasks. It needs no batches.
-    Stage(u8, Vec<Producer>),
+    /// Compute some partitions of a stage. The plan says which batches they need.
+    Stage(Box<StageRequest>),
     /// Fold windows of a stream.
     Windows(Arc<cortado_stream::Wanted>),
     /// Read the events of a stream.
@@ -75,12 +87,73 @@ struct SlotWork {
     slots: SlotSet,
     needs: Vec<(Edge, Coverage)>,
     kind: Kind,
+    /// The plan that the coordinator has lent.
+    lent: Option<Arc<BoundPlan>>,
+    /// The job whose entries the work waits for: its own, or a load.
+    awaited: JobId,
+    /// The nodes that are still to be asked for them.
     sources: VecDeque<NodeId>,
     /// The page of the missing batches for which the next source is asked.
     page: usize,
     asking: Option<Asking>,
     running: bool,
 }
+
+impl SlotWork {
+    fn plan(&self, facts: &Facts) -> Option<Arc<BoundPlan>> {
+        self.lent.clone().or_else(|| facts.plan_of(self.job))
+    }
+
+    fn waits_for_disk(&self) -> bool {
+        !self.running && self.asking.is_none()
+    }
+
+    /// The task of a stage, if that is the work and the plan is known.
+    fn stage_task(&self, facts: &Facts) -> Option<StageTask> {
+        let Kind::Stage(request) = &self.kind else { return None };
+        let (ends, stage) = (request.ends.clone(), request.stage);
+        Some(StageTask { plan: self.plan(facts)?, ends, stage, partitions: self.slots })
+    }
+
+    /// What is missing for it, including the specification.
+    fn lack(&self, facts: &Facts) -> Option<Lack> {
+        if let Some(task) = self.stage_task(facts) {
+            return task.lack(facts);
+        }
+        let Self { job, slots, .. } = *self;
+        let wanted = self.needs.iter().filter(|(_, coverage)| !coverage.is_empty());
+        let wanted = wanted.cloned().map(|(edge, coverage)| EdgeCoverage { edge, slots, coverage });
+        let (wanted, has_plan) = (wanted.collect::<Vec<_>>(), facts.plan_of(job).is_some());
+        let skips = facts.config.planted == Some(PlantedBug::FinishWithGap);
+        let mut gaps = match facts.ledger.job(job) {
+            _ if skips && has_plan && slots != SlotSet::META => Vec::new(),
+            Some(held) => held.missing(&wanted),
+            None => wanted,
+        };
+        let lacks_plan = self.kind.needs_plan() && !has_plan;
+        let log = facts.ledger.edge(job, Edge::JOB);
+        if lacks_plan && log.is_none_or(|log| log.slots(JobEntry::SPEC, false).is_empty()) {
+            let coverage = Coverage::range(0, JobEntry::NUMBERS);
+            gaps.push(EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage });
+        }
+        if !gaps.is_empty() {
+            return Some(Lack::Gaps(job, gaps));
+        }
+        let mut edges = self.needs.iter().filter_map(|(edge, _)| facts.ledger.edge(job, *edge));
+        (lacks_plan || edges.any(|edge| edge.has_pending(slots))).then_some(Lack::Pending(job))
+    }
+
+    /// The entries of this job that have to be fetched.
+    fn gaps_of(&self, facts: &Facts, job: JobId) -> Vec<EdgeCoverage> {
+        match self.lack(facts) {
+            Some(Lack::Gaps(of, gaps)) if of == job => gaps,
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// How long a plan that was lent is kept after the last request with it.
+const LENT_FOR: Duration = Duration::from_secs(30);
 
 /// How long this node remembers that it has sent the outputs of some work.
 const SENT_FOR: Duration = Duration::from_secs(600);
@@ -103,7 +176,9 @@ pub(crate) struct SlotTasks {
     /// Work that is done. A coordinator that waits for the outputs asks again; while they are on their way,
     /// they are not computed again.
     sent: BTreeMap<WorkKey, Sent>,
-    exchange: Exchange,
+    pub(crate) exchange: Exchange,
+    /// The plans that coordinators have lent, and the time when they were last used.
+    lent: BTreeMap<JobId, (Duration, Arc<BoundPlan>)>,
     /// The known ids of streams, and the time when they were last used.
     ids: BTreeMap<JobId, (Duration, Arc<Mutex<SlotIds>>)>,
 }
@@ -113,13 +188,6 @@ impl SlotTasks {
         !self.all.is_empty() || self.exchange.is_busy()
     }
 
-    /// Bytes of the exchange between stages that are in memory.
-    pub(crate) fn exchanged_bytes(&self) -> usize {
-        self.exchange.bytes()
-    }
-}
-
-impl SlotTasks {
     /// A coordinator requests work. A repeated request does not start it again. `losses` counts how often the
     /// queue to the coordinator was dropped ([`crate::cluster::link::Links::losses`]).
     pub(crate) fn start(
@@ -130,55 +198,103 @@ impl SlotTasks {
         wanted: SlotRequest,
         losses: u64,
     ) {
-        let SlotRequest { job, slots, needs, kind } = wanted;
+        let SlotRequest { job, slots, needs, mut kind } = wanted;
         if self.all.contains_key(&key) || self.exchange.is_repeated(facts, out, key) {
             return;
         }
         if self.sent.get(&key).is_some_and(|sent| sent.losses == losses) {
             return;
         }
+        let lent = match &mut kind {
+            Kind::Stage(request) => self.borrow(facts, job, request.lent.take()),
+            _ => None,
+        };
         let mut sources = sources(facts, job, slots);
         if kind.needs_plan() && facts.plan_of(job).is_none() && key.0 != facts.config.node {
             // The coordinator has the specification.
             sources.push_front(key.0);
         }
+        let (awaited, page, asking, running) = (job, 0, None, false);
         let work =
-            SlotWork { job, slots, needs, kind, sources, page: 0, asking: None, running: false };
+            SlotWork { job, slots, needs, kind, lent, awaited, sources, page, asking, running };
         self.all.insert(key, work);
         self.advance(facts, out, key);
     }
 
+    /// The plan of a specification that a coordinator lends. It is compiled once for all tasks of the job.
+    fn borrow(
+        &mut self,
+        facts: &Facts,
+        job: JobId,
+        lent: Option<(Rules, JobSpec)>,
+    ) -> Option<Arc<BoundPlan>> {
+        let (rules, spec) = lent.filter(|(_, spec)| spec.job == job)?;
+        let known = facts.plan_of(job).or_else(|| Some(self.lent.remove(&job)?.1));
+        let plan = known.or_else(|| BoundPlan::new(spec, rules).ok().map(Arc::new))?;
+        self.lent.insert(job, (facts.now, Arc::clone(&plan)));
+        Some(plan)
+    }
+
     /// Continues some work as far as possible.
     fn advance(&mut self, facts: &Facts, out: &mut Outbox, key: WorkKey) {
-        let Some(work) = self.all.get(&key) else { return };
-        if work.running || work.asking.is_some() {
+        let Some(work) = self.all.get_mut(&key).filter(|work| work.waits_for_disk()) else {
             return;
-        }
-        let job = work.job;
+        };
         let retired = retired_of(facts, work);
         if !retired.is_empty() {
-            self.all.remove(&key);
-            return say_incomplete(out, key, job, retired);
+            let job = work.job;
+            return self.give_back(out, key, job, retired);
         }
-        let gaps = gaps_of(facts, work);
-        if gaps.is_empty() {
-            let pending = facts.ledger.job(job).is_some_and(|held| {
-                let edges = work.needs.iter().filter_map(|(edge, _)| held.edge(*edge));
-                edges.into_iter().any(|edge| edge.has_pending(work.slots))
-            });
-            let spec_pending = work.kind.needs_plan() && facts.plan_of(job).is_none();
-            if !pending && !spec_pending {
-                self.run(facts, out, key);
+        let lack = work.lack(facts);
+        if let Some(Lack::Gaps(job, _) | Lack::Pending(job)) = lack
+            && job != work.awaited
+        {
+            (work.awaited, work.sources, work.page) = (job, sources(facts, job, work.slots), 0);
+        }
+        match lack {
+            None => self.run(facts, out, key),
+            Some(Lack::Pending(_)) => {}
+            Some(Lack::Gaps(job, gaps)) => self.fetch(facts, out, key, job, gaps),
+            Some(Lack::Dropped(load)) => {
+                let table = work.plan(facts).map(|plan| plan.table_of(load).to_owned());
+                let message = format!(
+                    "the table '{}' was dropped, or a load of it was deleted, before the query had read it",
+                    table.unwrap_or_default()
+                );
+                out.send(key.0, PeerMessage::WorkFailed { job: work.job, attempt: key.1, message });
+                self.all.remove(&key);
             }
-            return;
         }
+    }
+
+    /// Gives up some work, and tells its coordinator which entries of this job are missing.
+    fn give_back(&mut self, out: &mut Outbox, key: WorkKey, of: JobId, gaps: Vec<EdgeCoverage>) {
+        let Some(SlotWork { job, .. }) = self.all.remove(&key) else { return };
+        let (to, attempt) = key;
+        if of == job {
+            let missing = peer::first_page(gaps);
+            return out.send(to, PeerMessage::Incomplete { job, attempt, missing });
+        }
+        let slots = gaps.iter().fold(SlotSet::EMPTY, |all, gap| all.or(gap.slots));
+        let lacking = StageMessage::Lacking { attempt, load: of, slots, batches: numbers(&gaps) };
+        out.send(to, PeerMessage::Stage(job, lacking));
+    }
+
+    /// Asks the next source for the gaps of a job.
+    fn fetch(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        key: WorkKey,
+        job: JobId,
+        gaps: Vec<EdgeCoverage>,
+    ) {
         let missing = numbers(&gaps);
         let round = out.fresh_id();
         let now = facts.now;
-        let work = self.all.get_mut(&key).expect("looked up above");
+        let Some(work) = self.all.get_mut(&key) else { return };
         let Some(source) = work.sources.pop_front() else {
-            self.all.remove(&key);
-            return say_incomplete(out, key, job, gaps);
+            return self.give_back(out, key, job, gaps);
         };
         work.asking = Some(Asking { source, round, since: now, missing });
         let mut pages = peer::pages(gaps);
@@ -190,9 +306,12 @@ impl SlotTasks {
     fn run(&mut self, facts: &Facts, out: &mut Outbox, key: WorkKey) {
         let Some(work) = self.all.get_mut(&key) else { return };
         let (job, slots, kind) = (work.job, work.slots, work.kind.clone());
+        if let (Kind::Stage(request), Some(task)) = (&kind, work.stage_task(facts)) {
+            self.all.remove(&key);
+            return self.exchange.start(facts, out, key, task, &request.producers);
+        }
         work.running = true;
         let (plan, memory) = (facts.plan_of(job), facts.config.memory.fold);
-        let operators = facts.config.memory.operators;
         let needs = &self.all[&key].needs;
         let task = match (kind, plan) {
             (Kind::Gather, _) => {
@@ -209,16 +328,7 @@ impl SlotTasks {
                 let entries = facts.located(job, needs.iter(), slots);
                 Task::ReadEvents { slots, entries, memory }
             }
-            (_, None) => return,
-            (Kind::Scan, Some(plan)) => {
-                let entries = facts.located(job, needs.iter(), slots);
-                let float_sums = facts.config.planted == Some(PlantedBug::FloatSums);
-                Task::Scan { plan, slots, entries, memory: operators, float_sums }
-            }
-            (Kind::Stage(stage, producers), Some(plan)) => {
-                self.all.remove(&key);
-                return self.exchange.start(facts, out, (key, plan), (stage, slots), &producers);
-            }
+            (Kind::Stage(_), _) | (_, None) => return,
             (Kind::Windows(wanted), Some(plan)) => {
                 let entries = facts.located(job, needs.iter(), slots);
                 let (used, ids) = self.ids.entry(job).or_default();
@@ -240,8 +350,7 @@ impl SlotTasks {
         losses: u64,
         output: TaskOutput,
     ) -> Option<(JobId, Merged)> {
-        if let TaskOutput::Unreadable(_) = output {
-            let work = self.all.get_mut(&key)?;
+        if let (TaskOutput::Unreadable(_), Some(work)) = (&output, self.all.get_mut(&key)) {
             work.running = false;
             work.sources = sources(facts, work.job, work.slots);
             self.advance(facts, out, key);
@@ -261,6 +370,7 @@ impl SlotTasks {
                 }
                 outputs.iter().for_each(|(slot, bytes)| send_output(out, key, job, *slot, bytes));
             }
+            TaskOutput::Unreadable(_) => say_starved(out, key, job, Starvation::Gone(key.1)),
             TaskOutput::Mismatch(message) => {
                 say_starved(out, key, job, Starvation::Mismatch(message))
             }
@@ -280,49 +390,13 @@ impl SlotTasks {
         wanted: &[u64],
     ) {
         self.all.retain(|key, work| {
-            let is_of_stage = matches!(work.kind, Kind::Scan | Kind::Stage(..));
+            let is_of_stage = matches!(work.kind, Kind::Stage(_));
             !is_of_stage || (key.0, work.job) != (coordinator, job) || wanted.contains(&key.1)
         });
+        if wanted.is_empty() {
+            self.lent.remove(&job);
+        }
         self.exchange.retain(facts, (coordinator, job), wanted);
-    }
-
-    /// A task of a stage asks for a part of its piece.
-    pub(crate) fn on_pull(
-        &self,
-        facts: &Facts,
-        out: &mut Outbox,
-        from: (NodeId, JobId),
-        part: PieceAt,
-        task: (u8, SlotSet),
-    ) {
-        self.exchange.on_pull(facts, out, from, part, task);
-    }
-
-    /// A part was read from scratch files, or could not be.
-    pub(crate) fn on_loaded(&mut self, out: &mut Outbox, puller: Puller, output: TaskOutput) {
-        self.exchange.on_loaded(out, puller, output);
-    }
-
-    /// A part of a piece has come, with the length of the piece.
-    pub(crate) fn on_part(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        answer: (PieceAt, Option<u64>),
-        bytes: Bytes,
-    ) {
-        self.exchange.on_part(facts, out, answer, bytes);
-    }
-
-    /// Blocks of a task were moved to scratch files, or could not be.
-    pub(crate) fn on_evicted(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        key: WorkKey,
-        output: TaskOutput,
-    ) {
-        self.exchange.on_evicted(facts, out, key, output);
     }
 
     /// A fetch of some work ended; returns whether the round was one of them.
@@ -337,7 +411,7 @@ impl SlotTasks {
         let Some(key) = self.all.iter().find(|(_, w)| waits(w)).map(|(key, _)| *key) else {
             return false;
         };
-        let missing = gaps_of(facts, &self.all[&key]);
+        let missing = self.all[&key].gaps_of(facts, self.all[&key].awaited);
         let gaps = numbers(&missing);
         let pages = peer::pages(missing).len();
         let work = self.all.get_mut(&key).expect("found above");
@@ -356,7 +430,7 @@ impl SlotTasks {
 
     /// An entry of the job is durable here, or is not being written any more.
     pub(crate) fn after_append(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        let waits = |work: &SlotWork| work.job == job && !work.running && work.asking.is_none();
+        let waits = |work: &SlotWork| work.awaited == job && work.waits_for_disk();
         let keys: Vec<_> = self.all.iter().filter(|(_, w)| waits(w)).map(|(key, _)| *key).collect();
         for key in keys {
             self.advance(facts, out, key);
@@ -366,15 +440,10 @@ impl SlotTasks {
     /// The disk has refused an entry of a job. Work that lacks batches can't be done here, but
     /// perhaps at an owner with room.
     pub(crate) fn without_room(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        let stuck = |work: &SlotWork| {
-            let gaps = if work.job == job && !work.running { gaps_of(facts, work) } else { vec![] };
-            (!gaps.is_empty()).then_some(gaps)
-        };
-        let works = self.all.iter();
-        let stuck: Vec<_> = works.filter_map(|(key, work)| Some((*key, stuck(work)?))).collect();
-        for (key, missing) in stuck {
-            self.all.remove(&key);
-            say_incomplete(out, key, job, missing);
+        let waiting = self.all.iter().filter(|(_, work)| work.awaited == job && !work.running);
+        let stuck: Vec<_> = waiting.map(|(key, work)| (*key, work.gaps_of(facts, job))).collect();
+        for (key, gaps) in stuck.into_iter().filter(|(_, gaps)| !gaps.is_empty()) {
+            self.give_back(out, key, job, gaps);
         }
     }
 
@@ -382,6 +451,7 @@ impl SlotTasks {
         let now = facts.now;
         self.sent.retain(|_, sent| now < sent.at + SENT_FOR);
         self.exchange.tick(facts, out);
+        self.lent.retain(|_, (used, _)| now < *used + LENT_FOR);
         self.ids.retain(|_, (used, _)| now < *used + IDS_FOR);
         self.retry(facts, out, |asking| now >= asking.since + SOURCE_PATIENCE);
     }
@@ -415,6 +485,7 @@ impl SlotTasks {
         self.sent.retain(|_, sent| sent.job != job);
         self.all.retain(|_, work| work.job != job);
         self.exchange.forget(job);
+        self.lent.remove(&job);
         self.ids.remove(&job);
     }
 }
@@ -427,9 +498,13 @@ pub(crate) fn wanted_of(
     (ends, tail): (&[u64], &Bytes),
 ) -> Option<(Kind, Vec<(Edge, Coverage)>)> {
     let read = match work {
-        Work::Stage(Stages::SCAN) => Ok((Kind::Scan, up_to(ends))),
         Work::Stage(stage) => {
-            frame::from_postcard(tail).map(|producers| (Kind::Stage(stage, producers), Vec::new()))
+            let with_spec = frame::from_postcard::<(_, _)>(tail).map(|(of, lent)| (of, Some(lent)));
+            let read = with_spec.or_else(|_| frame::from_postcard(tail).map(|of| (of, None)));
+            read.map(|(producers, lent)| {
+                let request = StageRequest { stage, ends: ends.to_vec(), producers, lent };
+                (Kind::Stage(Box::new(request)), Vec::new())
+            })
         }
         Work::Fold | Work::Lookup { .. } => Err(FrameError::Unknown),
         Work::Windows => frame::from_postcard::<cortado_stream::Wanted>(tail).map(|wanted| {
@@ -456,12 +531,6 @@ fn sources(facts: &Facts, job: JobId, slots: SlotSet) -> VecDeque<NodeId> {
     owners.iter().chain(others).copied().collect()
 }
 
-/// Sends the coordinator the list of missing batches; of a long list, only the first page.
-fn say_incomplete(out: &mut Outbox, key: WorkKey, job: JobId, gaps: Vec<EdgeCoverage>) {
-    let missing = peer::first_page(gaps);
-    out.send(key.0, PeerMessage::Incomplete { job, attempt: key.1, missing });
-}
-
 /// Batches whose events are wanted although they are retired here. A fold of other windows does not need
 /// them, but a reader has to learn that they are gone.
 fn retired_of(facts: &Facts, work: &SlotWork) -> Vec<EdgeCoverage> {
@@ -471,40 +540,6 @@ fn retired_of(facts: &Facts, work: &SlotWork) -> Vec<EdgeCoverage> {
         EdgeCoverage { edge: *edge, slots: work.slots, coverage: coverage.and(&retired) }
     });
     retired.filter(|part| !part.coverage.is_empty()).collect()
-}
-
-/// What is missing for some work, including the specification.
-fn gaps_of(facts: &Facts, work: &SlotWork) -> Vec<EdgeCoverage> {
-    if facts.config.planted == Some(PlantedBug::FinishWithGap)
-        && work.slots != SlotSet::META
-        && facts.plan_of(work.job).is_some()
-    {
-        return Vec::new();
-    }
-    let slots = work.slots;
-    let wanted = work.needs.iter().map(|(edge, coverage)| {
-        let (edge, coverage) = (*edge, coverage.clone());
-        EdgeCoverage { edge, slots, coverage }
-    });
-    let wanted: Vec<_> = wanted.collect();
-    let plan = facts.plan_of(work.job);
-    let (held, scans) = (facts.ledger.job(work.job), matches!(work.kind, Kind::Scan));
-    let mut gaps = match (&plan, held) {
-        // Only the specification says which batches these slots hold.
-        (None, _) if scans => Vec::new(),
-        (Some(plan), _) if scans && plan.plan.rules().stores_whole() => {
-            homes::missing(&plan.spec, held, &wanted)
-        }
-        (_, Some(held)) => held.missing(&wanted),
-        (_, None) => wanted.into_iter().filter(|gap| !gap.coverage.is_empty()).collect(),
-    };
-    let spec = facts.ledger.edge(work.job, Edge::JOB);
-    let spec_held = spec.is_some_and(|edge| edge.slots(0, false).contains(META_SLOT));
-    if work.kind.needs_plan() && !spec_held && plan.is_none() {
-        let coverage = Coverage::range(0, JobEntry::NUMBERS);
-        gaps.push(EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage });
-    }
-    gaps
 }
 
 fn send_output(out: &mut Outbox, key: WorkKey, job: JobId, slot: Slot, bytes: &Bytes) {

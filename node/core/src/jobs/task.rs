@@ -3,23 +3,24 @@
 //! A shell runs [`execute`] on its worker threads, a simulator runs it in place. The outcome
 //! returns as [`crate::Input::TaskDone`]. A task reads only this node's own log.
 
+mod batches;
 mod finish;
-mod scan;
 #[cfg(test)]
 mod tests;
 
 use std::sync::{Arc, Mutex};
 
 use bytes::{Bytes, BytesMut};
-use cortado_engine::stages::{Computed, Merged, Stage, compute};
+use cortado_engine::stages::{Computed, Merged, Source, Stage, compute};
 use cortado_engine::{Block, MAP_BYTES, MapError, Mapped, Run, Space, Spool, map_within};
 use cortado_protocol::client::Reject;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{BatchHeader, Manifest};
 use cortado_protocol::stream::StreamHeader;
-use cortado_protocol::{EntryKey, JobId, META_SLOT, Slot, SlotSet, frame};
+use cortado_protocol::{EntryKey, JobId, META_SLOT, Slot, SlotSet, client_key, frame};
 use cortado_stream::{SchemaSet, StreamPlan, map_events};
 
+use self::batches::LoggedBatches;
 pub use self::finish::Ending;
 use self::finish::summarise;
 use crate::jobs::log::BoundPlan;
@@ -61,20 +62,7 @@ pub enum Task {
         /// The events, one a line.
         payload: Bytes,
     },
-    /// Scan the batches of some slots.
-    Scan {
-        /// The job.
-        plan: Arc<BoundPlan>,
-        /// The slots.
-        slots: SlotSet,
-        /// All entries of all tables that speak for any of them.
-        entries: Vec<Located>,
-        /// Bytes of memory it may take.
-        memory: usize,
-        /// A fault for the simulator to find: see [`crate::PlantedBug::FloatSums`].
-        float_sums: bool,
-    },
-    /// Compute some partitions of a stage after the scan.
+    /// Compute some partitions of a stage.
     Stage {
         /// The job.
         plan: Arc<BoundPlan>,
@@ -82,10 +70,14 @@ pub enum Task {
         stage: u8,
         /// The partitions.
         partitions: SlotSet,
-        /// Its input.
+        /// Its input from earlier stages.
         pieces: Vec<Run>,
+        /// For each source that the stage reads, its records in the slots with the numbers of the partitions.
+        batches: Vec<(Source, Vec<Located>)>,
         /// Bytes of memory it may take.
         memory: usize,
+        /// A fault for the simulator to find: see [`crate::PlantedBug::FloatSums`].
+        float_sums: bool,
     },
     /// Add the receipt to the result files, and cut them into chunks.
     End(Ending, Merged),
@@ -148,7 +140,6 @@ impl Task {
         match self {
             Self::Map { .. } => "map",
             Self::MapEvents { .. } => "map_events",
-            Self::Scan { .. } => "scan",
             Self::Stage { plan, stage, .. } => {
                 plan.stages().get(*stage).map_or("stage", Stage::kind)
             }
@@ -168,8 +159,7 @@ impl Task {
     pub fn of(&self) -> Option<(JobId, Option<u64>)> {
         match self {
             Self::Map { plan, header, .. } => Some((plan.spec.job, Some(header.trace))),
-            Self::Scan { plan, .. }
-            | Self::Stage { plan, .. }
+            Self::Stage { plan, .. }
             | Self::End(Ending { plan, .. }, _)
             | Self::Windows { plan, .. }
             | Self::Rejects { plan, .. } => Some((plan.spec.job, None)),
@@ -205,7 +195,7 @@ impl Task {
 pub enum TaskOutput {
     /// Of [`Task::Map`] and [`Task::MapEvents`].
     Mapped(Result<Mapped, MapError>),
-    /// Of [`Task::Scan`] and [`Task::Stage`].
+    /// Of [`Task::Stage`].
     Computed(Computed),
     /// Of [`Task::Evict`].
     Evicted,
@@ -254,16 +244,19 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
     let scratch = ScratchOf(records);
     let done = match task {
         Task::Map { plan, header, payload } => Ok(map(&plan, &header, &payload, records)),
-        Task::Scan { plan, slots, entries, memory, float_sums } => {
+        Task::Stage { plan, stage, partitions, pieces, batches, memory, float_sums } => {
+            records.takes(memory.min(input_bytes(&pieces, &batches) as usize));
+            let stages = if float_sums { plan.stages().with_float_sums() } else { plan.stages() };
+            let (are_whole, unreadable) = (plan.plan.rules().stores_whole(), Default::default());
+            let batches = LoggedBatches { sources: &batches, are_whole, records, unreadable };
             let space = Space::new(memory, &scratch);
-            scan::scan(&plan, slots, &entries, (records, &space), float_sums)
-                .map(TaskOutput::Computed)
-        }
-        Task::Stage { plan, stage, partitions, pieces, memory } => {
-            records.takes(memory.min(pieces.iter().map(|piece| piece.len() as usize).sum()));
-            let computed =
-                compute(&plan.stages(), (stage, partitions), pieces, &Space::new(memory, &scratch));
-            computed.map(TaskOutput::Computed).map_err(Stop::from)
+            let computed = compute(&stages, (stage, partitions), (pieces, &batches), &space);
+            match batches.unreadable.into_inner() {
+                unreadable if unreadable.is_empty() => {
+                    computed.map(TaskOutput::Computed).map_err(Stop::from)
+                }
+                unreadable => Err(Stop::Unreadable(unreadable)),
+            }
         }
         Task::End(ending, merged) => ending
             .results(merged, records)
@@ -298,6 +291,13 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
     }
 }
 
+/// The bytes of the pieces and the records of a [`Task::Stage`].
+#[must_use]
+pub fn input_bytes(pieces: &[Run], batches: &[(Source, Vec<Located>)]) -> u64 {
+    let records = batches.iter().flat_map(|(_, records)| records);
+    pieces.iter().map(Run::len).chain(records.map(|(_, record, _)| record.len.into())).sum()
+}
+
 fn map(
     plan: &BoundPlan,
     header: &BatchHeader,
@@ -314,6 +314,9 @@ fn map(
     }
     let home = plan.home(usize::from(header.table), header.number);
     TaskOutput::Mapped(mapped.map(|mapped| match home {
+        Some(home) if plan.plan.target().is_some() => {
+            mapped.into_stored(home, client_key(&plan.spec.owner))
+        }
         Some(home) => mapped.into_whole(home),
         None => mapped,
     }))

@@ -12,7 +12,7 @@ use cortado_protocol::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, SlotSet};
 use super::Core;
 use crate::effect::{Effect, StateFile};
 use crate::facts::Facts;
-use crate::jobs::log::job_entry;
+use crate::jobs::log::{drops_batches, job_entry};
 use crate::jobs::purpose::Mapping;
 use crate::storage::ledger::{Durable, Taken};
 use crate::storage::record::{MovedRecord, RecordRef};
@@ -67,7 +67,7 @@ impl Core {
                 jobs.seen(job, *now, false);
             }
             if let Some(entry) = job_entry {
-                if matches!(&entry, JobEntry::Manifest(manifest) if manifest.drops_batches()) {
+                if matches!(&entry, JobEntry::Manifest(manifest) if drops_batches(job, manifest)) {
                     done.insert(job);
                 }
                 // The publisher may have left while this was being written.
@@ -176,8 +176,7 @@ impl Core {
         if let Some(says) = job_entry(entry) {
             let Facts { jobs, ledger, now, wall_ms, .. } = &mut self.facts;
             let is_over = ledger.is_about_over(key.job, &says);
-            jobs.seen(key.job, *now, false);
-            jobs.apply(key.job, *now, *wall_ms, says);
+            jobs.acknowledged(key.job, *now, *wall_ms, says);
             if is_over {
                 self.drop_publishers(key.job);
             }
@@ -203,6 +202,8 @@ impl Core {
         if key.edge == Edge::JOB {
             let progress = |job| self.coordination.progress(&self.facts, job);
             self.answers.entry_durable(&self.facts, &mut self.out, &progress, key);
+            let next = self.answers.after_claim(&self.facts, &mut self.out, key);
+            self.lead_answers(next);
             let next = self.coordination.drive(&self.facts, &mut self.out, key.job);
             self.lead_coordination(next);
         }

@@ -97,6 +97,10 @@ impl Core {
     pub(super) fn on_have_forgotten(&mut self, from: NodeId, jobs: Vec<JobId>) {
         for job in jobs {
             self.notices(from, job).forgotten();
+            // The other loads of a dropped table expire only if their holders know of the drop.
+            if let Some(head) = self.facts.dropped_head(job).filter(|head| *head != job) {
+                self.notices(from, head).forgotten();
+            }
         }
     }
 
@@ -202,6 +206,7 @@ impl Core {
         let deleted = self.answers.forget(&mut self.out, job, reason);
         self.confirm_deleted(job, deleted);
         self.slot_tasks.forget(job);
+        self.slot_tasks.after_append(&self.facts, &mut self.out, job);
         self.mapper.forget(&self.facts, &mut self.out, job, reason);
         self.handoff.forget(job);
         for key in self.replicator.of_job(job) {

@@ -20,6 +20,7 @@ impl Core {
     pub fn tick_interval(&self) -> Duration {
         let busy = self.replicator.is_busy()
             || self.forwarding.is_busy()
+            || self.catalog.is_busy()
             || self.answers.is_busy()
             || self.slot_tasks.is_busy()
             || self.handoff.is_busy()
@@ -106,7 +107,7 @@ impl Core {
     fn memory(&self) -> [(&'static str, usize, usize); 6] {
         let limits = self.facts.config.memory;
         let plans = self.facts.jobs.iter().map(|(_, log)| log.bytes()).sum();
-        let outputs = self.slot_tasks.exchanged_bytes();
+        let outputs = self.slot_tasks.exchange.bytes();
         let (index, _) = self.facts.ledger.bytes();
         let [appends, link] = self.queues();
         [

@@ -100,6 +100,13 @@ impl Core {
                 self.expiry.delete(&self.facts, &mut self.out, job);
             }
             answers::Next::Deleted(job, client) => self.confirm_deleted(job, vec![client]),
+            answers::Next::Profile(job, client) => {
+                answer(
+                    &mut self.out,
+                    client,
+                    ClientResponse::Profile(self.coordination.profile(job)),
+                );
+            }
             answers::Next::Stream { origin, job, request } => {
                 self.on_stream_request((origin, job), *request)
             }

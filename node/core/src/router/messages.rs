@@ -44,6 +44,7 @@ impl Core {
                 self.on_ask((from, id), Asked { caller, request: *request });
             }
             PeerMessage::Answer { id, response } => {
+                self.catalog.on_answer(&self.facts, &mut self.out, from, id, &tail);
                 self.forwarding.on_answer(&self.facts, &mut self.out, from, (id, *response, tail));
             }
             PeerMessage::JobWanted { job, client } => self.on_job_wanted(from, job, client, &tail),

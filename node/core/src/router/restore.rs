@@ -11,7 +11,7 @@ use super::restoring::{ExpiryFile, Restoring};
 use crate::cluster::peers::Peers;
 use crate::cluster::roster::Roster;
 use crate::effect::{Effect, StateFile};
-use crate::jobs::log::{JobLog, job_entry};
+use crate::jobs::log::{JobLog, drops_batches, job_entry};
 use crate::storage::ledger::Restored;
 use crate::storage::record::{Group, RecordRef};
 use crate::streams::retention::Retention;
@@ -86,7 +86,7 @@ impl Core {
             Restored::Held | Restored::Retired(None) => {}
         }
         // Now, so that the indexes of all jobs that are done do not pile up until the log is read.
-        if matches!(&says, Some(JobEntry::Manifest(manifest)) if manifest.drops_batches()) {
+        if matches!(&says, Some(JobEntry::Manifest(manifest)) if drops_batches(job, manifest)) {
             self.facts.ledger.restore_complete(job);
         }
         let at = (record.segment, record.offset);
@@ -110,8 +110,8 @@ impl Core {
         }
         let retired: Vec<_> = self.facts.retention.all_floors().map(|(job, _)| job).collect();
         retired.into_iter().for_each(|job| self.drop_publishers(job));
-        let drops = |log: &JobLog| log.manifest().is_some_and(|manifest| manifest.drops_batches());
-        let done = self.facts.jobs.iter().filter(|(_, log)| drops(log));
+        let drops = |job, log: &JobLog| log.manifest().is_some_and(|end| drops_batches(job, end));
+        let done = self.facts.jobs.iter().filter(|(job, log)| drops(*job, log));
         let done: Vec<_> = done.map(|(job, _)| job).collect();
         for job in done {
             self.facts.ledger.restore_complete(job);

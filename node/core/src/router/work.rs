@@ -57,15 +57,23 @@ impl Core {
                 let next = self.coordination.on_starved(facts, out, (job, attempt), cause);
                 self.lead_coordination(next);
             }
-            StageMessage::Lacking { .. } => {}
+            StageMessage::Lacking { attempt, load, slots, batches } => {
+                self.coordination.on_lacking(facts, out, (job, attempt), slots, (load, batches));
+            }
             StageMessage::Retain { attempts } => {
                 self.slot_tasks.retain(facts, (from, job), &attempts)
             }
             StageMessage::Pull { part, stage, partitions } => {
-                self.slot_tasks.on_pull(facts, out, (from, job), part, (stage, partitions));
+                self.slot_tasks.exchange.on_pull(
+                    facts,
+                    out,
+                    (from, job),
+                    part,
+                    (stage, partitions),
+                );
             }
             StageMessage::Part { part, len } => {
-                self.slot_tasks.on_part(facts, out, (part, len), tail)
+                self.slot_tasks.exchange.on_part(facts, out, (part, len), tail)
             }
         }
     }
@@ -115,9 +123,11 @@ impl Core {
                 other => tracing::error!(?other, "mapping gave something else"),
             },
             Purpose::Work(key) => self.on_work_done(key, output),
-            Purpose::Part(puller) => self.slot_tasks.on_loaded(&mut self.out, puller, output),
+            Purpose::Part(puller) => {
+                self.slot_tasks.exchange.on_loaded(&mut self.out, puller, output)
+            }
             Purpose::Evict(key) => {
-                self.slot_tasks.on_evicted(&self.facts, &mut self.out, key, output)
+                self.slot_tasks.exchange.on_evicted(&self.facts, &mut self.out, key, output)
             }
             Purpose::Result(job, chunk) => {
                 let next = self.coordination.on_loaded(&self.facts, (job, chunk), output);

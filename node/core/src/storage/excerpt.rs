@@ -88,7 +88,7 @@ impl Excerpt {
 }
 
 /// The head of a record, unchecked, and its length.
-fn read_head(record: RecordRef, records: &dyn Records) -> Option<(EntryHead, usize)> {
+pub(crate) fn read_head(record: RecordRef, records: &dyn Records) -> Option<(EntryHead, usize)> {
     let mut prefix = [0; 4];
     records.read_unchecked(record, 0, &mut prefix)?;
     let len = u32::from_le_bytes(prefix).saturating_add(4).min(record.len) as usize;

@@ -58,7 +58,7 @@ fn answer_if_outdated(sender: &mut Notices<'_>, entry: &Entry, moved: bool) -> b
     if facts.ledger.is_complete(&key) {
         sender.ended();
     }
-    // The batches of a stream are kept, so its ledger does not refuse them.
+    // The batches of streams and loads are kept, so their ledgers do not refuse them.
     let done = facts.jobs.get(key.job).is_some_and(JobLog::is_done);
     if !moved && done && key.edge.is_upload() {
         sender.send(refusal(NotStored::Ended));
@@ -95,8 +95,8 @@ fn is_retired(facts: &Facts, entry: &Entry) -> bool {
     says.is_some_and(|says| facts.ledger.is_about_over(key.job, &says))
 }
 
-/// Checks the manifest of a job that a peer says is done. Only a node that holds batches of the job, or
-/// `coordinates` it, needs the manifest.
+/// Checks the manifest of a job that a peer says is done. Only a node that holds batches or the plan of the
+/// job, or `coordinates` it, needs the manifest.
 pub(crate) fn manifest(
     facts: &Facts,
     (from, job): (NodeId, JobId),
@@ -108,7 +108,10 @@ pub(crate) fn manifest(
         return None;
     };
     let done = matches!(job_entry(&entry), Some(JobEntry::Manifest(Manifest::Done { .. })));
-    let needed = coordinates || facts.ledger.job(job).is_some_and(|held| held.has_batches());
+    let holds = facts.ledger.job(job).is_some_and(|held| held.has_batches());
+    // A holder of a load would log the manifest again and again, each time after it has handed it off.
+    let has_it = job.is_load() && facts.jobs.get(job).is_some_and(JobLog::is_done);
+    let needed = (coordinates || holds || facts.plan_of(job).is_some()) && !has_it;
     (done && needed).then_some(Offered { from, entry, bytes, moved: true, unanswered: true })
 }
 

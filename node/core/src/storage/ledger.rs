@@ -2,6 +2,7 @@
 //! its fsync.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,6 +12,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::peer::{NotStored, PeerMessage};
 use cortado_protocol::stream::Floors;
+use cortado_protocol::table::LoadId;
 use cortado_protocol::{Edge, EntryKey, JobId, NodeId, SlotSet};
 
 use crate::config::{Config, PlantedBug};
@@ -27,7 +29,8 @@ use index::{Comparison, EdgeIndex, JobIndex, Location};
 /// are the oldest, and no node can still have their records.
 const TOMBSTONES: usize = 100_000;
 /// Most tombstones kept of jobs with other ids, which do not show their age. Beyond that, each new one
-/// replaces the one with the next id: a random one if ids are random, the oldest one if they are counted.
+/// replaces the one with the next id: a random one if ids are random, the oldest one if they are counted. The heads
+/// of stored tables go last, because a table's next generation follows from their tombstones.
 const UNDATED_TOMBSTONES: usize = 20_000;
 /// Chunks of a result that may use the disk's reserve. A job that ends frees the space of its batches.
 const RESERVED_CHUNKS: u64 = 32;
@@ -190,7 +193,9 @@ impl Ledger {
     /// The tombstone that gives way to the one of `newest`, if a limit is exceeded.
     fn surplus_tombstone(&self, newest: JobId) -> Option<JobId> {
         if self.undated.len() > UNDATED_TOMBSTONES {
-            return self.undated.range(newest..).nth(1).or(self.undated.first()).copied();
+            let others = self.undated.range(newest..).skip(1).chain(self.undated.range(..newest));
+            let is_head = |job: &&JobId| LoadId::of(**job).is_some_and(LoadId::is_head);
+            return others.clone().find(|job| !is_head(job)).or(others.clone().next()).copied();
         }
         if self.tombstones.len() - self.undated.len() > TOMBSTONES {
             return self.tombstones.keys().copied().find(|job| job.is_v7());
@@ -263,6 +268,14 @@ impl Ledger {
     /// The jobs that are forgotten for good, and why.
     pub(crate) fn tombstones(&self) -> impl Iterator<Item = (JobId, &Forgotten)> {
         self.tombstones.iter().map(|(job, proof)| (*job, proof))
+    }
+
+    /// The jobs in this range that are forgotten for good.
+    pub(crate) fn forgotten_among(
+        &self,
+        jobs: RangeInclusive<JobId>,
+    ) -> impl Iterator<Item = JobId> {
+        self.tombstones.range(jobs).map(|(job, _)| *job)
     }
 
     /// Takes in a record that was in the log when the process started.

@@ -83,6 +83,12 @@ impl From<FinalError> for Stop {
     }
 }
 
+/// Reads a whole record with the log's checksum; `None` if it is not the entry.
+pub(crate) fn read_entry((key, record, _): &Located, records: &dyn Records) -> Option<Entry> {
+    let entry = Entry::decode(&records.read(*record)?).ok()?;
+    (entry.head.key == *key).then_some(entry)
+}
+
 /// Reads entries one after the other and visits them with the slots they are read for; all unreadable
 /// ones are reported together.
 pub(crate) fn for_each<'e>(
@@ -92,8 +98,7 @@ pub(crate) fn for_each<'e>(
 ) -> Result<(), Stop> {
     let mut unreadable = Vec::new();
     for located in entries {
-        let entry = records.read(located.1).and_then(|bytes| Entry::decode(&bytes).ok());
-        match entry.filter(|entry| entry.head.key == located.0) {
+        match read_entry(located, records) {
             Some(entry) if unreadable.is_empty() => visit(entry, located.2)?,
             Some(_) => {}
             None => unreadable.push(*located),

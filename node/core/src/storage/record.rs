@@ -44,7 +44,7 @@ impl Group {
     /// The job's batches of tables, which are dropped when the job is done.
     #[must_use]
     pub fn batches(job: JobId) -> Self {
-        // Job ids are UUIDv7. No complement of one is: its version would be 8.
+        // Job ids are UUIDv7. No complement of one is: its version would be 8. No job has the complement of a load's id.
         Self(!job.0)
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cortado_core::task::{self, Ending, Records, Task, TaskOutput};
 use cortado_core::{BoundPlan, Located, RecordRef};
-use cortado_engine::stages::{Computed, Stages};
+use cortado_engine::stages::{Computed, Output, Source as Read, Stages};
 use cortado_engine::{Durability, Mapped};
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::job::Manifest;
@@ -75,26 +75,33 @@ pub(crate) fn run(corpus: &Corpus) -> Run {
     }
     let bound = BoundPlan::new(corpus.spec(), corpus.plan.rules()).expect("the files fit the plan");
     let plan = Arc::new(BoundPlan { plan: corpus.plan.clone(), ..bound });
-    let (slots, entries) = (SlotSet::first(SLOTS), log.all());
-    let mut task =
-        Task::Scan { plan: plan.clone(), slots, entries, memory: MEMORY, float_sums: false };
-    let (stages, mut outputs) = (Stages::new(&plan.plan, SLOTS as u8), Vec::new());
+    let (stages, slots) = (Stages::new(&plan.plan, SLOTS as u8), SlotSet::first(SLOTS));
+    let records = |source: &Read| {
+        let of_source = log
+            .all()
+            .into_iter()
+            .filter(|(key, ..)| key.edge.as_table().map(Read::Upload) == Some(*source));
+        (*source, of_source.map(|(key, record, _)| (key, record, slots)).collect())
+    };
+    let next = |outputs: &[Output]| {
+        let stage = outputs.len() as u8;
+        let piece = |from: &u8| outputs[usize::from(*from)].piece(stage, slots);
+        Task::Stage {
+            plan: plan.clone(),
+            stage,
+            partitions: slots,
+            pieces: stages.inputs(stage).iter().map(piece).collect(),
+            batches: stages.reads(stage).iter().map(records).collect(),
+            memory: MEMORY,
+            float_sums: false,
+        }
+    };
+    let (mut task, mut outputs) = (next(&[]), Vec::new());
     loop {
         task = match log.execute(task) {
             TaskOutput::Computed(Computed::Output(output)) => {
                 outputs.push(output);
-                let stage = outputs.len() as u8;
-                let pieces = stages
-                    .inputs(stage)
-                    .iter()
-                    .map(|from| outputs[usize::from(*from)].piece(stage, slots));
-                Task::Stage {
-                    plan: plan.clone(),
-                    stage,
-                    partitions: slots,
-                    pieces: pieces.collect(),
-                    memory: MEMORY,
-                }
+                next(&outputs)
             }
             TaskOutput::Computed(Computed::Merged(merged)) => {
                 let (ends, durability) =

@@ -67,6 +67,7 @@ fn job_entries() -> [JobEntry; 14] {
         JobEntry::SpecUnder(Rules::V2, spec()),
         JobEntry::SchemasUnder { rules: Rules::V2, set: 3, files: schemas() },
         JobEntry::Pardon(vec![4, 5]),
+        JobEntry::Claim(6),
     ]
 }
 

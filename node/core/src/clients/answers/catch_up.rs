@@ -4,11 +4,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::RESULT_NUMBERS;
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
-use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
+use cortado_protocol::table::LoadId;
+use cortado_protocol::{Coverage, Edge, EntryKey, JobId, NodeId, SlotSet};
 
 use super::reply::answer;
 use super::search::Search;
@@ -62,11 +63,40 @@ impl Answers {
             search.parked.push((origin, asked));
             return Next::Nothing;
         }
+        tracing::debug!(%job, wanted = ?asked.request, "asking all members for the job");
+        self.begin_search(facts, out, job, vec![(origin, asked)])
+    }
+
+    /// An entry of a job's log is durable on W nodes. If it is this coordinator's claim, a new catch-up looks for other
+    /// claims: an earlier one may miss them.
+    pub(crate) fn after_claim(&mut self, facts: &Facts, out: &mut Outbox, key: EntryKey) -> Next {
+        let claim = self.clients.get_mut(&key.job).and_then(|clients| clients.claim.as_mut());
+        let Some(claim) = claim.filter(|claim| claim.has_number(key.number) && !claim.is_durable)
+        else {
+            return Next::Nothing;
+        };
+        claim.is_durable = true;
+        let mut parked = std::mem::take(&mut claim.parked);
+        parked.extend(self.searches.remove(&key.job).into_iter().flat_map(|search| search.parked));
+        self.begin_search(facts, out, key.job, parked)
+    }
+
+    fn begin_search(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        parked: Vec<(Origin, Asked)>,
+    ) -> Next {
         let round = out.fresh_id();
         let open: BTreeSet<_> = facts.others().collect();
-        tracing::debug!(%job, wanted = ?asked.request, ?open, "asking all members for the job");
         let until = facts.now + SEARCH_FOR;
-        let parked = vec![(origin, asked)];
+        // A load depends on the tombstone of a head. Links keep their order, so it comes before the end of the fetch.
+        let head =
+            |load: LoadId| if load.is_head() { load.earlier_head() } else { Some(load.head()) };
+        if let Some(head) = LoadId::of(job).and_then(head) {
+            out.send_to_all(facts.others(), &PeerMessage::HaveForgotten { jobs: vec![head.job()] });
+        }
         let asked = open.clone();
         let search =
             Search { round, asked, open: open.clone(), until, parked, ..Search::default() };
@@ -122,14 +152,18 @@ impl Answers {
         let Some(search) = self.searches.remove(&job) else { return Next::Nothing };
         let unasked = facts.others().any(|node| !search.asked.contains(&node));
         // Its specification may be on members that are away: other copies may be damaged (seed 100026781).
-        let lacks_spec = search.is_known && !facts.knows(job);
+        let is_only_claimed = facts.jobs.get(job).is_some_and(JobLog::is_only_claimed);
+        let lacks_spec = search.is_known && !facts.knows(job) && !is_only_claimed;
         let unheard = search.silent || unasked || facts.is_joining();
-        let unsure = unheard || lacks_spec;
         if facts.knows(job) {
-            self.clients.entry(job).or_default().fresh = !unsure;
+            self.clients.entry(job).or_default().fresh = !unheard;
         }
         // A node outside this node's view may know more, above all the node that asks.
-        let told = |(origin, _): &(Origin, _)| !unsure && facts.members.is_reachable(origin.0);
+        let told = |(origin, asked): &(Origin, Asked)| {
+            let brings_spec =
+                matches!(asked.request, ClientRequest::Submit(_) | ClientRequest::SubmitUnder(..));
+            !unheard && (brings_spec || !lacks_spec) && facts.members.is_reachable(origin.0)
+        };
         let (requests, untold): (Vec<_>, Vec<_>) = search.parked.into_iter().partition(told);
         let message = if lacks_spec && !unheard {
             "the nodes that answer know the job, but none of them has its specification: it may be on a \

@@ -2,23 +2,23 @@
 
 use std::time::Duration;
 
-use cortado_engine::mebi;
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::expiry::Reason;
-use cortado_protocol::job::{JobEntry, JobSpec, JobStatus, Manifest};
+use cortado_protocol::job::{JobEntry, JobStatus, Manifest};
 use cortado_protocol::limits::{BATCHES, JOBS_PER_ANSWER};
 use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::stream::StreamRequest;
-use cortado_protocol::{Edge, JobId, Rules, SlotSet};
+use cortado_protocol::{Edge, JobId, Rules, SlotSet, frame};
 
 use super::catch_up::{finds_all, not_found};
+use super::loads;
 use super::reply::{answer, answer_spec};
 use super::status::{self, coverage};
 use super::{Answers, Next};
 use crate::cluster::placement::names_of;
 use crate::config::PlantedBug;
 use crate::facts::Facts;
-use crate::jobs::log::{BoundPlan, JobLog, up_to};
+use crate::jobs::log::{JobLog, up_to};
 use crate::jobs::progress::{ProgressOf, Step};
 use crate::jobs::purpose::{Asked, Origin, Purpose};
 use crate::jobs::task::Task;
@@ -27,8 +27,6 @@ use crate::storage::record::Located;
 
 /// Most intervals of missing batches that a listing names for each table.
 const MISSING_IN_LISTS: usize = 10;
-/// Limit of the jobs that are kept, including ended ones.
-const JOBS: usize = 10_000;
 
 impl Answers {
     /// A node passes on a client's request.
@@ -51,6 +49,11 @@ impl Answers {
                 let jobs = page(facts, &asked.caller, *after);
                 let jobs = jobs.filter_map(|job| status::listed(facts, progress, job));
                 answer(out, origin, ClientResponse::JobStates(jobs.collect()));
+                Next::Nothing
+            }
+            (ClientRequest::Loads { table, after }, _) => {
+                let known = loads::known(facts, progress, table.as_deref(), *after);
+                out.answer(origin, ClientResponse::Accepted, frame::to_postcard(&known));
                 Next::Nothing
             }
             (ClientRequest::Drain(node), _) if *node == facts.config.node => Next::Drain(origin),
@@ -88,14 +91,9 @@ impl Answers {
             ClientRequest::SubmitUnder(rules, _) => rules,
             _ => Rules::V1,
         };
-        if let ClientRequest::Submit(spec) | ClientRequest::SubmitUnder(_, spec) = asked.request {
-            return match submitted(facts, &asked.caller, (spec, rules)) {
-                Ok(entry) => self.record(origin, job, entry),
-                Err(refused) => {
-                    answer(out, origin, ClientResponse::Error(refused));
-                    Next::Nothing
-                }
-            };
+        if let ClientRequest::Submit(spec) | ClientRequest::SubmitUnder(_, spec) = &asked.request {
+            let submitted = (spec.clone(), rules);
+            return self.submit(facts, out, (origin, asked), submitted, searched);
         }
         if !searched && self.may_be_stale(facts, job) {
             return self.search(facts, out, (origin, job), asked);
@@ -130,7 +128,7 @@ impl Answers {
                 let of_set = log.stream().schemas.last_key_value().map(|(_, set)| set.rules);
                 answer(out, origin, ClientResponse::Rules(of_set.unwrap_or(brief.rules)));
             }
-            ClientRequest::Profile(_) => answer(out, origin, ClientResponse::Profile(Vec::new())),
+            ClientRequest::Profile(_) => return Next::Profile(job, origin),
             ClientRequest::Stream(..) if !brief.is_stream() => {
                 let message = format!("job {job} is no stream");
                 answer(out, origin, ClientResponse::error(ErrorKind::BadInput, message));
@@ -152,6 +150,9 @@ impl Answers {
                 answer(out, origin, ClientResponse::Coverage(coverage));
             }
             ClientRequest::Status { wait_ms, .. } => {
+                if let Some(manifest) = loads::unconfirmed(facts, job) {
+                    return self.record(origin, job, JobEntry::Manifest(manifest.clone()));
+                }
                 let wait = Duration::from_millis(u64::from(wait_ms));
                 self.wait_for_news(facts, out, progress, (origin, job), wait);
                 return Next::Coordinate(job);
@@ -229,6 +230,10 @@ impl Answers {
                     answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
                     return Next::Nothing;
                 };
+                if !plan.uploads() {
+                    answer(out, origin, ClientResponse::Rejects(Vec::new()));
+                    return Next::Nothing;
+                }
                 let batches = up_to(&log.known_ends());
                 let of_table = batches.get(table).into_iter();
                 let summaries = facts.located(job, of_table, SlotSet::META);
@@ -272,14 +277,6 @@ impl Answers {
         }
         Next::Nothing
     }
-
-    /// Asks the router to write an entry to the job log, and lets the client wait for it.
-    pub(crate) fn record(&mut self, origin: Origin, job: JobId, entry: JobEntry) -> Next {
-        let clients = self.clients.entry(job).or_default();
-        clients.fresh |= entry.number() == JobEntry::SPEC;
-        clients.wait_for_entry(entry.number(), [origin]);
-        Next::Record { job, entry: Box::new(entry) }
-    }
 }
 
 /// The first jobs with an id above `after` that this node knows and the caller may look at.
@@ -313,104 +310,6 @@ fn takes_numbers(request: &StreamRequest) -> bool {
 
 fn no_such_table() -> ClientError {
     ClientError::new(ErrorKind::NotFound, "the plan has no such table")
-}
-
-/// Checks whether a job can be accepted; returns the entry of its specification, with its owner. A job that
-/// is submitted again keeps the rules that it has.
-fn submitted(
-    facts: &Facts,
-    caller: &Caller,
-    (spec, rules): (JobSpec, Rules),
-) -> Result<JobEntry, ClientError> {
-    let job = spec.job;
-    let spec = match spec.tables.is_empty() {
-        true => JobSpec { plan_name: caller.stream_name(&spec.plan_name), ..spec },
-        false => spec,
-    };
-    let refuse = |kind, message: String| Err(ClientError::new(kind, message));
-    if let Some(brief) = facts.jobs.get(job).and_then(|log| log.brief.as_ref()) {
-        caller.may_with(Right::Submit, brief.owner())?;
-        let spec = JobSpec { owner: brief.owner().to_owned(), ..spec };
-        if brief.is_of(&spec) {
-            // This node has the entry, but perhaps fewer than W nodes: the owners are asked again.
-            return Ok(JobEntry::spec(brief.rules, spec));
-        }
-        let message = format!("job {job} was submitted before with another plan or file list");
-        return refuse(ErrorKind::Conflict, message);
-    }
-    if job == JobId(0) {
-        let message = "the nil UUID stands for no job; choose another id".to_owned();
-        return refuse(ErrorKind::BadInput, message);
-    }
-    let (seen, expected) = (facts.roster.known().len(), facts.expected_members());
-    if seen < expected {
-        let message = format!("the cluster is forming: {seen} of {expected} nodes seen");
-        return refuse(ErrorKind::Unavailable, message);
-    }
-    if let Err(reason) = facts.replicas_suffice() {
-        return refuse(ErrorKind::Unavailable, reason);
-    }
-    facts.admits(rules)?;
-    let spec = JobSpec { owner: caller.name.clone(), ..spec };
-    let bound = BoundPlan::new(spec.clone(), rules)?;
-    check_webhooks(facts, &bound)?;
-    match room_for_a_job(facts, &caller.name, bound.bytes) {
-        Ok(()) => Ok(JobEntry::spec(rules, spec)),
-        Err(message) => refuse(ErrorKind::BadInput, message),
-    }
-}
-
-/// Refuses a stream whose webhooks this node would not send to.
-fn check_webhooks(
-    facts: &Facts,
-    BoundPlan { spec, stream, .. }: &BoundPlan,
-) -> Result<(), ClientError> {
-    let is_admins = Caller::is_admins_stream(&spec.owner, &spec.plan_name);
-    for webhook in stream.iter().flat_map(|plan| plan.webhooks()) {
-        let (host, port) = webhook.host_and_port();
-        facts.config.streams.webhooks.check_unresolved(host, port, is_admins).map_err(|why| {
-            ClientError::new(
-                ErrorKind::Forbidden,
-                format!("the webhook of '{}': {why}", webhook.output),
-            )
-        })?;
-    }
-    Ok(())
-}
-
-/// Checks whether there is room for one more job of an owner. The jobs of one owner may take at most
-/// four times the memory that is then free, so that others find room beside a greedy one (dynamic
-/// thresholds, Choudhury and Hahne, 1998).
-fn room_for_a_job(facts: &Facts, owner: &str, bytes: usize) -> Result<(), String> {
-    let (mut jobs, mut all) = (0, bytes);
-    let (mut own_jobs, mut own) = (0, bytes);
-    for (_, log) in facts.jobs.iter() {
-        let Some(brief) = &log.brief else { continue };
-        let takes = log.bytes();
-        jobs += 1;
-        all += takes;
-        if brief.owner() == owner {
-            own_jobs += 1;
-            own += takes;
-        }
-    }
-    if jobs >= JOBS || own_jobs > 4 * (JOBS - jobs) {
-        return Err(format!(
-            "{jobs} jobs are kept, {own_jobs} of them of '{owner}', who can have no more: `cortado delete` \
-             some, or wait until they are past their time to live"
-        ));
-    }
-    let limit = facts.config.memory.jobs;
-    if all > limit || own > 4 * (limit - all) {
-        return Err(format!(
-            "the plans and file lists of {jobs} jobs and of this one take {}, {} of it those of '{owner}', \
-             and {} are for all: name fewer files, or wait until some jobs are past their time to live",
-            mebi(all),
-            mebi(own),
-            mebi(limit)
-        ));
-    }
-    Ok(())
 }
 
 /// Checks whether a table can end with so many batches.

@@ -8,7 +8,7 @@ use cortado_protocol::{Coverage, Edge, JobId, limits};
 use crate::cluster::placement::names_of;
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
-use crate::jobs::progress::{Progress, ProgressOf, StageProgress, Step};
+use crate::jobs::progress::{MissingLoad, Progress, ProgressOf, StageProgress, Step};
 
 /// The status of a job, if this node knows the job.
 pub(crate) fn of(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<JobStatus> {
@@ -162,7 +162,14 @@ fn waits_for(
         return Some(format!("waits for the client to upload {open}{lack}"));
     }
     match progress.map(|progress| &progress.step) {
-        Some(Step::Stages(stages)) => waits_for_stages(stages),
+        Some(Step::Copies { left }) => Some(format!(
+            "waits for copies of its batches: {left} slots are on fewer than {} nodes",
+            facts.config.min_copies
+        )),
+        Some(Step::Stages(_, Some(MissingLoad { table, load, batches }))) => Some(format!(
+            "waits for batches of the stored table '{table}' that no live node has: {batches} of its load {load}"
+        )),
+        Some(Step::Stages(stages, None)) => waits_for_stages(stages),
         Some(Step::Compute) => Some("is being put together at its coordinator".to_owned()),
         Some(Step::Write { .. } | Step::Close) => {
             Some("its result is being written to the replicas".to_owned())
@@ -216,11 +223,13 @@ fn stages(progress: &Progress) -> Vec<StageStatus> {
         total: of.total,
     };
     match &progress.step {
-        Step::Stages(stages) => stages.iter().map(status).collect(),
+        Step::Stages(stages, _) => stages.iter().map(status).collect(),
         Step::Write { left } => {
             vec![StageStatus { name: "result".to_owned(), complete: 0, total: *left }]
         }
-        Step::Collect | Step::Compute | Step::Close | Step::Ended => Vec::new(),
+        Step::Collect | Step::Copies { .. } | Step::Compute | Step::Close | Step::Ended => {
+            Vec::new()
+        }
     }
 }
 

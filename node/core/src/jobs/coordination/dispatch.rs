@@ -7,11 +7,11 @@ use cortado_protocol::client::ErrorKind;
 use cortado_protocol::job::Manifest;
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
 use cortado_protocol::stage::{Exchanged, StageMessage, Starvation};
-use cortado_protocol::{JobId, NodeId};
+use cortado_protocol::{JobId, META_SLOT, NodeId, SlotSet};
 
 use super::round::Phase;
 use super::schedule::Schedule;
-use super::{Coordination, Next, RETRY_AFTER};
+use super::{Coordination, Next, PROFILES, RETRY_AFTER};
 use crate::facts::Facts;
 use crate::jobs::purpose::Purpose;
 use crate::jobs::task::Task;
@@ -107,11 +107,38 @@ impl Coordination {
         (job, attempt): (JobId, u64),
         merged: Merged,
     ) {
-        if self.schedule(job).is_some_and(|schedule| schedule.has(attempt))
-            && let Some(ending) = self.begin_ending(facts, job)
-        {
+        let Some(schedule) = self.schedule(job).filter(|schedule| schedule.has(attempt)) else {
+            return;
+        };
+        let files = merged.reports.iter().map(|file| Exchanged {
+            to: u8::MAX,
+            partition: META_SLOT,
+            rows: file.rows,
+            bytes: file.content.len(),
+        });
+        schedule.computed(facts.now, attempt, files.collect());
+        let profile = schedule.profile();
+        self.profiles.push_front((job, profile));
+        self.profiles.truncate(PROFILES);
+        if let Some(ending) = self.begin_ending(facts, job) {
             out.run(Task::End(ending, merged), Purpose::Coordinate(job));
         }
+    }
+
+    /// A worker lacks so many batches of a load in these slots. The other owners are asked. If all lack them, the query
+    /// waits: only a node that comes back can bring them.
+    pub(crate) fn on_lacking(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, attempt): (JobId, u64),
+        slots: SlotSet,
+        batches: (JobId, u64),
+    ) {
+        if self.schedule(job).is_some_and(|of| of.lacks_load(facts, attempt, slots, batches)) {
+            self.open(facts.now, job).retry_at = facts.now + RETRY_AFTER;
+        }
+        self.ask_stages(facts, out, job);
     }
 
     /// A worker can't complete its slots: no node has what is missing, or its disk is full. First
@@ -128,7 +155,11 @@ impl Coordination {
         let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
         let is_last = match &mut round.phase {
             Phase::Collect { gather } => gather.take_if(|gather| *gather == attempt).map(|_| true),
-            Phase::Stages(schedule) => schedule.incomplete(facts, attempt, missing),
+            Phase::Copies(copies) => copies.incomplete(facts, attempt, facts.now + RETRY_AFTER),
+            Phase::Stages(schedule) => {
+                let slots = missing.iter().fold(SlotSet::EMPTY, |all, gap| all.or(gap.slots));
+                schedule.incomplete(facts, attempt, slots)
+            }
             _ => None,
         };
         match is_last {

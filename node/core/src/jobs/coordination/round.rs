@@ -8,6 +8,7 @@ use cortado_protocol::NodeId;
 use cortado_protocol::job::Manifest;
 use cortado_protocol::peer::{EdgeCoverage, NotStored};
 
+use super::copies::Copies;
 use super::schedule::Schedule;
 use crate::jobs::log::JobLog;
 use crate::jobs::progress::{Progress, Step};
@@ -21,6 +22,8 @@ const LACK_HOLDS: Duration = Duration::from_secs(10);
 pub(crate) enum Phase {
     /// Batches and ends arrive; `gather` is the attempt that closes gaps of the meta slot.
     Collect { gather: Option<u64> },
+    /// The owners of a load's slots confirm their copies.
+    Copies(Copies),
     /// Nodes compute the stages.
     Stages(Box<Schedule>),
     /// A task runs here.
@@ -110,8 +113,10 @@ impl Round {
 
     /// Gives up the work at these nodes.
     pub(crate) fn give_up_of(&mut self, gone: impl Fn(NodeId) -> bool) {
-        if let Phase::Stages(schedule) = &mut self.phase {
-            schedule.give_up_of(gone);
+        match &mut self.phase {
+            Phase::Copies(copies) => copies.give_up_of(gone),
+            Phase::Stages(schedule) => schedule.give_up_of(gone),
+            _ => {}
         }
     }
 
@@ -124,7 +129,8 @@ impl Round {
     ) -> Progress {
         let step = match &self.phase {
             Phase::Collect { .. } => Step::Collect,
-            Phase::Stages(schedule) => Step::Stages(schedule.progress()),
+            Phase::Copies(copies) => Step::Copies { left: copies.open },
+            Phase::Stages(schedule) => Step::Stages(schedule.progress(), schedule.missing_load()),
             Phase::Compute => Step::Compute,
             Phase::Write { waiting, in_flight, .. } => {
                 Step::Write { left: (waiting.len() + in_flight.len()) as u32 }
@@ -143,6 +149,7 @@ impl Round {
     pub(crate) fn describe(&self) -> String {
         match &self.phase {
             Phase::Collect { gather } => format!("collect, gather {gather:?}"),
+            Phase::Copies(copies) => format!("copies of {} slots", copies.open),
             Phase::Stages(schedule) => format!("{:?}", schedule.progress()),
             Phase::Compute => "compute".to_owned(),
             Phase::Write { in_flight, .. } => format!("write {in_flight:?}"),

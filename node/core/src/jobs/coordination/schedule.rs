@@ -3,32 +3,34 @@
 //! The finished attempts of a stage never share a partition. A stage begins when they cover each stage that it reads.
 //! The outputs of a lost node are computed again only if a task that has not begun needs them (lineage: Zaharia et
 //! al., "Resilient Distributed Datasets", NSDI 2012). A slow task gets a backup on other nodes, and the attempt that
-//! ends first counts (Dean, Ghemawat, "MapReduce", 2004, §3.6).
+//! ends first counts.
+//!
+//! The partitions of a stage that reads batches are slots, so its tasks go to their owners. All loads have the same
+//! owners for a slot.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
-use cortado_engine::stages::Stages;
+use bytes::Bytes;
+use cortado_engine::stages::{Source, Stages};
 use cortado_membership::ring;
-use cortado_protocol::peer::{EdgeCoverage, PeerMessage, Work};
+use cortado_protocol::client::StageProfile;
+use cortado_protocol::peer::{PeerMessage, Work};
 use cortado_protocol::stage::{Exchanged, Producer};
-use cortado_protocol::{Edge, JobId, NodeId, Slot, SlotSet, frame};
+use cortado_protocol::{JobId, META_SLOT, NodeId, Slot, SlotSet, frame};
 
 use super::placing::{Tasks, place};
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::BoundPlan;
-use crate::jobs::progress::StageProgress;
+use crate::jobs::progress::{MissingLoad, StageProgress};
+use crate::jobs::slow::{self, ASK_AGAIN_AFTER, SLOW_AFTER};
+use crate::jobs::sources::TableBatches;
 use crate::outbox::Outbox;
 
-/// A request without an answer is repeated after this time: the worker may have dropped it while it saw its
-/// coordinator as down. A worker that still works on it ignores the repeat.
-const ASK_AGAIN_AFTER: Duration = Duration::from_secs(2);
-/// When one in so many bytes of a stage are done, the time for all is estimated.
-const SAMPLE_SHARE: u32 = 3;
-/// A task is slow after so many times the estimated time, plus [`SLOW_AFTER`].
-const SLOW_TIMES: u32 = 2;
-const SLOW_AFTER: Duration = Duration::from_millis(250);
+/// Longest plan that goes with each request. A worker fetches and logs a longer one.
+const LENT_BYTES: usize = 32 << 10;
 /// Without an estimate, a task is slow after a second, and one more for each so many bytes.
 const SLOW_BYTES: u64 = 1 << 20;
 
@@ -48,51 +50,52 @@ struct Attempt {
     done: Option<(Duration, Vec<Exchanged>)>,
 }
 
+impl Attempt {
+    fn made(&self) -> impl Iterator<Item = &Exchanged> {
+        self.done.iter().flat_map(|(_, made)| made)
+    }
+}
+
 /// See the module's description.
 pub(crate) struct Schedule {
     job: JobId,
+    plan: Arc<BoundPlan>,
     ends: Vec<u64>,
     stages: Stages,
     all: SlotSet,
-    /// Bytes of the batches in each slot, as they were sent.
-    stored: Vec<u64>,
+    /// For each stage, the bytes of the batches that it reads in each slot, as they were sent.
+    stored: Vec<Vec<u64>>,
     attempts: BTreeMap<u64, Attempt>,
-    /// The owners that could not complete a slot. A full disk is a cause: it can't take the missing batches.
-    tried: BTreeMap<Slot, Vec<NodeId>>,
+    /// The owners that could not complete a slot for a stage. A full disk is a cause: it can't take the missing batches.
+    tried: BTreeMap<(u8, Slot), Vec<NodeId>>,
+    /// The last batches of a load that no owner could get, with the stage and the slots that wait for them.
+    lacking: Option<(u8, SlotSet, MissingLoad)>,
     /// Nodes that were slow, or could not exchange pieces. They get only what no other node can do.
     shunned: BTreeSet<NodeId>,
 }
 
 impl Schedule {
     /// The stages of a job whose summaries are all here.
-    pub(super) fn new(facts: &Facts, plan: &BoundPlan, ends: Vec<u64>) -> Self {
-        let (job, slots) = (plan.spec.job, usize::from(plan.spec.slots));
-        let (mut stored, mut spread) = (vec![0; slots], 0);
-        for (table, end) in ends.iter().enumerate() {
-            let sources = facts
-                .ledger
-                .edge(job, Edge::table(table))
-                .into_iter()
-                .flat_map(|held| held.sources(0));
-            for (number, source) in sources.take_while(|(number, _)| number < end) {
-                let bytes = u64::from(source.bytes).max(1);
-                *plan
-                    .home(table, number)
-                    .map_or(&mut spread, |home| &mut stored[usize::from(home.0)]) += bytes;
+    pub(super) fn new(facts: &Facts, plan: Arc<BoundPlan>, ends: Vec<u64>) -> Self {
+        let (job, slots, stages) = (plan.spec.job, usize::from(plan.spec.slots), plan.stages());
+        let weigh = |stage| {
+            let mut bytes = vec![0; slots];
+            for source in stages.reads(stage) {
+                TableBatches::of(&plan, &ends, *source).weigh(facts, *source, &mut bytes);
             }
-        }
-        stored.iter_mut().for_each(|bytes| *bytes += spread.div_ceil(slots as u64));
-        let (attempts, tried, shunned) = Default::default();
-        Self {
-            job,
-            ends,
-            stages: plan.stages(),
-            all: SlotSet::first(slots),
-            stored,
-            attempts,
-            tried,
-            shunned,
-        }
+            bytes
+        };
+        let (stored, all) = ((0..=stages.last()).map(weigh).collect(), SlotSet::first(slots));
+        let (attempts, tried, lacking, shunned) = Default::default();
+        Self { job, plan, ends, stages, all, stored, attempts, tried, lacking, shunned }
+    }
+
+    /// A job whose owners hold the batches that a stage reads; `None` if it reads none.
+    fn holder(&self, stage: u8) -> Option<JobId> {
+        self.stages.reads(stage).first().map(|source| match source {
+            Source::Upload(_) => self.job,
+            Source::Load { load, .. } => load.job,
+        })
     }
 
     fn of(&self, stage: u8) -> impl Iterator<Item = (u64, &Attempt)> {
@@ -115,7 +118,7 @@ impl Schedule {
     }
 
     /// Begins the tasks that are needed and possible, and repeats the requests that are due. Returns whether it began
-    /// a scan of slots that no other task has.
+    /// a scan of uploaded batches that no other task has.
     pub(super) fn advance(&mut self, facts: &Facts, out: &mut Outbox) -> bool {
         let (mut needed, mut scans) = (BTreeSet::from([self.stages.last()]), false);
         while let Some(stage) = needed.pop_last() {
@@ -125,7 +128,7 @@ impl Schedule {
                 continue;
             }
             if self.can_begin(stage) {
-                scans |= stage == Stages::SCAN;
+                scans |= self.holder(stage) == Some(self.job);
                 self.begin(facts, out, (stage, open), None);
             } else {
                 needed.extend(self.stages.inputs(stage));
@@ -144,7 +147,7 @@ impl Schedule {
                     ends,
                     work,
                 };
-                out.send_with(attempt.node, request, frame::to_postcard(&attempt.producers));
+                out.send_with(attempt.node, request, tail_of(facts, &self.plan, attempt));
             }
         }
         scans
@@ -159,15 +162,16 @@ impl Schedule {
         slow: Option<NodeId>,
     ) {
         let inputs = self.stages.inputs(stage).iter().flat_map(|input| self.finished(*input));
-        let (mut producers, mut bytes) = (Vec::new(), vec![0; self.stored.len()]);
+        let mut bytes = self.stored[usize::from(stage)].clone();
+        let (mut producers, mut broadcast) = (Vec::new(), 0);
         for (id, attempt) in inputs {
             producers.push((attempt.node, id));
-            for made in
-                attempt.done.iter().flat_map(|(_, made)| made).filter(|made| made.to == stage)
-            {
-                if let Some(bytes) = bytes.get_mut(usize::from(made.partition.0)) {
-                    *bytes += made.bytes.min(u64::MAX >> 16);
-                }
+            for made in attempt.made().filter(|made| made.to == stage) {
+                let sum = match made.partition {
+                    META_SLOT => Some(&mut broadcast),
+                    partition => bytes.get_mut(usize::from(partition.0)),
+                };
+                sum.into_iter().for_each(|sum| *sum += made.bytes.min(u64::MAX >> 24));
             }
         }
         match facts.config.planted {
@@ -175,11 +179,11 @@ impl Schedule {
             Some(PlantedBug::RepeatPiece) => producers.extend(producers.first().copied()),
             _ => {}
         }
-        let bytes = if stage == Stages::SCAN { self.stored.clone() } else { bytes };
         let bytes = |partition: Slot| bytes[usize::from(partition.0)];
         for (node, partitions) in self.tasks(facts, (stage, open), bytes) {
             if Some(node) != slow {
-                let (bytes, producers) = (partitions.iter().map(bytes).sum(), producers.clone());
+                let bytes = broadcast + partitions.iter().map(bytes).sum::<u64>();
+                let producers = producers.clone();
                 let (began, backed_up) = (facts.now, slow.is_some());
                 let attempt = Attempt {
                     stage,
@@ -197,7 +201,7 @@ impl Schedule {
         }
     }
 
-    /// The nodes for these partitions. A scan needs an owner of each slot, and the merge this node.
+    /// The nodes for these partitions. A stage that reads batches needs an owner of each slot, and the merge this node.
     fn tasks(
         &self,
         facts: &Facts,
@@ -205,29 +209,31 @@ impl Schedule {
         bytes: impl Fn(Slot) -> u64,
     ) -> Tasks {
         let (me, least) = (facts.config.node, facts.config.memory.task as u64);
+        let busy: BTreeSet<_> = self.attempts.values().map(|attempt| attempt.node).collect();
         let usable = |mut nodes: Vec<NodeId>| {
-            if nodes.iter().any(|node| !self.shunned.contains(node)) {
-                nodes.retain(|node| !self.shunned.contains(node));
-            }
-            nodes.sort_by_key(|node| *node != me);
+            prefer(&mut nodes, |node| !self.shunned.contains(node));
+            // A small job stays on few nodes.
+            nodes.sort_by_key(|node| (*node != me, !busy.contains(node)));
             nodes
         };
-        if stage == Stages::SCAN {
-            let placement = facts.placement(self.job);
-            let is_new = |slot, owner: &NodeId| {
-                self.tried.get(&slot).is_none_or(|tried| !tried.contains(owner))
-            };
+        if let Some(holder) = self.holder(stage) {
+            let placement = facts.placement(holder);
+            // A node that stands in for an absent owner would have to fetch its whole share of the loads.
+            let lasting = facts.lasting_placement(holder).filter(|_| holder != self.job);
             let owners = |slot| {
-                let new: Vec<_> =
-                    placement.owners(slot).filter(|owner| is_new(slot, owner)).collect();
-                usable(if new.is_empty() { placement.owners(slot).collect() } else { new })
+                let (mut owners, tried) =
+                    (placement.owners(slot).collect(), self.tried.get(&(stage, slot)));
+                prefer(&mut owners, |owner| tried.is_none_or(|tried| !tried.contains(owner)));
+                prefer(&mut owners, |owner| {
+                    lasting.as_ref().is_none_or(|lasting| lasting.slots_of(*owner).contains(slot))
+                });
+                usable(owners)
             };
             // Scanning costs little for each byte that was sent.
             return place(open, bytes, owners, (16 * least, me));
         }
         let count = open.iter().map(&bytes).sum::<u64>().div_ceil(least.max(1)).max(1) as usize;
-        let mut nodes =
-            usable(ring::owners(ring::slot_key(self.job, Slot(0)), &facts.members.live));
+        let mut nodes = usable(ring::owners(ring::job_key(self.job), &facts.members.live));
         nodes.truncate(if stage == self.stages.last() { 0 } else { count });
         place(open, bytes, |_| nodes.clone(), (0, me))
     }
@@ -267,12 +273,11 @@ impl Schedule {
             .filter_map(|(_, of)| Some((of.done.as_ref()?.0, of.bytes)));
         let (mut finished, mut done): (Vec<_>, _) = (finished.collect(), 0);
         finished.sort_unstable();
-        let sample = finished.into_iter().find(|(_, bytes)| {
+        let estimate = finished.into_iter().find_map(|(took, bytes)| {
             done += bytes;
-            done * u64::from(SAMPLE_SHARE) >= all
+            slow::patience(done, all, took)
         });
-        let unknown = Duration::from_secs(1 + attempt.bytes / SLOW_BYTES);
-        sample.map_or(unknown, |(took, _)| took * SAMPLE_SHARE * SLOW_TIMES + SLOW_AFTER)
+        estimate.unwrap_or(Duration::from_secs(1 + attempt.bytes / SLOW_BYTES))
     }
 
     /// An attempt has ended. Others at any of its partitions are not needed any more.
@@ -311,33 +316,49 @@ impl Schedule {
         }
     }
 
-    /// Gives up an attempt whose node lacks something. Returns whether all owners lack it; `None` if the attempt does
-    /// not count. The node may be asked again for its other slots: perhaps only it can complete them.
-    pub(super) fn incomplete(
-        &mut self,
-        facts: &Facts,
-        id: u64,
-        missing: &[EdgeCoverage],
-    ) -> Option<bool> {
+    /// Gives up an attempt whose node lacks something of these slots. Returns whether all owners lack it; `None` if the
+    /// attempt does not count. The node may be asked again for its other slots: perhaps only it can complete them.
+    pub(super) fn incomplete(&mut self, facts: &Facts, id: u64, lacked: SlotSet) -> Option<bool> {
         let Attempt { stage, node, partitions, .. } = self.attempts.remove(&id)?;
-        if stage != Stages::SCAN {
+        let Some(holder) = self.holder(stage) else {
             self.shunned.insert(node);
             return Some(false);
-        }
-        let lacked =
-            missing.iter().fold(SlotSet::EMPTY, |all, part| all.or(part.slots)).and(partitions);
+        };
         // A node without the specification can do nothing.
-        let slots = if lacked.is_empty() { partitions } else { lacked };
-        let (placement, mut everywhere) = (facts.placement(self.job), false);
+        let slots = Some(lacked.and(partitions)).filter(|of| !of.is_empty()).unwrap_or(partitions);
+        let (placement, mut everywhere) = (facts.placement(holder), false);
         for slot in slots.iter() {
-            let tried = self.tried.entry(slot).or_default();
+            let tried = self.tried.entry((stage, slot)).or_default();
             tried.push(node);
             if placement.owners(slot).all(|owner| tried.contains(&owner)) {
-                self.tried.remove(&slot);
+                self.tried.remove(&(stage, slot));
                 everywhere = true;
             }
         }
         Some(everywhere)
+    }
+
+    /// The same for a node that lacks so many batches of a load. Returns whether all owners lack them.
+    pub(super) fn lacks_load(
+        &mut self,
+        facts: &Facts,
+        id: u64,
+        slots: SlotSet,
+        (load, batches): (JobId, u64),
+    ) -> bool {
+        let Some(stage) = self.attempts.get(&id).map(|attempt| attempt.stage) else { return false };
+        let everywhere = self.incomplete(facts, id, slots) == Some(true);
+        if everywhere {
+            let table = self.plan.table_of(load).to_owned();
+            self.lacking = Some((stage, slots, MissingLoad { table, load, batches }));
+        }
+        everywhere
+    }
+
+    /// The batches of a load that a stage waits for, and that no live node has.
+    pub(super) fn missing_load(&self) -> Option<MissingLoad> {
+        let (stage, slots, missing) = self.lacking.as_ref()?;
+        (!self.done(*stage).contains_all(*slots)).then(|| missing.clone())
     }
 
     /// Gives up the tasks and the outputs at these nodes.
@@ -357,10 +378,7 @@ impl Schedule {
     /// The progress of each stage.
     pub(super) fn progress(&self) -> Vec<StageProgress> {
         let of = |stage| {
-            let made = self
-                .finished(stage)
-                .flat_map(|(_, attempt)| &attempt.done)
-                .flat_map(|(_, made)| made);
+            let made = self.finished(stage).flat_map(|(_, attempt)| attempt.made());
             let running = self.of(stage).filter(|(_, attempt)| attempt.done.is_none());
             let workers: BTreeSet<_> = running.map(|(_, attempt)| attempt.node).collect();
             Some(StageProgress {
@@ -373,6 +391,43 @@ impl Schedule {
         };
         (0..=self.stages.last()).filter_map(of).collect()
     }
+
+    /// What the attempts that count have done, by stage.
+    pub(super) fn profile(&self) -> Vec<StageProfile> {
+        let of = |stage| {
+            let finished = || self.finished(stage).map(|(_, attempt)| attempt);
+            let sum = |of: fn(&Exchanged) -> u64| {
+                finished().flat_map(Attempt::made).map(of).fold(0, u64::saturating_add)
+            };
+            let began = finished().map(|attempt| attempt.began).min().unwrap_or_default();
+            let ended = finished().filter_map(|of| Some(of.began + of.done.as_ref()?.0)).max();
+            Some(StageProfile {
+                name: self.stages.get(stage)?.to_string(),
+                tasks: finished().count() as u32,
+                rows: sum(|made| made.rows),
+                bytes: sum(|made| made.bytes),
+                millis: ended.unwrap_or_default().saturating_sub(began).as_millis() as u64,
+            })
+        };
+        (0..=self.stages.last()).filter_map(of).collect()
+    }
+}
+
+/// Keeps only the nodes that are preferred, if any is.
+fn prefer(nodes: &mut Vec<NodeId>, is_preferred: impl Fn(&NodeId) -> bool) {
+    if nodes.iter().any(&is_preferred) {
+        nodes.retain(is_preferred);
+    }
+}
+
+/// The tail of the request for an attempt. A short query over stored tables lends its specification, so that the
+/// worker does not have to fetch it and wait for its disk.
+fn tail_of(facts: &Facts, plan: &BoundPlan, attempt: &Attempt) -> Bytes {
+    let is_short = !plan.uploads() && plan.spec.plan_toml.len() <= LENT_BYTES;
+    if is_short && attempt.node != facts.config.node {
+        return frame::to_postcard(&(&attempt.producers, plan.plan.rules(), &plan.spec));
+    }
+    frame::to_postcard(&attempt.producers)
 }
 
 #[cfg(test)]

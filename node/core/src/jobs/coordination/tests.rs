@@ -228,7 +228,7 @@ fn slots_of_a_worker_that_is_gone_or_ill_are_asked_of_the_others() {
 #[test]
 fn a_node_that_coordinates_a_job_no_more_resigns_and_begins_anew_when_it_is_back() {
     let mut bench = Bench::scanning();
-    assert!(matches!(bench.progress().step, Step::Stages(_)));
+    assert!(matches!(bench.progress().step, Step::Stages(..)));
     reach(&mut bench.facts, &["b", "c"]);
     assert!(matches!(bench.change_members(), Next::Resigned(job) if job == bench.job));
     assert!(matches!(bench.change_members(), Next::Nothing));

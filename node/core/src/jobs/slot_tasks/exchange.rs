@@ -6,7 +6,6 @@
 //! for the parts on their way.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,8 +16,8 @@ use cortado_protocol::{JobId, NodeId, SlotSet};
 
 use super::pulling::Pulling;
 use super::resident::Resident;
+use super::stage_task::StageTask;
 use crate::facts::Facts;
-use crate::jobs::log::BoundPlan;
 use crate::jobs::purpose::{Puller, Purpose, WorkKey};
 use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
@@ -27,7 +26,7 @@ use crate::outbox::Outbox;
 const UNWANTED_AFTER: Duration = Duration::from_secs(10);
 
 enum State {
-    Pulling(Arc<BoundPlan>, Pulling),
+    Pulling(StageTask, Pulling),
     Computing,
     Computed(Output),
 }
@@ -43,7 +42,7 @@ struct Attempt {
 
 /// See the module's description.
 #[derive(Default)]
-pub(super) struct Exchange {
+pub(crate) struct Exchange {
     attempts: BTreeMap<WorkKey, Attempt>,
     /// Bytes that a task moves to scratch files.
     evicting: usize,
@@ -55,7 +54,7 @@ impl Exchange {
     }
 
     /// Bytes of pieces and outputs in memory.
-    pub(super) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.evicting
             + self.attempts.values().map(|attempt| attempt.resident.bytes()).sum::<usize>()
     }
@@ -75,11 +74,12 @@ impl Exchange {
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
-        (key, plan): (WorkKey, Arc<BoundPlan>),
-        (stage, partitions): (u8, SlotSet),
+        key: WorkKey,
+        task: StageTask,
         producers: &[Producer],
     ) {
-        let (job, mut pieces) = (plan.spec.job, Vec::new());
+        let StageTask { stage, partitions, .. } = task;
+        let (job, mut pieces) = (task.plan.spec.job, Vec::new());
         for producer @ (node, attempt) in producers.iter().copied() {
             let here = match self.output(job, (key.0, attempt)) {
                 _ if node != facts.config.node => None,
@@ -88,7 +88,7 @@ impl Exchange {
             };
             pieces.push((producer, here));
         }
-        let state = State::Pulling(plan, Pulling::new((stage, partitions), pieces));
+        let state = State::Pulling(task, Pulling::new((stage, partitions), pieces));
         self.attempts.insert(
             key,
             Attempt { job, wanted_at: facts.now, state, resident: Resident::default() },
@@ -114,7 +114,7 @@ impl Exchange {
         self.go_on(facts, out);
     }
 
-    /// A task that read pieces has ended: drops them. Returns its job, if the task is still wanted.
+    /// A task has ended: drops its pieces. Returns its job, if the task is still wanted.
     pub(super) fn end(&mut self, key: WorkKey) -> Option<JobId> {
         let computes =
             |_: &WorkKey, attempt: &mut Attempt| matches!(attempt.state, State::Computing);
@@ -131,7 +131,7 @@ impl Exchange {
     }
 
     /// A consumer asks for a part of a piece.
-    pub(super) fn on_pull(
+    pub(crate) fn on_pull(
         &self,
         facts: &Facts,
         out: &mut Outbox,
@@ -153,7 +153,7 @@ impl Exchange {
     }
 
     /// A part was read from scratch files. If it could not be, its job fails.
-    pub(super) fn on_loaded(&mut self, out: &mut Outbox, puller: Puller, output: TaskOutput) {
+    pub(crate) fn on_loaded(&mut self, out: &mut Outbox, puller: Puller, output: TaskOutput) {
         match output {
             TaskOutput::Loaded(bytes) => send_part(out, puller, bytes),
             output => self.fail(out, (puller.part.coordinator, puller.part.producer), output),
@@ -170,7 +170,7 @@ impl Exchange {
     }
 
     /// A producer answers a pull.
-    pub(super) fn on_part(
+    pub(crate) fn on_part(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
@@ -189,7 +189,7 @@ impl Exchange {
     }
 
     /// Blocks of a task were moved to scratch files. If they could not be, its job fails.
-    pub(super) fn on_evicted(
+    pub(crate) fn on_evicted(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
@@ -221,15 +221,11 @@ impl Exchange {
         let all = if is_full { 0 } else { (memory.outputs / 2 / memory.output_part).max(2) };
         let mut credits = all.saturating_sub(open.sum());
         self.attempts.retain(|key, attempt| {
-            let State::Pulling(plan, pulling) = &mut attempt.state else { return true };
+            let State::Pulling(task, pulling) = &mut attempt.state else { return true };
             if let Some(pieces) = pulling.take_whole() {
-                let (plan, Pulling { stage, partitions, .. }) = (Arc::clone(plan), pulling);
-                let task = Task::Stage {
-                    plan,
-                    stage: *stage,
-                    partitions: *partitions,
-                    pieces,
-                    memory: memory.operators,
+                let Some(task) = task.with(facts, pieces) else {
+                    say_starved(out, *key, attempt.job, Starvation::Gone(key.1));
+                    return false;
                 };
                 out.run(task, Purpose::Work(*key));
                 attempt.state = State::Computing;

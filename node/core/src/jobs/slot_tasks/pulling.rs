@@ -33,8 +33,8 @@ struct Piece {
 
 /// See the module's description.
 pub(super) struct Pulling {
-    pub(super) stage: u8,
-    pub(super) partitions: SlotSet,
+    stage: u8,
+    partitions: SlotSet,
     pieces: Vec<Piece>,
 }
 

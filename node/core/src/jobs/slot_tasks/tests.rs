@@ -1,9 +1,10 @@
 //! Slot tasks alone. Node `b` wants batches 0 and 1 of the meta slot from `a`, one of three nodes.
 
-use cortado_protocol::EntryKey;
+use cortado_protocol::{EntryKey, META_SLOT};
 
 use super::*;
 use crate::facts::tests::facts_of;
+use crate::jobs::log::up_to;
 use crate::outbox::Out;
 use crate::testing::{node, reach, restore, sent};
 

@@ -30,17 +30,20 @@ pub struct Ending {
 impl Ending {
     pub(super) fn results(
         &self,
-        merged: Merged,
+        mut merged: Merged,
         records: &dyn Records,
     ) -> Result<(Manifest, Vec<Run>), Stop> {
-        let (Self { plan, ends, durability, summaries }, Merged { mut reports, scanned }) =
-            (self, merged);
+        let Self { plan, ends, durability, summaries } = self;
         let summary = summarise(plan, summaries, records)?;
+        summary.complete(&plan.spec, &mut merged)?;
+        let Merged { mut reports, scanned } = merged;
         let receipt = summary.receipt(&plan.spec, ends, *durability, &reports, &scanned)?;
         reports.push(receipt.to_file().into());
-        let tables =
-            (0..ends.len()).map(|table| (summary.total(table), summary.rejects(table, &plan.spec)));
-        package(reports, tables)
+        let of = |table| match plan.uploads() {
+            true => (summary.total(table), summary.rejects(table, &plan.spec)),
+            false => Default::default(),
+        };
+        package(reports, (0..ends.len()).map(of))
     }
 }
 

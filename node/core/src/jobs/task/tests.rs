@@ -81,12 +81,18 @@ fn between_the_slices_of_a_scan_short_tasks_run() {
         let all = SlotSet::first(SLOTS.into()).or(SlotSet::META);
         let offset = tape.records.len() as u32;
         tape.records.push(Entry::new(key, source, all, &mapped.deltas).encode());
-        entries.push((key, RecordRef { segment: 1, offset, len: 1 }, all));
+        entries.push((key, RecordRef { segment: 1, offset, len: 1 }, all.minus(SlotSet::META)));
     }
     let scan = |memory| {
-        let (slots, entries) = (SlotSet::first(SLOTS.into()), entries.clone());
-        let task =
-            Task::Scan { plan: Arc::clone(&plan), slots, entries, memory, float_sums: false };
+        let task = Task::Stage {
+            plan: Arc::clone(&plan),
+            stage: 0,
+            partitions: SlotSet::first(SLOTS.into()),
+            pieces: Vec::new(),
+            batches: vec![(Source::Upload(0), entries.clone())],
+            memory,
+            float_sums: false,
+        };
         let TaskOutput::Computed(Computed::Output(output)) = execute(task, &tape) else {
             panic!("it fails")
         };

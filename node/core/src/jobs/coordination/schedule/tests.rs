@@ -1,7 +1,7 @@
 //! The schedule alone. Node `a` of three coordinates a job with the stages scan (0), fold (1) and merge (2).
 
+use cortado_protocol::Rules;
 use cortado_protocol::job::JobSpec;
-use cortado_protocol::{Coverage, Rules};
 
 use super::*;
 use crate::facts::tests::facts_of;
@@ -31,12 +31,10 @@ impl Bench {
         let spec = spec_of(own_jobs(&facts).next().unwrap());
         let spec =
             JobSpec { plan_toml: spec.plan_toml.clone() + "group_by = ['n']", slots: 3, ..spec };
-        let schedule = Schedule::new(&facts, &BoundPlan::new(spec, Rules::V2).unwrap(), vec![3]);
-        Self {
-            facts,
-            out: Outbox::new(1),
-            schedule: Schedule { stored: vec![bytes; 3], ..schedule },
-        }
+        let plan = Arc::new(BoundPlan::new(spec, Rules::V2).unwrap());
+        let mut schedule = Schedule::new(&facts, plan, vec![3]);
+        schedule.stored[0] = vec![bytes; 3];
+        Self { facts, out: Outbox::new(1), schedule }
     }
 
     /// The requests for new attempts.
@@ -158,17 +156,12 @@ fn a_slow_task_gets_one_backup_and_the_first_to_end_counts() {
 #[test]
 fn a_batch_is_missing_only_when_all_owners_of_its_slot_lack_it() {
     let mut bench = Bench::with(1_000);
-    let missing = [EdgeCoverage {
-        edge: Edge::table(0),
-        slots: SlotSet::one(Slot(1)),
-        coverage: Coverage::range(0, 1),
-    }];
     let mut answers = Vec::new();
     for _ in 0..3 {
         let scan = bench.asked().into_iter().find(|of| of.partitions.contains(Slot(1))).unwrap();
         answers.push((
             scan.node.to_string(),
-            bench.schedule.incomplete(&bench.facts, scan.id, &missing).unwrap(),
+            bench.schedule.incomplete(&bench.facts, scan.id, SlotSet::one(Slot(1))).unwrap(),
         ));
     }
     assert_eq!(

@@ -1,9 +1,12 @@
 //! The exchange alone. Coordinator `c` has asked node `a` for a task whose only producer is on `b`.
 
+use std::sync::Arc;
+
 use cortado_protocol::Rules;
 
 use super::*;
 use crate::facts::tests::facts_of;
+use crate::jobs::log::BoundPlan;
 use crate::outbox::Out;
 use crate::testing::{node, spec_of};
 
@@ -27,13 +30,9 @@ impl Bench {
         (facts.config.memory.outputs, facts.config.memory.output_part) = (200, 60);
         let (mut out, mut exchange) = (Outbox::new(1), Exchange::default());
         let plan = Arc::new(BoundPlan::new(spec_of(JOB), Rules::V2).unwrap());
-        exchange.start(
-            &facts,
-            &mut out,
-            (key(), plan),
-            (1, SlotSet::first(4)),
-            &[(node("b"), PRODUCER)],
-        );
+        let stage = plan.stages().last();
+        let task = StageTask { plan, ends: vec![0], stage, partitions: SlotSet::first(4) };
+        exchange.start(&facts, &mut out, key(), task, &[(node("b"), PRODUCER)]);
         let mut bench = Self { facts, out, exchange };
         assert_eq!(bench.did(), "pull 0");
         bench

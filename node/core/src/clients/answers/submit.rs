@@ -1,0 +1,219 @@
+//! Submissions: checks a new job, and has its specification written. A load waits for a catch-up, and the head of a
+//! table also for its [claim](crate::jobs::claims).
+
+use cortado_engine::mebi;
+use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::job::{JobEntry, JobSpec};
+use cortado_protocol::limits::NAME_BYTES;
+use cortado_protocol::rights::{Caller, Right};
+use cortado_protocol::table::LoadId;
+use cortado_protocol::{JobId, Rules};
+
+use super::catch_up::finds_all;
+use super::reply::answer;
+use super::{Answers, Claim, Next};
+use crate::facts::Facts;
+use crate::jobs::log::{BoundPlan, hash_of};
+use crate::jobs::purpose::{Asked, Origin};
+use crate::outbox::Outbox;
+
+/// Limit of the jobs that are kept, including ended ones.
+const JOBS: usize = 10_000;
+
+impl Answers {
+    /// A client submits a job with these rules. `searched` says whether a catch-up has just ended.
+    pub(super) fn submit(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (origin, asked): (Origin, Asked),
+        (spec, rules): (JobSpec, Rules),
+        searched: bool,
+    ) -> Next {
+        let job = spec.job;
+        let new_load = LoadId::of(job).filter(|_| !facts.knows(job));
+        if new_load.is_some() && !searched {
+            return self.search(facts, out, (origin, job), asked);
+        }
+        let next = submitted(facts, &asked.caller, (spec, rules)).and_then(|(rules, spec)| {
+            if let Some(load) = new_load {
+                check_table(facts, load, &spec.plan_name)?;
+                if load.is_head()
+                    && let Some(claim) = self.claim(facts, &spec, (origin, asked))?
+                {
+                    return Ok(claim);
+                }
+            }
+            Ok(self.record(origin, job, JobEntry::spec(rules, spec)))
+        });
+        next.unwrap_or_else(|refused| {
+            answer(out, origin, ClientResponse::Error(refused));
+            Next::Nothing
+        })
+    }
+
+    /// Has the claim of a head written. Returns `None` if it was durable before the catch-up, and is the only one.
+    fn claim(
+        &mut self,
+        facts: &Facts,
+        spec: &JobSpec,
+        request: (Origin, Asked),
+    ) -> Result<Option<Next>, ClientError> {
+        let (job, hash) = (spec.job, hash_of(spec));
+        let own = &mut self.clients.entry(job).or_default().claim;
+        let is_free = facts.jobs.get(job).is_none_or(|log| log.claims.allow(hash));
+        if !is_free || own.as_ref().is_some_and(|own| own.hash != hash) {
+            let message = format!("another client is creating the table '{}'", spec.plan_name);
+            return Err(ClientError::new(ErrorKind::Unavailable, message));
+        }
+        let own = own.get_or_insert(Claim { hash, is_durable: false, parked: Vec::new() });
+        if own.is_durable {
+            return Ok(None);
+        }
+        own.parked.push(request);
+        Ok(Some(Next::Record { job, entry: Box::new(JobEntry::Claim(hash)) }))
+    }
+}
+
+/// Checks whether a job can be accepted; returns its rules, and its specification with its owner. A job that
+/// is submitted again keeps the rules that it has.
+fn submitted(
+    facts: &Facts,
+    caller: &Caller,
+    (spec, rules): (JobSpec, Rules),
+) -> Result<(Rules, JobSpec), ClientError> {
+    let job = spec.job;
+    let spec = match spec.tables.is_empty() {
+        true => JobSpec { plan_name: caller.stream_name(&spec.plan_name), ..spec },
+        false => spec,
+    };
+    let refuse = |kind, message: String| Err(ClientError::new(kind, message));
+    if let Some(brief) = facts.jobs.get(job).and_then(|log| log.brief.as_ref()) {
+        caller.may_with(Right::Submit, brief.owner())?;
+        let spec = JobSpec { owner: brief.owner().to_owned(), ..spec };
+        if brief.is_of(&spec) {
+            // This node has the entry, but perhaps fewer than W nodes: the owners are asked again.
+            return Ok((brief.rules, spec));
+        }
+        let message = format!("job {job} was submitted before with another plan or file list");
+        return refuse(ErrorKind::Conflict, message);
+    }
+    if job == JobId(0) {
+        let message = "the nil UUID stands for no job; choose another id".to_owned();
+        return refuse(ErrorKind::BadInput, message);
+    }
+    if JobId(!job.0).is_load() {
+        // Its records would share their groups with those of a load.
+        return refuse(ErrorKind::BadInput, format!("the id {job} is reserved; choose another id"));
+    }
+    let (seen, expected) = (facts.roster.known().len(), facts.expected_members());
+    if seen < expected {
+        let message = format!("the cluster is forming: {seen} of {expected} nodes seen");
+        return refuse(ErrorKind::Unavailable, message);
+    }
+    if let Err(reason) = facts.replicas_suffice() {
+        return refuse(ErrorKind::Unavailable, reason);
+    }
+    facts.admits(rules)?;
+    let spec = JobSpec { owner: owner_of(caller, &spec)?, ..spec };
+    let bound = BoundPlan::new(spec.clone(), rules)?;
+    check_webhooks(facts, &bound)?;
+    for table in bound.plan.stored() {
+        caller.may_with(Right::Look, &table.owner).map_err(|refused| {
+            ClientError::new(refused.kind, format!("the table '{}': {refused}", table.name))
+        })?;
+    }
+    match room_for_a_job(facts, &spec.owner, bound.bytes) {
+        Ok(()) => Ok((rules, spec)),
+        Err(message) => refuse(ErrorKind::BadInput, message),
+    }
+}
+
+/// The owner of a new job: the caller, or for an `INSERT` the table's owner, which the specification names.
+fn owner_of(caller: &Caller, spec: &JobSpec) -> Result<String, ClientError> {
+    let is_insert = LoadId::of(spec.job).is_some_and(|load| !load.is_head());
+    let owner = if is_insert && !spec.owner.is_empty() { &spec.owner } else { &caller.name };
+    if owner.len() > caller.name.len().max(NAME_BYTES) {
+        let message = format!("the name of an owner has at most {NAME_BYTES} bytes");
+        return Err(ClientError::new(ErrorKind::BadInput, message));
+    }
+    caller.may_with(Right::Change, owner).map(|()| owner.clone())
+}
+
+/// Checks after a catch-up whether a new load fits the state of its table.
+fn check_table(facts: &Facts, load: LoadId, table: &str) -> Result<(), ClientError> {
+    let refuse = |kind, message: String| Err(ClientError::new(kind, message));
+    if !finds_all(facts) {
+        let (away, members) = (facts.away(), facts.expected_members());
+        let message = format!(
+            "{away} of {members} nodes are away, and may know more of the table '{table}': no load can \
+             begin until more are back (or cortado forget NODE)"
+        );
+        return refuse(ErrorKind::Unavailable, message);
+    }
+    if facts.dropped_head(load.job()).is_some() {
+        return refuse(ErrorKind::NotFound, format!("the table '{table}' was dropped"));
+    }
+    match load.earlier_head().map(LoadId::job) {
+        Some(earlier) if load.is_head() && !facts.ledger.is_forgotten(earlier) => refuse(
+            ErrorKind::Conflict,
+            format!(
+                "the name '{table}' is taken until the job {earlier} is deleted: drop the table first"
+            ),
+        ),
+        _ => Ok(()),
+    }
+}
+
+/// Refuses a stream whose webhooks this node would not send to.
+fn check_webhooks(
+    facts: &Facts,
+    BoundPlan { spec, stream, .. }: &BoundPlan,
+) -> Result<(), ClientError> {
+    let is_admins = Caller::is_admins_stream(&spec.owner, &spec.plan_name);
+    for webhook in stream.iter().flat_map(|plan| plan.webhooks()) {
+        let (host, port) = webhook.host_and_port();
+        facts.config.streams.webhooks.check_unresolved(host, port, is_admins).map_err(|why| {
+            ClientError::new(
+                ErrorKind::Forbidden,
+                format!("the webhook of '{}': {why}", webhook.output),
+            )
+        })?;
+    }
+    Ok(())
+}
+
+/// Checks whether there is room for one more job of an owner. The jobs of one owner may take at most
+/// four times the memory that is then free, so that others find room beside a greedy one (dynamic
+/// thresholds, Choudhury and Hahne, 1998).
+fn room_for_a_job(facts: &Facts, owner: &str, bytes: usize) -> Result<(), String> {
+    let (mut jobs, mut all) = (0, bytes);
+    let (mut own_jobs, mut own) = (0, bytes);
+    for (_, log) in facts.jobs.iter() {
+        let Some(brief) = &log.brief else { continue };
+        let takes = log.bytes();
+        jobs += 1;
+        all += takes;
+        if brief.owner() == owner {
+            own_jobs += 1;
+            own += takes;
+        }
+    }
+    if jobs >= JOBS || own_jobs > 4 * (JOBS - jobs) {
+        return Err(format!(
+            "{jobs} jobs are kept, {own_jobs} of them of '{owner}', who can have no more: `cortado delete` \
+             some, or wait until they are past their time to live"
+        ));
+    }
+    let limit = facts.config.memory.jobs;
+    if all > limit || own > 4 * (limit - all) {
+        return Err(format!(
+            "the plans and file lists of {jobs} jobs and of this one take {}, {} of it those of '{owner}', \
+             and {} are for all: name fewer files, or wait until some jobs are past their time to live",
+            mebi(all),
+            mebi(own),
+            mebi(limit)
+        ));
+    }
+    Ok(())
+}

@@ -1,0 +1,114 @@
+//! The batches that stages read: those of the job's own tables, and those of loads. This file says which slots store
+//! them, and which of them this node lacks.
+
+use cortado_engine::stages::Source;
+use cortado_protocol::limits::BATCHES;
+use cortado_protocol::peer::EdgeCoverage;
+use cortado_protocol::{Coverage, Edge, JobId, Slot, SlotSet, home_slot};
+
+use crate::facts::Facts;
+use crate::jobs::log::BoundPlan;
+use crate::storage::record::Located;
+
+/// The batches of one table of a job.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TableBatches {
+    pub(crate) job: JobId,
+    table: usize,
+    /// Their number.
+    end: u64,
+    slots: u8,
+    /// Whether each is stored whole in its home slot. Otherwise each has a delta in every slot.
+    is_whole: bool,
+}
+
+impl TableBatches {
+    /// The batches of a source of a job whose tables have these ends.
+    pub(crate) fn of(plan: &BoundPlan, ends: &[u64], source: Source) -> Self {
+        let (job, table, end, slots) = match source {
+            Source::Upload(table) => {
+                (plan.spec.job, table, ends.get(table).copied().unwrap_or(0), plan.spec.slots)
+            }
+            Source::Load { load, .. } => (load.job, 0, load.batches, load.slots),
+        };
+        let is_whole = plan.plan.rules().stores_whole();
+        Self { job, table, end: end.min(BATCHES), slots, is_whole }
+    }
+
+    pub(crate) fn edge(self) -> Edge {
+        Edge::table(self.table)
+    }
+
+    /// The slots that store whole batches, each with the numbers of its batches.
+    pub(crate) fn homes(self) -> impl Iterator<Item = (Slot, impl Iterator<Item = u64>)> {
+        (0..self.end.min(self.slots.into())).map(move |first| {
+            let home = home_slot(self.job, self.table as u16, first, self.slots);
+            (home, (first..self.end).step_by(self.slots.into()))
+        })
+    }
+
+    fn within(self, slots: SlotSet) -> EdgeCoverage {
+        let slots = slots.and(SlotSet::first(self.slots.into()));
+        EdgeCoverage { edge: self.edge(), slots, coverage: Coverage::range(0, self.end) }
+    }
+
+    /// Those of these slots that this node lacks. Pending records count as held.
+    pub(crate) fn missing(self, facts: &Facts, slots: SlotSet) -> Vec<EdgeCoverage> {
+        let (edge, held) = (self.edge(), facts.ledger.edge(self.job, self.edge()));
+        let mut gaps = match held {
+            _ if self.is_whole => {
+                let gap = |(home, numbers): (Slot, _)| {
+                    let lacks = |number: &u64| {
+                        held.is_none_or(|held| !held.slots(*number, false).contains(home))
+                    };
+                    let coverage = Iterator::filter(numbers, lacks).collect();
+                    EdgeCoverage { edge, slots: SlotSet::one(home), coverage }
+                };
+                self.homes().filter(|(home, _)| slots.contains(*home)).map(gap).collect()
+            }
+            Some(held) => held.missing(&[self.within(slots)]),
+            None => vec![self.within(slots)],
+        };
+        gaps.retain(|gap| !gap.coverage.is_empty() && !gap.slots.is_empty());
+        gaps
+    }
+
+    /// Whether a record of these slots is on its way into the log.
+    pub(crate) fn is_pending(self, facts: &Facts, slots: SlotSet) -> bool {
+        let held = facts.ledger.edge(self.job, self.edge());
+        held.is_some_and(|held| held.awaits(&self.within(slots)))
+    }
+
+    /// Their durable records in these slots.
+    pub(crate) fn located(self, facts: &Facts, slots: SlotSet) -> Vec<Located> {
+        let EdgeCoverage { edge, slots, coverage } = self.within(slots);
+        facts.located(self.job, [(edge, coverage)].iter(), slots)
+    }
+
+    /// Adds the bytes of these batches, as they were sent, to those of each slot. The bytes of a load come from the plan,
+    /// and those of an upload from its summaries, which the coordinator has.
+    pub(crate) fn weigh(self, facts: &Facts, source: Source, by_slot: &mut [u64]) {
+        let mut add = |slot: Slot, bytes: u64| {
+            if let Some(sum) = by_slot.get_mut(usize::from(slot.0)) {
+                *sum += bytes.max(1);
+            }
+        };
+        if let Source::Load { load, .. } = source {
+            let each = (load.bytes / self.end.max(1)).min(u32::MAX.into());
+            for (home, numbers) in self.homes() {
+                add(home, each * numbers.size_hint().0 as u64);
+            }
+            return;
+        }
+        let held = facts.ledger.edge(self.job, self.edge()).into_iter();
+        let sent = held.flat_map(|held| held.sources(0)).take_while(|(at, _)| *at < self.end);
+        if self.is_whole {
+            for (number, sent) in sent {
+                add(home_slot(self.job, self.table as u16, number, self.slots), sent.bytes.into());
+            }
+        } else {
+            let all: u64 = sent.map(|(_, sent)| u64::from(sent.bytes)).sum();
+            (0..self.slots).for_each(|slot| add(Slot(slot), all / u64::from(self.slots)));
+        }
+    }
+}
