@@ -20,12 +20,14 @@ mod numbers;
 mod parse;
 mod pattern;
 mod program;
+mod rewrite;
 mod unit;
 
-pub(crate) use aggregate::{Aggregate, Outcome, Spread, State, parse_aggregate};
-#[cfg(test)]
-pub(crate) use aggregate::{AggregateKind, RowOrder};
-pub(crate) use compile::{Compiler, parse_sql};
+pub(crate) use aggregate::{
+    Aggregate, AggregateKind, Outcome, RowOrder, Spread, State, parse_aggregate,
+};
+pub(crate) use compile::{Compiler, Names, parse_sql};
 pub(crate) use eval::Evaluation;
+pub(crate) use function::Function;
 pub(crate) use parse::{is_operator, on_large_stack};
-pub(crate) use program::{NodeId, Op, Program};
+pub(crate) use program::{Arithmetic, Comparison, NodeId, Op, Program};

@@ -27,6 +27,7 @@ mod fold;
 mod group;
 mod having;
 mod instant;
+mod logical;
 mod map;
 mod names;
 mod nearest;

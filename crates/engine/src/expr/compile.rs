@@ -7,7 +7,6 @@ mod syntax;
 mod texts;
 mod times;
 
-use memchr::memmem;
 use sqlparser::ast::{BinaryOperator, Expr, UnaryOperator, Value};
 
 use super::eval::Evaluation;
@@ -21,9 +20,20 @@ pub(crate) struct Compiler<'a> {
     pub(crate) table: &'a str,
     pub(crate) columns: &'a [(String, ColumnType)],
     pub(crate) program: &'a mut Program,
+    /// It is asked first about every expression.
+    pub(crate) names: Option<&'a mut dyn Names>,
 }
 
-pub(super) type Compiled = Result<NodeId, String>;
+/// The parts of expressions that only a query knows: its columns, parameters, aggregates and subqueries.
+pub(crate) trait Names {
+    /// The node of such a part; `None` leaves the expression to the compiler.
+    fn resolve(&mut self, program: &mut Program, expr: &Expr) -> Result<Option<NodeId>, String>;
+
+    /// This expression can't be compiled. The innermost one comes first.
+    fn failed(&mut self, expr: &Expr);
+}
+
+pub(crate) type Compiled = Result<NodeId, String>;
 
 impl Compiler<'_> {
     /// Compiles a condition.
@@ -70,7 +80,16 @@ impl Compiler<'_> {
         }
     }
 
-    pub(super) fn expression(&mut self, expr: &Expr) -> Compiled {
+    pub(crate) fn expression(&mut self, expr: &Expr) -> Compiled {
+        let resolved = self.names.as_mut().map(|names| names.resolve(self.program, expr));
+        let compiled = resolved.and_then(Result::transpose).unwrap_or_else(|| self.plain(expr));
+        if let (Err(_), Some(names)) = (&compiled, &mut self.names) {
+            names.failed(expr);
+        }
+        compiled
+    }
+
+    fn plain(&mut self, expr: &Expr) -> Compiled {
         match expr {
             Expr::Identifier(name) => self.column(&name.value),
             Expr::Nested(inner) => self.expression(inner),
@@ -143,16 +162,8 @@ impl Compiler<'_> {
         }
     }
 
-    /// A text that stands in the expression. Equal ones are one node: each is at its first place in the
-    /// literals, also if it begins before the bytes that were appended for it.
     fn text_literal(&mut self, text: &str) -> NodeId {
-        let literals = &mut self.program.literals;
-        if memmem::find(literals, text.as_bytes()).is_none() {
-            literals.extend_from_slice(text.as_bytes());
-        }
-        let start = memmem::find(literals, text.as_bytes()).unwrap_or_default() as u32;
-        let end = start + text.len() as u32;
-        self.node(Op::Text(start, end), Type::Text, &[], false)
+        self.program.text(text.as_bytes())
     }
 
     fn unary(&mut self, op: UnaryOperator, inner: &Expr) -> Compiled {
@@ -212,7 +223,7 @@ impl Compiler<'_> {
         self.compare(comparison, l, r)
     }
 
-    fn compare(&mut self, op: Comparison, left: NodeId, right: NodeId) -> Compiled {
+    pub(crate) fn compare(&mut self, op: Comparison, left: NodeId, right: NodeId) -> Compiled {
         let (left, right) = match (self.ty(left).scale(), self.ty(right).scale()) {
             (Some(l), Some(r)) => (self.align(left, r)?, self.align(right, l)?),
             _ => self.unify(left, right, "compared")?,
@@ -222,7 +233,7 @@ impl Compiler<'_> {
 
     /// Gives two values one type: the same scale to numbers, and to a text literal the type of the
     /// other side.
-    pub(super) fn unify(
+    pub(crate) fn unify(
         &mut self,
         l: NodeId,
         r: NodeId,
@@ -287,7 +298,7 @@ impl Compiler<'_> {
         Ok(self.node(Op::Align(node, factor), Type::Decimal(scale), &[node], false))
     }
 
-    fn arithmetic(&mut self, op: Arithmetic, l: NodeId, r: NodeId) -> Compiled {
+    pub(crate) fn arithmetic(&mut self, op: Arithmetic, l: NodeId, r: NodeId) -> Compiled {
         let (Some(ls), Some(rs)) = (self.ty(l).scale(), self.ty(r).scale()) else {
             if self.ty(l).is_number() && self.ty(r).is_number() {
                 let (l, r) = (self.float(l)?, self.float(r)?);

@@ -48,7 +48,8 @@ impl<'a> QueryParser<'a> {
         let columns: Columns =
             schema.columns.iter().map(|column| (column.name.clone(), column.ty)).collect();
         let program = &mut self.programs[table];
-        let mut compiler = Compiler { table: &schema.name, columns: &columns, program };
+        let mut compiler =
+            Compiler { table: &schema.name, columns: &columns, program, names: None };
         let compiled = with_names(&mut compiler, &text.text, compile)
             .map_err(|message| self.source.error(text.offset, message))?;
         if self.programs[table].nodes.len() > NODES {

@@ -70,7 +70,8 @@ impl<'a> QueryParser<'a> {
             }
         }
         let mut program = Program::default();
-        let mut compiler = Compiler { table: output, columns: &columns, program: &mut program };
+        let mut compiler =
+            Compiler { table: output, columns: &columns, program: &mut program, names: None };
         let filter =
             with_names(&mut compiler, &text.text, |compiler, text| compiler.condition(text))
                 .map_err(|message| self.source.error(text.offset, message))?;

@@ -1,0 +1,116 @@
+//! Builds nodes from nodes, and copies expressions within a program or into another one. The planner calls it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use memchr::memmem;
+
+use super::program::{Node, NodeId, Op, Program};
+use crate::types::{ColumnType, Type};
+
+impl Op {
+    /// The same operation on other operands.
+    fn with_operands(&self, mut other: impl FnMut(NodeId) -> NodeId) -> Self {
+        let mut op = self.clone();
+        match &mut op {
+            Self::Column(_) | Self::Number(_) | Self::Text(..) | Self::Null => {}
+            Self::Not(inner)
+            | Self::IsNull(inner)
+            | Self::Rescale(inner, _)
+            | Self::Align(inner, _)
+            | Self::Float(inner)
+            | Self::DatePart(_, inner)
+            | Self::DateOf(inner)
+            | Self::TimeOf(inner) => *inner = other(*inner),
+            Self::Compare(_, left, right)
+            | Self::And(left, right)
+            | Self::Or(left, right)
+            | Self::Arithmetic(_, left, right)
+            | Self::Coalesce(left, right) => (*left, *right) = (other(*left), other(*right)),
+            Self::Call(_, operands) => operands.iter_mut().for_each(|node| *node = other(*node)),
+        }
+        op
+    }
+
+    pub(crate) fn operands(&self) -> Vec<NodeId> {
+        let mut operands = Vec::new();
+        self.with_operands(|node| {
+            operands.push(node);
+            node
+        });
+        operands
+    }
+}
+
+impl Program {
+    /// Adds an operation that has no errors of its own.
+    pub(crate) fn apply(&mut self, op: Op, ty: Type) -> NodeId {
+        let operands = op.operands();
+        let nullable = !matches!(op, Op::Number(_) | Op::Text(..) | Op::IsNull(_));
+        let fallible = operands.iter().any(|node| self.nodes[*node].fallible);
+        self.add(op, ColumnType { ty, nullable }, fallible)
+    }
+
+    /// A text that stands in an expression. Equal ones are one node: each is at its first place in the literals, also
+    /// if it begins before the bytes that were appended for it.
+    pub(crate) fn text(&mut self, text: &[u8]) -> NodeId {
+        if memmem::find(&self.literals, text).is_none() {
+            self.literals.extend_from_slice(text);
+        }
+        let start = memmem::find(&self.literals, text).unwrap_or_default() as u32;
+        self.apply(Op::Text(start, start + text.len() as u32), Type::Text)
+    }
+
+    /// These nodes and all that they are computed from.
+    pub(crate) fn below(&self, roots: impl IntoIterator<Item = NodeId>) -> BTreeSet<NodeId> {
+        let (mut open, mut found) = (Vec::from_iter(roots), BTreeSet::new());
+        while let Some(node) = open.pop() {
+            if found.insert(node) {
+                open.extend(self.nodes[node].op.operands());
+            }
+        }
+        found
+    }
+
+    /// The expression with other nodes of the same types in the place of some columns.
+    pub(crate) fn substitute(
+        &mut self,
+        root: NodeId,
+        replaced: impl Fn(usize) -> Option<NodeId>,
+    ) -> NodeId {
+        let mut copies = BTreeMap::new();
+        for id in self.below([root]) {
+            let copy = match self.nodes[id].op {
+                Op::Column(column) => replaced(column).unwrap_or(id),
+                _ => self.add_copy(&self.nodes[id].clone(), &copies),
+            };
+            copies.insert(id, copy);
+        }
+        copies[&root]
+    }
+
+    /// Copies an expression of another program. `column` gives the place here of each column that it reads.
+    pub(crate) fn import(
+        &mut self,
+        from: &Self,
+        root: NodeId,
+        mut column: impl FnMut(usize) -> usize,
+    ) -> NodeId {
+        let mut copies = BTreeMap::new();
+        for id in from.below([root]) {
+            let node = &from.nodes[id];
+            let copy = match node.op {
+                Op::Column(index) => self.column(column(index), node.ty),
+                Op::Text(start, end) => self.text(&from.literals[start as usize..end as usize]),
+                _ => self.add_copy(node, &copies),
+            };
+            copies.insert(id, copy);
+        }
+        copies[&root]
+    }
+
+    fn add_copy(&mut self, node: &Node, copies: &BTreeMap<NodeId, NodeId>) -> NodeId {
+        let op = node.op.with_operands(|operand| copies[&operand]);
+        let fallible = node.fallible || op.operands().iter().any(|of| self.nodes[*of].fallible);
+        self.add(op, node.ty, fallible)
+    }
+}

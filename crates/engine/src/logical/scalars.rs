@@ -1,0 +1,83 @@
+//! The columns and expressions of a logical plan.
+
+use std::collections::BTreeSet;
+
+use crate::expr::{NodeId, Op, Program};
+use crate::types::{ColumnType, Type};
+
+/// A column of a logical plan.
+pub(crate) type ColumnId = usize;
+
+/// All expressions of a plan are nodes of one program, in which [`Op::Column`] holds a [`ColumnId`]. Equal expressions
+/// are one node. Every column can be null, since an outer join may be above it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Scalars {
+    pub(crate) program: Program,
+    /// By id: a name for messages, and the type.
+    columns: Vec<(String, Type)>,
+}
+
+impl Scalars {
+    /// Adds a column.
+    pub(crate) fn declare(&mut self, name: impl Into<String>, ty: Type) -> ColumnId {
+        self.columns.push((name.into(), ty));
+        self.columns.len() - 1
+    }
+
+    pub(crate) fn name(&self, column: ColumnId) -> &str {
+        &self.columns[column].0
+    }
+
+    pub(crate) fn column_type(&self, column: ColumnId) -> Type {
+        self.columns[column].1
+    }
+
+    /// The node that reads a column.
+    pub(crate) fn read(&mut self, column: ColumnId) -> NodeId {
+        self.program.column(column, ColumnType { ty: self.columns[column].1, nullable: true })
+    }
+
+    /// Columns that a projection passes on.
+    pub(crate) fn passed(
+        &mut self,
+        columns: impl IntoIterator<Item = ColumnId>,
+    ) -> Vec<(ColumnId, NodeId)> {
+        columns.into_iter().map(|column| (column, self.read(column))).collect()
+    }
+
+    pub(crate) fn ty(&self, node: NodeId) -> Type {
+        self.program.ty(node).ty
+    }
+
+    pub(crate) fn op(&self, node: NodeId) -> &Op {
+        &self.program.nodes[node].op
+    }
+
+    /// Whether there may be a row for which it can't be computed.
+    pub(crate) fn is_fallible(&self, node: NodeId) -> bool {
+        self.program.nodes[node].fallible
+    }
+
+    /// The column, if the node does nothing but read one.
+    pub(crate) fn as_column(&self, node: NodeId) -> Option<ColumnId> {
+        if let Op::Column(column) = self.op(node) { Some(*column) } else { None }
+    }
+
+    /// The columns that these expressions read.
+    pub(crate) fn columns_of(&self, nodes: impl IntoIterator<Item = NodeId>) -> BTreeSet<ColumnId> {
+        self.program.below(nodes).into_iter().filter_map(|node| self.as_column(node)).collect()
+    }
+
+    /// The conditions that `and` combines to this one.
+    pub(crate) fn conjuncts(&self, node: NodeId) -> Vec<NodeId> {
+        let (mut open, mut found) = (vec![node], Vec::new());
+        while let Some(node) = open.pop() {
+            match *self.op(node) {
+                Op::And(left, right) => open.extend([right, left]),
+                _ if found.contains(&node) => {}
+                _ => found.push(node),
+            }
+        }
+        found
+    }
+}

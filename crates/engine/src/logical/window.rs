@@ -1,0 +1,100 @@
+//! Window functions in a logical plan.
+
+use super::relation::SortKey;
+use super::scalars::ColumnId;
+use crate::expr::AggregateKind;
+
+/// Functions over one partitioning and order of the rows. Rows that are equal by `order` are *peers*. Among peers, the
+/// other columns decide the order, by ascending ids.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Window {
+    pub(crate) partition: Vec<ColumnId>,
+    pub(crate) order: Vec<SortKey>,
+    pub(crate) calls: Vec<WindowCall>,
+}
+
+/// A function and the column that gets its values.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct WindowCall {
+    pub(crate) column: ColumnId,
+    pub(crate) function: WindowFunction,
+    /// Only values of the frame and aggregates use it.
+    pub(crate) frame: Frame,
+}
+
+/// What a call computes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WindowFunction {
+    RowNumber,
+    Rank,
+    DenseRank,
+    /// A float.
+    PercentRank,
+    /// A float.
+    CumeDist,
+    /// So many buckets, at least 1.
+    Ntile(u64),
+    /// `lead`, or `lag` if `by` is negative. `default` has the type of `value`, and is taken from the current row.
+    Shift {
+        value: ColumnId,
+        by: i64,
+        default: Option<ColumnId>,
+    },
+    /// The value of this row of the frame, counted from 1.
+    Nth(ColumnId, u64),
+    /// The value of the last row of the frame.
+    Last(ColumnId),
+    /// An aggregate that takes no order. `count(*)` has no argument.
+    Aggregate(AggregateKind, Option<ColumnId>),
+}
+
+/// The rows of its partition that a row's function sees.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Frame {
+    pub(crate) unit: FrameUnit,
+    pub(crate) start: Bound,
+    pub(crate) end: Bound,
+}
+
+/// What the bounds of a frame count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FrameUnit {
+    Rows,
+    /// Groups of peers. `RANGE` with `CURRENT ROW` is this unit with the offset 0.
+    Groups,
+}
+
+/// An end of a frame. Both ends belong to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Bound {
+    /// The partition's first row as a start, and its last row as an end.
+    Unbounded,
+    /// So many units behind the current row; before it if negative.
+    Offset(i64),
+    /// `RANGE` with a distance. This column has the row's value of the only order key, moved by the distance, with the
+    /// key's type. The frame of a row whose key is null ends with its peers.
+    Value(ColumnId),
+}
+
+impl Frame {
+    /// All rows of the partition.
+    pub(crate) const WHOLE: Self =
+        Self { unit: FrameUnit::Rows, start: Bound::Unbounded, end: Bound::Unbounded };
+}
+
+impl WindowCall {
+    /// The columns that it reads.
+    pub(crate) fn arguments(&self) -> impl Iterator<Item = ColumnId> {
+        let own = match self.function {
+            WindowFunction::Shift { value, default, .. } => [Some(value), default],
+            WindowFunction::Nth(value, _) | WindowFunction::Last(value) => [Some(value), None],
+            WindowFunction::Aggregate(_, value) => [value, None],
+            _ => [None; 2],
+        };
+        let bounds = [self.frame.start, self.frame.end].map(|bound| match bound {
+            Bound::Value(column) => Some(column),
+            Bound::Unbounded | Bound::Offset(_) => None,
+        });
+        own.into_iter().chain(bounds).flatten()
+    }
+}
