@@ -23,6 +23,18 @@ impl Compiler<'_> {
             return Ok(self.null(to));
         }
         let node = self.expression(expr)?;
+        self.convert_within(node, to, digits, lenient)
+    }
+
+    /// The value as another type, as `cast` gives it.
+    pub(crate) fn convert(&mut self, node: NodeId, to: Type) -> Compiled {
+        self.convert_within(node, to, MAX_DIGITS, false)
+    }
+
+    fn convert_within(&mut self, node: NodeId, to: Type, digits: u8, lenient: bool) -> Compiled {
+        if self.program.nodes[node].op == Op::Null {
+            return Ok(self.null(to));
+        }
         let from = self.ty(node);
         let direct = match (from, to) {
             (Type::Timestamp, Type::Date) => Some(Op::DateOf(node)),

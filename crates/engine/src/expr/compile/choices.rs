@@ -39,12 +39,12 @@ impl Compiler<'_> {
     }
 
     /// A null of this type.
-    pub(super) fn null(&mut self, ty: Type) -> NodeId {
+    pub(crate) fn null(&mut self, ty: Type) -> NodeId {
         self.program.add(Op::Null, ColumnType { ty, nullable: true }, false)
     }
 
     /// `then` where the condition holds, otherwise `other`, which has the same type.
-    fn choose(&mut self, condition: NodeId, then: NodeId, other: NodeId) -> NodeId {
+    pub(crate) fn choose(&mut self, condition: NodeId, then: NodeId, other: NodeId) -> NodeId {
         let ty = widest(self.ty(then), self.ty(other));
         let nullable = self.program.ty(then).nullable || self.program.ty(other).nullable;
         let operands = [condition, then, other];
