@@ -52,6 +52,9 @@ pub enum FinalError {
     /// A delta or output is damaged.
     #[error(transparent)]
     Delta(#[from] DeltaError),
+    /// The query can't be computed for its rows. The sentence has an example.
+    #[error("{0}")]
+    Query(String),
     /// A stored batch can't be read.
     #[error("a stored batch is damaged")]
     Damaged,

@@ -1,8 +1,7 @@
 //! The bytes of a batch of columns.
 //!
 //! They are the mark, the number of lines, the lines without values, and the columns. A column is its kind, the steps
-//! from null to null, its numbers, and its texts. A list of numbers is its least one, a width of 0, 1, 2, 4 or 8 bytes, and each
-//! number's distance from the least one in that width.
+//! from null to null, its numbers, and its texts. Lists of numbers are packed.
 
 use std::borrow::Cow;
 
@@ -12,7 +11,8 @@ use cortado_protocol::limits::RECORD_BYTES;
 use super::batch::{Columns, Gap, Values};
 use super::kind::Kind;
 use crate::csv::REJECT_ROW_BYTES;
-use crate::wire::{DeltaError, Reader, put_bytes, put_int64, put_uint};
+use crate::packed::{numbers, put_numbers};
+use crate::wire::{DeltaError, Reader, put_bytes, put_uint};
 
 /// How a batch of columns begins. No converted text does, since it has a backslash only within quotes.
 pub(crate) const MARK: &[u8] = b"\\columns\n";
@@ -126,47 +126,4 @@ fn column<'t>(reader: &mut Reader<'t>, rows: usize) -> Result<Values<'t>, DeltaE
     } else {
         Err(DAMAGED)
     }
-}
-
-fn put_numbers(out: &mut Vec<u8>, numbers: &[i64]) {
-    fn put<const WIDTH: usize>(out: &mut Vec<u8>, numbers: &[i64], least: i64) {
-        out.push(WIDTH as u8);
-        let start = out.len();
-        out.resize(start + WIDTH * numbers.len(), 0);
-        for (to, number) in out[start..].as_chunks_mut::<WIDTH>().0.iter_mut().zip(numbers) {
-            to.copy_from_slice(&number.wrapping_sub(least).to_le_bytes()[..WIDTH]);
-        }
-    }
-    let first = numbers.first().copied().unwrap_or(0);
-    let (least, most) =
-        numbers.iter().fold((first, first), |(least, most), n| (least.min(*n), most.max(*n)));
-    put_int64(out, least);
-    match most.abs_diff(least) {
-        0 => out.push(0),
-        1..=0xff => put::<1>(out, numbers, least),
-        0x100..=0xffff => put::<2>(out, numbers, least),
-        0x1_0000..=0xffff_ffff => put::<4>(out, numbers, least),
-        _ => put::<8>(out, numbers, least),
-    }
-}
-
-fn numbers(reader: &mut Reader<'_>, count: usize) -> Result<Vec<i64>, DeltaError> {
-    fn read<const WIDTH: usize>(bytes: &[u8], least: i64) -> Vec<i64> {
-        let number = |bytes: &[u8; WIDTH]| {
-            let mut word = [0; 8];
-            word[..WIDTH].copy_from_slice(bytes);
-            least.wrapping_add(i64::from_le_bytes(word))
-        };
-        bytes.as_chunks::<WIDTH>().0.iter().map(number).collect()
-    }
-    let (least, width) = (reader.int64()?, reader.byte()?);
-    let bytes = reader.take(count as u64 * u64::from(width))?;
-    Ok(match width {
-        0 => vec![least; count],
-        1 => read::<1>(bytes, least),
-        2 => read::<2>(bytes, least),
-        4 => read::<4>(bytes, least),
-        8 => read::<8>(bytes, least),
-        _ => return Err(DAMAGED),
-    })
 }
