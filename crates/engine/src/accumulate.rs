@@ -116,6 +116,22 @@ impl Accumulator {
         }
     }
 
+    /// Makes all groups empty.
+    pub(crate) fn clear(&mut self) {
+        self.counts.fill(0);
+        match &mut self.states {
+            // The first value of an empty group replaces what is kept.
+            States::Nothing | States::Extremes(..) | States::Ordered(_) => {}
+            States::Sums(sums) => sums.clear(),
+            States::FloatSums(sums) => sums.clear(),
+            States::Moments(moments) => moments.clear(),
+            States::Distinct(values) => {
+                *values = Distinct::default();
+                values.resize(self.counts.len());
+            }
+        }
+    }
+
     /// Adds the rows of a batch: `rows[i]` belongs to `groups[i]`. An
     /// `order` belongs to `first` and `last`.
     pub(crate) fn update(

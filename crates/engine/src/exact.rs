@@ -45,6 +45,13 @@ impl ExactSums {
         self.exponents.resize(groups, 0);
     }
 
+    /// Makes all sums zero.
+    pub(crate) fn clear(&mut self) {
+        self.numbers.fill(I256::ZERO);
+        self.exponents.fill(0);
+        self.long.clear();
+    }
+
     /// Adds `value * 2^exponent`.
     #[inline]
     pub(crate) fn add(&mut self, group: usize, value: i128, exponent: i16) {

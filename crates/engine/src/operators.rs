@@ -4,5 +4,6 @@ pub(crate) mod join;
 pub(crate) mod order;
 mod relation;
 pub(crate) mod top;
+pub(crate) mod window;
 
 pub(crate) use relation::{Relation, value};

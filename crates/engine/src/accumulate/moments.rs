@@ -27,6 +27,11 @@ impl Moments {
         self.squares.resize(groups);
     }
 
+    pub(super) fn clear(&mut self) {
+        self.sums.clear();
+        self.squares.clear();
+    }
+
     /// Adds a value of the given type: a packed float, or a mantissa.
     pub(super) fn add(&mut self, group: usize, value: i128, ty: Type) {
         let (number, exponent) =

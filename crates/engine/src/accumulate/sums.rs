@@ -17,6 +17,11 @@ impl Sums {
         self.numbers.capacity() * size_of::<i128>() + self.carries.capacity() * size_of::<i64>()
     }
 
+    pub(super) fn clear(&mut self) {
+        self.numbers.fill(0);
+        self.carries.clear();
+    }
+
     /// A sum as `carry * 2^128 + rest`.
     pub(super) fn get(&self, group: usize) -> (i64, i128) {
         (self.carries.get(group).copied().unwrap_or(0), self.numbers[group])
