@@ -11,16 +11,19 @@ mod arena;
 mod call;
 mod case;
 mod compile;
+mod constant;
 mod eval;
 mod floats;
 mod function;
 mod functions;
 mod kernels;
+mod matcher;
 mod numbers;
 mod parse;
 mod pattern;
 mod program;
 mod rewrite;
+mod time_pattern;
 mod unit;
 
 pub(crate) use aggregate::{

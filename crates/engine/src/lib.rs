@@ -46,6 +46,7 @@ mod sort_key;
 mod spill;
 pub mod sql;
 pub mod stages;
+mod suggestion;
 mod summary;
 mod tally;
 mod time_format;

@@ -134,14 +134,9 @@ impl Plan {
     pub fn check_rules(&self) -> Result<(), String> {
         let havings =
             self.compiled.queries.iter().filter_map(|query| Some(&query.having.as_ref()?.program));
-        let zone = self
-            .compiled
-            .programs
-            .iter()
-            .chain(havings)
-            .any(Program::has_zones)
-            .then_some("at time zone");
-        let new = self.tables().iter().find_map(|table| table.files.key_of_rules_2()).or(zone);
+        let function =
+            self.compiled.programs.iter().chain(havings).find_map(Program::needs_rules_2);
+        let new = self.tables().iter().find_map(|table| table.files.key_of_rules_2()).or(function);
         new.filter(|_| !self.rules.checks_files()).map_or(Ok(()), |new| {
             Err(format!(
                 "'{new}' needs rules {}: upgrade all nodes first; see `cortado nodes`",

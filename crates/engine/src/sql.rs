@@ -14,7 +14,8 @@ mod syntax;
 pub use self::catalog::{
     Catalog, FileTable, Load, Parameter, StoredColumn, StoredTable, TABLE_FILE,
 };
-pub use self::error::{Place, SqlError, Unprepared, nearest};
+pub use self::error::{Place, SqlError, Unprepared};
 pub use self::prepare::{Prepared, prepare};
 pub use self::spec::{Target, Work};
 pub use self::statement::{Query, Statement, parse};
+pub use crate::suggestion::nearest;

@@ -1,8 +1,9 @@
 //! Computes a function over whole columns.
 
 use super::arena::{Full, StringArena};
-use super::function::{Function, Side};
-use super::kernels::{Operand, casts, choices, numbers, texts, times};
+use super::function::{Function, RegexUse, Side};
+use super::kernels::{Operand, casts, choices, conditions, dates, numbers, searches, texts, times};
+use super::matcher::Matcher;
 use crate::batch::{Column, Texts};
 use crate::types::Type;
 
@@ -12,6 +13,7 @@ pub(super) struct Arguments<'a> {
     pub(super) first: Type,
     pub(super) rows: usize,
     pub(super) texts: Texts<'a>,
+    pub(super) matcher: Option<&'a Matcher>,
 }
 
 impl<'a> Arguments<'a> {
@@ -33,6 +35,10 @@ impl<'a> Arguments<'a> {
             Function::If => choices::choose(self.take(), rows),
             Function::Greatest => choices::extreme(true, self.take(), rows, texts),
             Function::Least => choices::extreme(false, self.take(), rows, texts),
+            Function::Same => conditions::same(self.take(), rows, texts),
+            Function::Sign => numbers::sign(one(), rows),
+            Function::Quotient => numbers::quotient(self.take(), rows, ty),
+            Function::Power => numbers::power(self.take(), rows),
             Function::Absolute => numbers::absolute(one(), rows, ty),
             Function::Round(rounding, by, times) => {
                 numbers::round(rounding, (by, times), one(), rows, ty)
@@ -50,14 +56,36 @@ impl<'a> Arguments<'a> {
             Function::Left => texts::end_of_text(Side::Start, self.take(), rows, texts)?,
             Function::Right => texts::end_of_text(Side::End, self.take(), rows, texts)?,
             Function::Trim(side) => texts::trim(side, self.take(), rows, texts)?,
-            Function::Like(escape) => texts::like(self.take(), escape, rows, texts),
+            Function::Like(escape) if self.matcher.is_none() => {
+                searches::like(self.take(), escape, rows, texts)
+            }
+            Function::In | Function::Like(_) | Function::Regex(RegexUse::Matches) => {
+                searches::matches(one(), self.matcher, rows, texts)
+            }
+            Function::Regex(RegexUse::Extract(group)) => {
+                searches::extract(one(), self.matcher, group, rows, texts)?
+            }
+            Function::Regex(RegexUse::Replace { all }) => {
+                searches::replace(self.take(), self.matcher, all, rows, arena)?
+            }
+            Function::Has(side) => searches::has(side, self.take(), rows, texts),
+            Function::Position => searches::position(self.take(), rows, texts),
+            Function::SplitPart => searches::split_part(self.take(), rows, texts)?,
+            Function::Pad(side) => texts::pad(side, self.take(), rows, arena)?,
+            Function::Repeat => texts::repeat(self.take(), rows, arena)?,
+            Function::Reverse => texts::reverse(one(), rows, arena)?,
+            Function::MakeDate => dates::make(self.take(), rows),
+            Function::FromEpoch => times::from_epoch(one(), rows),
+            Function::Bin(width) => times::bin(width, self.take(), rows),
+            Function::WriteTime => times::write(self.take(), rows, arena)?,
+            Function::ReadTime => times::read(self.take(), rows, texts),
             Function::Clock(part) => times::clock(part, one(), rows),
             Function::Epoch => times::epoch(one(), rows, ty),
             Function::Midnight => times::midnight(one(), rows),
             Function::Truncate(unit) => times::truncate(unit, one(), rows),
             Function::Shift(interval) => times::shift(interval, one(), rows),
             Function::InZone => times::in_zone(self.take(), rows, texts),
-            Function::AddDays => times::add_days(self.take(), rows),
+            Function::AddDays => dates::add_days(self.take(), rows),
             Function::Difference(unit) => times::difference(unit, self.take(), rows),
             Function::Cast { .. } if ty == Type::Text => {
                 casts::to_text(one(), self.first, rows, arena)?

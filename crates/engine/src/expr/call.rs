@@ -1,13 +1,10 @@
-//! Function calls: the names of all functions, and the arguments of a call.
+//! The arguments of function calls.
+
+use std::array::from_fn;
 
 use sqlparser::ast::{
     Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, UnaryOperator, Value,
 };
-
-/// The functions, for error messages.
-pub(super) const FUNCTIONS: &str = "abs, round, floor, ceil, sqrt, ln, exp, upper, lower, length, substring, left, \
-    right, trim, ltrim, rtrim, replace, concat, coalesce, nullif, greatest, least, date, time, year, \
-    year_month, year_half, extract, date_part, date_trunc, date_diff (docs/expressions.md)";
 
 /// The arguments of a plain call, without filters and the like.
 pub(crate) fn plain_arguments(function: &Function) -> Result<Vec<&Expr>, String> {
@@ -26,6 +23,37 @@ pub(crate) fn plain_arguments(function: &Function) -> Result<Vec<&Expr>, String>
         _ => Err(bad()),
     };
     list.args.iter().map(plain).collect()
+}
+
+/// Checks the number of arguments.
+pub(super) fn counted(name: &str, args: &[&Expr], least: usize, most: usize) -> Result<(), String> {
+    let expected = match most - least {
+        _ if (least..=most).contains(&args.len()) => return Ok(()),
+        0 => format!("{least} argument{}", if least == 1 { "" } else { "s" }),
+        1 => format!("{least} or {most} arguments"),
+        _ => format!("{least} to {most} arguments"),
+    };
+    Err(format!("'{name}' takes {expected}, found {}", args.len()))
+}
+
+/// The arguments of a function that takes `N`.
+pub(super) fn exactly<'e, const N: usize>(
+    name: &str,
+    args: &[&'e Expr],
+) -> Result<[&'e Expr; N], String> {
+    optional::<N, 0>(name, args).map(|(needed, _)| needed)
+}
+
+/// `N` arguments, and `M` that may be missing.
+type Arguments<'e, const N: usize, const M: usize> = ([&'e Expr; N], [Option<&'e Expr>; M]);
+
+/// The arguments of a function that takes `N`, and up to `M` more.
+pub(super) fn optional<'e, const N: usize, const M: usize>(
+    name: &str,
+    args: &[&'e Expr],
+) -> Result<Arguments<'e, N, M>, String> {
+    counted(name, args, N, N + M)?;
+    Ok((from_fn(|at| args[at]), from_fn(|at| args.get(N + at).copied())))
 }
 
 /// A whole number that stands in the expression.

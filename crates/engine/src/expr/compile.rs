@@ -2,14 +2,18 @@
 
 mod casts;
 mod choices;
+mod conditions;
+mod constants;
 mod numbers;
+mod patterns;
 mod syntax;
 mod texts;
 mod times;
 
 use sqlparser::ast::{BinaryOperator, Expr, UnaryOperator, Value};
 
-use super::eval::Evaluation;
+use super::constant::Constant;
+use super::function::Function;
 pub(crate) use super::parse::parse_sql;
 use super::program::{Arithmetic, Comparison, Node, NodeId, Op, Program, quotient_scale};
 use crate::number;
@@ -29,6 +33,11 @@ pub(crate) trait Names {
     /// The node of such a part; `None` leaves the expression to the compiler.
     fn resolve(&mut self, program: &mut Program, expr: &Expr) -> Result<Option<NodeId>, String>;
 
+    /// The functions that it knows, which an error can suggest.
+    fn functions(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+
     /// This expression can't be compiled. The innermost one comes first.
     fn failed(&mut self, expr: &Expr);
 }
@@ -38,8 +47,7 @@ pub(crate) type Compiled = Result<NodeId, String>;
 impl Compiler<'_> {
     /// Compiles a condition.
     pub(crate) fn condition(&mut self, text: &str) -> Compiled {
-        let node = self.expression(&parse_sql(text)?)?;
-        self.expect_bool(node, text)?;
+        let node = self.truth(&parse_sql(text)?)?;
         Ok(self.program.root(node))
     }
 
@@ -58,26 +66,46 @@ impl Compiler<'_> {
         self.program.ty(node).ty
     }
 
-    /// Adds a node whose nullability and fallibility follow from its operands. One over numbers that stand
-    /// in the expression is computed now if it can be, and not for each row.
+    /// Whether it compiles an SQL query. Only then may it make fewer nodes, or fewer that can fail, than the first
+    /// release did: in a TOML plan both decide what a batch maps to.
+    pub(super) fn is_query(&self) -> bool {
+        self.names.is_some()
+    }
+
+    /// Notes a construct that needs rules 2.
+    pub(super) fn newer(&mut self, construct: &str) {
+        self.program.newer.get_or_insert_with(|| construct.to_owned());
+    }
+
+    /// Adds a node whose nullability and fallibility follow from its operands. One over literals is computed now if
+    /// it can be, and not for each row.
     pub(super) fn node(&mut self, op: Op, ty: Type, operands: &[NodeId], fails: bool) -> NodeId {
-        let is_number = |id: &NodeId| matches!(self.program.nodes[*id].op, Op::Number(_));
-        let known = !operands.is_empty() && operands.iter().all(is_number) && !ty.is_text();
         let nullable = operands.iter().any(|id| self.program.ty(*id).nullable);
         let fallible = fails || operands.iter().any(|id| self.program.nodes[*id].fallible);
         let node = Node { op, ty: ColumnType { ty, nullable }, fallible };
-        if known && let Some(value) = Evaluation::constant(self.program, &node) {
-            let ty = ColumnType { ty, nullable: false };
-            return self.program.add(Op::Number(value), ty, false);
+        let is_known = |id: &NodeId| match self.program.nodes[*id].op {
+            Op::Number(_) => self.is_query() || !ty.is_text(),
+            Op::Text(..) | Op::Null => self.is_query(),
+            _ => false,
+        };
+        let known = !operands.is_empty() && operands.iter().all(is_known);
+        match known.then(|| self.program.constant(&node)).flatten() {
+            Some(Constant::Number(value)) => self.program.apply(Op::Number(value), ty),
+            Some(Constant::Text(text)) => self.text_literal(&text),
+            Some(Constant::Null) if self.is_query() => self.null(ty),
+            _ => self.program.add(node.op, node.ty, node.fallible),
         }
-        self.program.add(node.op, node.ty, node.fallible)
     }
 
-    fn expect_bool(&self, node: NodeId, text: impl std::fmt::Display) -> Result<(), String> {
-        match self.ty(node) {
-            Type::Bool => Ok(()),
-            ty => Err(format!("'{text}' is {ty}; expected a condition")),
-        }
+    /// Adds a call, as [`Self::node`] does.
+    pub(super) fn call(
+        &mut self,
+        function: Function,
+        ty: Type,
+        operands: &[NodeId],
+        fails: bool,
+    ) -> NodeId {
+        self.node(Op::Call(function, operands.into()), ty, operands, fails)
     }
 
     pub(crate) fn expression(&mut self, expr: &Expr) -> Compiled {
@@ -97,43 +125,9 @@ impl Compiler<'_> {
             Expr::UnaryOp { op, expr: inner } => self.unary(*op, inner),
             Expr::BinaryOp { op: BinaryOperator::StringConcat, .. } => self.joined(expr),
             Expr::BinaryOp { left, op, right } => self.binary(left, op, right),
-            Expr::IsNull(inner) => self.is_null(inner),
-            Expr::IsNotNull(inner) => {
-                let node = self.is_null(inner)?;
-                Ok(self.node(Op::Not(node), Type::Bool, &[node], false))
-            }
-            Expr::Between { expr: inner, negated, low, high } => {
-                let value = self.expression(inner)?;
-                let low = self.expression(low)?;
-                let high = self.expression(high)?;
-                let above = self.compare(Comparison::GreaterEqual, value, low)?;
-                let below = self.compare(Comparison::LessEqual, value, high)?;
-                let both = self.node(Op::And(above, below), Type::Bool, &[above, below], false);
-                Ok(self.negate_if(*negated, both))
-            }
-            Expr::InList { expr: inner, list, negated } => {
-                let value = self.expression(inner)?;
-                let mut any = None;
-                for item in list {
-                    let item = self.expression(item)?;
-                    let equal = self.compare(Comparison::Equal, value, item)?;
-                    any = Some(match any {
-                        None => equal,
-                        Some(any) => {
-                            self.node(Op::Or(any, equal), Type::Bool, &[any, equal], false)
-                        }
-                    });
-                }
-                let any = any.ok_or_else(|| format!("'{expr}' has an empty list"))?;
-                Ok(self.negate_if(*negated, any))
-            }
             Expr::Function(function) => self.function(function),
             other => self.special(other),
         }
-    }
-
-    fn negate_if(&mut self, negated: bool, node: NodeId) -> NodeId {
-        if negated { self.node(Op::Not(node), Type::Bool, &[node], false) } else { node }
     }
 
     fn column(&mut self, name: &str) -> Compiled {
@@ -157,22 +151,29 @@ impl Compiler<'_> {
             Value::Boolean(value) => {
                 Ok(self.node(Op::Number(i128::from(*value)), Type::Bool, &[], false))
             }
-            Value::Null => Err("a bare null has no type; expected 'is null' or a value".to_owned()),
+            Value::EscapedStringLiteral(text) | Value::UnicodeStringLiteral(text) => {
+                self.newer("E'…'");
+                Ok(self.text_literal(text))
+            }
+            Value::Null => {
+                self.newer("null");
+                Ok(self.null(Type::Text))
+            }
             other => Err(format!("{other} is no literal; expected a number or a 'text'")),
         }
     }
 
-    fn text_literal(&mut self, text: &str) -> NodeId {
+    pub(super) fn text_literal(&mut self, text: &str) -> NodeId {
         self.program.text(text.as_bytes())
     }
 
     fn unary(&mut self, op: UnaryOperator, inner: &Expr) -> Compiled {
-        let node = self.expression(inner)?;
+        if op == UnaryOperator::Not {
+            let node = self.truth(inner)?;
+            return Ok(self.negate_if(true, node));
+        }
+        let node = self.argument(inner, Type::Int)?;
         match op {
-            UnaryOperator::Not => {
-                self.expect_bool(node, inner)?;
-                Ok(self.node(Op::Not(node), Type::Bool, &[node], false))
-            }
             UnaryOperator::Plus if self.ty(node).is_number() => Ok(node),
             UnaryOperator::Minus if self.ty(node).is_number() => {
                 let ty = self.ty(node);
@@ -193,45 +194,51 @@ impl Compiler<'_> {
         if let Some(shifted) = self.shifted(left, op, right)? {
             return Ok(shifted);
         }
-        let l = self.expression(left)?;
-        let r = self.expression(right)?;
+        use BinaryOperator as Sign;
         let comparison = match op {
-            BinaryOperator::And | BinaryOperator::Or => {
-                self.expect_bool(l, left)?;
-                self.expect_bool(r, right)?;
-                let and = *op == BinaryOperator::And;
-                let op = if and { Op::And(l, r) } else { Op::Or(l, r) };
+            Sign::And | Sign::Or => {
+                let (l, r) = (self.truth(left)?, self.truth(right)?);
+                let op = if *op == Sign::And { Op::And(l, r) } else { Op::Or(l, r) };
                 return Ok(self.node(op, Type::Bool, &[l, r], false));
             }
-            BinaryOperator::Plus => return self.arithmetic(Arithmetic::Add, l, r),
-            BinaryOperator::Minus => return self.arithmetic(Arithmetic::Subtract, l, r),
-            BinaryOperator::Multiply => return self.arithmetic(Arithmetic::Multiply, l, r),
-            BinaryOperator::Divide => return self.arithmetic(Arithmetic::Divide, l, r),
-            BinaryOperator::Modulo => return self.arithmetic(Arithmetic::Remainder, l, r),
-            BinaryOperator::Lt => Comparison::Less,
-            BinaryOperator::LtEq => Comparison::LessEqual,
-            BinaryOperator::Eq => Comparison::Equal,
-            BinaryOperator::NotEq => Comparison::NotEqual,
-            BinaryOperator::GtEq => Comparison::GreaterEqual,
-            BinaryOperator::Gt => Comparison::Greater,
+            Sign::Plus => return self.calculation(Arithmetic::Add, left, right),
+            Sign::Minus => return self.calculation(Arithmetic::Subtract, left, right),
+            Sign::Multiply => return self.calculation(Arithmetic::Multiply, left, right),
+            Sign::Divide => return self.calculation(Arithmetic::Divide, left, right),
+            Sign::Modulo => return self.calculation(Arithmetic::Remainder, left, right),
+            Sign::DuckIntegerDivide => return self.quotient("//", [left, right]),
+            Sign::Lt => Comparison::Less,
+            Sign::LtEq => Comparison::LessEqual,
+            Sign::Eq => Comparison::Equal,
+            Sign::NotEq => Comparison::NotEqual,
+            Sign::GtEq => Comparison::GreaterEqual,
+            Sign::Gt => Comparison::Greater,
+            Sign::PGRegexMatch
+            | Sign::PGRegexIMatch
+            | Sign::PGRegexNotMatch
+            | Sign::PGRegexNotIMatch => {
+                return self.regex_operator(left, op, right);
+            }
+            // The parser would let it bind less tightly than `+`.
+            Sign::BitwiseXor => {
+                return Err("operator '^' is not supported; write power(x, y)".to_owned());
+            }
             other => {
                 return Err(format!(
-                    "operator '{other}' is not supported; expected and, or, = <> < <= > >= + - * / % ||"
+                    "operator '{other}' is not supported; expected and, or, = <> < <= > >= + - * / // % || ~ ~* !~ !~*"
                 ));
             }
         };
+        let (l, r) = (self.expression(left)?, self.expression(right)?);
         self.compare(comparison, l, r)
     }
 
-    pub(crate) fn compare(&mut self, op: Comparison, left: NodeId, right: NodeId) -> Compiled {
-        let (left, right) = match (self.ty(left).scale(), self.ty(right).scale()) {
-            (Some(l), Some(r)) => (self.align(left, r)?, self.align(right, l)?),
-            _ => self.unify(left, right, "compared")?,
-        };
-        Ok(self.node(Op::Compare(op, left, right), Type::Bool, &[left, right], false))
+    pub(super) fn calculation(&mut self, op: Arithmetic, left: &Expr, right: &Expr) -> Compiled {
+        let (l, r) = (self.expression(left)?, self.expression(right)?);
+        self.arithmetic(op, l, r)
     }
 
-    /// Gives two values one type: the same scale to numbers, and to a text literal the type of the
+    /// Gives two values one type: the same scale to numbers, and to a text literal or a bare null the type of the
     /// other side.
     pub(crate) fn unify(
         &mut self,
@@ -239,6 +246,7 @@ impl Compiler<'_> {
         r: NodeId,
         verb: &str,
     ) -> Result<(NodeId, NodeId), String> {
+        let (l, r) = self.adapted(l, r);
         let (lt, rt) = (self.ty(l), self.ty(r));
         if lt == rt {
             return Ok((l, r));
@@ -262,18 +270,6 @@ impl Compiler<'_> {
         Err(format!("{lt} can't be {verb} with {rt}"))
     }
 
-    /// A text literal as a value of the wanted type; `None` if the node is not a text literal.
-    fn literal_as(&mut self, node: NodeId, wanted: Type) -> Result<Option<NodeId>, String> {
-        let Op::Text(start, end) = self.program.nodes[node].op else { return Ok(None) };
-        let text = self.program.literals[start as usize..end as usize].to_vec();
-        let Some((value, example)) = wanted.literal(&text) else { return Ok(None) };
-        let value = value.ok_or_else(|| {
-            let text = String::from_utf8_lossy(&text);
-            format!("'{text}' is not a {wanted}; expected for example '{example}'")
-        })?;
-        Ok(Some(self.node(Op::Number(value), wanted, &[], false)))
-    }
-
     fn rescale(&mut self, node: NodeId, scale: u8) -> Compiled {
         let ty = self.program.ty(node);
         let by = scale - ty.ty.scale().unwrap_or(scale);
@@ -285,20 +281,12 @@ impl Compiler<'_> {
             let value = value.checked_mul(factor).ok_or("literal is out of range")?;
             return Ok(self.node(Op::Number(value), Type::Decimal(scale), &[], false));
         }
-        Ok(self.node(Op::Rescale(node, factor), Type::Decimal(scale), &[node], true))
-    }
-
-    /// A number with at least so many fractional digits, for a comparison only.
-    fn align(&mut self, node: NodeId, scale: u8) -> Compiled {
-        let by = scale.saturating_sub(self.ty(node).scale().unwrap_or(scale));
-        if by == 0 {
-            return Ok(node);
-        }
-        let factor = number::power_of_ten(by).ok_or("scale is out of range")?;
-        Ok(self.node(Op::Align(node, factor), Type::Decimal(scale), &[node], false))
+        let fails = !(self.is_query() && always_fits(ty.ty, scale));
+        Ok(self.node(Op::Rescale(node, factor), Type::Decimal(scale), &[node], fails))
     }
 
     pub(crate) fn arithmetic(&mut self, op: Arithmetic, l: NodeId, r: NodeId) -> Compiled {
+        let (l, r) = (self.adapt(l, Type::Int), self.adapt(r, Type::Int));
         let (Some(ls), Some(rs)) = (self.ty(l).scale(), self.ty(r).scale()) else {
             if self.ty(l).is_number() && self.ty(r).is_number() {
                 let (l, r) = (self.float(l)?, self.float(r)?);
@@ -321,10 +309,9 @@ impl Compiler<'_> {
         };
         Ok(self.node(Op::Arithmetic(op, l, r), ty, &[l, r], true))
     }
+}
 
-    fn is_null(&mut self, inner: &Expr) -> Compiled {
-        let node = self.expression(inner)?;
-        let fallible = self.program.nodes[node].fallible;
-        Ok(self.node(Op::IsNull(node), Type::Bool, &[], fallible))
-    }
+/// Whether every value of a type has room for so many fractional digits: 64 bits have 19 of the 38 digits.
+fn always_fits(ty: Type, scale: u8) -> bool {
+    ty == Type::Int && scale <= 19
 }

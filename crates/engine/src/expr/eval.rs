@@ -4,9 +4,9 @@ use super::apply::Arguments;
 use super::arena::{Full, StringArena};
 use super::floats;
 use super::function::Function;
-use super::kernels::{self, Operand};
-use super::program::{Node, NodeId, Op, Program};
-use crate::batch::{Batch, Column, NULL, Span, Texts, VALUE, Values};
+use super::kernels::{self, Operand, arithmetic, choices, conditions, dates};
+use super::program::{NodeId, Op, Program};
+use crate::batch::{Batch, Column, NULL, Span, Texts, Values};
 use crate::instant;
 use crate::types::Type;
 
@@ -30,25 +30,11 @@ impl<'a> Evaluation<'a> {
             let column = match &node.op {
                 Op::Column(_) => None,
                 Op::Number(_) | Op::Text(..) if !program.constants.contains(&id) => None,
-                _ => Some(evaluation.evaluate(node, &mut room)?),
+                _ => Some(evaluation.evaluate(id, &mut room)?),
             };
             evaluation.results.push(column);
         }
         Ok(evaluation)
-    }
-
-    /// The result of an operation on numbers that stand in the expression, if it is a number. The program
-    /// has the operands, but need not have the operation.
-    pub(crate) fn constant(program: &'a Program, node: &Node) -> Option<i128> {
-        let batch = Batch { payload: &[], side: Vec::new(), rows: 1, columns: Vec::new() };
-        let mut evaluation = Self { batch, program, results: Vec::new() };
-        let column = evaluation.evaluate(node, &mut 0).ok()?;
-        match column.values {
-            _ if column.state(0) != VALUE => None,
-            Values::Numbers(values) => values.first().copied().map(i128::from),
-            Values::Wide(values) => values.first().copied(),
-            Values::Texts(_) => None,
-        }
     }
 
     /// The batch, with the texts that functions made.
@@ -85,9 +71,9 @@ impl<'a> Evaluation<'a> {
     /// Computes a function. Its new texts become part of the batch's, and take of the room.
     fn call(
         &mut self,
+        call: NodeId,
         function: Function,
         operands: &[NodeId],
-        ty: Type,
         room: &mut usize,
     ) -> Result<Column, Full> {
         let arguments = Arguments {
@@ -95,9 +81,10 @@ impl<'a> Evaluation<'a> {
             first: self.program.ty(operands[0]).ty,
             rows: self.batch.rows,
             texts: self.texts(),
+            matcher: self.program.matcher(call),
         };
         let mut arena = StringArena::new(self.texts(), *room);
-        let column = arguments.apply(function, ty, &mut arena)?;
+        let column = arguments.apply(function, self.program.ty(call).ty, &mut arena)?;
         let bytes = arena.into_bytes();
         *room -= bytes.len();
         // Not more than needed, since the room counts on it.
@@ -106,10 +93,10 @@ impl<'a> Evaluation<'a> {
         Ok(column)
     }
 
-    fn evaluate(&mut self, node: &Node, room: &mut usize) -> Result<Column, Full> {
-        let rows = self.batch.rows;
+    fn evaluate(&mut self, id: NodeId, room: &mut usize) -> Result<Column, Full> {
+        let (node, rows) = (&self.program.nodes[id], self.batch.rows);
         Ok(match node.op {
-            Op::Call(function, ref operands) => self.call(function, operands, node.ty.ty, room)?,
+            Op::Call(function, ref operands) => self.call(id, function, operands, room)?,
             Op::Column(index) => self.batch.columns[index].clone(),
             Op::Number(value) => {
                 Column { values: Values::repeated(value, rows), states: Vec::new() }
@@ -123,12 +110,12 @@ impl<'a> Evaluation<'a> {
             }
             Op::Null => Column { values: Values::repeated(0, rows), states: vec![NULL; rows] },
             Op::Compare(op, l, r) => {
-                kernels::compare(op, self.operand(l), self.operand(r), rows, self.texts())
+                conditions::compare(op, self.operand(l), self.operand(r), rows, self.texts())
             }
-            Op::And(l, r) => kernels::logic(self.operand(l), self.operand(r), rows, 0),
-            Op::Or(l, r) => kernels::logic(self.operand(l), self.operand(r), rows, 1),
-            Op::Not(inner) => kernels::map(self.operand(inner), rows, |v| 1 - v),
-            Op::IsNull(inner) => kernels::is_null(self.operand(inner), rows),
+            Op::And(l, r) => conditions::logic(self.operand(l), self.operand(r), rows, 0),
+            Op::Or(l, r) => conditions::logic(self.operand(l), self.operand(r), rows, 1),
+            Op::Not(inner) => kernels::map(self.operand(inner), rows, |v| v ^ 1),
+            Op::IsNull(inner) => conditions::is_null(self.operand(inner), rows),
             Op::Arithmetic(op, l, r) if node.ty.ty == Type::Float => {
                 floats::arithmetic(op, self.operand(l), self.operand(r), rows)
             }
@@ -137,24 +124,24 @@ impl<'a> Evaluation<'a> {
                 // For a quotient: the additional digits that the numerator's mantissa needs.
                 let shift = (scale(node.ty.ty) + scale(self.program.ty(r).ty))
                     .saturating_sub(scale(self.program.ty(l).ty));
-                kernels::arithmetic(op, self.operand(l), self.operand(r), rows, shift, node.ty.ty)
+                arithmetic::calculate(op, self.operand(l), self.operand(r), rows, shift, node.ty.ty)
             }
             Op::Rescale(inner, factor) => {
-                kernels::rescale(self.operand(inner), rows, factor, node.ty.ty)
+                arithmetic::rescale(self.operand(inner), rows, factor, node.ty.ty)
             }
-            Op::Align(inner, factor) => kernels::align(self.operand(inner), rows, factor),
+            Op::Align(inner, factor) => arithmetic::align(self.operand(inner), rows, factor),
             Op::Float(inner) => {
                 let scale = self.program.ty(inner).ty.scale().unwrap_or(0);
                 floats::from_numbers(self.operand(inner), rows, scale)
             }
-            Op::DatePart(part, inner) => kernels::date_part(part, self.operand(inner), rows),
+            Op::DatePart(part, inner) => dates::part(part, self.operand(inner), rows),
             Op::DateOf(inner) => {
                 kernels::map(self.operand(inner), rows, |time| instant::parts(time).0)
             }
             Op::TimeOf(inner) => {
                 kernels::map(self.operand(inner), rows, |time| instant::parts(time).1)
             }
-            Op::Coalesce(l, r) => kernels::coalesce(self.operand(l), self.operand(r), rows),
+            Op::Coalesce(l, r) => choices::coalesce(self.operand(l), self.operand(r), rows),
         })
     }
 }

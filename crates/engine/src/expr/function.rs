@@ -2,7 +2,7 @@
 //! them, and the kernels of the same family compute them.
 
 /// A function of its operands, which the compiler has given the types that it takes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Function {
     /// The second operand where the first one is true, otherwise the third.
     If,
@@ -10,7 +10,17 @@ pub(crate) enum Function {
     Greatest,
     /// The lesser of two values; a null does not count.
     Least,
+    /// Whether two values are equal or both null; never null.
+    Same,
+    /// Whether the first operand is one of the others, which are literals.
+    In,
     Absolute,
+    /// -1, 0 or 1.
+    Sign,
+    /// The quotient of two numbers of equal scale, without its fraction.
+    Quotient,
+    /// A float to the power of another.
+    Power,
     /// Divides a mantissa by the first power of ten, rounds, and multiplies it by the second.
     Round(Rounding, i128, i128),
     /// A function of a float.
@@ -33,6 +43,30 @@ pub(crate) enum Function {
     Trim(Side),
     /// Whether the first operand is like the pattern, in which this character escapes.
     Like(Option<char>),
+    /// Applies the regular expression in the second operand to the first.
+    Regex(RegexUse),
+    /// Whether the first operand has the second at this end; anywhere for both ends.
+    Has(Side),
+    /// The number of the character at which the first operand has the second, or 0.
+    Position,
+    /// Cuts the first operand at each place of the second, and gives the part that the third one counts.
+    SplitPart,
+    /// Fills the first operand at this end with the third, to as many characters as the second.
+    Pad(Side),
+    /// The first operand as many times as the second.
+    Repeat,
+    /// The characters in reverse order.
+    Reverse,
+    /// The day of a year, a month and a day of the month.
+    MakeDate,
+    /// The timestamp of seconds since 1970-01-01 with nine fractional digits.
+    FromEpoch,
+    /// The start of the bin of so many nanoseconds in which a time lies. One starts at the second operand.
+    Bin(i128),
+    /// A time as a text, by the pattern in the second operand.
+    WriteTime,
+    /// A text as a time, by the pattern in the second operand.
+    ReadTime,
     /// A part of a time of day.
     Clock(ClockPart),
     /// Seconds since 1970-01-01 with nine fractional digits.
@@ -57,27 +91,43 @@ pub(crate) enum Function {
     },
 }
 
+/// What is done with a regular expression.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum RegexUse {
+    /// Whether it matches anywhere.
+    Matches,
+    /// What this group of the first match holds, or the empty text.
+    Extract(usize),
+    /// Replaces the first match or all matches by the third operand.
+    Replace { all: bool },
+}
+
 /// How a number is rounded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Rounding {
     Floor,
     Ceiling,
     /// To the nearest, halves away from zero.
     Nearest,
+    TowardZero,
 }
 
 /// Functions of floats. Their results have the same bits on every machine.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum FloatFunction {
     Round(Rounding),
+    /// Rounds to so many decimal digits, as far as a float has them.
+    Digits(Rounding, i8),
     SquareRoot,
     /// The natural logarithm.
     Logarithm,
+    Logarithm10,
+    Logarithm2,
     Exponential,
 }
 
 /// The ends of a text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Side {
     Start,
     End,
@@ -85,7 +135,7 @@ pub(crate) enum Side {
 }
 
 /// Parts of a time of day.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum ClockPart {
     Hour,
     Minute,
@@ -97,7 +147,7 @@ pub(crate) enum ClockPart {
 }
 
 /// Units of time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Unit {
     Year,
     Quarter,
@@ -113,7 +163,7 @@ pub(crate) enum Unit {
 }
 
 /// A span of time. Months, days and nanoseconds are added in this order.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Interval {
     pub(crate) months: i64,
     pub(crate) days: i64,

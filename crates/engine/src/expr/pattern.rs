@@ -112,7 +112,8 @@ impl Part {
         let Some(finder) = &self.finder else { return Some(at) };
         loop {
             at += finder.find(text.get(at..)?)?;
-            if let Some(end) = end_of(pieces, text, at) {
+            let found = at + finder.needle().len();
+            if let Some(end) = end_of(pieces.get(1..)?, text, found) {
                 return Some(end);
             }
             at += 1;

@@ -1,13 +1,20 @@
 //! Typed nodes, and a table's list of them.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
+
+use hashbrown::HashMap;
+
 use super::function::Function;
+use super::matcher::Matcher;
 use crate::types::{ColumnType, Type};
+use crate::wire::Cell;
 
 /// A node's index in [`Program::nodes`].
 pub(crate) type NodeId = usize;
 
 /// Comparison operators.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Comparison {
     Less,
     LessEqual,
@@ -18,7 +25,7 @@ pub(crate) enum Comparison {
 }
 
 /// Arithmetic operators.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Arithmetic {
     Add,
     Subtract,
@@ -29,7 +36,7 @@ pub(crate) enum Arithmetic {
 }
 
 /// Functions of a date.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum DatePart {
     Year,
     Month,
@@ -51,7 +58,7 @@ pub(crate) enum DatePart {
 }
 
 /// What a node computes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Op {
     /// A column of the table.
     Column(usize),
@@ -82,7 +89,7 @@ pub(crate) enum Op {
 }
 
 /// A typed node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Node {
     pub(crate) op: Op,
     pub(crate) ty: ColumnType,
@@ -98,29 +105,60 @@ pub(crate) struct Program {
     pub(crate) literals: Vec<u8>,
     /// Literals that need a column of their own, because a condition or value consists of nothing
     /// else.
-    pub(crate) constants: Vec<NodeId>,
+    pub(crate) constants: BTreeSet<NodeId>,
+    /// The index of each node.
+    places: HashMap<Node, NodeId>,
+    /// For the calls that search with constants. Each is built when the first batch needs it.
+    matchers: BTreeMap<NodeId, OnceLock<Option<Matcher>>>,
+    /// The first construct that a node of the cluster with rules 1 can't compile.
+    pub(super) newer: Option<String>,
 }
 
 impl Program {
-    /// Whether it computes `at time zone`.
-    pub(crate) fn has_zones(&self) -> bool {
-        self.nodes.iter().any(|node| matches!(node.op, Op::Call(Function::InZone, _)))
+    /// The first construct that needs rules 2.
+    pub(crate) fn needs_rules_2(&self) -> Option<&str> {
+        self.newer.as_deref()
     }
 
     /// The index of the node; an equal node is reused.
     pub(super) fn add(&mut self, op: Op, ty: ColumnType, fallible: bool) -> NodeId {
-        let node = Node { op, ty, fallible };
-        if let Some(at) = self.nodes.iter().position(|n| *n == node) {
-            return at;
+        *self.places.entry(Node { op, ty, fallible }).or_insert_with_key(|node| {
+            let id = self.nodes.len();
+            if let Op::Call(Function::In | Function::Like(_) | Function::Regex(_), _) = node.op {
+                self.matchers.insert(id, OnceLock::new());
+            }
+            self.nodes.push(node.clone());
+            id
+        })
+    }
+
+    /// The value of a node that is a number or a text.
+    pub(crate) fn literal(&self, node: NodeId) -> Option<Cell<'_>> {
+        match self.nodes[node].op {
+            Op::Number(value) => Some(Cell::Number(value)),
+            Op::Text(start, end) => Some(Cell::Text(&self.literals[start as usize..end as usize])),
+            _ => None,
         }
-        self.nodes.push(node);
-        self.nodes.len() - 1
+    }
+
+    /// What a call searches with, if that is the same for all rows.
+    pub(super) fn matcher(&self, call: NodeId) -> Option<&Matcher> {
+        let Op::Call(function, operands) = &self.nodes[call].op else { return None };
+        let literals = operands.iter().skip(1).map_while(|node| self.literal(*node));
+        self.matchers.get(&call)?.get_or_init(|| Matcher::new(*function, literals)).as_ref()
+    }
+
+    /// The number of calls with a regular expression.
+    pub(super) fn regexes(&self) -> usize {
+        let is_regex =
+            |id: &&NodeId| matches!(self.nodes[**id].op, Op::Call(Function::Regex(_), _));
+        self.matchers.keys().filter(is_regex).count()
     }
 
     /// Marks a node whose column will be read.
     pub(crate) fn root(&mut self, node: NodeId) -> NodeId {
         if matches!(self.nodes[node].op, Op::Number(_) | Op::Text(..)) {
-            self.constants.push(node);
+            self.constants.insert(node);
         }
         node
     }

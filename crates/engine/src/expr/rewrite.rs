@@ -9,7 +9,7 @@ use crate::types::{ColumnType, Type};
 
 impl Op {
     /// The same operation on other operands.
-    fn with_operands(&self, mut other: impl FnMut(NodeId) -> NodeId) -> Self {
+    pub(super) fn with_operands(&self, mut other: impl FnMut(NodeId) -> NodeId) -> Self {
         let mut op = self.clone();
         match &mut op {
             Self::Column(_) | Self::Number(_) | Self::Text(..) | Self::Null => {}
@@ -95,6 +95,9 @@ impl Program {
         root: NodeId,
         mut column: impl FnMut(usize) -> usize,
     ) -> NodeId {
+        if self.newer.is_none() {
+            self.newer.clone_from(&from.newer);
+        }
         let mut copies = BTreeMap::new();
         for id in from.below([root]) {
             let node = &from.nodes[id];

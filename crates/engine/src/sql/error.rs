@@ -80,11 +80,3 @@ pub enum Unprepared {
     #[error(transparent)]
     Wrong(#[from] SqlError),
 }
-
-/// The known name that differs least from a wrong one, if it is near enough to be a slip.
-pub fn nearest<'n>(wrong: &str, known: impl IntoIterator<Item = &'n str>) -> Option<&'n str> {
-    let wrong = wrong.to_lowercase();
-    let distance = |name: &'n str| (strsim::osa_distance(&wrong, &name.to_lowercase()), name);
-    let (least, name) = known.into_iter().map(distance).min()?;
-    (least <= wrong.chars().count().div_ceil(3)).then_some(name)
-}

@@ -1,29 +1,68 @@
 //! Compiles casts and typed literals.
 
-use sqlparser::ast::{DataType, ExactNumberInfo, Expr, TimezoneInfo, TypedString};
+use sqlparser::ast::{CharacterLength, DataType, ExactNumberInfo, Expr, TimezoneInfo, TypedString};
 
 use super::choices::is_null;
-use super::{Compiled, Compiler};
+use super::{Compiled, Compiler, always_fits};
 use crate::decimal::MAX_DIGITS;
 use crate::expr::function::{Function, Rounding};
-use crate::expr::program::{NodeId, Op};
+use crate::expr::program::{Comparison, NodeId, Op};
 use crate::types::{ColumnType, Type};
 
 /// The types of casts, for messages.
-const TYPES: &str = "int, decimal(DIGITS, SCALE), float64, bool, text, date, timestamp, time";
+const TYPES: &str = "int, decimal(DIGITS, SCALE), float64, bool, text, date, timestamp, time, uuid";
+/// Fractional digits of a `numeric` without digits that is made of a float or a text.
+const NUMERIC_SCALE: u8 = 9;
+
+/// What a cast names.
+#[derive(Clone, Copy)]
+enum Target {
+    /// A type, and the most digits of a decimal.
+    Type(Type, u8),
+    /// A decimal with the scale of the value.
+    Numeric,
+    /// A text that is cut to so many characters.
+    Varchar(u32),
+}
 
 impl Compiler<'_> {
     /// Compiles `cast(x as type)`; `lenient` is `try_cast`, which gives null for what can't be
     /// converted.
     pub(in crate::expr) fn cast(&mut self, expr: &Expr, to: &DataType, lenient: bool) -> Compiled {
-        let (to, digits) = target(to).ok_or_else(|| {
-            format!("'{to}' is no type that a value can be cast to; expected {TYPES}")
-        })?;
-        if is_null(expr) {
+        let target = self.target(to)?;
+        if let Target::Type(to, _) = target
+            && is_null(expr)
+        {
             return Ok(self.null(to));
         }
         let node = self.expression(expr)?;
-        self.convert_within(node, to, digits, lenient)
+        self.convert_to(node, target, lenient)
+    }
+
+    fn target(&mut self, ty: &DataType) -> Result<Target, String> {
+        if let Some((ty, digits)) = first_target(ty) {
+            return Ok(Target::Type(ty, digits));
+        }
+        self.newer(&ty.to_string().to_lowercase());
+        newer_target(ty).ok_or_else(|| {
+            format!("'{ty}' is no type that a value can be cast to; expected {TYPES}")
+        })
+    }
+
+    fn convert_to(&mut self, node: NodeId, target: Target, lenient: bool) -> Compiled {
+        match target {
+            Target::Type(to, digits) => self.convert_within(node, to, digits, lenient),
+            Target::Numeric => {
+                let node = self.adapt(node, Type::Int);
+                let scale = self.ty(node).scale().unwrap_or(NUMERIC_SCALE);
+                self.convert_within(node, Type::Decimal(scale), MAX_DIGITS, lenient)
+            }
+            Target::Varchar(length) => {
+                let text = self.convert(node, Type::Text)?;
+                let length = self.program.apply(Op::Number(length.into()), Type::Int);
+                Ok(self.call(Function::Left, Type::Text, &[text, length], false))
+            }
+        }
     }
 
     /// The value as another type, as `cast` gives it.
@@ -32,7 +71,7 @@ impl Compiler<'_> {
     }
 
     fn convert_within(&mut self, node: NodeId, to: Type, digits: u8, lenient: bool) -> Compiled {
-        if self.program.nodes[node].op == Op::Null {
+        if self.is_query() && self.program.nodes[node].op == Op::Null {
             return Ok(self.null(to));
         }
         let from = self.ty(node);
@@ -47,6 +86,11 @@ impl Compiler<'_> {
         }
         if to == Type::Float && from.is_number() {
             return self.float(node);
+        }
+        if (from, to) == (Type::Int, Type::Bool) {
+            self.newer("a cast of an int to bool");
+            let zero = self.program.apply(Op::Number(0), Type::Int);
+            return self.compare(Comparison::NotEqual, node, zero);
         }
         let known = match (from, to) {
             (_, Type::Text) | (Type::Text, _) => true,
@@ -70,8 +114,10 @@ impl Compiler<'_> {
 
     fn converted(&mut self, node: NodeId, to: Type, digits: u8, lenient: bool) -> NodeId {
         let op = Op::Call(Function::Cast { digits, lenient }, [node].into());
+        let fits = digits == MAX_DIGITS
+            && to.scale().is_some_and(|scale| always_fits(self.ty(node), scale));
         if !lenient {
-            return self.node(op, to, &[node], to != Type::Text);
+            return self.node(op, to, &[node], to != Type::Text && !(fits && self.is_query()));
         }
         let fallible = self.program.nodes[node].fallible;
         self.program.add(op, ColumnType { ty: to, nullable: true }, fallible)
@@ -89,15 +135,21 @@ impl Compiler<'_> {
     /// Compiles `date '2024-01-31'` and the like.
     pub(in crate::expr) fn typed_literal(&mut self, literal: &TypedString) -> Compiled {
         let wrong = || format!("'{literal}' is no literal; expected for example date '2024-01-31'");
-        let (to, _) = target(&literal.data_type).ok_or_else(wrong)?;
+        let target = self.target(&literal.data_type)?;
         let text = literal.value.value.clone().into_string().ok_or_else(wrong)?;
         let node = self.text_literal(&text);
-        self.literal_as(node, to)?.ok_or_else(wrong)
+        if let Target::Type(to, _) = target
+            && let Some(value) = self.literal_as(node, to)?
+        {
+            return Ok(value);
+        }
+        self.newer(&literal.to_string());
+        self.convert_to(node, target, false)
     }
 }
 
-/// The type that a cast names, and the digits of a decimal.
-fn target(ty: &DataType) -> Option<(Type, u8)> {
+/// The types that all rules know, and the digits of a decimal.
+fn first_target(ty: &DataType) -> Option<(Type, u8)> {
     let ty = match ty {
         DataType::Int(None)
         | DataType::Integer(None)
@@ -123,4 +175,36 @@ fn target(ty: &DataType) -> Option<(Type, u8)> {
         _ => return None,
     };
     Some((ty, MAX_DIGITS))
+}
+
+/// The other names of types. Whole numbers have 64 bits and floats too, whatever their name says.
+fn newer_target(ty: &DataType) -> Option<Target> {
+    let ty = match ty {
+        DataType::TinyInt(None)
+        | DataType::SmallInt(None)
+        | DataType::Int2(None)
+        | DataType::Int4(None) => Type::Int,
+        DataType::HugeInt => Type::Decimal(0),
+        DataType::Real | DataType::Float4 | DataType::Float(_) => Type::Float,
+        DataType::Uuid => Type::Uuid,
+        DataType::Timestamp(None, _) => Type::Timestamp,
+        DataType::Time(None, TimezoneInfo::WithoutTimeZone) => Type::Time,
+        DataType::CharacterVarying(None) => Type::Text,
+        DataType::Varchar(Some(length)) | DataType::CharacterVarying(Some(length)) => {
+            let CharacterLength::IntegerLength { length, unit: None } = length else { return None };
+            return u32::try_from(*length).ok().map(Target::Varchar);
+        }
+        DataType::Decimal(info) | DataType::Numeric(info) => {
+            let digits = match info {
+                ExactNumberInfo::None => return Some(Target::Numeric),
+                ExactNumberInfo::Precision(digits) => u8::try_from(*digits).ok()?,
+                ExactNumberInfo::PrecisionAndScale(..) => return None,
+            };
+            return (1..=MAX_DIGITS)
+                .contains(&digits)
+                .then_some(Target::Type(Type::Decimal(0), digits));
+        }
+        _ => return None,
+    };
+    Some(Target::Type(ty, MAX_DIGITS))
 }

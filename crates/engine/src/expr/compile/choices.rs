@@ -20,13 +20,12 @@ impl Compiler<'_> {
         let operand = operand.map(|operand| self.expression(operand)).transpose()?;
         let mut conditions = Vec::new();
         for when in whens {
-            let condition = self.expression(&when.condition)?;
             conditions.push(match operand {
-                Some(operand) => self.compare(Comparison::Equal, operand, condition)?,
-                None => {
-                    self.expect_bool(condition, &when.condition)?;
-                    condition
+                Some(operand) => {
+                    let value = self.expression(&when.condition)?;
+                    self.compare(Comparison::Equal, operand, value)?
                 }
+                None => self.truth(&when.condition)?,
             });
         }
         let results = whens.iter().map(|when| Some(&when.result)).chain([otherwise]);
@@ -62,8 +61,12 @@ impl Compiler<'_> {
                 _ => None,
             });
         }
-        let mut first = nodes.iter().flatten().copied().next().ok_or("every value is null")?;
-        for node in nodes.iter().flatten() {
+        let mut first = nodes.iter().flatten().copied().next().unwrap_or_else(|| {
+            self.newer("null");
+            self.null(Type::Text)
+        });
+        // Twice, since a text literal shows its scale only after a number has been met.
+        for node in nodes.iter().chain(&nodes).flatten() {
             first = self.unify(first, *node, "mixed")?.0;
         }
         let ty = self.ty(first);
@@ -80,6 +83,9 @@ impl Compiler<'_> {
         let mut result = self.expression(first)?;
         for next in nodes {
             let next = self.expression(next)?;
+            if self.is_bare_null(result) && result == next {
+                continue;
+            }
             let (l, r) = self.unify(result, next, "coalesced")?;
             let nullable = self.program.ty(l).nullable && self.program.ty(r).nullable;
             let fallible = self.program.nodes[l].fallible || self.program.nodes[r].fallible;
@@ -89,12 +95,18 @@ impl Compiler<'_> {
         Ok(result)
     }
 
+    /// Compiles `if(condition, then, other)`.
+    pub(in crate::expr) fn either(&mut self, [condition, then, other]: [&Expr; 3]) -> Compiled {
+        let condition = self.truth(condition)?;
+        let values = self.alternatives(&[Some(then), Some(other)])?;
+        Ok(self.choose(condition, values[0], values[1]))
+    }
+
     /// The first value, or null where both are equal.
-    pub(in crate::expr) fn null_if(&mut self, args: &[&Expr]) -> Compiled {
-        let [value, other] = args[..] else {
-            return Err(format!("'nullif' takes 2 arguments, found {}", args.len()));
-        };
+    pub(in crate::expr) fn null_if(&mut self, [value, other]: [&Expr; 2]) -> Compiled {
         let (value, other) = (self.expression(value)?, self.expression(other)?);
+        let value =
+            if self.is_bare_null(value) { self.adapt(value, self.ty(other)) } else { value };
         let equal = self.compare(Comparison::Equal, value, other)?;
         let null = self.null(self.ty(value));
         Ok(self.choose(equal, null, value))

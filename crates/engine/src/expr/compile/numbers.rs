@@ -3,29 +3,35 @@
 use sqlparser::ast::{CeilFloorKind, DateTimeField, Expr};
 
 use super::{Compiled, Compiler};
-use crate::expr::call::whole_literal;
+use crate::expr::call::{exactly, optional};
 use crate::expr::function::{FloatFunction, Function, Rounding};
-use crate::expr::program::{NodeId, Op};
+use crate::expr::program::{Arithmetic, NodeId, Op};
 use crate::number;
 use crate::types::Type;
 
 impl Compiler<'_> {
-    /// Compiles the only argument of a function of numbers.
-    fn numeric(&mut self, name: &str, args: &[&Expr]) -> Compiled {
-        let [arg] = args[..] else {
-            return Err(format!("'{name}' takes 1 argument, found {}", args.len()));
-        };
-        let node = self.expression(arg)?;
+    /// Compiles an argument that must be a number.
+    pub(super) fn numeric(&mut self, name: &str, arg: &Expr) -> Compiled {
+        let node = self.argument(arg, Type::Int)?;
         match self.ty(node) {
             ty if ty.is_number() => Ok(node),
             ty => Err(format!("'{name}' can't be applied to {ty}; expected a number")),
         }
     }
 
-    pub(in crate::expr) fn absolute(&mut self, args: &[&Expr]) -> Compiled {
-        let node = self.numeric("abs", args)?;
-        let op = Op::Call(Function::Absolute, [node].into());
-        Ok(self.node(op, self.ty(node), &[node], true))
+    fn float_argument(&mut self, name: &str, arg: &Expr) -> Compiled {
+        let node = self.numeric(name, arg)?;
+        self.float(node)
+    }
+
+    pub(in crate::expr) fn absolute(&mut self, [arg]: [&Expr; 1]) -> Compiled {
+        let node = self.numeric("abs", arg)?;
+        Ok(self.call(Function::Absolute, self.ty(node), &[node], true))
+    }
+
+    pub(in crate::expr) fn sign(&mut self, [arg]: [&Expr; 1]) -> Compiled {
+        let node = self.numeric("sign", arg)?;
+        Ok(self.call(Function::Sign, Type::Int, &[node], false))
     }
 
     /// Compiles `sqrt(x)` and the like.
@@ -35,24 +41,54 @@ impl Compiler<'_> {
         function: FloatFunction,
         args: &[&Expr],
     ) -> Compiled {
-        let node = self.numeric(name, args)?;
-        let node = self.float(node)?;
-        let op = Op::Call(Function::Float(function), [node].into());
-        Ok(self.node(op, Type::Float, &[node], true))
+        let [arg] = exactly(name, args)?;
+        let node = self.float_argument(name, arg)?;
+        Ok(self.call(Function::Float(function), Type::Float, &[node], true))
     }
 
-    /// Compiles `round(x)` and `round(x, digits)`.
-    pub(in crate::expr) fn round(&mut self, args: &[&Expr]) -> Compiled {
-        let (value, digits) = match args {
-            [_, digits] => {
-                let digits = whole_literal(digits)
-                    .ok_or_else(|| format!("'{digits}' is no whole number; 'round' needs one"))?;
-                (&args[..1], digits)
+    /// Compiles `log(x)`, whose base is 10, and `log(base, x)`.
+    pub(in crate::expr) fn logarithm(&mut self, args: &[&Expr]) -> Compiled {
+        let ([first], [second]) = optional("log", args)?;
+        let first = self.float_call("log", FloatFunction::Logarithm10, &[first])?;
+        let Some(second) = second else { return Ok(first) };
+        let second = self.float_call("log", FloatFunction::Logarithm10, &[second])?;
+        self.arithmetic(Arithmetic::Divide, second, first)
+    }
+
+    pub(in crate::expr) fn power(&mut self, name: &str, [base, exponent]: [&Expr; 2]) -> Compiled {
+        let operands = [self.float_argument(name, base)?, self.float_argument(name, exponent)?];
+        Ok(self.call(Function::Power, Type::Float, &operands, true))
+    }
+
+    /// Compiles `a // b`, the quotient without its fraction.
+    pub(in crate::expr) fn quotient(&mut self, name: &str, [left, right]: [&Expr; 2]) -> Compiled {
+        self.newer(name);
+        let (l, r) = (self.numeric(name, left)?, self.numeric(name, right)?);
+        let (l, r) = self.unify(l, r, "divided")?;
+        Ok(match (self.ty(l), self.ty(r)) {
+            (Type::Float, _) => {
+                let quotient = self.arithmetic(Arithmetic::Divide, l, r)?;
+                self.rounded(Rounding::TowardZero, quotient, 0)?
             }
-            _ => (args, 0),
-        };
-        let node = self.numeric("round", value)?;
-        self.rounded(Rounding::Nearest, node, digits)
+            (Type::Int, Type::Int) => self.call(Function::Quotient, Type::Int, &[l, r], true),
+            _ => self.call(Function::Quotient, Type::Decimal(0), &[l, r], true),
+        })
+    }
+
+    /// Compiles `round(x)`, `round(x, digits)` and the same with `trunc`.
+    pub(in crate::expr) fn round(
+        &mut self,
+        name: &str,
+        rounding: Rounding,
+        args: &[&Expr],
+    ) -> Compiled {
+        let ([value], [digits]) = optional(name, args)?;
+        let digits = digits.map_or(Ok(Some(0)), |digits| self.known_whole(digits, name))?;
+        let node = self.numeric(name, value)?;
+        match digits {
+            Some(digits) => self.rounded(rounding, node, digits),
+            None => Ok(self.null(self.ty(node))),
+        }
     }
 
     /// Compiles `floor(x)` and `ceil(x)`.
@@ -66,21 +102,28 @@ impl Compiler<'_> {
         if *kind != CeilFloorKind::DateTimeField(DateTimeField::NoDateTime) {
             return Err(format!("'{name}' takes 1 argument"));
         }
-        let node = self.numeric(name, &[value])?;
+        let node = self.numeric(name, value)?;
         self.rounded(rounding, node, 0)
     }
 
     /// A number with at most this many fractional digits; with less than none, the last whole digits
     /// are zeros.
-    pub(super) fn rounded(&mut self, rounding: Rounding, node: NodeId, digits: i64) -> Compiled {
+    pub(in crate::expr) fn rounded(
+        &mut self,
+        rounding: Rounding,
+        node: NodeId,
+        digits: i64,
+    ) -> Compiled {
+        let beyond = || format!("numbers can't be rounded to {digits} digits");
         let Some(scale) = self.ty(node).scale() else {
-            if digits != 0 {
-                return Err("a float64 has no decimal digits; expected for example \
-                            round(cast(x as decimal(38, 6)), 2)"
-                    .to_owned());
-            }
-            let function = Function::Float(FloatFunction::Round(rounding));
-            return Ok(self.node(Op::Call(function, [node].into()), Type::Float, &[node], false));
+            let function = match i8::try_from(digits).map_err(|_| beyond())? {
+                0 => FloatFunction::Round(rounding),
+                digits => {
+                    self.newer("round of a float64 to digits");
+                    FloatFunction::Digits(rounding, digits)
+                }
+            };
+            return Ok(self.call(Function::Float(function), Type::Float, &[node], digits < 0));
         };
         if digits >= i64::from(scale) {
             return Ok(node);
@@ -88,13 +131,13 @@ impl Compiler<'_> {
         let power = |exponent: i64| u8::try_from(exponent).ok().and_then(number::power_of_ten);
         let by = digits.checked_neg().and_then(|more| power(more.checked_add(scale.into())?));
         let (Some(by), Some(times)) = (by, power((-digits).max(0))) else {
-            return Err(format!("numbers can't be rounded to {digits} digits"));
+            return Err(beyond());
         };
         let ty = match self.ty(node) {
             Type::Int => Type::Int,
             _ => Type::Decimal(digits.max(0) as u8),
         };
         let op = Op::Call(Function::Round(rounding, by, times), [node].into());
-        Ok(self.node(op, ty, &[node], true))
+        Ok(self.node(op, ty, &[node], digits < 0 || !self.is_query()))
     }
 }

@@ -1,12 +1,10 @@
-//! Compiles what SQL writes with words of its own: `case`, `cast`, `like`, `extract`, `substring`,
-//! `trim`, `floor`, `ceil`, `at time zone`.
+//! Compiles what SQL writes with words of its own, such as `is`, `in`, `case`, `cast`, `like` and `extract`.
 
 use sqlparser::ast::{CastKind, Expr};
 
 use super::texts::side;
 use super::{Compiled, Compiler};
-use crate::expr::call::FUNCTIONS;
-use crate::expr::function::Rounding;
+use crate::expr::function::{Function, Rounding};
 
 impl Compiler<'_> {
     /// Compiles an expression that is neither a column, literal, operator nor plain call.
@@ -20,13 +18,9 @@ impl Compiler<'_> {
                 self.cast(expr, data_type, lenient)
             }
             Expr::TypedString(literal) => self.typed_literal(literal),
-            Expr::Like { negated, any: false, expr, pattern, escape_char } => {
-                let node = self.like(expr, pattern, escape_char.as_deref(), false)?;
-                Ok(self.negate_if(*negated, node))
-            }
-            Expr::ILike { negated, any: false, expr, pattern, escape_char } => {
-                let node = self.like(expr, pattern, escape_char.as_deref(), true)?;
-                Ok(self.negate_if(*negated, node))
+            Expr::Position { expr, r#in } => {
+                self.newer("position");
+                self.text_call("position", Function::Position, &[r#in, expr])
             }
             Expr::Extract { field, expr, .. } => self.extract(&field.to_string(), expr),
             Expr::AtTimeZone { timestamp, time_zone } => self.in_zone(timestamp, time_zone),
@@ -44,12 +38,65 @@ impl Compiler<'_> {
                 self.trim("trim", side(trim_where.as_ref()), expr, characters)
             }
             Expr::Interval(interval) => Err(format!(
-                "'{interval}' stands alone; an interval is added to a date or timestamp, or taken from it"
+                "'{interval}' stands alone; an interval is added to a date or timestamp, or taken from it; for a \
+                 number of days that differs between rows, write date + days"
             )),
-            other => Err(format!(
-                "'{other}' is not supported; expected columns, literals, comparisons, and, or, not, \
-                 in, between, like, ilike, is null, case, cast, + - * / % || and the functions {FUNCTIONS}"
-            )),
+            other => self.test(other),
         }
     }
+
+    /// Compiles a condition that has a form with `not`.
+    fn test(&mut self, whole: &Expr) -> Compiled {
+        let (negated, node) = match whole {
+            Expr::IsNull(inner) => (false, self.is_null(inner)?),
+            Expr::IsNotNull(inner) => (true, self.is_null(inner)?),
+            Expr::IsTrue(inner) => (false, self.is_truth(inner, Some(true))?),
+            Expr::IsNotTrue(inner) => (true, self.is_truth(inner, Some(true))?),
+            Expr::IsFalse(inner) => (false, self.is_truth(inner, Some(false))?),
+            Expr::IsNotFalse(inner) => (true, self.is_truth(inner, Some(false))?),
+            Expr::IsUnknown(inner) => (false, self.is_truth(inner, None)?),
+            Expr::IsNotUnknown(inner) => (true, self.is_truth(inner, None)?),
+            Expr::IsNotDistinctFrom(left, right) => (false, self.same(left, right)?),
+            Expr::IsDistinctFrom(left, right) => (true, self.same(left, right)?),
+            Expr::Between { expr, negated, low, high } => {
+                (*negated, self.between([expr, low, high])?)
+            }
+            Expr::InList { expr, list, negated } => (*negated, self.in_list(expr, list)?),
+            Expr::Like { negated, any: false, expr, pattern, escape_char } => {
+                (*negated, self.like(expr, pattern, escape_char.as_deref(), false)?)
+            }
+            Expr::ILike { negated, any: false, expr, pattern, escape_char } => {
+                (*negated, self.like(expr, pattern, escape_char.as_deref(), true)?)
+            }
+            other => return Err(unsupported(other)),
+        };
+        Ok(self.negate_if(negated, node))
+    }
+}
+
+/// Names the construct, and says what to write in its place.
+fn unsupported(expr: &Expr) -> String {
+    let (construct, instead) = match expr {
+        Expr::SimilarTo { .. } => ("SIMILAR TO", "use like, or a regular expression with ~"),
+        Expr::RLike { .. } => ("RLIKE or REGEXP", "write x ~ 'pattern'"),
+        Expr::Like { .. } | Expr::ILike { .. } => ("LIKE ANY", "join the patterns with or"),
+        Expr::AnyOp { .. } | Expr::AllOp { .. } => ("ANY or ALL over a list", "use in (…)"),
+        Expr::Collate { .. } => ("COLLATE", "texts compare byte by byte, so compare lower(x)"),
+        Expr::Convert { .. } => ("CONVERT", "write cast(x as type)"),
+        Expr::Cast { .. } => ("a cast with FORMAT", "use strftime or strptime"),
+        Expr::Overlay { .. } => ("OVERLAY", "use substring and ||"),
+        Expr::Tuple(_) => ("a row of values", "compare the values one by one"),
+        Expr::Array(_) | Expr::InUnnest { .. } => ("an array", "use in (…), or a table of VALUES"),
+        Expr::Struct { .. } | Expr::Dictionary(_) | Expr::Map(_) => {
+            ("a struct or map", "use a column for each field")
+        }
+        Expr::CompoundFieldAccess { .. } | Expr::JsonAccess { .. } => {
+            ("a subscript or field access", "use substring or split_part for a part of a text")
+        }
+        Expr::Exists { .. } | Expr::Subquery(_) | Expr::InSubquery { .. } => {
+            ("a subquery in this place", "join its table")
+        }
+        _ => return format!("'{expr}' is not supported; docs/expressions.md lists what is"),
+    };
+    format!("{construct} is not supported, as in '{expr}'; {instead}")
 }

@@ -3,11 +3,9 @@
 use sqlparser::ast::{BinaryOperator, Expr, TrimWhereField};
 
 use super::{Compiled, Compiler};
-use crate::expr::call::text_literal;
-use crate::expr::case::lower_char;
+use crate::expr::call::{counted, text_literal};
 use crate::expr::function::{Function, Side};
-use crate::expr::pattern::Pattern;
-use crate::expr::program::{NodeId, Op};
+use crate::expr::program::{Arithmetic, NodeId, Op};
 use crate::types::{ColumnType, Type};
 
 /// What `trim` removes if nothing else is said: Unicode's space separators.
@@ -16,7 +14,7 @@ const SPACES: &str = " \u{a0}\u{1680}\u{2000}\u{2001}\u{2002}\u{2003}\u{2004}\u{
 
 impl Compiler<'_> {
     /// Compiles an argument that must be a text.
-    fn text(&mut self, name: &str, expr: &Expr) -> Compiled {
+    pub(super) fn text(&mut self, name: &str, expr: &Expr) -> Compiled {
         let node = self.expression(expr)?;
         match self.ty(node) {
             Type::Text => Ok(node),
@@ -26,33 +24,51 @@ impl Compiler<'_> {
         }
     }
 
-    fn whole(&mut self, name: &str, expr: &Expr) -> Compiled {
-        let node = self.expression(expr)?;
+    /// Compiles an argument that must be a whole number.
+    pub(super) fn whole(&mut self, name: &str, expr: &Expr) -> Compiled {
+        let node = self.argument(expr, Type::Int)?;
         match self.ty(node) {
             Type::Int => Ok(node),
+            // Such as a sum of whole numbers.
+            Type::Decimal(0) => {
+                self.newer("a decimal in the place of an int");
+                self.convert(node, Type::Int)
+            }
             ty => Err(format!("'{name}' takes whole numbers here, and '{expr}' is {ty}")),
         }
     }
 
-    /// Compiles a function whose first arguments are texts and whose last ones are whole numbers.
+    /// Compiles a function of texts and whole numbers.
     pub(in crate::expr) fn text_call(
         &mut self,
         name: &str,
         function: Function,
         args: &[&Expr],
-        (texts, numbers): (usize, usize),
     ) -> Compiled {
-        if args.len() != texts + numbers {
-            let expected = texts + numbers;
-            let s = if expected == 1 { "" } else { "s" };
-            return Err(format!("'{name}' takes {expected} argument{s}, found {}", args.len()));
-        }
+        use Type::{Bool, Int, Text};
+        let (types, result): (&[Type], _) = match function {
+            Function::Length => (&[Text], Int),
+            Function::Replace => (&[Text, Text, Text], Text),
+            Function::Left | Function::Right | Function::Repeat => (&[Text, Int], Text),
+            Function::Has(_) => (&[Text, Text], Bool),
+            Function::Position => (&[Text, Text], Int),
+            Function::SplitPart => (&[Text, Text, Int], Text),
+            Function::Pad(_) => (&[Text, Int, Text], Text),
+            _ => (&[Text], Text),
+        };
+        let is_pad = matches!(function, Function::Pad(_));
+        counted(name, args, types.len() - usize::from(is_pad), types.len())?;
         let mut nodes = Vec::new();
-        for (at, arg) in args.iter().enumerate() {
-            nodes.push(if at < texts { self.text(name, arg)? } else { self.whole(name, arg)? });
+        for (arg, ty) in args.iter().zip(types) {
+            nodes.push(if *ty == Text { self.text(name, arg)? } else { self.whole(name, arg)? });
         }
-        let ty = if function == Function::Length { Type::Int } else { Type::Text };
-        Ok(self.node(Op::Call(function, nodes.as_slice().into()), ty, &nodes, false))
+        if nodes.len() < types.len() {
+            nodes.push(self.text_literal(" "));
+        }
+        // There is no part 0.
+        let fails = function == Function::SplitPart
+            && !matches!(self.program.nodes[nodes[2]].op, Op::Number(part) if part != 0);
+        Ok(self.call(function, result, &nodes, fails))
     }
 
     pub(in crate::expr) fn substring(
@@ -70,7 +86,9 @@ impl Compiler<'_> {
             nodes.push(self.whole("substring", length)?);
         }
         // A length can be negative.
-        let fails = length.is_some();
+        let fails = nodes.get(2).is_some_and(|length| {
+            !(self.is_query() && matches!(self.program.nodes[*length].op, Op::Number(0..)))
+        });
         let op = Op::Call(Function::Substring, nodes.as_slice().into());
         Ok(self.node(op, Type::Text, &nodes, fails))
     }
@@ -83,13 +101,14 @@ impl Compiler<'_> {
         characters: Option<&Expr>,
     ) -> Compiled {
         let text = self.text(name, text)?;
-        let characters = match characters {
-            Some(characters) => text_literal(characters).ok_or_else(|| {
-                format!("'{name}' needs the characters as a 'text', not {characters}")
-            })?,
-            None => SPACES,
+        let characters = match characters.map(|given| (given, text_literal(given))) {
+            None => self.text_literal(SPACES),
+            Some((_, Some(literal))) => self.text_literal(literal),
+            Some((given, None)) => {
+                self.newer("trim with characters that are no literal");
+                self.text(name, given)?
+            }
         };
-        let characters = self.text_literal(characters);
         let op = Op::Call(Function::Trim(side), [text, characters].into());
         Ok(self.node(op, Type::Text, &[text, characters], false))
     }
@@ -99,19 +118,47 @@ impl Compiler<'_> {
         let mut nodes = Vec::new();
         for arg in args {
             let node = self.any_as_text(arg)?;
-            nodes.push(if self.program.ty(node).nullable {
-                let empty = self.text_literal("");
-                let fallible = self.program.nodes[node].fallible;
-                let ty = ColumnType { ty: Type::Text, nullable: false };
-                self.program.add(Op::Coalesce(node, empty), ty, fallible)
-            } else {
-                node
-            });
+            nodes.push(self.or_empty(node));
         }
         if nodes.is_empty() {
             return Err("'concat' takes at least 1 argument, found 0".to_owned());
         }
         Ok(self.one_text(&nodes))
+    }
+
+    /// Compiles `concat_ws(separator, a, b, …)`, which leaves out nulls.
+    pub(in crate::expr) fn separated(&mut self, args: &[&Expr]) -> Compiled {
+        let [separator, values @ ..] = args else {
+            return Err("'concat_ws' takes at least 1 argument, found 0".to_owned());
+        };
+        // Each value gets a separator before it, and the first separator is cut off.
+        let separator = self.text("concat_ws", separator)?;
+        let mut nodes = vec![self.text_literal("")];
+        for value in values {
+            let value = self.any_as_text(value)?;
+            let both = self.one_text(&[separator, value]);
+            nodes.push(self.or_empty(both));
+        }
+        let all = self.one_text(&nodes);
+        let length = self.call(Function::Length, Type::Int, &[separator], false);
+        let one = self.program.apply(Op::Number(1), Type::Int);
+        let from = self.node(
+            Op::Arithmetic(Arithmetic::Add, length, one),
+            Type::Int,
+            &[length, one],
+            false,
+        );
+        Ok(self.call(Function::Substring, Type::Text, &[all, from], false))
+    }
+
+    /// A text, which is empty where this one is null.
+    fn or_empty(&mut self, node: NodeId) -> NodeId {
+        if !self.program.ty(node).nullable {
+            return node;
+        }
+        let empty = self.text_literal("");
+        let ty = ColumnType { ty: Type::Text, nullable: false };
+        self.program.add(Op::Coalesce(node, empty), ty, self.program.nodes[node].fallible)
     }
 
     /// All texts, one after the other.
@@ -130,40 +177,6 @@ impl Compiler<'_> {
         let nodes = operands.iter().rev().map(|operand| self.any_as_text(operand));
         let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
         Ok(self.one_text(&nodes))
-    }
-
-    /// Compiles `x like 'pattern'`. `ilike` compares the lower case of both.
-    pub(in crate::expr) fn like(
-        &mut self,
-        text: &Expr,
-        pattern: &Expr,
-        escape: Option<&Expr>,
-        any_case: bool,
-    ) -> Compiled {
-        let name = if any_case { "ilike" } else { "like" };
-        let mut text = self.text(name, text)?;
-        let pattern = text_literal(pattern).ok_or_else(|| {
-            format!("'{pattern}' is no pattern; '{name}' needs a 'text' with % and _")
-        })?;
-        let change: fn(char) -> char = if any_case { lower_char } else { |character| character };
-        let escape = match escape.map(|escape| (escape, text_literal(escape))) {
-            None => None,
-            Some((escape, text)) => {
-                let mut chars = text.unwrap_or_default().chars();
-                match (chars.next(), chars.next()) {
-                    (Some(only), None) => Some(change(only)),
-                    _ => return Err(format!("{escape} is no escape; expected one character")),
-                }
-            }
-        };
-        let pattern: String = pattern.chars().map(change).collect();
-        if any_case {
-            text = self.node(Op::Call(Function::Lower, [text].into()), Type::Text, &[text], false);
-        }
-        Pattern::new(&pattern, escape)?;
-        let pattern = self.text_literal(&pattern);
-        let op = Op::Call(Function::Like(escape), [text, pattern].into());
-        Ok(self.node(op, Type::Bool, &[text], false))
     }
 }
 

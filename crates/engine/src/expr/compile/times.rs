@@ -1,12 +1,18 @@
 //! Compiles functions of dates and times, and their arithmetic.
 
-use sqlparser::ast::{BinaryOperator, Expr, Interval as IntervalExpr};
+use sqlparser::ast::{
+    BinaryOperator, DataType, Expr, Interval as IntervalExpr, UnaryOperator, Value,
+};
 
 use super::{Compiled, Compiler};
-use crate::expr::call::text_literal;
+use crate::calendar::{self, NANOS_PER_DAY};
+use crate::expr::call::{exactly, optional};
+use crate::expr::constant::Constant;
 use crate::expr::function::{ClockPart, Function, Interval, Unit};
 use crate::expr::program::{Arithmetic, DatePart, NodeId, Op};
+use crate::expr::time_pattern;
 use crate::expr::unit::{self, PARTS, Part, UNITS};
+use crate::instant;
 use crate::time_format::TimeFormat;
 use crate::types::Type;
 
@@ -18,7 +24,7 @@ impl Compiler<'_> {
     pub(in crate::expr) fn extract(&mut self, name: &str, from: &Expr) -> Compiled {
         let part = unit::part(name)
             .ok_or_else(|| format!("there is no part '{name}' of a time; expected {PARTS}"))?;
-        let node = self.expression(from)?;
+        let node = self.argument(from, Type::Timestamp)?;
         let wrong = |ty| Err(format!("'{name}' can't be applied to {ty}; expected a timestamp"));
         match (part, self.ty(node)) {
             (Part::Date(part), Type::Date | Type::Timestamp) => {
@@ -64,7 +70,7 @@ impl Compiler<'_> {
 
     /// Compiles an argument that must be a date or a timestamp, as a timestamp.
     fn moment(&mut self, name: &str, expr: &Expr) -> Compiled {
-        let node = self.expression(expr)?;
+        let node = self.argument(expr, Type::Timestamp)?;
         match self.ty(node) {
             Type::Date | Type::Timestamp => Ok(self.as_timestamp(node)),
             ty => Err(format!("'{name}' can't be applied to {ty}; expected a date or timestamp")),
@@ -72,11 +78,8 @@ impl Compiler<'_> {
     }
 
     /// Compiles `date_trunc('unit', x)`.
-    pub(in crate::expr) fn truncate(&mut self, args: &[&Expr]) -> Compiled {
-        let [name, value] = args[..] else {
-            return Err(format!("'date_trunc' takes 2 arguments, found {}", args.len()));
-        };
-        let unit = unit_literal(name)?;
+    pub(in crate::expr) fn truncate(&mut self, [name, value]: [&Expr; 2]) -> Compiled {
+        let Some(unit) = self.known_unit(name)? else { return Ok(self.null(Type::Timestamp)) };
         let node = self.moment("date_trunc", value)?;
         let op = Op::Call(Function::Truncate(unit), [node].into());
         // A week can begin before the first year.
@@ -85,11 +88,12 @@ impl Compiler<'_> {
 
     /// Compiles `x at time zone 'Europe/Madrid'`.
     pub(in crate::expr) fn in_zone(&mut self, time: &Expr, zone: &Expr) -> Compiled {
-        let name = text_literal(zone).ok_or_else(|| {
-            format!("{zone} is no time zone; expected a text such as 'Europe/Madrid'")
-        })?;
-        TimeFormat::Iso.zone(name)?;
-        let (time, zone) = (self.expression(time)?, self.expression(zone)?);
+        self.newer("at time zone");
+        let Some(name) = self.known_text(zone, "time zone")? else {
+            return Ok(self.null(Type::Timestamp));
+        };
+        TimeFormat::Iso.zone(&name)?;
+        let (time, zone) = (self.argument(time, Type::Timestamp)?, self.text_literal(&name));
         if self.ty(time) != Type::Timestamp {
             return Err(format!(
                 "'at time zone' can't be applied to {}; expected a timestamp",
@@ -101,16 +105,14 @@ impl Compiler<'_> {
                         the column a `zone` if its times are local"
                 .to_owned());
         }
-        let op = Op::Call(Function::InZone, [time, zone].into());
-        Ok(self.node(op, Type::Timestamp, &[time, zone], true))
+        // It is not computed now, so that a second `at time zone` finds it.
+        let ty = self.program.ty(time);
+        Ok(self.program.add(Op::Call(Function::InZone, [time, zone].into()), ty, true))
     }
 
     /// Compiles `date_diff('unit', start, end)`.
-    pub(in crate::expr) fn difference(&mut self, args: &[&Expr]) -> Compiled {
-        let [name, start, end] = args[..] else {
-            return Err(format!("'date_diff' takes 3 arguments, found {}", args.len()));
-        };
-        let unit = unit_literal(name)?;
+    pub(in crate::expr) fn difference(&mut self, [name, start, end]: [&Expr; 3]) -> Compiled {
+        let Some(unit) = self.known_unit(name)? else { return Ok(self.null(Type::Int)) };
         if unit == Unit::Week {
             let message = "'date_diff' can't count weeks, which databases count in different ways; \
                            expected for example date_diff('day', start, end) / 7";
@@ -129,16 +131,15 @@ impl Compiler<'_> {
         op: &BinaryOperator,
         right: &Expr,
     ) -> Result<Option<NodeId>, String> {
-        let (time, interval) = match (left, op, right) {
-            (time, BinaryOperator::Plus, Expr::Interval(interval))
-            | (Expr::Interval(interval), BinaryOperator::Plus, time) => {
-                (time, read_interval(interval)?)
-            }
-            (time, BinaryOperator::Minus, Expr::Interval(interval)) => {
-                (time, read_interval(interval)?.negated())
+        let (time, interval) = match op {
+            BinaryOperator::Plus if is_interval(left) => (right, self.interval(left)?),
+            BinaryOperator::Plus if is_interval(right) => (left, self.interval(right)?),
+            BinaryOperator::Minus if is_interval(right) => {
+                (left, self.interval(right)?.map(Interval::negated))
             }
             _ => return Ok(None),
         };
+        let Some(interval) = interval else { return Ok(Some(self.null(Type::Timestamp))) };
         let node = self.moment("interval", time)?;
         let op = Op::Call(Function::Shift(interval), [node].into());
         Ok(Some(self.node(op, Type::Timestamp, &[node], true)))
@@ -176,29 +177,137 @@ impl Compiler<'_> {
         let op = Op::Call(Function::AddDays, [day, days].into());
         Ok(self.node(op, Type::Date, &[day, days], true))
     }
+
+    /// Compiles `date_bin(width, x, origin)`. Without an origin, weeks begin on Monday.
+    pub(in crate::expr) fn bin(&mut self, name: &str, args: &[&Expr]) -> Compiled {
+        let ([width, time], [origin]) = optional(name, args)?;
+        let Some(interval) = self.interval(width)? else { return Ok(self.null(Type::Timestamp)) };
+        let nanos = i128::from(interval.days) * i128::from(NANOS_PER_DAY) + interval.nanos;
+        if interval.months != 0 || nanos <= 0 {
+            return Err(format!(
+                "'{name}' needs a width above 0 without months or years, not {width}; for months use date_trunc"
+            ));
+        }
+        let time = self.moment(name, time)?;
+        let origin = match origin {
+            Some(origin) => self.moment(name, origin)?,
+            None => {
+                let monday = instant::from_parts(calendar::days_from_civil(2000, 1, 3), 0);
+                self.program.apply(Op::Number(monday.unwrap_or_default().into()), Type::Timestamp)
+            }
+        };
+        Ok(self.call(Function::Bin(nanos), Type::Timestamp, &[time, origin], true))
+    }
+
+    pub(in crate::expr) fn make_date(&mut self, parts: [&Expr; 3]) -> Compiled {
+        let parts: Result<Vec<_>, _> =
+            parts.iter().map(|part| self.whole("make_date", part)).collect();
+        Ok(self.call(Function::MakeDate, Type::Date, &parts?, true))
+    }
+
+    /// Compiles `to_timestamp(seconds)`.
+    pub(in crate::expr) fn seconds_to_timestamp(&mut self, [seconds]: [&Expr; 1]) -> Compiled {
+        let seconds = self.numeric("to_timestamp", seconds)?;
+        let nanos = self.convert(seconds, Type::Decimal(EPOCH_SCALE))?;
+        Ok(self.call(Function::FromEpoch, Type::Timestamp, &[nanos], true))
+    }
+
+    /// Compiles `strftime(x, pattern)` and `to_char(x, pattern)`.
+    pub(in crate::expr) fn time_to_text(&mut self, name: &str, args: &[&Expr]) -> Compiled {
+        let [time, pattern] = exactly(name, args)?;
+        let Some(pattern) = self.known_text(pattern, "pattern")? else {
+            return Ok(self.null(Type::Text));
+        };
+        let translate =
+            if name == "to_char" { time_pattern::of_to_char } else { time_pattern::of_strftime };
+        self.written(name, time, &translate(&pattern)?)
+    }
+
+    /// A time as a text, by a translated pattern.
+    pub(in crate::expr) fn written(&mut self, name: &str, time: &Expr, pattern: &str) -> Compiled {
+        let operands = [self.moment(name, time)?, self.text_literal(pattern)];
+        Ok(self.call(Function::WriteTime, Type::Text, &operands, true))
+    }
+
+    /// Compiles `strptime(text, pattern)`.
+    pub(in crate::expr) fn text_to_time(&mut self, [text, pattern]: [&Expr; 2]) -> Compiled {
+        let Some(pattern) = self.known_text(pattern, "pattern")? else {
+            return Ok(self.null(Type::Timestamp));
+        };
+        TimeFormat::parse(&pattern, false)?;
+        let operands = [self.text("strptime", text)?, self.text_literal(&pattern)];
+        Ok(self.call(Function::ReadTime, Type::Timestamp, &operands, true))
+    }
+
+    /// `None` for a null.
+    fn known_unit(&mut self, expr: &Expr) -> Result<Option<Unit>, String> {
+        let wrong = || format!("{expr} is no unit of time; expected one of the texts {UNITS}");
+        self.known_text(expr, "unit of time")?
+            .map(|name| unit::unit(&name).ok_or_else(wrong))
+            .transpose()
+    }
+
+    /// Reads an interval, or a text that stands for one; `None` for a null.
+    fn interval(&mut self, expr: &Expr) -> Result<Option<Interval>, String> {
+        let wrong = || {
+            format!(
+                "'{expr}' is not supported; expected an interval that is the same for all rows, such as interval \
+                 '1 month 2 days' or interval 90 day"
+            )
+        };
+        let (value, field) = match expr {
+            Expr::Interval(IntervalExpr {
+                value,
+                leading_field,
+                leading_precision: None,
+                last_field: None,
+                ..
+            }) => (&**value, leading_field.as_ref()),
+            Expr::Interval(_) => return Err(wrong()),
+            Expr::Nested(inner)
+            | Expr::Cast {
+                expr: inner, data_type: DataType::Interval { fields: None, .. }, ..
+            } => {
+                self.newer("an interval in parentheses or from a cast");
+                return self.interval(inner);
+            }
+            text => (text, None),
+        };
+        let unit =
+            field.map(|field| unit::unit(&field.to_string()).ok_or_else(wrong)).transpose()?;
+        let text = if is_written_out(value) {
+            value.to_string()
+        } else {
+            match self.known(value)? {
+                Some((Constant::Null, _)) => return Ok(None),
+                Some((Constant::Text(text), _)) => text,
+                Some((Constant::Number(number), Type::Int)) => number.to_string(),
+                _ => return Err(wrong()),
+            }
+        };
+        unit::interval(text.trim_matches('\''), unit).map(Some).ok_or_else(wrong)
+    }
 }
 
-fn unit_literal(expr: &Expr) -> Result<Unit, String> {
-    let unit = text_literal(expr).and_then(unit::unit);
-    unit.ok_or_else(|| format!("{expr} is no unit of time; expected one of the texts {UNITS}"))
+fn is_interval(expr: &Expr) -> bool {
+    match expr {
+        Expr::Nested(inner) => is_interval(inner),
+        _ => matches!(
+            expr,
+            Expr::Interval(_) | Expr::Cast { data_type: DataType::Interval { .. }, .. }
+        ),
+    }
 }
 
-fn read_interval(interval: &IntervalExpr) -> Result<Interval, String> {
-    let wrong = || {
-        format!(
-            "'{interval}' is not supported; expected for example interval '1 month 2 days' or interval 90 day"
-        )
-    };
-    let unit = match &interval.leading_field {
-        Some(field) => Some(unit::unit(&field.to_string()).ok_or_else(wrong)?),
-        None => None,
-    };
-    let text = match &*interval.value {
-        Expr::Value(value) => value.value.to_string(),
-        other => other.to_string(),
-    };
-    let text = text.trim_matches('\'');
-    let supported = interval.last_field.is_none() && interval.leading_precision.is_none();
-    let read = if supported { unit::interval(text, unit) } else { None };
-    read.ok_or_else(wrong)
+/// Whether it is a number or a text, maybe with a sign.
+fn is_written_out(expr: &Expr) -> bool {
+    match expr {
+        Expr::Value(value) => {
+            matches!(value.value, Value::Number(..) | Value::SingleQuotedString(_))
+        }
+        Expr::UnaryOp { op: UnaryOperator::Minus | UnaryOperator::Plus, expr } => {
+            is_written_out(expr)
+        }
+        _ => false,
+    }
 }

@@ -39,6 +39,7 @@ pub(in crate::expr) fn convert(
     let limit = power_of_ten(digits).unwrap_or(i128::MAX);
     let mut column = checked(operand.states().to_vec(), rows, to, |row| {
         let value = match from {
+            Type::Text if to == Type::Uuid => return read(texts.get(operand.span(row)), to),
             Type::Text => read(texts.get(operand.span(row)), to)?,
             Type::Float if to == Type::Int => {
                 let value = float::unpack(operand.narrow(row)).round_ties_even();

@@ -3,47 +3,12 @@
 
 use memchr::memmem;
 
-use super::{Operand, checked};
-use crate::batch::{Column, ERROR, Span, Texts, VALUE, Values};
+use super::{Operand, characters, checked, count, fail_where, spans};
+use crate::batch::{Column, Span, Texts};
 use crate::expr::arena::{Full, StringArena};
 use crate::expr::case::{lower_char, upper_char};
 use crate::expr::function::Side;
-use crate::expr::pattern::Pattern;
 use crate::types::Type;
-
-/// The characters of a text. Columns have texts that were checked to be UTF-8.
-fn characters(text: &[u8]) -> &str {
-    simdutf8::basic::from_utf8(text).unwrap_or_default()
-}
-
-/// The worst state of all operands, for each row.
-fn worst(operands: &[Operand<'_>]) -> Vec<u8> {
-    let mut states = Vec::new();
-    for operand in operands {
-        if states.is_empty() {
-            states = operand.states().to_vec();
-        } else if !operand.states().is_empty() {
-            states.iter_mut().zip(operand.states()).for_each(|(to, from)| *to = *from.max(to));
-        }
-    }
-    states
-}
-
-/// The spans that `f` gives for the rows whose operands all have a value.
-fn spans(
-    operands: &[Operand<'_>],
-    rows: usize,
-    mut f: impl FnMut(usize) -> Result<Span, Full>,
-) -> Result<Column, Full> {
-    let states = worst(operands);
-    let mut spans = vec![(0, 0); rows];
-    for (row, span) in spans.iter_mut().enumerate() {
-        if states.get(row).is_none_or(|state| *state == VALUE) {
-            *span = f(row)?;
-        }
-    }
-    Ok(Column { values: Values::Texts(spans), states })
-}
 
 /// Upper case, or lower case.
 pub(in crate::expr) fn change_case(
@@ -76,11 +41,6 @@ pub(in crate::expr) fn length(operand: Operand<'_>, rows: usize, texts: Texts<'_
     checked(operand.states().to_vec(), rows, Type::Int, |row| {
         Some(count(texts.get(operand.span(row))) as i128)
     })
-}
-
-/// Counts the bytes that begin a character.
-fn count(text: &[u8]) -> usize {
-    text.iter().filter(|byte| **byte & 0xc0 != 0x80).count()
 }
 
 pub(in crate::expr) fn concat(
@@ -126,7 +86,7 @@ pub(in crate::expr) fn replace(
 fn slice(text: &[u8], span: Span, from: i64, to: i64) -> Span {
     let (from, to) = (from.max(0) as usize, to.max(0) as usize);
     let begins = |(_, byte): &(usize, &u8)| **byte & 0xc0 != 0x80;
-    let (start, end) = if text.is_ascii() {
+    let (start, end) = if text[..to.min(text.len())].is_ascii() {
         (from.min(text.len()), to.min(text.len()))
     } else {
         let mut places = text.iter().enumerate().filter(begins).map(|(at, _)| at);
@@ -146,7 +106,7 @@ pub(in crate::expr) fn substring(
     rows: usize,
     texts: Texts<'_>,
 ) -> Result<Column, Full> {
-    let mut column = spans(&[text, from, length.unwrap_or(from)], rows, |row| {
+    let column = spans(&[text, from, length.unwrap_or(from)], rows, |row| {
         let span = text.span(row);
         let bytes = texts.get(span);
         let from = match from.narrow(row) {
@@ -156,15 +116,7 @@ pub(in crate::expr) fn substring(
         let length = length.map_or(i64::MAX, |length| length.narrow(row));
         Ok(slice(bytes, span, from, from.saturating_add(length)))
     })?;
-    if let Some(length) = length {
-        for row in 0..rows {
-            if length.narrow(row) < 0 && column.state(row) == VALUE {
-                column.states.resize(rows, VALUE);
-                column.states[row] = ERROR;
-            }
-        }
-    }
-    Ok(column)
+    Ok(fail_where(column, rows, |row| length.is_some_and(|length| length.narrow(row) < 0)))
 }
 
 /// So many characters at the start or the end; all but so many at the other one if the number is
@@ -208,15 +160,54 @@ pub(in crate::expr) fn trim(
     })
 }
 
-/// Whether a text is like a pattern, which is a literal that the compiler has checked.
-pub(in crate::expr) fn like(
-    [text, pattern]: [Operand<'_>; 2],
-    escape: Option<char>,
+/// Fills a text at one end to so many characters, or cuts a longer one. An empty filling adds nothing.
+pub(in crate::expr) fn pad(
+    side: Side,
+    operands: [Operand<'_>; 3],
     rows: usize,
-    texts: Texts<'_>,
-) -> Column {
-    let pattern = Pattern::new(characters(texts.get(pattern.span(0))), escape);
-    checked(text.states().to_vec(), rows, Type::Bool, |row| {
-        Some(i128::from(pattern.as_ref().ok()?.matches(texts.get(text.span(row)))))
+    arena: &mut StringArena<'_>,
+) -> Result<Column, Full> {
+    let [text, length, filling] = operands;
+    spans(&operands, rows, |row| {
+        let (span, length) = (text.span(row), length.narrow(row));
+        let (text, filling) = (arena.get(span), arena.get(filling.span(row)));
+        let missing = length.saturating_sub(count(text) as i64);
+        if missing <= 0 || filling.is_empty() {
+            return Ok(slice(text, span, 0, length));
+        }
+        let (before, after) = if side == Side::End { (text, &[][..]) } else { (&[][..], text) };
+        arena.push(before)?;
+        for character in characters(filling).chars().cycle().take(missing as usize) {
+            arena.push(character.encode_utf8(&mut [0; 4]).as_bytes())?;
+        }
+        arena.push(after)?;
+        Ok(arena.close())
+    })
+}
+
+pub(in crate::expr) fn repeat(
+    operands: [Operand<'_>; 2],
+    rows: usize,
+    arena: &mut StringArena<'_>,
+) -> Result<Column, Full> {
+    let [text, times] = operands;
+    spans(&operands, rows, |row| {
+        let text = arena.get(text.span(row));
+        let times = if text.is_empty() { 0 } else { times.narrow(row) };
+        (0..times).try_for_each(|_| arena.push(text))?;
+        Ok(arena.close())
+    })
+}
+
+pub(in crate::expr) fn reverse(
+    text: Operand<'_>,
+    rows: usize,
+    arena: &mut StringArena<'_>,
+) -> Result<Column, Full> {
+    spans(&[text], rows, |row| {
+        for character in characters(arena.get(text.span(row))).chars().rev() {
+            arena.push(character.encode_utf8(&mut [0; 4]).as_bytes())?;
+        }
+        Ok(arena.close())
     })
 }

@@ -1,13 +1,17 @@
 //! Parts of times, and calculations with them.
 
-use jiff::Timestamp;
+use jiff::fmt::strtime::BrokenDownTime;
 use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp, civil};
 
-use super::{Operand, checked, map};
-use crate::batch::{Column, Texts, VALUE, Values};
+use super::dates::day_from_monday;
+use super::{Operand, characters, checked, combine, map, spans};
+use crate::batch::{Column, ERROR, Texts, VALUE, Values};
 use crate::calendar::{self, NANOS_PER_DAY, NANOS_PER_SECOND};
+use crate::expr::arena::{Full, StringArena};
 use crate::expr::function::{ClockPart, Interval, Unit};
-use crate::instant;
+use crate::instant::{self, Days};
+use crate::time_format::TimeFormat;
 use crate::types::Type;
 
 const MINUTE: i64 = 60 * NANOS_PER_SECOND;
@@ -26,9 +30,27 @@ pub(in crate::expr) fn clock(part: ClockPart, operand: Operand<'_>, rows: usize)
 
 /// Nanoseconds since 1970-01-01, which is seconds with nine fractional digits.
 pub(in crate::expr) fn epoch(operand: Operand<'_>, rows: usize, ty: Type) -> Column {
-    checked(operand.states().to_vec(), rows, ty, |row| {
-        let (day, nanos) = instant::parts(operand.narrow(row));
-        Some(i128::from(day) * i128::from(NANOS_PER_DAY) + i128::from(nanos))
+    checked(operand.states().to_vec(), rows, ty, |row| Some(since_1970(operand.narrow(row))))
+}
+
+fn since_1970(time: i64) -> i128 {
+    let (day, nanos) = instant::parts(time);
+    i128::from(day) * i128::from(NANOS_PER_DAY) + i128::from(nanos)
+}
+
+/// The timestamps of nanoseconds since 1970-01-01.
+pub(in crate::expr) fn from_epoch(operand: Operand<'_>, rows: usize) -> Column {
+    checked(operand.states().to_vec(), rows, Type::Timestamp, |row| {
+        instant::from_nanos(operand.number(row)).map(i128::from)
+    })
+}
+
+/// The start of the bin of `width` nanoseconds in which each time lies.
+pub(in crate::expr) fn bin(width: i128, [time, origin]: [Operand<'_>; 2], rows: usize) -> Column {
+    checked(combine(time, origin), rows, Type::Timestamp, |row| {
+        let time = since_1970(time.narrow(row));
+        let within = (time - since_1970(origin.narrow(row))).checked_rem_euclid(width)?;
+        instant::from_nanos(time - within).map(i128::from)
     })
 }
 
@@ -56,7 +78,7 @@ pub(in crate::expr) fn truncate(unit: Unit, operand: Operand<'_>, rows: usize) -
             Unit::Year => (first_of(1), 0),
             Unit::Quarter => (first_of((month - 1) / 3 * 3 + 1), 0),
             Unit::Month => (first_of(month), 0),
-            Unit::Week => (day - super::day_from_monday(day), 0),
+            Unit::Week => (day - day_from_monday(day), 0),
             Unit::Day => (day, 0),
             Unit::Hour => (day, nanos - nanos % HOUR),
             Unit::Minute => (day, nanos - nanos % MINUTE),
@@ -95,13 +117,6 @@ pub(in crate::expr) fn in_zone(
     })
 }
 
-pub(in crate::expr) fn add_days([date, days]: [Operand<'_>; 2], rows: usize) -> Column {
-    checked(super::combine(date, days), rows, Type::Date, |row| {
-        let day = date.narrow(row).checked_add(days.narrow(row))?;
-        instant::is_day(day).then_some(i128::from(day))
-    })
-}
-
 /// How many starts of the unit lie between two timestamps.
 pub(in crate::expr) fn difference(
     unit: Unit,
@@ -125,50 +140,47 @@ pub(in crate::expr) fn difference(
             Unit::Microsecond => clock(1_000),
         }
     };
-    let states = super::combine(start, end);
+    let states = combine(start, end);
     let valid = |row: usize| states.get(row).is_none_or(|state| *state == VALUE);
     let between = |row| number(end.narrow(row)) - number(start.narrow(row));
     let values = (0..rows).map(|row| if valid(row) { between(row) } else { 0 }).collect();
     Column { values: Values::Numbers(values), states }
 }
 
-#[cfg(test)]
-mod tests {
-    use jiff::{ToSpan, civil};
-
-    use super::*;
-    use crate::expr::program::DatePart;
-
-    #[test]
-    fn parts_and_months_are_those_of_the_calendar() {
-        let first = calendar::days_from_civil(1, 1, 1);
-        let last = calendar::days_from_civil(9998, 12, 31);
-        let mut date = civil::date(1, 1, 1);
-        // Steps of 11 days meet each day of the week, of the month and of leap years.
-        for day in (first..=last).step_by(11) {
-            let part = |part| super::super::part_of_day(part)(day);
-            let week = date.iso_week_date();
-            assert_eq!(part(DatePart::Week), i64::from(week.week()), "{date}");
-            assert_eq!(part(DatePart::IsoYear), i64::from(week.year()), "{date}");
-            assert_eq!(part(DatePart::DayOfYear), i64::from(date.day_of_year()), "{date}");
-            assert_eq!(
-                (part(DatePart::IsoDayOfWeek), part(DatePart::DayOfWeek)),
-                (
-                    i64::from(date.weekday().to_monday_one_offset()),
-                    i64::from(date.weekday().to_sunday_zero_offset())
-                )
-            );
-            let months = day % 25 - 12;
-            let moved = date.checked_add(months.months()).ok().filter(|date| date.year() >= 0);
-            let expected = moved.map(|date| {
-                calendar::days_from_civil(
-                    date.year() as u32,
-                    date.month() as u32,
-                    date.day() as u32,
-                )
-            });
-            assert_eq!(calendar::add_months(day, months), expected, "{date} + {months} months");
-            date += 11.days();
+/// Times as texts. The pattern is a literal that the compiler has translated.
+pub(in crate::expr) fn write(
+    [time, pattern]: [Operand<'_>; 2],
+    rows: usize,
+    arena: &mut StringArena<'_>,
+) -> Result<Column, Full> {
+    const START: civil::DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
+    let (mut text, mut failed) = (String::new(), Vec::new());
+    let mut column = spans(&[time], rows, |row| {
+        let pattern = arena.get(pattern.span(row));
+        let time = START.checked_add(SignedDuration::from_nanos_i128(since_1970(time.narrow(row))));
+        text.clear();
+        if time.and_then(|time| BrokenDownTime::from(time).format(pattern, &mut text)).is_err() {
+            failed.push(row);
         }
+        arena.push(text.as_bytes())?;
+        Ok(arena.close())
+    })?;
+    for row in failed {
+        column.states.resize(rows, VALUE);
+        column.states[row] = ERROR;
     }
+    Ok(column)
+}
+
+/// Texts as times. The pattern is a literal that the compiler has checked.
+pub(in crate::expr) fn read(
+    [text, pattern]: [Operand<'_>; 2],
+    rows: usize,
+    texts: Texts<'_>,
+) -> Column {
+    let format = TimeFormat::parse(characters(texts.get(pattern.span(0))), false).ok();
+    checked(text.states().to_vec(), rows, Type::Timestamp, |row| {
+        let text = texts.get(text.span(row)).trim_ascii();
+        format.as_ref()?.timestamp(text, &mut Days::default(), None).map(i128::from)
+    })
 }

@@ -1,0 +1,79 @@
+//! What a call searches with: a set, a `like` pattern or a regular expression. It is built once for a program.
+
+use hashbrown::HashSet;
+use regex::{Regex, RegexBuilder};
+
+use super::function::Function;
+use super::pattern::Pattern;
+use crate::wire::Cell;
+
+/// Most memory of a compiled regular expression, in bytes.
+const REGEX_BYTES: usize = 2 << 20;
+
+/// See the module's description.
+#[derive(Clone, Debug)]
+pub(super) enum Matcher {
+    /// In ascending order.
+    Numbers(Vec<i128>),
+    Texts(HashSet<Box<[u8]>>),
+    Pattern(Pattern),
+    Regex(Regex),
+}
+
+impl Matcher {
+    /// Builds it from the literals that follow the first operand of a call. The compiler has checked them.
+    pub(super) fn new<'a>(
+        function: Function,
+        literals: impl Iterator<Item = Cell<'a>>,
+    ) -> Option<Self> {
+        let (mut numbers, mut texts) = (Vec::new(), Vec::new());
+        for literal in literals {
+            if let Cell::Number(number) = literal {
+                numbers.push(number);
+            } else if let Cell::Text(text) = literal {
+                texts.push(text);
+            }
+        }
+        let pattern = || std::str::from_utf8(texts.first()?).ok();
+        match function {
+            Function::Like(escape) => Pattern::new(pattern()?, escape).ok().map(Self::Pattern),
+            Function::Regex(_) => regex(pattern()?).ok().map(Self::Regex),
+            _ if texts.is_empty() => {
+                numbers.sort_unstable();
+                Some(Self::Numbers(numbers))
+            }
+            _ => Some(Self::Texts(texts.into_iter().map(Box::from).collect())),
+        }
+    }
+
+    /// Whether a number is in the set.
+    #[inline]
+    pub(super) fn has_number(&self, number: i128) -> bool {
+        matches!(self, Self::Numbers(numbers) if numbers.binary_search(&number).is_ok())
+    }
+
+    /// Whether a text is in the set, or matches.
+    #[inline]
+    pub(super) fn has_text(&self, text: &[u8]) -> bool {
+        match self {
+            Self::Numbers(_) => false,
+            Self::Texts(texts) => texts.contains(text),
+            Self::Pattern(pattern) => pattern.matches(text),
+            Self::Regex(regex) => std::str::from_utf8(text).is_ok_and(|text| regex.is_match(text)),
+        }
+    }
+}
+
+/// Compiles a regular expression, or says what is wrong with it.
+pub(super) fn regex(pattern: &str) -> Result<Regex, String> {
+    RegexBuilder::new(pattern).size_limit(REGEX_BYTES).build().map_err(|error| match error {
+        // The lines before the last one repeat the pattern.
+        regex::Error::Syntax(message) => {
+            message.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned()
+        }
+        _ => format!(
+            "it needs more than {} MiB; use fewer repetitions, or [a-z] in place of \\w",
+            REGEX_BYTES >> 20
+        ),
+    })
+}

@@ -1,0 +1,93 @@
+//! Translates the patterns of `strftime` and `to_char` into those of the library that writes times.
+
+/// Longest pattern, in bytes.
+const PATTERN_BYTES: usize = 256;
+
+/// Directives of `strftime` that the library knows under the same name.
+const DIRECTIVES: &str =
+    "%Y %y %m %b %B %d %a %A %j %u %w %G %V %H %I %p %M %S %F %T %-m %-d %-H %-I %%";
+/// Microseconds, milliseconds and nanoseconds.
+const FRACTIONS: [(&str, &str); 3] = [("%f", "%6f"), ("%g", "%3f"), ("%n", "%9f")];
+
+/// The fields of `to_char`. Each stands before those that it begins with.
+const FIELDS: [(&str, &str); 24] = [
+    ("YYYY", "%Y"),
+    ("YY", "%y"),
+    ("IYYY", "%G"),
+    ("IW", "%V"),
+    ("ID", "%u"),
+    ("MM", "%m"),
+    ("FMMM", "%-m"),
+    ("FMMonth", "%B"),
+    ("Mon", "%b"),
+    ("MON", "%^b"),
+    ("DDD", "%j"),
+    ("DD", "%d"),
+    ("FMDD", "%-d"),
+    ("FMDay", "%A"),
+    ("Dy", "%a"),
+    ("HH24", "%H"),
+    ("HH12", "%I"),
+    ("HH", "%I"),
+    ("MI", "%M"),
+    ("SS", "%S"),
+    ("MS", "%3f"),
+    ("US", "%6f"),
+    ("AM", "%p"),
+    ("Q", "%q"),
+];
+
+/// Translates a pattern such as `%d/%m/%Y`.
+pub(super) fn of_strftime(pattern: &str) -> Result<String, String> {
+    translate(pattern, |rest| {
+        if !rest.starts_with('%') {
+            return Ok(None);
+        }
+        let mut known = DIRECTIVES.split(' ').map(|same| (same, same)).chain(FRACTIONS);
+        let (name, written) = known.find(|(name, _)| rest.starts_with(name)).ok_or_else(|| {
+            format!("'{pattern}' has a directive that is not known; expected {DIRECTIVES} %f %g %n")
+        })?;
+        Ok(Some((name.len(), written.to_owned())))
+    })
+}
+
+/// Translates a pattern such as `DD/MM/YYYY`. Letters that stand for themselves are in double quotes.
+pub(super) fn of_to_char(pattern: &str) -> Result<String, String> {
+    translate(pattern, |rest| {
+        if let Some((quoted, _)) = rest.strip_prefix('"').and_then(|rest| rest.split_once('"')) {
+            return Ok(Some((quoted.len() + 2, quoted.replace('%', "%%"))));
+        }
+        if !rest.starts_with(|first: char| first.is_ascii_alphabetic() || first == '"') {
+            return Ok(None);
+        }
+        // The case of a field is that of the word that it writes. Numbers have none.
+        let begins = |(name, written): &&(&str, &str)| {
+            let is_word = written.ends_with(['a', 'A', 'b', 'B', 'p']);
+            let start = rest.get(..name.len()).unwrap_or_default();
+            start == *name || (!is_word && start.eq_ignore_ascii_case(name))
+        };
+        let (name, written) = FIELDS.iter().find(begins).ok_or_else(|| {
+            let names = FIELDS.map(|(name, _)| name).join(" ");
+            format!("'{pattern}' has no known field at '{rest}'; expected {names} or \"a text\"")
+        })?;
+        Ok(Some((name.len(), (*written).to_owned())))
+    })
+}
+
+/// `field` gives the length and the translation of the field at the start of a text, if there is one.
+fn translate(
+    pattern: &str,
+    field: impl Fn(&str) -> Result<Option<(usize, String)>, String>,
+) -> Result<String, String> {
+    if pattern.len() > PATTERN_BYTES {
+        return Err(format!("the pattern of a time has at most {PATTERN_BYTES} bytes"));
+    }
+    let (mut rest, mut translated) = (pattern, String::new());
+    while let Some(first) = rest.chars().next() {
+        let plain = || (first.len_utf8(), first.to_string().replace('%', "%%"));
+        let (length, written) = field(rest)?.unwrap_or_else(plain);
+        translated.push_str(&written);
+        rest = &rest[length..];
+    }
+    Ok(translated)
+}
