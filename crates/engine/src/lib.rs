@@ -34,6 +34,7 @@ mod names;
 mod nearest;
 mod number;
 mod operators;
+mod optimizer;
 mod packed;
 mod partial;
 mod plan;

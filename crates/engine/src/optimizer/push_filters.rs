@@ -1,0 +1,161 @@
+//! Moves conditions toward the scans, and simplifies the joins that they pass.
+//!
+//! A condition that can fail moves only into the filter or inner join directly below it. There it sees the same rows,
+//! and its guards are beside it or further down.
+
+use std::collections::BTreeMap;
+
+use super::factor_disjunctions::{conjuncts, implied};
+use super::tree::{Columns, columns, reads_only};
+use crate::expr::{Function, NodeId, Op};
+use crate::logical::{ColumnId, Join, JoinKind, Relation, Scalars};
+use crate::types::Type;
+
+/// In a plan with more expression nodes, no condition is rewritten for a move.
+const MOST_NODES: usize = 32_768;
+
+pub(super) fn apply(relation: &mut Relation, scalars: &mut Scalars) {
+    *relation = push(relation.take(), Vec::new(), scalars);
+}
+
+fn add(conditions: &mut Vec<NodeId>, more: Vec<NodeId>, scalars: &Scalars) {
+    for node in more.into_iter().flat_map(|node| conjuncts(node, scalars)) {
+        if *scalars.op(node) != Op::Number(1) && !conditions.contains(&node) {
+            conditions.push(node);
+        }
+    }
+}
+
+/// Takes out the conditions that can't fail and read only these columns.
+fn take_over(conditions: &mut Vec<NodeId>, columns: &Columns, scalars: &Scalars) -> Vec<NodeId> {
+    let moves =
+        |node: &mut NodeId| !scalars.is_fallible(*node) && reads_only(*node, columns, scalars);
+    conditions.extract_if(.., moves).collect()
+}
+
+/// Takes out the conditions that can be written over the expressions of these columns.
+fn take_through(
+    conditions: &mut Vec<NodeId>,
+    computed: &[(ColumnId, NodeId)],
+    scalars: &mut Scalars,
+) -> Vec<NodeId> {
+    if scalars.program.nodes.len() > MOST_NODES {
+        return Vec::new();
+    }
+    let safe: BTreeMap<_, _> =
+        computed.iter().copied().filter(|(_, node)| !scalars.is_fallible(*node)).collect();
+    let taken = take_over(conditions, &safe.keys().copied().collect(), scalars);
+    let below = |node| scalars.program.substitute(node, |column| safe.get(&column).copied());
+    taken.into_iter().map(below).collect()
+}
+
+/// The rows of the relation for which the conditions hold.
+fn push(mut relation: Relation, above: Vec<NodeId>, scalars: &mut Scalars) -> Relation {
+    let mut conditions = Vec::new();
+    add(&mut conditions, above, scalars);
+    let below = match relation {
+        Relation::Filter { input, conditions: own } => {
+            return push(*input, [own, conditions].concat(), scalars);
+        }
+        Relation::Join(join) => return push_join(join, conditions, scalars),
+        Relation::Union { ref columns, ref mut inputs } => {
+            let mut left_over = conditions.clone();
+            let taken = take_over(&mut left_over, &columns.iter().copied().collect(), scalars);
+            for (input, named) in inputs {
+                let nodes: BTreeMap<_, _> =
+                    columns.iter().zip(named).map(|(id, of)| (*id, scalars.read(*of))).collect();
+                if scalars.program.nodes.len() > MOST_NODES {
+                    left_over.clone_from(&conditions);
+                    apply(input, scalars);
+                    continue;
+                }
+                let own =
+                    |node: &_| scalars.program.substitute(*node, |id| nodes.get(&id).copied());
+                *input = push(input.take(), taken.iter().map(own).collect(), scalars);
+            }
+            return relation.filter(left_over);
+        }
+        Relation::Project { ref columns, .. } => take_through(&mut conditions, columns, scalars),
+        Relation::Aggregate { ref keys, .. } if !keys.is_empty() => {
+            take_through(&mut conditions, keys, scalars)
+        }
+        Relation::Window { ref window, .. } => {
+            take_over(&mut conditions, &window.partition.iter().copied().collect(), scalars)
+        }
+        Relation::Top { ref top, .. } => {
+            take_over(&mut conditions, &top.per.iter().copied().collect(), scalars)
+        }
+        _ => Vec::new(),
+    };
+    if let Some(input) = relation.inputs_mut().pop() {
+        *input = push(input.take(), below, scalars);
+    }
+    relation.filter(conditions)
+}
+
+fn push_join(mut join: Box<Join>, mut above: Vec<NodeId>, scalars: &mut Scalars) -> Relation {
+    let (left, right) = (columns(&join.left), columns(&join.right));
+    if let JoinKind::Mark(mark) = join.kind
+        && let Some((at, is_set)) = find_mark(&above, mark, scalars)
+    {
+        above.remove(at);
+        join.kind = if is_set { JoinKind::Semi } else { JoinKind::Anti };
+        let mut projected = scalars.passed(join.left.columns());
+        projected.push((mark, scalars.program.apply(Op::Number(is_set.into()), Type::Bool)));
+        return push(Relation::Join(join).project(projected), above, scalars);
+    }
+    if join.kind == JoinKind::Left
+        && !join.is_dependent
+        && above.iter().any(|node| rejects_nulls(*node, &right, scalars))
+    {
+        join.kind = JoinKind::Inner;
+    }
+    let mut own = Vec::new();
+    add(&mut own, std::mem::take(&mut join.conditions), scalars);
+    let is_inner = join.kind == JoinKind::Inner && !join.is_dependent;
+    if is_inner {
+        add(&mut own, std::mem::take(&mut above), scalars);
+    }
+    let (mut to_left, mut to_right) = (Vec::new(), Vec::new());
+    if join.kind != JoinKind::Full {
+        to_left = take_over(&mut above, &left, scalars);
+        if matches!(join.kind, JoinKind::Inner | JoinKind::Semi) {
+            to_left.extend(take_over(&mut own, &left, scalars));
+        }
+        to_right = take_over(&mut own, &right, scalars);
+    }
+    if is_inner && scalars.program.nodes.len() <= MOST_NODES {
+        for node in &own {
+            to_left.extend(implied(*node, &left, scalars));
+            to_right.extend(implied(*node, &right, scalars));
+        }
+    }
+    join.left = push(join.left.take(), to_left, scalars);
+    join.right = push(join.right.take(), to_right, scalars);
+    join.conditions = own;
+    Relation::Join(join).filter(above)
+}
+
+/// The place of the condition that is the mark or its negation, and whether it is the mark.
+fn find_mark(conditions: &[NodeId], mark: ColumnId, scalars: &Scalars) -> Option<(usize, bool)> {
+    conditions.iter().enumerate().find_map(|(at, node)| match *scalars.op(*node) {
+        Op::Column(column) if column == mark => Some((at, true)),
+        Op::Not(inner) if scalars.as_column(inner) == Some(mark) => Some((at, false)),
+        _ => None,
+    })
+}
+
+/// Whether the condition can't be true when these columns are null.
+fn rejects_nulls(condition: NodeId, nulls: &Columns, scalars: &Scalars) -> bool {
+    let is_null = |node| scalars.as_column(node).is_some_and(|column| nulls.contains(&column));
+    let is_null = |node| match *scalars.op(node) {
+        Op::Align(inner, _) => is_null(inner),
+        _ => is_null(node),
+    };
+    match scalars.op(condition) {
+        Op::Compare(_, left, right) => is_null(*left) || is_null(*right),
+        Op::Call(Function::In | Function::Like(_), operands) => is_null(operands[0]),
+        Op::Not(inner) => matches!(*scalars.op(*inner), Op::IsNull(value) if is_null(value)),
+        _ => is_null(condition),
+    }
+}
