@@ -43,6 +43,14 @@ impl Error {
         }
     }
 
+    /// The same error for a user who has no plan, and gives the options of files with the command.
+    pub(crate) fn without_plan(self) -> Self {
+        match self {
+            Self::BadInput(message) => Self::BadInput(without_plan(&message)),
+            other => other,
+        }
+    }
+
     /// The process exit code: that of bad input.
     #[must_use]
     pub const fn exit_code(&self) -> u8 {
@@ -53,4 +61,9 @@ impl Error {
 /// An error of a reader about the content of its file.
 pub(crate) fn invalid(problem: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, problem.into())
+}
+
+/// Advice about the keys of a plan, as advice about the options of a command.
+pub(crate) fn without_plan(advice: &str) -> String {
+    advice.replace(" in the plan", " with --read").replace("with files = ", "with the pattern ")
 }

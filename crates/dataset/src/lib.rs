@@ -5,19 +5,22 @@
 //! same batches with the same numbers when it continues. Whatever a file's bytes are, batches hold
 //! UTF-8 with line feeds: nodes decode one form of text, in the dialect that the plan names. Files in
 //! other formats are converted to it, row by row. What the
-//! plan does not say is found out before the job is submitted, and becomes part of its plan.
+//! plan does not say is found out before the job is submitted, and becomes part of its plan. For SQL,
+//! [`discover`] also finds the columns and their types.
 
 mod archive;
 mod arriving;
 mod batches;
 mod compressed;
 mod converter;
+mod discover;
 mod encoding;
 mod error;
 mod footer;
 mod foreign;
 mod listing;
 mod markers;
+mod names;
 mod ndjson;
 mod parquet;
 mod piped;
@@ -31,6 +34,7 @@ mod workbook;
 
 pub use arriving::{Charset, unpack, unpack_zstd};
 pub use batches::{Batch, TableReader};
+pub use discover::{Discovered, discover};
 pub use error::Error;
 pub use scan::{compare, scan};
 pub use sniff::{Sniffed, sniff};

@@ -10,7 +10,7 @@ use std::io;
 use std::sync::Arc;
 
 use cortado_engine::columns::{Columns, Kind};
-use cortado_engine::{Layout, TableSchema};
+use cortado_engine::{Layout, TableSchema, Type};
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader, RowGroupMetaData};
 use parquet::schema::types::SchemaDescriptor;
@@ -44,6 +44,48 @@ enum Origin {
     Constant(Option<String>),
 }
 
+/// What the footer of a Parquet file says.
+pub(super) struct Schema {
+    /// The columns that can be read, in order. A column of the type null has no type.
+    pub(super) columns: Vec<(String, Option<Type>)>,
+    /// Why the others can't be read.
+    pub(super) left_out: Vec<String>,
+    pub(super) rows: u64,
+}
+
+impl Schema {
+    /// Reads the footer of a file.
+    ///
+    /// # Errors
+    /// What is wrong with the file.
+    pub(super) fn of(file: &File) -> Result<Self, String> {
+        let (metadata, rows) = footer(file)?;
+        let schema = metadata.file_metadata().schema_descr();
+        let mut plain: Vec<_> = fields(schema, true)?
+            .into_iter()
+            .filter_map(|(name, leaf)| Some((leaf?, name)))
+            .collect();
+        plain.sort_unstable();
+        let (mut columns, mut left_out) = (Vec::new(), Vec::new());
+        for (leaf, name) in &plain {
+            match values::usual_type(&schema.column(*leaf)) {
+                _ if plain.iter().filter(|(_, other)| other == name).count() > 1 => {
+                    left_out.push(format!("two columns are called '{name}'"));
+                }
+                Ok(ty) => columns.push((name.clone(), ty)),
+                Err(problem) => left_out.push(problem),
+            }
+        }
+        let repeated =
+            (0..schema.num_columns()).filter(|leaf| schema.column(*leaf).max_rep_level() > 0);
+        left_out.extend(repeated.map(|leaf| {
+            let name = schema.get_column_root(leaf).name();
+            format!("column '{name}' has lists or maps, which can't be read")
+        }));
+        Ok(Self { columns, left_out, rows })
+    }
+}
+
 /// The rows of a Parquet file.
 pub(super) struct Rows {
     file: Arc<File>,
@@ -67,10 +109,8 @@ impl Rows {
     /// # Errors
     /// What is wrong with the file, or why it does not fit the table.
     pub(super) fn open(file: File, name: &str, table: &TableSchema) -> Result<Self, String> {
-        let reader = ParquetMetaDataReader::new();
-        let metadata = reader.parse_and_finish(&file).map_err(|error| damaged(&error))?;
+        let (metadata, _) = footer(&file)?;
         let (layout, origins) = origins(metadata.file_metadata().schema_descr(), name, table)?;
-        check_rows(&metadata, file.metadata().map_err(|error| error.to_string())?.len())?;
         for origin in &origins {
             if let Origin::Leaf { leaf, .. } = origin {
                 metadata.row_groups().iter().try_for_each(|group| check_column(group, *leaf))?;
@@ -149,9 +189,12 @@ fn damaged(error: &ParquetError) -> String {
     )
 }
 
-/// Refuses a file that claims more rows than files of its size have: it may be made to keep the cluster
-/// busy.
-fn check_rows(metadata: &ParquetMetaData, bytes: u64) -> Result<(), String> {
+/// The footer of a file, and its number of rows. Refuses a file that claims more rows than files of its size have: it
+/// may be made to keep the cluster busy.
+fn footer(file: &File) -> Result<(ParquetMetaData, u64), String> {
+    let reader = ParquetMetaDataReader::new();
+    let metadata = reader.parse_and_finish(file).map_err(|error| damaged(&error))?;
+    let bytes = file.metadata().map_err(|error| error.to_string())?.len();
     let rows = metadata.row_groups().iter().map(RowGroupMetaData::num_rows);
     let rows =
         rows.map(|rows| u64::try_from(rows).unwrap_or(u64::MAX)).fold(0, u64::saturating_add);
@@ -160,7 +203,7 @@ fn check_rows(metadata: &ParquetMetaData, bytes: u64) -> Result<(), String> {
             "the file claims {rows} rows in {bytes} bytes, which can't be: make it again"
         ));
     }
-    Ok(())
+    Ok((metadata, rows))
 }
 
 /// Checks that a column of a row group can be read, and has a value or a null for each row.
@@ -186,12 +229,12 @@ fn check_column(group: &RowGroupMetaData, leaf: usize) -> Result<(), String> {
     Ok(())
 }
 
-/// Finds the table's columns in a schema. A field within fields has its path as its name, with points.
-fn origins(
+/// The names of a schema's columns, with their leaves if they are plain. A field within fields follows `with_nested`,
+/// and has its path as its name, with points.
+fn fields(
     schema: &SchemaDescriptor,
-    path: &str,
-    table: &TableSchema,
-) -> Result<(Layout, Vec<Origin>), String> {
+    with_nested: bool,
+) -> Result<Vec<(String, Option<usize>)>, String> {
     let fields = schema.root_schema().get_fields();
     if fields.is_empty() {
         return Err("the file has no columns".to_owned());
@@ -203,11 +246,22 @@ fn origins(
         let (root, name) = (schema.get_column_root_idx(leaf), schema.column(leaf).path().string());
         if fields[root].is_primitive() {
             leaves[root] = Some(leaf);
-        } else if table.files.rules.checks_files() && !names[..fields.len()].contains(&name) {
+        } else if with_nested && !names[..fields.len()].contains(&name) {
             names.push(name);
             leaves.push(Some(leaf));
         }
     }
+    Ok(names.into_iter().zip(leaves).collect())
+}
+
+/// Finds the table's columns in a schema.
+fn origins(
+    schema: &SchemaDescriptor,
+    path: &str,
+    table: &TableSchema,
+) -> Result<(Layout, Vec<Origin>), String> {
+    let (names, leaves): (Vec<_>, Vec<_>) =
+        fields(schema, table.files.rules.checks_files())?.into_iter().unzip();
     let layout = table.bind_file(path, &names.into()).map_err(|error| error.to_string())?;
     let mut origins = vec![Origin::Constant(None); table.columns.len()];
     for (column, filler) in layout.fillers() {

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use cortado_engine::csv::{HeaderRead, ROW_END, Records, read_header_in};
 use cortado_protocol::limits::RECORD_BYTES;
 
+use crate::names;
+
 /// Number of records that show whether the rows of a file end like its header.
 const FIRST_RECORDS: usize = 15;
 
@@ -55,8 +57,10 @@ pub(super) fn read(
     let HeaderRead::Header { fields, bytes, .. } = read else { return Ok(None) };
     let (fields, bytes) = if options.has_header() {
         (fields, skipped + bytes)
+    } else if table.files.is_discovered() {
+        ((0..fields.len()).map(names::of_position).collect(), skipped)
     } else {
-        (names(name, table, fields.len())?, skipped)
+        (of_plan(name, table, fields.len())?, skipped)
     };
     let lines = memchr::memchr_iter(b'\n', &buffer[..bytes]).count() as u64;
     Ok(Some(Prologue { fields, bytes, lines }))
@@ -89,13 +93,16 @@ impl Prologue {
         if let Some(fields) = sizes.iter().map(|(fields, _)| *fields).find(is_usual) {
             header.resize(fields, ROW_END.to_owned());
         }
+        if table.files.is_discovered() {
+            names::complete(&mut header);
+        }
         header.into()
     }
 }
 
 /// The names of `count` columns without a header: the plan's columns, in the plan's order. Those that
 /// follow have no name that a plan could use. A file that is too narrow for all lacks those that its folders name.
-fn names(path: &str, table: &TableSchema, count: usize) -> Result<Vec<String>, String> {
+fn of_plan(path: &str, table: &TableSchema, count: usize) -> Result<Vec<String>, String> {
     if count == 0 {
         return Ok(Vec::new());
     }

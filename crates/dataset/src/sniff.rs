@@ -6,10 +6,11 @@ mod columns;
 mod delimiter;
 mod dialect;
 mod format;
-mod numbers;
+pub(crate) mod numbers;
 mod quotes;
-mod sample;
+pub(crate) mod sample;
 mod start;
+mod titles;
 mod total;
 mod units;
 
@@ -22,6 +23,7 @@ use encoding_rs::{Encoding, UTF_8};
 use self::sample::{Findings, Sample};
 use super::encoding;
 use super::listing::{Listing, some_of};
+use super::scan::{self, Scanned};
 use super::source::{Kind, Source};
 use crate::Error;
 
@@ -89,35 +91,75 @@ pub fn sniff(root: &Path, plan: &Plan) -> Result<Sniffed, Error> {
 
 /// The name of a table's format, and what else its files tell.
 fn of_table(root: &Path, mut table: TableSchema) -> Result<(&'static str, Findings), Error> {
-    let listing = Listing::of(root, &table)?;
-    let Files { format, samples, kinds } = Files::look(root, &table, &listing.files)?;
-    let mut found = Findings { words: kinds.into_iter().collect(), ..Findings::default() };
-    if table.files.format.unwrap_or_default() != format {
-        found.keys.push(("format", format.key().into()));
-    }
-    table.files.format = Some(format);
-    let is_workbook = !samples.is_empty() && samples.iter().all(|sample| sample.is_sheet);
-    match format {
+    let (look, mut found) = Look::at(root, &mut table)?;
+    let samples = &look.samples;
+    match table.files.format.unwrap_or_default() {
         Format::Csv => {
-            dialect::find(&mut table, &samples, &mut found)?;
-            found.warnings.extend(total::warning(&table, &samples));
+            units::find(&mut table, samples, &mut found)?;
+            let values = sample::numbers(&table, samples);
+            let spelling = numbers::find(&table, &values)?;
+            let has_doubts = values.iter().any(|value| numbers::is_in_doubt(value, &table));
+            numbers::adopt(&mut table, spelling, has_doubts, &mut found);
         }
-        Format::Ndjson => found.words.extend(columns::of_objects(&table, &samples)?),
+        Format::Ndjson => found.words.extend(columns::of_objects(&table, samples)?),
         Format::Parquet => {}
     }
-    columns::of_headers(root, &table, &listing.files, &mut found);
-    if let Some(lines) = table.files.footer.filter(|lines| *lines > 0) {
-        found.words.push(format!("without {} at the end", sample::counted(lines, "line")));
+    // A header that does not fit is reported by the scan.
+    let headers = match table.files.format {
+        Some(Format::Ndjson) => Vec::new(),
+        _ => scan::headers(root, &table, &look.listing.files).unwrap_or_default(),
+    };
+    Ok((look.conclude(&table, &headers, &mut found), found))
+}
+
+/// The files of a table, and the first bytes of some of them.
+pub(crate) struct Look {
+    pub(crate) listing: Listing,
+    pub(crate) samples: Vec<Sample>,
+}
+
+impl Look {
+    /// Completes a table's options with the format of its files, and with how CSV is cut into fields. A table
+    /// without columns stands for all columns that the files have.
+    pub(crate) fn at(root: &Path, table: &mut TableSchema) -> Result<(Self, Findings), Error> {
+        let listing = Listing::of(root, table)?;
+        let Files { format, samples, kinds } = Files::look(root, table, &listing.files)?;
+        let mut found = Findings { words: kinds.into_iter().collect(), ..Findings::default() };
+        if table.files.format.unwrap_or_default() != format {
+            found.keys.push(("format", format.key().into()));
+        }
+        table.files.format = Some(format);
+        if format == Format::Csv {
+            dialect::find(table, &samples, &mut found)?;
+        }
+        Ok((Self { listing, samples }, found))
     }
-    if !listing.skipped.is_empty() {
-        found.words.push(format!("skipped as no data: {}", some_of(&listing.skipped)));
+
+    /// Adds what the user should know once the columns are known. Returns the name of the format.
+    pub(crate) fn conclude(
+        &self,
+        table: &TableSchema,
+        headers: &[Scanned],
+        found: &mut Findings,
+    ) -> &'static str {
+        let (Self { listing, samples }, format) = (self, table.files.format.unwrap_or_default());
+        if format == Format::Csv {
+            found.warnings.extend(total::warning(table, samples));
+        }
+        columns::of_headers(table, headers, found);
+        if let Some(lines) = table.files.footer.filter(|lines| *lines > 0) {
+            found.words.push(format!("without {} at the end", sample::counted(lines, "line")));
+        }
+        if !listing.skipped.is_empty() {
+            found.words.push(format!("skipped as no data: {}", some_of(&listing.skipped)));
+        }
+        if !listing.folders.is_empty() {
+            let advice = listing.advice_on_folders(&table.pattern);
+            found.warnings.push(format!("not all is read; {advice}"));
+        }
+        let is_workbook = !samples.is_empty() && samples.iter().all(|sample| sample.is_sheet);
+        if is_workbook { "Excel" } else { format.name() }
     }
-    if !listing.folders.is_empty() {
-        found
-            .warnings
-            .push(format!("not all is read; {}", listing.advice_on_folders(&table.pattern)));
-    }
-    Ok((if is_workbook { "Excel" } else { format.name() }, found))
 }
 
 /// What the first bytes of a table's files tell, without the plan's columns.

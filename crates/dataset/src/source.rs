@@ -21,7 +21,7 @@ use super::{archive, compressed, foreign, ndjson, parquet, workbook};
 use crate::Error;
 
 /// Bytes of the text that are looked at before anything else.
-const SAMPLE_BYTES: usize = 64 << 10;
+pub(super) const SAMPLE_BYTES: usize = 64 << 10;
 /// Length of the longest byte-order mark, in bytes.
 const LONGEST_MARK: usize = 3;
 
@@ -139,6 +139,24 @@ impl Source {
             reader: Reader::Converted(Converted::new(rows)),
             ..source
         })
+    }
+
+    /// The length of a file; in a zip archive the packed one.
+    pub(super) fn size(root: &Path, name: &str, table: &TableSchema) -> Result<u64, Error> {
+        match Self::stored(root, name)? {
+            (source, _, None) => Ok(source.bytes),
+            (.., Some(_)) => Ok(Self::text(root, name, table)?.bytes),
+        }
+    }
+
+    /// The columns and the number of rows of a Parquet file.
+    pub(super) fn parquet_schema(root: &Path, name: &str) -> Result<parquet::Schema, Error> {
+        let (source, file, member) = Self::stored(root, name)?;
+        let schema = match member {
+            Some(_) => Err(parquet::packed_again("zip")),
+            None => parquet::Schema::of(&file),
+        };
+        schema.map_err(|problem| Error::in_file(&source.path, problem))
     }
 
     /// Opens a file as text, and looks at its first bytes.
@@ -269,6 +287,16 @@ impl Source {
         let mut text = Vec::new();
         ((self.read(&mut text, most).ok()? as u64) < most)
             .then(|| text.split_off(text.len().saturating_sub(SAMPLE_BYTES)))
+    }
+
+    /// Goes on at this offset of a plain file; returns false for any other.
+    ///
+    /// # Errors
+    /// If the system fails.
+    pub(super) fn jump(&mut self, offset: u64) -> Result<bool, Error> {
+        let Reader::Plain(file) = &mut self.reader else { return Ok(false) };
+        let moved = file.seek(SeekFrom::Start(offset));
+        moved.map(|_| true).map_err(|source| Error::io("read", &self.path, source))
     }
 
     /// The first bytes of the text before it is converted, and whether they are all. Of a Parquet file

@@ -12,7 +12,7 @@ use cortado_engine::{ColumnSchema, TableSchema};
 
 use crate::error::invalid;
 use crate::piped::piped;
-use crate::{archive, compressed, foreign};
+use crate::{archive, compressed, foreign, names};
 
 /// Rows whose widest one says how many fields all have. Cells further right have no header.
 const FIRST_ROWS: u32 = 100;
@@ -131,7 +131,13 @@ fn convert(
     };
     // The plan's column that each column of the sheet holds, as far as its header has shown.
     let mut columns: Vec<Option<&ColumnSchema>> = vec![None; width as usize];
-    if !table.files.has_header() {
+    // Types that were guessed from the cells must not change what the cells give.
+    let is_discovered = table.files.is_discovered();
+    if !table.files.has_header() && is_discovered {
+        for (at, own) in columns.iter_mut().enumerate() {
+            *own = table.columns.iter().find(|column| column.name == names::of_position(at));
+        }
+    } else if !table.files.has_header() {
         columns.iter_mut().zip(&table.columns).for_each(|(own, column)| *own = Some(column));
     }
     let (mut has_gaps, point) = (false, char::from(table.files.decimal_separator.unwrap_or(b'.')));
@@ -141,7 +147,8 @@ fn convert(
         let Some(column) = columns.get_mut(place.1 as usize) else { continue };
         let format = cells.styles().get(style).and_then(|style| style.number_format.as_ref());
         let format = format.map_or("", |format| &format.format_code);
-        let Some(text) = cells::text(cell.get_value(), (format, point), *column) else {
+        let wanted = column.filter(|_| !is_discovered);
+        let Some(text) = cells::text(cell.get_value(), (format, point), wanted) else {
             has_gaps |= column.is_some();
             continue;
         };

@@ -28,6 +28,15 @@ pub(crate) fn parse(
     }
 }
 
+/// Like [`parse`] with all digits, but without taking any for noise.
+pub(crate) fn parse_exact(
+    field: &[u8],
+    scale: u8,
+    spelling: Spelling,
+) -> Result<i128, NumberError> {
+    read(field, scale, MAX_DIGITS, spelling, false)
+}
+
 /// The number with `scale` fractional digits that a program meant when it printed a computed float, such as
 /// `0.30000000000000004`; `None` if the field is no such print, or its further digits count.
 fn without_noise(field: &[u8], scale: u8, spelling: Spelling) -> Option<String> {

@@ -5,6 +5,7 @@
 
 mod columns;
 mod fixed;
+mod guessed;
 mod no_data;
 mod problem;
 mod rows;
@@ -20,10 +21,11 @@ use crate::columns::{Columns, Gap, MARK};
 use crate::plan::{Layout, TableSchema};
 use crate::unit;
 use columns::ColumnReader;
+pub(crate) use guessed::is_code;
 use no_data::NoData;
 pub(crate) use problem::Problem;
 use rows::RowSpans;
-use value::ValueProblem;
+pub(crate) use value::ValueProblem;
 
 /// A decoded batch.
 pub(crate) struct Decoded<'a> {
@@ -134,6 +136,10 @@ fn read(
         let problems = spans.iter().map(|span| rules_0::problem(column.ty.ty, texts.get(*span)));
         let problems = problems.enumerate().filter_map(|(row, problem)| Some((row, problem?)));
         problems.for_each(|(row, problem)| on_problem(row, problem));
+    }
+    if column.is_guessed {
+        let on_change = |row| on_problem(row, ValueProblem::Changed);
+        guessed::check((column, files, reader.dialect), &spans, texts, on_change);
     }
     reader.read(spans, texts, valid_utf8, on_problem)
 }

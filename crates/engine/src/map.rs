@@ -17,7 +17,7 @@ use crate::expr::{Aggregate, Evaluation};
 use crate::group::group_rows;
 use crate::partial::{Grouped, Partial};
 use crate::plan::{Keying, Layout, Pipeline, Plan, Shape, slot_of};
-use crate::summary::{BatchSummary, PipelineCount};
+use crate::summary::{BatchSummary, Failure, PipelineCount};
 use crate::tally::Tally;
 use crate::types::ColumnType;
 use crate::wire::{put_bytes, put_uint};
@@ -120,7 +120,8 @@ pub fn map_within(
     }
     let summary = BatchSummary::new(plan, header, payload, rows, rejected, counts, &problems);
     let mut deltas = slices.finish();
-    deltas.push((META_SLOT, summary.encode(plan, &plan.tables()[index])));
+    let failure = Failure::first((table, layout), (header, payload), &problems);
+    deltas.push((META_SLOT, summary.encode(plan, table, failure)));
     Ok(Mapped { deltas, rows, rejected })
 }
 

@@ -6,6 +6,7 @@
 //! *keyings* (columns of a reference table with the key column for joins) and *queries* (the steps
 //! from a pipeline's rows to a file). Queries over the same rows and keys share a pipeline.
 
+mod discovered;
 mod document;
 mod files;
 mod layout;

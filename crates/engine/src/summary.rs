@@ -4,6 +4,8 @@
 //! The job's rules say how a summary stores reasons: as codes ([`Problem`]) or as sentences. The type
 //! parameter `R` is one of the two.
 
+mod failure;
+
 use cortado_protocol::client::Reject;
 use cortado_protocol::frame::FrameError;
 use cortado_protocol::job::{BatchHeader, JobSpec, TableTotal};
@@ -11,6 +13,7 @@ use cortado_protocol::limits::REJECTS_KEPT;
 use cortado_protocol::{Coverage, content_hash, frame};
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::failure::Failure;
 use crate::columns::Columns;
 use crate::csv::{Dialect, REJECT_ROW_BYTES, Records, Scan, Scanner};
 use crate::decode::{Problem, has_columns};
@@ -113,9 +116,15 @@ impl BatchSummary<Problem> {
         }
     }
 
-    /// The delta of the meta slot for a batch of this table.
-    pub(crate) fn encode(self, plan: &Plan, table: &TableSchema) -> bytes::Bytes {
+    /// The delta of the meta slot for a batch of this table. For a discovered table it ends with the failure.
+    pub(crate) fn encode(
+        self,
+        plan: &Plan,
+        table: &TableSchema,
+        failure: Option<Failure>,
+    ) -> bytes::Bytes {
         match plan.rules().stores_codes() {
+            _ if table.files.is_discovered() => frame::to_postcard(&(self, failure)),
             true => frame::to_postcard(&self),
             false => frame::to_postcard(&self.in_words(plan, table)),
         }
@@ -140,11 +149,17 @@ impl BatchSummary<Problem> {
 
 impl BatchSummary<String> {
     /// Reads what [`BatchSummary::encode`] wrote.
-    fn decode(delta: &[u8], plan: &Plan, table: &TableSchema) -> Result<Self, FrameError> {
-        match plan.rules().stores_codes() {
-            true => Ok(frame::from_postcard::<BatchSummary<Problem>>(delta)?.in_words(plan, table)),
-            false => frame::from_postcard(delta),
-        }
+    fn decode(
+        delta: &[u8],
+        plan: &Plan,
+        table: &TableSchema,
+    ) -> Result<(Self, Option<Failure>), FrameError> {
+        let (summary, failure): (BatchSummary<Problem>, _) = match plan.rules().stores_codes() {
+            _ if table.files.is_discovered() => frame::from_postcard(delta)?,
+            true => (frame::from_postcard(delta)?, None),
+            false => return Ok((frame::from_postcard(delta)?, None)),
+        };
+        Ok((summary.in_words(plan, table), failure))
     }
 }
 
@@ -232,6 +247,7 @@ pub(crate) struct TableSummary {
     pub(crate) pipelines: Vec<PipelineCount>,
     pub(crate) reasons: Vec<ReasonCount>,
     kept: Vec<(u32, Kept)>,
+    failure: Option<Failure>,
 }
 
 /// Folds the summaries of all batches of a job, in any order.
@@ -266,11 +282,13 @@ impl SummaryFold {
     /// error the fold is worth nothing.
     pub fn add(&mut self, table: usize, number: u64, delta: &[u8]) -> Result<(), DeltaError> {
         let known = self.tables.get_mut(table).ok_or(DeltaError::Malformed("unknown table"))?;
-        let summary = BatchSummary::decode(delta, &self.plan, &self.plan.tables()[table])
-            .map_err(|_| DeltaError::Malformed("batch summary"))?;
+        let (summary, failure) =
+            BatchSummary::decode(delta, &self.plan, &self.plan.tables()[table])
+                .map_err(|_| DeltaError::Malformed("batch summary"))?;
         if known.coverage.contains(number) {
             return Err(DeltaError::Twice(number));
         }
+        known.failure = Failure::earlier(known.failure.take(), failure);
         known.merge(number, summary)
     }
 

@@ -86,6 +86,24 @@ pub(super) fn check(
     Ok(())
 }
 
+/// The type that holds all values of a column; `None` if the column has the type null.
+pub(super) fn usual_type(column: &ColumnDescriptor) -> std::result::Result<Option<Wanted>, String> {
+    if column.logical_type_ref() == Some(&LogicalType::Unknown) {
+        return Ok(None);
+    }
+    Ok(Some(match (meaning(column)?, column.physical_type()) {
+        (Meaning::Date, _) => Wanted::Date,
+        (Meaning::Timestamp(..), _) | (_, Type::INT96) => Wanted::Timestamp,
+        (Meaning::Uuid, _) => Wanted::Uuid,
+        (Meaning::Decimal(scale), _) => Wanted::Decimal(scale),
+        (Meaning::Unsigned, Type::INT64) => Wanted::Decimal(0),
+        (Meaning::Time(_), _) | (_, Type::BYTE_ARRAY | Type::FIXED_LEN_BYTE_ARRAY) => Wanted::Text,
+        (_, Type::BOOLEAN) => Wanted::Bool,
+        (_, Type::FLOAT | Type::DOUBLE) => Wanted::Float,
+        (_, Type::INT32 | Type::INT64) => Wanted::Int,
+    }))
+}
+
 fn meaning(column: &ColumnDescriptor) -> std::result::Result<Meaning, String> {
     let cannot =
         |what: &str| Err(format!("column '{}' {what}, which can't be read", column.name()));

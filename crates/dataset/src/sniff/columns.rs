@@ -1,27 +1,22 @@
 //! Says which columns of a plan do not stand in its files: those that folders name, and those that are null.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 use cortado_engine::csv::ROW_END;
-use cortado_engine::{Filler, Format, TableSchema};
+use cortado_engine::{Filler, TableSchema};
 
 use super::sample::{Findings, Sample, counted};
 use crate::listing::some_of;
 use crate::scan::Scanned;
-use crate::{Error, ndjson, scan};
+use crate::{Error, ndjson};
 
 /// Most keys that an error names.
 const KEYS_TOLD: usize = 20;
 
-/// Adds what the headers of all files lack. A header that does not fit is reported by [`scan::scan`].
-pub(super) fn of_headers(root: &Path, table: &TableSchema, names: &[String], found: &mut Findings) {
-    if table.files.format == Some(Format::Ndjson) {
-        return;
-    }
-    let files = scan::headers(root, table, names).unwrap_or_default();
+/// Adds what the headers of all files lack.
+pub(super) fn of_headers(table: &TableSchema, files: &[Scanned], found: &mut Findings) {
     let mut lacking: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for file in &files {
+    for file in files {
         for (column, filler) in file.layout.fillers() {
             lacking.entry((*column, *filler == Filler::Absent)).or_default().push(&file.spec.name);
         }
@@ -36,7 +31,7 @@ pub(super) fn of_headers(root: &Path, table: &TableSchema, names: &[String], fou
     found.words.extend(words.chain((empty > 0).then(|| counted(empty, "empty file"))));
     found
         .warnings
-        .extend((0..table.columns.len()).filter_map(|column| renamed(table, column, &files)));
+        .extend((0..table.columns.len()).filter_map(|column| renamed(table, column, files)));
 }
 
 /// A warning if a file lacks a column, and has another one in its place.

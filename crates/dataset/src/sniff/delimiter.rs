@@ -57,7 +57,14 @@ fn fit(schema: &TableSchema, samples: &[Sample], delimiter: u8) -> Option<Fit> {
     for sample in samples {
         let (layout, rest) = sample.body(&read_as)?;
         let fields = layout.header().len();
-        let expected = if schema.files.has_header() { fields } else { layout.columns().len() };
+        let is_open = schema.columns.is_empty();
+        // Without needed columns, a header fits unless it is one name with another delimiter in it.
+        let is_other = |byte: u8| byte != delimiter && CANDIDATES.contains(&byte);
+        if is_open && matches!(layout.header(), [only] if only.bytes().any(is_other)) {
+            return None;
+        }
+        let expected =
+            if schema.files.has_header() || is_open { fields } else { layout.columns().len() };
         fit.splits |= fields > 1;
         fit.faults.0 += layout.absent().count();
         for record in Records::new(dialect, rest, sample.whole).take(records_each(samples)) {

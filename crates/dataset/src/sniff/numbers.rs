@@ -3,14 +3,14 @@
 
 use cortado_engine::{TableSchema, Type};
 
-use super::sample::{Value, ambiguous, shown};
+use super::sample::{Findings, Value, ambiguous, shown};
 use crate::Error;
 
 /// A decimal separator, and what stands between thousands.
-pub(super) type Spelling = (u8, Option<char>);
+pub(crate) type Spelling = (u8, Option<char>);
 
 /// The spellings that are looked for, the most usual first.
-const SPELLINGS: [Spelling; 9] = [
+pub(crate) const SPELLINGS: [Spelling; 9] = [
     (b'.', None),
     (b',', None),
     (b'.', Some(',')),
@@ -23,12 +23,12 @@ const SPELLINGS: [Spelling; 9] = [
 ];
 
 /// Whether a value is a whole number like `1.000`.
-pub(super) fn is_in_doubt(value: &Value<'_>, schema: &TableSchema) -> bool {
+pub(crate) fn is_in_doubt(value: &Value<'_>, schema: &TableSchema) -> bool {
     matches!(value.column.ty.ty, Type::Int | Type::Decimal(0)) && schema.files.doubts(&value.text)
 }
 
 /// The spelling of a table's numbers, with what its plan says.
-pub(super) fn find(schema: &TableSchema, values: &[Value<'_>]) -> Result<Spelling, Error> {
+pub(crate) fn find(schema: &TableSchema, values: &[Value<'_>]) -> Result<Spelling, Error> {
     let (decimal, thousands) = (schema.files.decimal_separator, schema.files.thousands_separator);
     let allowed = |spelling: &Spelling| {
         decimal.is_none_or(|said| said == spelling.0)
@@ -72,6 +72,30 @@ pub(super) fn find(schema: &TableSchema, values: &[Value<'_>]) -> Result<Spellin
         return Err(ambiguous(schema, value.file, readings, keys));
     }
     Ok(chosen)
+}
+
+/// Makes a spelling that of a table. Nodes reject `1.000` as a whole number unless the plan says what the point is,
+/// so it says that if a value `has_doubts`.
+pub(crate) fn adopt(
+    table: &mut TableSchema,
+    (decimal, thousands): Spelling,
+    has_doubts: bool,
+    found: &mut Findings,
+) {
+    let is_unusual = decimal != b'.' || has_doubts;
+    if table.files.decimal_separator.is_none() && is_unusual {
+        found.keys.push(("decimal_separator", char::from(decimal).to_string().into()));
+    }
+    if let (None, Some(thousands)) = (table.files.thousands_separator, thousands) {
+        found.keys.push(("thousands_separator", thousands.to_string().into()));
+    }
+    if is_unusual || table.files.decimal_separator.is_some() {
+        found.words.push(format!("{} before decimals", shown(char::from(decimal))));
+    }
+    found
+        .words
+        .extend(thousands.map(|thousands| format!("{} between thousands", shown(thousands))));
+    (table.files.decimal_separator, table.files.thousands_separator) = (Some(decimal), thousands);
 }
 
 /// Whether every point among the values could be between thousands, so that it can't be

@@ -14,28 +14,28 @@ const MOST_RECORDS: usize = 1_000;
 const LEAST_RECORDS: usize = 50;
 
 /// The start of a file's text, in the table's order of files.
-pub(super) struct Sample {
-    pub(super) name: String,
-    pub(super) text: Vec<u8>,
-    pub(super) whole: bool,
+pub(crate) struct Sample {
+    pub(crate) name: String,
+    pub(crate) text: Vec<u8>,
+    pub(crate) whole: bool,
     /// The end of the text, if it is known.
-    pub(super) tail: Option<Vec<u8>>,
+    pub(crate) tail: Option<Vec<u8>>,
     /// Whether it was made of a workbook.
-    pub(super) is_sheet: bool,
+    pub(crate) is_sheet: bool,
 }
 
 /// What was found out about a table.
 #[derive(Default)]
-pub(super) struct Findings {
+pub(crate) struct Findings {
     /// The options for the plan.
-    pub(super) keys: Vec<(&'static str, toml::Value)>,
+    pub(crate) keys: Vec<(&'static str, toml::Value)>,
     /// Their description for the user.
-    pub(super) words: Vec<String>,
-    pub(super) warnings: Vec<String>,
+    pub(crate) words: Vec<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Findings {
-    pub(super) fn add(
+    pub(crate) fn add(
         &mut self,
         key: &'static str,
         value: impl Into<toml::Value>,
@@ -47,12 +47,12 @@ impl Findings {
 }
 
 /// A number of things, for a message.
-pub(super) fn counted(number: u64, thing: &str) -> String {
+pub(crate) fn counted(number: u64, thing: &str) -> String {
     format!("{number} {thing}{}", if number == 1 { "" } else { "s" })
 }
 
 /// A character as messages show it.
-pub(super) fn shown(character: char) -> String {
+pub(crate) fn shown(character: char) -> String {
     match character {
         '\t' => "a tab".to_owned(),
         ' ' => "a blank".to_owned(),
@@ -62,13 +62,13 @@ pub(super) fn shown(character: char) -> String {
 }
 
 /// How many records of each file are looked at.
-pub(super) fn records_each(samples: &[Sample]) -> usize {
+pub(crate) fn records_each(samples: &[Sample]) -> usize {
     (MOST_RECORDS / samples.len().max(1)).max(LEAST_RECORDS)
 }
 
 impl Sample {
     /// The fields that hold a table's columns, and the text behind the header; `None` if the header does not fit.
-    pub(super) fn body(&self, table: &TableSchema) -> Option<(Layout, &[u8])> {
+    pub(crate) fn body(&self, table: &TableSchema) -> Option<(Layout, &[u8])> {
         // A long header without an end in the sample tells nothing.
         let found = prologue::read((&self.text, self.whole), &self.name, table).ok()??;
         let rest = &self.text[found.bytes..];
@@ -79,21 +79,21 @@ impl Sample {
     }
 
     /// The same, with the records of that text.
-    pub(super) fn records(&self, table: &TableSchema) -> Option<(Layout, Records<'_>)> {
+    pub(crate) fn records(&self, table: &TableSchema) -> Option<(Layout, Records<'_>)> {
         let (layout, rest) = self.body(table)?;
         Some((layout, Records::new(table.files.dialect(), rest, self.whole)))
     }
 }
 
 /// A value of a numeric column, and the file that has it.
-pub(super) struct Value<'s> {
-    pub(super) column: &'s ColumnSchema,
-    pub(super) text: Cow<'s, [u8]>,
-    pub(super) file: &'s str,
+pub(crate) struct Value<'s> {
+    pub(crate) column: &'s ColumnSchema,
+    pub(crate) text: Cow<'s, [u8]>,
+    pub(crate) file: &'s str,
 }
 
 /// A number without the unit of its column.
-pub(super) fn without_unit<'t>(
+pub(crate) fn without_unit<'t>(
     text: Cow<'t, [u8]>,
     column: &ColumnSchema,
     table: &TableSchema,
@@ -107,7 +107,7 @@ pub(super) fn without_unit<'t>(
 }
 
 /// The values of the numeric columns that are not null.
-pub(super) fn numbers<'s>(table: &'s TableSchema, samples: &'s [Sample]) -> Vec<Value<'s>> {
+pub(crate) fn numbers<'s>(table: &'s TableSchema, samples: &'s [Sample]) -> Vec<Value<'s>> {
     let mut values = Vec::new();
     if !table.columns.iter().any(ColumnSchema::is_numeric) {
         return values;
@@ -140,7 +140,7 @@ pub(super) fn numbers<'s>(table: &'s TableSchema, samples: &'s [Sample]) -> Vec<
 }
 
 /// The error that two readings of a table's files are possible.
-pub(super) fn ambiguous(
+pub(crate) fn ambiguous(
     schema: &TableSchema,
     file: &str,
     readings: [String; 2],

@@ -7,9 +7,9 @@ use super::delimiter::CANDIDATES;
 use super::sample::Sample;
 
 /// Most lines above a header.
-const MOST_LINES: u64 = 20;
+pub(super) const MOST_LINES: u64 = 20;
 /// Most records of a file that are looked at.
-const MOST_RECORDS: usize = 100;
+pub(super) const MOST_RECORDS: usize = 100;
 
 /// Sets `skip` and `trim` where the table leaves them open and its header needs them: the fewest lines with which the
 /// headers of all files have most columns of the plan. Nothing is set if no header fits, so that the missing column
@@ -58,9 +58,13 @@ pub(super) fn has_blanks(schema: &TableSchema, samples: &[Sample]) -> bool {
         let is_text = |column: usize| schema.columns[column].ty.ty == Type::Text;
         let behind = layout.columns().iter().filter(|(field, _)| *field > 0);
         let (texts, others): (Vec<_>, Vec<_>) = behind.partition(|(_, column)| is_text(*column));
-        let fields = if others.is_empty() { texts } else { others };
+        let fields: Vec<_> = match (schema.columns.is_empty(), others.is_empty()) {
+            (true, _) => (1..layout.header().len()).collect(),
+            (_, true) => texts.into_iter().map(|(field, _)| field).collect(),
+            (_, false) => others.into_iter().map(|(field, _)| field).collect(),
+        };
         for record in records.take(MOST_RECORDS) {
-            let of_record = fields.iter().filter_map(|(field, _)| record.get(*field));
+            let of_record = fields.iter().filter_map(|field| record.get(*field));
             for value in of_record.filter(|value| !value.is_empty()) {
                 if value[0] != b' ' {
                     return false;

@@ -78,6 +78,9 @@ fn number(value: f64, codes: &str, ty: Option<Type>) -> String {
                 + usize::from(stored < 0.0);
             format!("{:0length$.shown$}", rounded(shown))
         }
+        None if count(codes, "0") == codes.len() && decimals == 0 => {
+            format!("{stored:0length$}", length = codes.len().min(2 * DIGITS))
+        }
         _ => stored.to_string(),
     };
     digits + sign
@@ -129,6 +132,7 @@ mod tests {
             (10.0 / 3.0, "0.00", Some(Type::Float), "3.33333333333333"),
             (0.07, "0%", cents, "7%"),
             (501.0, "00000", text, "00501"),
+            (501.0, "00000", None, "00501"),
             (1.5, "0.00", text, "1.50"),
             (4_006_381_333_931.0, "General", text, "4006381333931"),
         ] {

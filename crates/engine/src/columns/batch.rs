@@ -96,7 +96,8 @@ impl Columns<'_> {
     pub fn fitting(&self, target: usize, weights: impl IntoIterator<Item = usize>) -> usize {
         let (mut total, target) = (self.weight, target.min(RECORD_BYTES));
         let fits = |(at, weight): &(usize, usize)| {
-            total += weight;
+            // A line weighs something also if no column is needed.
+            total += weight.max(&1);
             total <= target || self.lines as usize + at == 0
         };
         weights.into_iter().enumerate().take_while(fits).count()
@@ -105,7 +106,7 @@ impl Columns<'_> {
     /// Counts the rows that were appended to all columns, with their weight.
     pub fn count(&mut self, rows: usize, weight: usize) {
         self.lines += rows as u32;
-        self.weight += weight;
+        self.weight += weight.max(rows);
     }
 
     /// The weight of [`Columns::skip`].

@@ -7,6 +7,9 @@ use crate::csv::{Dialect, ROW_END, Records};
 use crate::plan::{Layout, TableSchema};
 use crate::types::Type;
 
+/// The byte-order mark.
+const BOM: &[u8] = "\u{feff}".as_bytes();
+
 /// Tells which records of a batch are no data.
 pub(super) struct NoData<'a> {
     table: &'a TableSchema,
@@ -34,9 +37,24 @@ impl<'a> NoData<'a> {
         spans: &[Vec<Span>],
         side: &[u8],
     ) -> Vec<(u32, Problem)> {
-        let Some(last) = spans.last() else { return Vec::new() };
         let text = |span: Span| Texts { payload: self.payload, side }.get(span).trim_ascii();
         let name = self.layout.wanted.last().map_or("", |(field, _)| &self.layout.header[*field]);
+        let with_reason = |row: usize| Some((row as u32, self.why(starts[row])?));
+        if self.table.files.is_discovered() {
+            // The rows of a table must not depend on which of its columns are needed.
+            let first = self.layout.header.first().and_then(|name| name.bytes().next());
+            let begins = |row: &usize| {
+                let byte = self.payload.get(starts[*row] as usize).copied();
+                byte == first || byte.is_some_and(|byte| !byte.is_ascii_alphanumeric())
+            };
+            let ends = |row: &usize| {
+                let is_name =
+                    |value: &[u8]| name.as_bytes().starts_with(value) || value.starts_with(BOM);
+                spans.last().is_none_or(|last| is_name(text(last[*row])))
+            };
+            return (0..starts.len()).filter(begins).filter(ends).filter_map(with_reason).collect();
+        }
+        let Some(last) = spans.last() else { return Vec::new() };
         // A column that takes neither its name nor a null rejects these records anyway.
         let rejects = |(field, column): &(usize, usize)| {
             let (name, column) = (&self.layout.header[*field], &self.table.columns[*column]);
@@ -52,8 +70,7 @@ impl<'a> NoData<'a> {
             [] => spans.iter().all(|spans| text(spans[*row]).is_empty()),
             text => text.ends_with(name.as_bytes()),
         };
-        let rows = (0..starts.len()).filter(may_be);
-        rows.filter_map(|row| Some((row as u32, self.why(starts[row])?))).collect()
+        (0..starts.len()).filter(may_be).filter_map(with_reason).collect()
     }
 
     /// Changes the reasons of the rejected records that are no data.
@@ -70,7 +87,7 @@ impl<'a> NoData<'a> {
         let rest = &self.payload[start as usize..];
         // The header of a joined file may bring its byte-order mark along.
         let line = |rest: &'a [u8]| &rest[..self.dialect.next_line(rest, 0).unwrap_or(rest.len())];
-        let rest = rest.strip_prefix("\u{feff}".as_bytes()).map_or(rest, line);
+        let rest = rest.strip_prefix(BOM).map_or(rest, line);
         let record = Records::new(self.dialect, rest, true).next()?;
         let values = filled(record.iter().map(|field| field.trim_ascii()));
         if values.is_empty() {
@@ -78,7 +95,25 @@ impl<'a> NoData<'a> {
             return (self.layout.fields > 1).then_some(Problem::NoValues);
         }
         let names = self.layout.header.iter().filter(|name| *name != ROW_END).map(String::as_bytes);
-        (self.table.files.has_header() && values == filled(names)).then_some(Problem::Header)
+        let is_header = match self.table.files.is_discovered() {
+            true => names
+                .enumerate()
+                .all(|(at, name)| gives(values.get(at).unwrap_or(&&[][..]), name, at)),
+            false => values == filled(names),
+        };
+        (self.table.files.has_header() && is_header).then_some(Problem::Header)
+    }
+}
+
+/// Whether a discovered column gets its name from this field of a header.
+fn gives(field: &[u8], name: &[u8], at: usize) -> bool {
+    let numbered = match field {
+        [] => name.strip_prefix(format!("column{at}").as_bytes()),
+        field => name.strip_prefix(field),
+    };
+    match numbered {
+        Some([b'_', number @ ..]) => !number.is_empty() && number.iter().all(u8::is_ascii_digit),
+        rest => rest == Some(&[]),
     }
 }
 

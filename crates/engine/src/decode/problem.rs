@@ -90,6 +90,7 @@ fn of_value(problem: ValueProblem, ty: Type) -> String {
                 .to_owned()
         }
         (ValueProblem::NoPercent, _) => "lacks the percent sign of its column".to_owned(),
+        (ValueProblem::Changed, ty) => format!("would change as a value of type {ty}"),
         (ValueProblem::TooPrecise, Type::Decimal(scale)) => {
             format!("more than {scale} fractional digits")
         }

@@ -274,7 +274,7 @@ mod tests {
         ) {
             odd.into_iter().for_each(|(at, line)| lines.insert(at % (lines.len() + 1), line));
             let payload = lines.concat().into_bytes();
-            let layout = Layout::bind(&["a", "b", "c"], (&["a", "b", "c"].map(String::from).into(), false), |_| None).unwrap();
+            let layout = Layout::bind((&["a", "b", "c"], &[]), (&["a", "b", "c"].map(String::from).into(), false), |_| None).unwrap();
             let dialect = Dialect { comment: Some(b'#'), ..Dialect::default() };
             let [mut runs, mut single] = [(); 2].map(|()| RowSpans::new(&layout, dialect, 0));
             runs.without_quotes(&payload, separators(&payload, b','));

@@ -14,6 +14,8 @@ pub(crate) enum ValueProblem {
     /// `1.000` as a whole number.
     InDoubt,
     NoPercent,
+    /// A guessed type would change it.
+    Changed,
 }
 
 impl From<NumberError> for ValueProblem {

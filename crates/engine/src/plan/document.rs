@@ -51,7 +51,16 @@ pub(crate) struct Table<'a> {
 
 impl<'a> Table<'a> {
     pub(crate) fn root(source: Source<'a>, document: &'a Spanned<DeTable<'a>>) -> Self {
-        Self::new(source, "the plan".to_owned(), 0, document.get_ref())
+        Self::named(source, "the plan", document)
+    }
+
+    /// The root of a document that errors call `name`.
+    pub(crate) fn named(
+        source: Source<'a>,
+        name: &str,
+        document: &'a Spanned<DeTable<'a>>,
+    ) -> Self {
+        Self::new(source, name.to_owned(), 0, document.get_ref())
     }
 
     fn new(source: Source<'a>, name: String, offset: usize, table: &'a DeTable<'a>) -> Self {

@@ -4,6 +4,8 @@
 //!
 //! Nodes read CSV. Clients convert the other formats ([`crate::columns`]).
 
+use std::sync::Arc;
+
 use cortado_protocol::Rules;
 
 use super::document::{PlanError, Table, Value};
@@ -153,6 +155,8 @@ pub struct FileOptions {
     pub units: Vec<(String, String)>,
     /// The rules of the job that reads the files.
     pub rules: Rules,
+    /// The names of all columns, needed or not, if they were found in the files and no plan lists them.
+    pub discovered: Option<Arc<[String]>>,
 }
 
 impl FileOptions {
@@ -172,6 +176,13 @@ impl FileOptions {
             strict: self.rules.checks_files(),
             ..usual
         }
+    }
+
+    /// Whether the columns were found in the files. Then every field has a name of its own: `column0` without a
+    /// header, and `a_1` for the second `a`.
+    #[must_use]
+    pub fn is_discovered(&self) -> bool {
+        self.discovered.is_some()
     }
 
     /// Whether clients send the files as [columns](crate::columns).

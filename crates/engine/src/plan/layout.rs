@@ -111,16 +111,17 @@ impl Layout {
     }
 
     /// Finds the columns with these names. With `has_ends`, [`ROW_END`] stands for a delimiter at the end of rows.
-    /// `filler` says what stands in for a missing one, if anything may.
+    /// `filler` says what stands in for a missing one, if anything may. A field that has one of the `known` names stands
+    /// for no column that is only like it.
     pub(crate) fn bind(
-        columns: &[&str],
+        (columns, known): (&[&str], &[String]),
         (header, has_ends): (&Arc<[String]>, bool),
         filler: impl Fn(usize) -> Option<Filler>,
     ) -> Result<Self, HeaderError> {
         let (mut wanted, mut fillers) = (Vec::with_capacity(columns.len()), Vec::new());
         let columns = if header.is_empty() { &[][..] } else { columns };
         for (index, column) in columns.iter().enumerate() {
-            match place(column, header) {
+            match place(column, header, known) {
                 Ok(field) => wanted.push((field, index)),
                 Err(missing @ HeaderError::Missing { .. }) => {
                     fillers.push((index, filler(index).ok_or(missing)?))
@@ -156,14 +157,15 @@ fn named(header: &[String]) -> Vec<String> {
 }
 
 /// The field with this name. Without one, the only field whose name differs by case and blanks.
-fn place(column: &str, header: &[String]) -> Result<usize, HeaderError> {
+fn place(column: &str, header: &[String], known: &[String]) -> Result<usize, HeaderError> {
     let exact: Vec<_> = (0..header.len()).filter(|at| header[*at] == column).collect();
     match exact[..] {
         [place] => return Ok(place),
         [] => {}
         _ => return Err(HeaderError::Twice(column.to_owned())),
     }
-    let like: Vec<_> = (0..header.len()).filter(|at| is_like(column, &header[*at])).collect();
+    let is_free = |at: &usize| is_like(column, &header[*at]) && !known.contains(&header[*at]);
+    let like: Vec<_> = (0..header.len()).filter(is_free).collect();
     let column = column.to_owned();
     match like[..] {
         [place] => Ok(place),

@@ -42,6 +42,8 @@ pub struct ColumnSchema {
     pub(crate) time: TimeFormat,
     /// Where times without an offset were written; UTC if it is not said.
     pub(crate) zone: Option<TimeZone>,
+    /// Whether the type was guessed from values. Then a value that the type would change does not fit.
+    pub(crate) is_guessed: bool,
 }
 
 impl ColumnSchema {
@@ -104,14 +106,15 @@ impl TableSchema {
     /// columns, and it may lack those that can be null.
     ///
     /// # Errors
-    /// If another column is missing, if the file has none at all, or if one occurs twice.
+    /// If another column is missing, if the file has none of the columns of a plan, or if one occurs twice.
     pub fn bind_file(&self, path: &str, header: &Arc<[String]>) -> Result<Layout, HeaderError> {
         let checks = self.files.rules.checks_files();
         let layout = self.layout(header, |column| {
             let filler = self.filler(path, column);
             (checks && (column.ty.nullable || filler != Filler::Absent)).then_some(filler)
         })?;
-        if layout.columns().is_empty() && layout.absent().next().is_some() {
+        let has_none = layout.columns().is_empty() && layout.absent().next().is_some();
+        if has_none && !self.files.is_discovered() {
             return self.bind(header);
         }
         Ok(layout)
@@ -124,7 +127,8 @@ impl TableSchema {
     ) -> Result<Layout, HeaderError> {
         let names: Vec<_> = self.columns.iter().map(|column| column.name.as_str()).collect();
         let has_ends = self.files.checks_csv();
-        Layout::bind(&names, (header, has_ends), |index| filler(&self.columns[index]))
+        let known = self.files.discovered.as_deref().unwrap_or_default();
+        Layout::bind((&names, known), (header, has_ends), |index| filler(&self.columns[index]))
     }
 
     /// What a column has in a file that lacks it.
@@ -174,7 +178,7 @@ pub(super) fn parse(
         let columns = columns_value.table()?;
         let columns: Vec<_> = columns
             .entries()
-            .map(|(name, value)| column(name.text.clone(), value))
+            .map(|(name, value)| column(name.text.clone(), value, &["type", "format", "zone"]))
             .collect::<Result<_, _>>()?;
         if columns.is_empty() || columns.len() > LIST_LIMIT {
             return Err(columns_value.error(format!("a table has 1 to {LIST_LIMIT} columns")));
@@ -185,11 +189,7 @@ pub(super) fn parse(
                 .error(format!("'units' names '{name}', which is no column of numbers")));
         }
         let path = pattern.text()?.text;
-        if path.is_empty() || path.starts_with('/') || path.split('/').any(|part| part == "..") {
-            return Err(pattern.error(format!(
-                "'{path}' is no file pattern; expected a path below the dataset such as 'sales/*.csv'"
-            )));
-        }
+        check_pattern(&path).map_err(|message| pattern.error(message))?;
         tables.push(TableSchema { name: name.text.clone(), pattern: path, columns, files });
     }
     if tables.is_empty() || tables.len() > TABLES {
@@ -202,6 +202,16 @@ pub(super) fn parse(
     Ok(tables)
 }
 
+/// Refuses a pattern that leaves the dataset's directory.
+pub(super) fn check_pattern(path: &str) -> Result<(), String> {
+    if path.is_empty() || path.starts_with('/') || path.split('/').any(|part| part == "..") {
+        return Err(format!(
+            "'{path}' is no file pattern; expected a path below the dataset such as 'sales/*.csv'"
+        ));
+    }
+    Ok(())
+}
+
 /// What a section says about the files of a table.
 fn options_of<'a>(
     table: &str,
@@ -211,11 +221,17 @@ fn options_of<'a>(
     options.map(|options| options.table()).transpose()
 }
 
-/// Reads a column: its type, or a table with its type, format and zone.
-fn column(name: String, value: &Value<'_>) -> Result<ColumnSchema, PlanError> {
+/// Reads a column: its type, or a table with some of these keys.
+pub(super) fn column(
+    name: String,
+    value: &Value<'_>,
+    keys: &[&str],
+) -> Result<ColumnSchema, PlanError> {
+    let mut is_guessed = false;
     let (ty_value, format, zone) = if value.is_table() {
         let table = value.table()?;
-        table.only(&["type", "format", "zone"])?;
+        table.only(keys)?;
+        is_guessed = table.optional("guessed").map_or(Ok(false), |guessed| guessed.truth())?;
         (table.required("type")?, table.optional("format"), table.optional("zone"))
     } else {
         (value.clone(), None, None)
@@ -239,7 +255,7 @@ fn column(name: String, value: &Value<'_>) -> Result<ColumnSchema, PlanError> {
         Some(zone) if ty.ty != Type::Timestamp => return Err(zone.error(ONLY_LOCAL_TIMES)),
         Some(zone) => Some(time.zone(&zone.text()?.text).map_err(|message| zone.error(message))?),
     };
-    Ok(ColumnSchema { name, ty, digits: digits.unwrap_or(MAX_DIGITS), time, zone })
+    Ok(ColumnSchema { name, ty, digits: digits.unwrap_or(MAX_DIGITS), time, zone, is_guessed })
 }
 
 #[cfg(test)]

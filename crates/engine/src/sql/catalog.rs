@@ -30,7 +30,7 @@ pub struct FileTable {
     /// Keys that say how the files are read, such as `delimiter`.
     pub options: toml::Table,
     /// All columns in the order of the files. The value is a type such as `"decimal(2)?"`, or a table with `type`,
-    /// `format` and `zone`.
+    /// `format`, `zone` and `guessed`. A value that a guessed type would change, such as `007`, does not fit.
     pub columns: Vec<(String, toml::Value)>,
     /// About how many rows they have. It only guides the order of joins.
     pub rows: u64,

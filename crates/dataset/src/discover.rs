@@ -1,0 +1,125 @@
+//! Finds everything about a file pattern for which there is no plan: how its files are written, their columns, the
+//! types of these, and about how many rows there are. [`crate::sniff()`] finds the format and the dialect.
+//!
+//! Invariant: a guessed type holds every value that was seen, unchanged. In doubt a column is text.
+
+mod columns;
+mod excerpt;
+mod given;
+mod guess;
+mod numbers;
+mod objects;
+mod records;
+mod times;
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use cortado_engine::sql::FileTable;
+use cortado_engine::{Format, TableSchema};
+use cortado_protocol::job::FileSpec;
+
+use self::columns::{Columns, Contents};
+use self::given::Given;
+use crate::Error;
+use crate::error::without_plan;
+use crate::scan::Scanned;
+use crate::sniff::Look;
+use crate::sniff::sample::Findings;
+use crate::source::Source;
+
+/// What the files of a pattern are.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Discovered {
+    /// Their description for the planner.
+    pub table: FileTable,
+    /// A line that says what they are taken for.
+    pub note: String,
+    /// What may be meant otherwise than it is read. Each sentence names the option that decides.
+    pub warnings: Vec<String>,
+}
+
+/// Looks at the files that a pattern names below `root`. `options` are keys of a plan's table, such as `delimiter`.
+/// `types` are names of columns with their types; names that the files lack are ignored.
+///
+/// # Errors
+/// If no file matches, if one can't be read or can be read in two ways, or if an option or a type is wrong.
+pub fn discover(
+    root: &Path,
+    pattern: &str,
+    options: &toml::Table,
+    types: &[(String, String)],
+) -> Result<Discovered, Error> {
+    let pattern = pattern.trim_start_matches("./").to_owned();
+    let said = FileTable { pattern, options: options.clone(), ..FileTable::default() };
+    complete(root, said, types).map_err(Error::without_plan)
+}
+
+fn complete(
+    root: &Path,
+    mut described: FileTable,
+    types: &[(String, String)],
+) -> Result<Discovered, Error> {
+    let given = Given::parse(types)?;
+    let mut table = described.schema(&[]).map_err(Error::BadInput)?;
+    let (look, mut found) = Look::at(root, &mut table)?;
+    let names = &look.listing.files;
+    let mut contents = match table.files.format.unwrap_or_default() {
+        Format::Csv => records::read(root, &mut table, &look, &mut found)?,
+        Format::Ndjson => objects::read(root, &table, names, &mut found)?,
+        Format::Parquet => of_parquet(root, names, &mut found)?,
+    };
+    contents.columns.add_folders(names);
+    if contents.columns.all().is_empty() {
+        let (name, warnings) = (&table.name, found.warnings.join("; "));
+        let why = if warnings.is_empty() { "the files are empty" } else { &warnings };
+        return Err(Error::BadInput(format!("table {name} has no columns: {why}")));
+    }
+    described.columns = guess::types(&mut table, &contents, &given, &mut found)?;
+    described.rows = contents.rows;
+    // What was found includes what was said about the same key.
+    described.options.extend(found.keys.drain(..).map(|(key, value)| (key.to_owned(), value)));
+    if !table.files.units.is_empty() {
+        let units =
+            table.files.units.iter().map(|(name, unit)| (name.clone(), unit.as_str().into()));
+        described.options.insert("units".to_owned(), toml::Table::from_iter(units).into());
+    } else {
+        described.options.remove("units");
+    }
+    let all = Vec::from_iter(0..described.columns.len());
+    let table = described.schema(&all).map_err(Error::BadInput)?;
+    let format = look.conclude(&table, &bound(&table, contents.headers), &mut found);
+    found.words.extend((!contents.is_whole).then(|| "types from a sample".to_owned()));
+    let (name, colon) = (&table.name, if found.words.is_empty() { "" } else { ": " });
+    let warning = |warning: &String| format!("{name}: {}", without_plan(warning));
+    Ok(Discovered {
+        table: described,
+        note: format!("read {name} as {format}{colon}{}", found.words.join(", ")),
+        warnings: found.warnings.iter().map(warning).collect(),
+    })
+}
+
+fn of_parquet(root: &Path, names: &[String], found: &mut Findings) -> Result<Contents, Error> {
+    let mut contents = Contents::of(Columns::default());
+    let mut left_out = BTreeSet::new();
+    for name in names {
+        let schema = Source::parquet_schema(root, name)?;
+        let header: Vec<_> = schema.columns.iter().map(|(name, _)| name.clone()).collect();
+        for (column, (_, ty)) in contents.columns.place(&header).into_iter().zip(schema.columns) {
+            contents.columns.at(column).declare(ty);
+        }
+        contents.headers.push(FileSpec { name: name.clone(), bytes: 0, header: header.into() });
+        contents.rows = contents.rows.saturating_add(schema.rows);
+        left_out.extend(schema.left_out);
+    }
+    found.warnings.extend(left_out.iter().map(|problem| format!("left out: {problem}")));
+    Ok(contents)
+}
+
+/// The files whose headers fit the table. The scan reports the others.
+fn bound(table: &TableSchema, files: Vec<FileSpec>) -> Vec<Scanned> {
+    let bind = |spec: FileSpec| {
+        Some(Scanned { layout: table.bind_file(&spec.name, &spec.header).ok()?, spec })
+    };
+    files.into_iter().filter_map(bind).collect()
+}

@@ -1,0 +1,157 @@
+//! The columns of all files of a pattern, with the values that were seen in each.
+
+use std::collections::{BTreeSet, HashMap};
+
+use cortado_engine::Type;
+use cortado_protocol::job::FileSpec;
+use percent_encoding::percent_decode_str;
+
+/// What Hive and Spark write in the name of a folder for null.
+const NULL_FOLDER: &str = "__HIVE_DEFAULT_PARTITION__";
+
+/// What the files of a pattern hold.
+pub(super) struct Contents {
+    pub(super) columns: Columns,
+    /// The files with their headers, if their format has headers.
+    pub(super) headers: Vec<FileSpec>,
+    /// About how many rows they have.
+    pub(super) rows: u64,
+    /// Whether the types are certain: all values were seen, or the files declare them.
+    pub(super) is_whole: bool,
+}
+
+impl Contents {
+    pub(super) const fn of(columns: Columns) -> Self {
+        Self { columns, headers: Vec::new(), rows: 0, is_whole: true }
+    }
+}
+
+/// A column, and what is known about its values.
+#[derive(Default)]
+pub(super) struct Column {
+    pub(super) name: String,
+    /// The type that the files give it.
+    pub(super) declared: Option<Type>,
+    /// Whether its values are all strings of JSON.
+    pub(super) is_quoted: bool,
+    /// The values that are not null, one behind the other, and where each ends.
+    bytes: Vec<u8>,
+    ends: Vec<usize>,
+}
+
+impl Column {
+    pub(super) fn named(name: &str) -> Self {
+        Self { name: name.to_owned(), ..Self::default() }
+    }
+
+    /// Adds a value, unless it is empty or one of the words for null.
+    pub(super) fn add(&mut self, value: &[u8], nulls: &[String]) {
+        if !value.is_empty() && !nulls.iter().any(|null| null.as_bytes() == value) {
+            self.bytes.extend_from_slice(value);
+            self.ends.push(self.bytes.len());
+        }
+    }
+
+    pub(super) fn values(&self) -> impl Iterator<Item = &[u8]> + Clone {
+        let starts = std::iter::once(&0).chain(&self.ends);
+        starts.zip(&self.ends).map(|(start, end)| &self.bytes[*start..*end])
+    }
+
+    /// Widens the declared type, so that it also holds the type of another file.
+    pub(super) fn declare(&mut self, other: Option<Type>) {
+        use Type::{Date, Decimal, Float, Int, Text, Timestamp};
+        self.declared = self.declared.into_iter().chain(other).reduce(|a, b| match (a, b) {
+            _ if a == b => a,
+            (Decimal(a), Decimal(b)) => Decimal(a.max(b)),
+            (Int, Decimal(scale)) | (Decimal(scale), Int) => Decimal(scale),
+            (Int, Float) | (Float, Int) => Float,
+            (Date, Timestamp) | (Timestamp, Date) => Timestamp,
+            _ => Text,
+        });
+    }
+}
+
+/// The union of the columns of several files, in the order of their first appearance.
+#[derive(Default)]
+pub(super) struct Columns {
+    all: Vec<Column>,
+    by_name: HashMap<String, usize>,
+    /// The first column for each [`folded`] name.
+    by_likeness: HashMap<String, usize>,
+}
+
+impl Columns {
+    pub(super) fn all(&self) -> &[Column] {
+        &self.all
+    }
+
+    pub(super) fn at(&mut self, column: usize) -> &mut Column {
+        &mut self.all[column]
+    }
+
+    /// Adds a column, or its values to the one of the same name.
+    pub(super) fn unite(&mut self, column: Column) {
+        let Some(known) = self.by_name.get(&column.name).map(|at| &mut self.all[*at]) else {
+            self.push(column);
+            return;
+        };
+        known.declare(column.declared);
+        known.is_quoted &= column.is_quoted;
+        column.values().for_each(|value| known.add(value, &[]));
+    }
+
+    fn push(&mut self, column: Column) -> usize {
+        let at = self.all.len();
+        self.by_name.insert(column.name.clone(), at);
+        if let Some(folded) = folded(&column.name) {
+            self.by_likeness.entry(folded).or_insert(at);
+        }
+        self.all.push(column);
+        at
+    }
+
+    /// Removes the last column.
+    pub(super) fn pop(&mut self) {
+        self.all.pop();
+        let count = self.all.len();
+        self.by_name.retain(|_, at| *at < count);
+        self.by_likeness.retain(|_, at| *at < count);
+    }
+
+    /// The column of each name of a header; adds the new ones. Names match as they do when the file is read.
+    pub(super) fn place(&mut self, header: &[String]) -> Vec<usize> {
+        let mut placed = Vec::with_capacity(header.len());
+        for name in header {
+            let alike = || {
+                let is_free =
+                    |at: &usize| !placed.contains(at) && !header.contains(&self.all[*at].name);
+                self.by_likeness.get(&folded(name)?).copied().filter(is_free)
+            };
+            let known = self.by_name.get(name).copied().or_else(alike);
+            placed.push(known.unwrap_or_else(|| self.push(Column::named(name))));
+        }
+        placed
+    }
+
+    /// Adds a column for each key of folders `key=value`, or their values to the column of that name.
+    pub(super) fn add_folders(&mut self, files: &[String]) {
+        let paths = files.iter().filter_map(|name| name.rsplit_once('/'));
+        let folders = paths.flat_map(|(folders, _)| folders.split('/'));
+        let mut seen = BTreeSet::new();
+        let text = |encoded: &str| {
+            percent_decode_str(encoded).decode_utf8().unwrap_or(encoded.into()).into_owned()
+        };
+        for (key, value) in folders.filter_map(|folder| folder.split_once('=')) {
+            if seen.insert((key, value)) && folded(&text(key)).is_some() {
+                let column = self.place(&[text(key)])[0];
+                self.all[column].add(text(value).as_bytes(), &[NULL_FOLDER.to_owned()]);
+            }
+        }
+    }
+}
+
+/// A name without case, blanks and underscores; `None` if nothing is left.
+pub(super) fn folded(name: &str) -> Option<String> {
+    let letters = name.chars().filter(|c| !c.is_whitespace() && *c != '_');
+    Some(letters.flat_map(char::to_lowercase).collect()).filter(|name: &String| !name.is_empty())
+}

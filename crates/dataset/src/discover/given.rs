@@ -1,0 +1,85 @@
+//! The types that the user gives columns, in the spellings of SQL or of plans.
+
+use cortado_engine::Type;
+
+use super::columns::folded;
+use crate::Error;
+
+const TYPES: &str = "text, bigint, numeric(DIGITS, SCALE), double, boolean, uuid, date or timestamp; \
+                     the last two may have a format, as in date(%d/%m/%Y)";
+
+/// A type as the user gives it. The values decide what it leaves open.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Wanted {
+    /// A type that is no decimal and no time.
+    Plain(Type),
+    /// A decimal, with what a plan has in its brackets.
+    Decimal(Option<String>),
+    /// A date or a timestamp, with its format.
+    Time(Type, Option<String>),
+}
+
+impl Wanted {
+    fn parse(text: &str) -> Option<Self> {
+        let text = text.trim().trim_end_matches('?');
+        let (name, inner) = match text.split_once('(') {
+            Some((name, rest)) => (name, Some(rest.strip_suffix(')')?.trim())),
+            None => (text, None),
+        };
+        let name = name.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
+        let is_length = inner.is_none_or(|inner| inner.parse::<u32>().is_ok());
+        let format = inner.filter(|_| !is_length).map(|of| of.trim_matches('\'').to_owned());
+        Some(match name.as_str() {
+            // One number is the scale in plans, and the digits in SQL.
+            "decimal" => Self::Decimal(inner.map(str::to_owned)),
+            "numeric" | "dec" | "number" => {
+                Self::Decimal(inner.map(|of| format!("{of}{}", if is_length { ", 0" } else { "" })))
+            }
+            "hugeint" | "ubigint" if inner.is_none() => Self::Decimal(Some("0".to_owned())),
+            "date" => Self::Time(Type::Date, format),
+            "timestamp"
+            | "datetime"
+            | "timestamptz"
+            | "timestamp with time zone"
+            | "timestamp without time zone" => Self::Time(Type::Timestamp, format),
+            _ if !is_length => return None,
+            "int" | "integer" | "bigint" | "smallint" | "tinyint" | "int2" | "int4" | "int8"
+            | "int32" | "int64" | "long" => Self::Plain(Type::Int),
+            "float64" | "float" | "float4" | "float8" | "real" | "double" | "double precision" => {
+                Self::Plain(Type::Float)
+            }
+            "text" | "varchar" | "char" | "character" | "character varying" | "string" => {
+                Self::Plain(Type::Text)
+            }
+            "bool" | "boolean" => Self::Plain(Type::Bool),
+            "uuid" => Self::Plain(Type::Uuid),
+            _ => return None,
+        })
+    }
+
+    pub(super) const fn is_number(&self) -> bool {
+        matches!(self, Self::Plain(Type::Int | Type::Float) | Self::Decimal(_))
+    }
+}
+
+/// Types by the names of columns.
+pub(super) struct Given<'t>(Vec<(&'t str, Wanted)>);
+
+impl<'t> Given<'t> {
+    pub(super) fn parse(types: &'t [(String, String)]) -> Result<Self, Error> {
+        let parsed = |(name, ty): &'t (String, String)| {
+            let wanted = Wanted::parse(ty).ok_or_else(|| {
+                Error::BadInput(format!("--types {name}: '{ty}' is no type; expected {TYPES}"))
+            })?;
+            Ok((name.as_str(), wanted))
+        };
+        types.iter().map(parsed).collect::<Result<_, _>>().map(Self)
+    }
+
+    /// The type of a column. The last one counts, and an exact name counts before one that is alike.
+    pub(super) fn of(&self, column: &str) -> Option<&Wanted> {
+        let like = folded(column);
+        let alike = || self.0.iter().rfind(|(name, _)| like.is_some() && folded(name) == like);
+        self.0.iter().rfind(|(name, _)| *name == column).or_else(alike).map(|(_, wanted)| wanted)
+    }
+}

@@ -1,0 +1,194 @@
+//! Recognises columns of numbers, and finds the type that holds all their digits.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cortado_engine::{ColumnSchema, Type, unit};
+
+use crate::sniff::numbers::{SPELLINGS, Spelling};
+
+/// Most digits of a decimal.
+const DECIMAL_DIGITS: usize = 38;
+/// A float holds so many digits of any number, and prints as at most so many.
+const FLOAT_DIGITS: std::ops::RangeInclusive<usize> = 15..=17;
+/// No amount has so many fractional digits.
+const COMPUTED_SCALE: usize = 10;
+/// With a plus before it, a whole number of so many digits is a phone number.
+const PHONE_DIGITS: usize = 7;
+/// A column with more shapes is no column of numbers.
+const MOST_SHAPES: usize = 4_096;
+
+/// The values of a column, each of which is a number in some spelling.
+pub(super) struct Numbers<'c> {
+    /// A column that reads any number.
+    reader: &'c ColumnSchema,
+    /// The greatest value of each [`shape`], without its unit. Values of one shape read alike.
+    pub(super) examples: Vec<Vec<u8>>,
+    pub(super) units: BTreeSet<String>,
+    /// Whether a value has no unit, and is not 0.
+    has_bare: bool,
+    /// Whether letters touch a whole number, as in `R5`.
+    has_prefix: bool,
+}
+
+/// A hash of a value in which all digits are alike, except for a zero in front and the digits of an exponent.
+fn shape(value: &[u8]) -> u64 {
+    let (mut is_first, mut is_exponent) = (true, false);
+    value.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+        let is_digit = byte.is_ascii_digit();
+        let counts = !is_digit || is_exponent || (is_first && *byte == b'0');
+        is_first &= !is_digit;
+        is_exponent |= matches!(byte, b'e' | b'E');
+        (hash ^ u64::from(if counts { *byte } else { b'1' })).wrapping_mul(0x0100_0000_01b3)
+    })
+}
+
+/// The digits of a number.
+struct Digits {
+    whole: usize,
+    fraction: usize,
+    /// Without the zeros in front.
+    significant: usize,
+    has_exponent: bool,
+}
+
+impl Digits {
+    fn of(number: &[u8], point: u8) -> Self {
+        let mantissa = number.split(|byte| matches!(byte, b'e' | b'E')).next().unwrap_or(number);
+        let digits = || mantissa.iter().filter(|byte| byte.is_ascii_digit());
+        let behind = mantissa.iter().skip_while(|byte| **byte != point);
+        let fraction = behind.filter(|byte| byte.is_ascii_digit()).count();
+        let significant = digits().skip_while(|byte| **byte == b'0').count();
+        let (whole, has_exponent) =
+            (significant.saturating_sub(fraction), mantissa.len() < number.len());
+        Self { whole, fraction, significant, has_exponent }
+    }
+}
+
+impl<'c> Numbers<'c> {
+    /// `None` if there are no values, or if one is no number. `said` is the unit that the options give the column.
+    pub(super) fn of<'v>(
+        values: impl Iterator<Item = &'v [u8]>,
+        reader: &'c ColumnSchema,
+        (said, spellings): (Option<&str>, &[Spelling]),
+    ) -> Option<Self> {
+        let (examples, units) = (Vec::new(), BTreeSet::new());
+        let mut numbers = Self { reader, examples, units, has_bare: false, has_prefix: false };
+        let mut greatest = BTreeMap::new();
+        for value in values {
+            let mut is_new = false;
+            let known = greatest.entry(shape(value)).or_insert_with(|| {
+                is_new = true;
+                value
+            });
+            *known = value.max(known);
+            if is_new {
+                let number = numbers.without_unit(value, said);
+                let reads = |spelling: &Spelling| numbers.read(&number, *spelling).is_some();
+                if greatest.len() > MOST_SHAPES || !spellings.iter().any(reads) {
+                    return None;
+                }
+            }
+        }
+        numbers.examples = greatest.values().map(|of| numbers.without_unit(of, said)).collect();
+        (!numbers.examples.is_empty()).then_some(numbers)
+    }
+
+    fn without_unit(&mut self, value: &[u8], said: Option<&str>) -> Vec<u8> {
+        let mut number = Vec::new();
+        // Spreadsheets write zero as the currency and a dash.
+        let with_zero: Vec<_> =
+            value.iter().map(|of| if *of == b'-' { b'0' } else { *of }).collect();
+        let unit = said.or_else(|| unit::find(value)).or_else(|| unit::find(&with_zero));
+        let Some(unit) = unit.filter(|unit| unit::remove(value, unit, &mut number)) else {
+            self.has_bare |= value.iter().any(|byte| matches!(byte, b'1'..=b'9'));
+            return value.to_vec();
+        };
+        self.has_prefix |= said.is_none() && value.iter().all(u8::is_ascii_alphanumeric);
+        self.units.insert(unit.to_owned());
+        number
+    }
+
+    fn read(&self, number: &[u8], (point, thousands): Spelling) -> Option<i128> {
+        self.reader.number(number, point, thousands)
+    }
+
+    /// Whether a spelling reads all values.
+    pub(super) fn fit(&self, spelling: Spelling) -> bool {
+        self.examples.iter().all(|number| self.read(number, spelling).is_some())
+    }
+
+    /// A value that means one number in this spelling and another number in another one that fits, too.
+    pub(super) fn in_doubt(&self) -> Option<&[u8]> {
+        let fitting: Vec<_> = SPELLINGS.into_iter().filter(|of| self.fit(*of)).collect();
+        let differs = |number: &&Vec<u8>| {
+            fitting.windows(2).any(|pair| self.read(number, pair[0]) != self.read(number, pair[1]))
+        };
+        self.examples.iter().find(differs).map(Vec::as_slice)
+    }
+
+    /// Whether the values only look like numbers: `007`, `+4930123456`, `R5`, or `555 123 456` all along.
+    pub(super) fn are_codes(&self) -> bool {
+        let is_code = |number: &Vec<u8>| {
+            let start = number.iter().position(|of| of.is_ascii_digit() || b".,".contains(of));
+            let digits = &number[start.unwrap_or(0)..];
+            let is_long = digits.len() >= PHONE_DIGITS
+                && digits.iter().all(|of| of.is_ascii_digit() || *of == b' ');
+            matches!(digits, [b'0', b'0'..=b'9', ..]) || (number.starts_with(b"+") && is_long)
+        };
+        let is_grouped = |number: &[u8], by: u8| {
+            let groups = || number.split(|byte| *byte == by);
+            groups().count() > 2 && groups().all(|group| group.len() == 3)
+        };
+        let all_grouped = |by: &u8| self.examples.iter().all(|number| is_grouped(number, *by));
+        self.has_prefix
+            || self.examples.iter().any(is_code)
+            || (self.units.is_empty() && b" .".iter().any(all_grouped))
+    }
+
+    /// Whether the values can be added: they have one unit at most, and percentages stand alone.
+    pub(super) fn add_up(&self) -> bool {
+        self.units.len() <= 1 && !(self.has_bare && self.units.contains("%"))
+    }
+
+    /// Whether all values have the same number of fractional digits, and at least one.
+    pub(super) fn are_amounts(&self) -> bool {
+        let scales = self.examples.iter().map(|number| Digits::of(number, b'.').fraction);
+        matches!(Vec::from_iter(BTreeSet::from_iter(scales))[..], [scale] if scale > 0)
+    }
+
+    /// The most fractional digits of a value.
+    pub(super) fn scale(&self, point: u8) -> u8 {
+        let scales = self.examples.iter().map(|number| Digits::of(number, point).fraction);
+        scales.max().unwrap_or(0).min(DECIMAL_DIGITS) as u8
+    }
+
+    /// The type that holds all values; text if none does. Unless the values are `all`, floats that a program has
+    /// printed are floats again: the next one may have more digits, or an exponent.
+    pub(super) fn ty(&self, point: u8, all: bool) -> Type {
+        let digits: Vec<_> = self.examples.iter().map(|of| Digits::of(of, point)).collect();
+        let most = |count: fn(&Digits) -> usize| digits.iter().map(count).max().unwrap_or(0);
+        let fit_floats = digits.iter().all(|of| {
+            let limit = if of.fraction == 0 { FLOAT_DIGITS.start() } else { FLOAT_DIGITS.end() };
+            of.has_exponent || of.significant <= *limit
+        });
+        let is_computed =
+            |of: &Digits| of.fraction >= COMPUTED_SCALE && FLOAT_DIGITS.contains(&of.significant);
+        let scale = most(|of| of.fraction);
+        let is_too_long = most(|of| of.whole) + scale > DECIMAL_DIGITS;
+        if digits.iter().any(|of| of.has_exponent) || is_too_long {
+            let is_float = fit_floats && digits.iter().any(|of| of.has_exponent || is_computed(of));
+            return if is_float { Type::Float } else { Type::Text };
+        }
+        if !all && fit_floats && digits.iter().any(is_computed) {
+            return Type::Float;
+        }
+        let fits_int = |number: &Vec<u8>| {
+            let digits = number.iter().filter(|byte| byte.is_ascii_digit());
+            String::from_iter(digits.map(|byte| char::from(*byte))).parse::<i64>().is_ok()
+        };
+        match scale == 0 && self.examples.iter().all(fits_int) {
+            true => Type::Int,
+            false => Type::Decimal(scale as u8),
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! Collects the columns and values of CSV files and sheets, and finds out whether they have a header.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use cortado_engine::TableSchema;
+use cortado_engine::csv::{ROW_END, Records};
+
+use super::columns::{Columns, Contents};
+use super::excerpt::{self, Piece};
+use super::times;
+use crate::sniff::Look;
+use crate::sniff::sample::{Findings, Sample};
+use crate::{Error, names, prologue, scan};
+
+/// Most records with which the first one is compared.
+const COMPARED_RECORDS: usize = 50;
+
+/// Reads the headers of all files, and values of some.
+pub(super) fn read(
+    root: &Path,
+    table: &mut TableSchema,
+    look: &Look,
+    found: &mut Findings,
+) -> Result<Contents, Error> {
+    if table.files.header.is_none() && lacks_header(table, &look.samples)? {
+        table.files.header = Some(false);
+        found.add("header", false, "no header");
+        found.warnings.push(
+            "the first line looks like data, so the columns are called column0, column1 and so on; --read \
+             header=true takes it for the header, and header=false ends this warning"
+                .to_owned(),
+        );
+    }
+    let table = &*table;
+    let files = scan::headers(root, table, &look.listing.files)?.into_iter();
+    let headers: Vec<_> = files.map(|file| file.spec).collect();
+    let (mut columns, mut places, mut with_news) =
+        (Columns::default(), Vec::new(), BTreeSet::new());
+    for (at, file) in headers.iter().enumerate() {
+        let before = columns.all().len();
+        let named = file.header.iter().rposition(|name| name != ROW_END).map_or(0, |last| last + 1);
+        places.push(columns.place(&file.header[..named]));
+        with_news.extend((columns.all().len() > before).then_some(at));
+    }
+    let nulls = table.files.null.as_deref().unwrap_or_default();
+    let add = |at: usize, piece: &Piece| {
+        let (file, mut rows) = (&headers[at], 0);
+        let start = match piece.is_first {
+            true => prologue::read((&piece.text, piece.is_last), &file.name, table)
+                .ok()
+                .flatten()
+                .map_or(piece.text.len(), |found| found.bytes),
+            false => 0,
+        };
+        let records = Records::new(table.files.dialect(), &piece.text[start..], piece.is_last);
+        for record in records.filter(|record| record.len() == file.header.len()) {
+            if !(table.files.has_header() && repeats(&record, &file.header)) {
+                let values = places[at].iter().zip(&record);
+                values.for_each(|(column, value)| columns.at(*column).add(value, nulls));
+                rows += 1;
+            }
+        }
+        rows
+    };
+    let sizes: Vec<_> = headers.iter().map(|file| (file.name.as_str(), file.bytes)).collect();
+    let covered = excerpt::read((root, table), &sizes, with_news, add)?;
+    // Delimiters at the end of all lines make no columns.
+    while let [_, .., last] = columns.all()
+        && covered.is_whole
+        && last.name == names::of_position(columns.all().len() - 1)
+        && last.values().next().is_none()
+    {
+        columns.pop();
+    }
+    Ok(Contents { columns, headers, rows: covered.rows, is_whole: covered.is_whole })
+}
+
+/// Whether a record is the header again, as in files that were joined.
+fn repeats(record: &[Cow<'_, [u8]>], header: &[String]) -> bool {
+    let mut filled = record.iter().zip(header).filter(|(value, _)| !value.is_empty()).peekable();
+    filled.peek().is_some()
+        && filled.all(|(value, name)| {
+            let value = value.strip_prefix("\u{feff}".as_bytes()).unwrap_or(value).trim_ascii();
+            // A repeated name has a number behind it.
+            matches!(name.as_bytes().strip_prefix(value), Some([] | [b'_', b'0'..=b'9']))
+        })
+}
+
+/// Whether the files begin with data.
+///
+/// # Errors
+/// If some do, and others have a header.
+fn lacks_header(table: &TableSchema, samples: &[Sample]) -> Result<bool, Error> {
+    let starts = samples.iter().filter_map(|of| Some((&of.name, begins_with_data(table, of)?)));
+    let (without, with): (Vec<_>, Vec<_>) = starts.partition(|(_, is_data)| *is_data);
+    match (without.first(), with.first()) {
+        (Some((without, _)), Some((with, _))) => Err(Error::BadInput(format!(
+            "table {}: {with} begins with a header, and {without} with data: give all files a header, or say \
+             which holds in the plan: header = true",
+            table.name
+        ))),
+        (without, _) => Ok(without.is_some()),
+    }
+}
+
+/// What a value looks like.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Looks {
+    Year,
+    Number,
+    Time,
+    Word,
+}
+
+impl Looks {
+    /// `None` for an empty value.
+    fn of(value: &[u8]) -> Option<Self> {
+        let value = value.trim_ascii();
+        let is_number = value.iter().any(u8::is_ascii_digit)
+            && value.iter().all(|byte| b"0123456789+-.,".contains(byte));
+        Some(match value {
+            [] => return None,
+            [b'1', b'9', b'0'..=b'9', b'0'..=b'9'] | [b'2', b'0', b'0'..=b'9', b'0'..=b'9'] => {
+                Self::Year
+            }
+            _ if times::is_time(value) => Self::Time,
+            _ if is_number => Self::Number,
+            _ => Self::Word,
+        })
+    }
+}
+
+/// Compares the first record with the next ones in the columns that have no words; `None` if that tells nothing.
+/// Years and days above amounts are names.
+fn begins_with_data(table: &TableSchema, sample: &Sample) -> Option<bool> {
+    let mut without_header = table.clone();
+    without_header.files.header = Some(false);
+    let (_, mut records) = sample.records(&without_header)?;
+    let first = records.next()?;
+    let others = records.filter(|record| record.len() == first.len()).take(COMPARED_RECORDS);
+    let others: Vec<_> = others.collect();
+    let verdicts = first.iter().enumerate().filter_map(|(field, value)| {
+        let own = Looks::of(value)?;
+        let below: Vec<_> = others.iter().filter_map(|record| Looks::of(&record[field])).collect();
+        match own {
+            _ if below.contains(&Looks::Word) => None,
+            Looks::Word => (!below.is_empty()).then_some(false),
+            Looks::Year if !below.contains(&own) => None,
+            Looks::Number => Some(!below.contains(&Looks::Time)),
+            Looks::Year | Looks::Time => Some(below.is_empty() || below.contains(&own)),
+        }
+    });
+    verdicts.reduce(|one, other| one && other)
+}

@@ -1,0 +1,71 @@
+//! Recognises dates and timestamps, and how they are written.
+
+use std::sync::LazyLock;
+
+use cortado_engine::{TimeReader, Type, parse_date};
+
+/// Spellings of days besides ISO 8601. A year of two digits would need a guess at its century.
+const DAYS: [&str; 13] = [
+    "%d/%m/%Y",
+    "%m/%d/%Y",
+    "%d.%m.%Y",
+    "%m.%d.%Y",
+    "%d-%m-%Y",
+    "%m-%d-%Y",
+    "%Y-%m-%d",
+    "%Y/%m/%d",
+    "%d %b %Y",
+    "%d-%b-%Y",
+    "%d/%b/%Y",
+    "%b %d, %Y",
+    "%b %d %Y",
+];
+/// What may follow a day.
+const CLOCKS: [&str; 7] =
+    ["", " %H:%M", " %H:%M:%S", " %H:%M:%S.%f", " %H:%M:%S %z", " %I:%M %p", " %I:%M:%S %p"];
+/// The length of `1/2/2024`.
+const SHORTEST: usize = 8;
+
+/// A way to write dates or timestamps.
+pub(super) struct Spelling {
+    pub(super) ty: Type,
+    /// The format for the plan; `None` for ISO 8601.
+    pub(super) format: Option<String>,
+    reader: TimeReader,
+}
+
+impl Spelling {
+    fn reads(&self, value: &[u8]) -> bool {
+        match (self.ty, &self.format) {
+            (Type::Date, None) => parse_date(value).is_some(),
+            _ => value.len() >= SHORTEST && self.reader.unix_ms(value).is_some(),
+        }
+    }
+}
+
+/// The most usual first.
+static SPELLINGS: LazyLock<Vec<Spelling>> = LazyLock::new(|| {
+    let with_clocks = |day: &'static str| {
+        let ty = |clock: &str| if clock.is_empty() { Type::Date } else { Type::Timestamp };
+        CLOCKS.map(|clock| (ty(clock), Some(format!("{day}{clock}"))))
+    };
+    let all = [(Type::Date, None), (Type::Timestamp, None)].into_iter();
+    let spelling = |(ty, format): (Type, Option<String>)| {
+        Some(Spelling { ty, reader: TimeReader::new(format.as_deref(), None).ok()?, format })
+    };
+    all.chain(DAYS.into_iter().flat_map(with_clocks)).filter_map(spelling).collect()
+});
+
+/// Whether a value is a date or a timestamp in any spelling.
+pub(super) fn is_time(value: &[u8]) -> bool {
+    SPELLINGS.iter().any(|spelling| spelling.reads(value))
+}
+
+/// The spellings that read all values: none, one, or two that differ in the order of day and month.
+pub(super) fn find<'v>(values: impl Iterator<Item = &'v [u8]> + Clone) -> Vec<&'static Spelling> {
+    let mut fitting = SPELLINGS.iter().filter(|of| values.clone().all(|value| of.reads(value)));
+    match fitting.next() {
+        Some(iso) if iso.format.is_none() => vec![iso],
+        first => first.into_iter().chain(fitting.next()).collect(),
+    }
+}

@@ -1,0 +1,89 @@
+//! Counts the lines above the header when no plan says which columns the header has: titles, dates, comments, `sep=;`.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use cortado_engine::TableSchema;
+use cortado_engine::csv::{Dialect, Records};
+
+use super::delimiter::CANDIDATES;
+use super::sample::{Sample, counted};
+use super::start::{MOST_LINES, MOST_RECORDS};
+use crate::Error;
+
+/// The number of lines above the header of all files, if there are any.
+///
+/// # Errors
+/// If the files differ in it.
+pub(super) fn find(table: &TableSchema, samples: &[Sample]) -> Result<Option<u64>, Error> {
+    let delimiters = table.files.delimiter.map_or_else(|| CANDIDATES.to_vec(), |said| vec![said]);
+    let of_file = |sample: &Sample| {
+        let dialect = |delimiter: &u8| Dialect { delimiter: *delimiter, ..table.files.dialect() };
+        let readings = delimiters.iter().filter_map(|of| Reading::of(dialect(of), sample));
+        readings.max_by_key(|of| (of.records, of.fields)).map(|of| of.titles(sample))
+    };
+    let mut counts = samples.iter().filter_map(|sample| Some((&sample.name, of_file(sample)?)));
+    let Some((first, lines)) = counts.next() else { return Ok(None) };
+    match counts.find(|(_, other)| *other != lines) {
+        None => Ok(Some(lines).filter(|lines| *lines > 0)),
+        Some((name, other)) => Err(Error::BadInput(format!(
+            "table {}: {first} seems to have {} above its header, and {name} has {other}: make two tables of them, \
+             or say the number in the plan: skip = {lines}",
+            table.name,
+            counted(lines, "line")
+        ))),
+    }
+}
+
+/// What most records of a file look like with one delimiter.
+struct Reading {
+    dialect: Dialect,
+    /// Their number of fields, at least 2.
+    fields: usize,
+    records: usize,
+}
+
+impl Reading {
+    fn of(dialect: Dialect, sample: &Sample) -> Option<Self> {
+        let mut counts = BTreeMap::new();
+        for record in Records::new(dialect, &sample.text, sample.whole).take(MOST_RECORDS) {
+            *counts.entry(record.len()).or_insert(0) += 1;
+        }
+        let (fields, records) =
+            counts.range(2..).max_by_key(|(fields, records)| (**records, **fields))?;
+        // A few values with this character in a file of one column.
+        let is_rare = counts.get(&1).is_some_and(|single| *single > records + MOST_LINES as usize);
+        (!is_rare).then_some(Self { dialect, fields: *fields, records: *records })
+    }
+
+    /// The number of lines before the first one that is no title, if that one can be a header. Otherwise they may
+    /// be data.
+    fn titles(&self, sample: &Sample) -> u64 {
+        let mut titles = 0;
+        let lines = sample.text.split_inclusive(|byte| *byte == b'\n');
+        for (at, line) in (0..=MOST_LINES).zip(lines) {
+            let Some(record) = Records::new(self.dialect, line, true).next() else { continue };
+            if !self.is_title(&record) {
+                let is_value = |field: &Cow<'_, [u8]>| {
+                    field.iter().any(u8::is_ascii_digit)
+                        && !field.iter().any(|byte| byte.is_ascii_alphabetic() || *byte > 0x7f)
+                };
+                let values = record.iter().filter(|field| is_value(field)).count();
+                let is_header = record.len().abs_diff(self.fields) <= 1 && values == 0;
+                return if is_header && titles > 0 { at } else { 0 };
+            }
+            titles += 1;
+        }
+        0
+    }
+
+    fn is_title(&self, record: &[Cow<'_, [u8]>]) -> bool {
+        let is_filled = |field: &Cow<'_, [u8]>| !field.trim_ascii().is_empty();
+        let reach = record.iter().rposition(is_filled).map_or(0, |last| last + 1);
+        let is_comment = record.first().is_some_and(|field| field.starts_with(b"#"));
+        match record.len() == self.fields {
+            true => reach <= 2 && 2 * reach <= self.fields,
+            false => is_comment || reach <= 1 || reach + 1 < self.fields,
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! The first row with which a job of SQL fails: a value does not fit its column, or an expression can't be computed.
+//!
+//! Invariant: the row is the first one by table, file and line, however the files were cut into batches.
+
+use cortado_protocol::job::{BatchHeader, JobSpec};
+use serde::{Deserialize, Serialize};
+
+use super::{SummaryFold, count_lines, rejected_row};
+use crate::columns::Columns;
+use crate::csv::Records;
+use crate::decimal::{self, MAX_DIGITS};
+use crate::decode::{Problem, ValueProblem, has_columns, is_code};
+use crate::plan::{ColumnSchema, Format, Layout, TableSchema};
+use crate::types::Type;
+use crate::{float, instant, unit};
+
+/// Most bytes of a value or a row that the sentence shows.
+const SHOWN_BYTES: usize = 300;
+
+/// A row with which a job fails.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Failure {
+    file: u32,
+    line: u64,
+    problem: Problem,
+    /// The value that does not fit, or else the row. It is cut behind [`SHOWN_BYTES`].
+    text: Vec<u8>,
+}
+
+impl Failure {
+    /// The first one among the problems of a batch. Tables of TOML plans have none: they reject such rows.
+    pub(crate) fn first(
+        (table, layout): (&TableSchema, &Layout),
+        (header, payload): (&BatchHeader, &[u8]),
+        problems: &[(u32, Problem)],
+    ) -> Option<Self> {
+        table.files.discovered.as_ref()?;
+        let fails = |problem| matches!(problem, Problem::Value { .. } | Problem::Arithmetic { .. });
+        let failing = problems.iter().filter(|(_, problem)| fails(*problem));
+        let &(start, problem) = failing.min_by_key(|(start, _)| *start)?;
+        let mut spelled = Vec::new();
+        let (lines, record) = if has_columns(table, payload) {
+            let columns = Columns::decode(payload, table.columns.len()).ok()?;
+            columns.spell(|line| line == start, |_, text| spelled.extend_from_slice(text));
+            (start.into(), &spelled[..])
+        } else {
+            let (before, record) = payload.split_at(start as usize);
+            (count_lines(before), record)
+        };
+        let mut text = match problem {
+            Problem::Value { column, .. } => value((table, layout), record, column),
+            _ => rejected_row(table, record, (0, problem)),
+        };
+        text.truncate(SHOWN_BYTES + 1);
+        let line = header.first_line.saturating_add(lines);
+        Some(Self { file: header.file, line, problem, text })
+    }
+
+    /// The one that stands earlier in its table.
+    pub(super) fn earlier(one: Option<Self>, other: Option<Self>) -> Option<Self> {
+        one.into_iter().chain(other).min_by_key(|failure| (failure.file, failure.line))
+    }
+
+    fn sentence(&self, table: &TableSchema, file: &str) -> String {
+        let unit = if table.files.format == Some(Format::Parquet) { "row" } else { "line" };
+        let place = format!("{}, {unit} {}", plain(file), self.line);
+        let misfit = match self.problem {
+            Problem::Value { column, problem } => table.columns.get(column).zip(Some(problem)),
+            _ => None,
+        };
+        let Some((column, problem)) = misfit else {
+            return format!(
+                "{place}: an expression can't be computed for the row {}; guard against a division by zero, an \
+                 overflow or a cast that fails with WHERE or CASE",
+                self.row(table)
+            );
+        };
+        let (name, ty) = (plain(&column.name), column.ty.ty);
+        let origin = if column.is_guessed { ", which was guessed from a sample" } else { "" };
+        format!(
+            "{place}: the value '{}' does not fit column '{name}' of type {ty}{origin}; say {}",
+            shown(&self.text),
+            self.advice(table, column, problem)
+        )
+    }
+
+    /// The row. Of a file that was converted, it has only the needed columns.
+    fn row(&self, table: &TableSchema) -> String {
+        if !table.files.is_converted() {
+            return shown(&self.text);
+        }
+        let names: Vec<_> = table.columns.iter().map(|column| plain(&column.name)).collect();
+        let values = shown(self.text.strip_suffix(b",").unwrap_or(&self.text));
+        format!("({}) = ({values})", names.join(","))
+    }
+
+    /// The options with which the value is read.
+    fn advice(&self, table: &TableSchema, column: &ColumnSchema, problem: ValueProblem) -> String {
+        let wider = format!("{}={}", column.name, self.wider(table, column));
+        let types = format!("--types {}", argument(&wider));
+        match problem {
+            ValueProblem::NotUtf8 => {
+                "which encoding the files have, as in --read encoding=windows-1252".to_owned()
+            }
+            ValueProblem::InDoubt => {
+                "what the point means: --read decimal_separator=. or --read decimal_separator=,"
+                    .to_owned()
+            }
+            _ if self.text.len() > SHOWN_BYTES || self.text.iter().any(u8::is_ascii_digit) => types,
+            _ => {
+                let mut words = table.files.null.clone().unwrap_or_else(|| vec![String::new()]);
+                words.push(String::from_utf8_lossy(&self.text).into_owned());
+                let null = argument(&format!("null={}", toml::Value::from(words)));
+                format!("{types}, or --read {null} if it means no value")
+            }
+        }
+    }
+
+    /// A type that holds the value, and the values that fit the column now.
+    fn wider(&self, table: &TableSchema, column: &ColumnSchema) -> Type {
+        let (ty, spelling) = (column.ty.ty, table.files.spelling());
+        let mut number = Vec::new();
+        let text = match table.files.unit_of(&column.name) {
+            Some(unit) if unit::remove(&self.text, unit, &mut number) => &number,
+            Some(_) => return Type::Text,
+            None => &self.text,
+        };
+        match ty.scale() {
+            _ if ty == Type::Date && !column.has_format() && instant::parse(text).is_some() => {
+                Type::Timestamp
+            }
+            Some(least) if !is_code(text, spelling.decimal) => {
+                let holds = |scale: &u8| decimal::parse_exact(text, *scale, spelling).is_ok();
+                let is_float = text.iter().any(|byte| matches!(byte, b'e' | b'E'))
+                    && float::parse(text, spelling).is_ok();
+                let otherwise = if is_float { Type::Float } else { Type::Text };
+                (least..=MAX_DIGITS).find(holds).map_or(otherwise, Type::Decimal)
+            }
+            _ => Type::Text,
+        }
+    }
+}
+
+impl SummaryFold {
+    /// The sentence with which a job of SQL fails, if a value does not fit its column or an expression can't be
+    /// computed. Malformed records do not fail a job.
+    pub(crate) fn failure(&self, spec: &JobSpec) -> Option<String> {
+        let mut tables = self.tables.iter().zip(self.plan.tables()).zip(&spec.tables);
+        tables.find_map(|((summary, table), files)| {
+            let failure = summary.failure.as_ref()?;
+            let file = files.files.get(failure.file as usize);
+            Some(failure.sentence(table, file.map_or(&table.name, |file| &file.name)))
+        })
+    }
+}
+
+/// What the record at the start of a text has in a column.
+fn value((table, layout): (&TableSchema, &Layout), record: &[u8], column: usize) -> Vec<u8> {
+    let of_folder = layout.fillers().iter().find(|(of, _)| *of == column);
+    let field = layout.columns().iter().find(|(_, of)| *of == column);
+    let of_record = field.and_then(|(field, _)| {
+        let fields = Records::new(table.files.dialect(), record, true).next()?;
+        Some(fields.into_iter().nth(*field)?.into_owned())
+    });
+    of_record.or_else(|| Some(of_folder?.1.text()?.into())).unwrap_or_default()
+}
+
+/// A text of a file within a sentence.
+fn shown(text: &[u8]) -> String {
+    let more = if text.len() > SHOWN_BYTES { "…" } else { "" };
+    plain(&String::from_utf8_lossy(&text[..text.len().min(SHOWN_BYTES)])) + more
+}
+
+/// A text with escapes for its control characters.
+fn plain(text: &str) -> String {
+    let escaped = |c: char| if c.is_control() { c.escape_debug().to_string() } else { c.into() };
+    text.chars().map(escaped).collect()
+}
+
+/// A text as one argument of a shell.
+fn argument(text: &str) -> String {
+    match text.chars().all(|c| c.is_alphanumeric() || "=_.".contains(c)) {
+        true => text.to_owned(),
+        false => format!("'{}'", plain(text).replace('\'', r"'\''")),
+    }
+}
