@@ -189,21 +189,31 @@ fn damaged(error: &ParquetError) -> String {
     )
 }
 
-/// The footer of a file, and its number of rows. Refuses a file that claims more rows than files of its size have: it
-/// may be made to keep the cluster busy.
+/// The footer of a file, and its number of rows.
 fn footer(file: &File) -> Result<(ParquetMetaData, u64), String> {
     let reader = ParquetMetaDataReader::new();
     let metadata = reader.parse_and_finish(file).map_err(|error| damaged(&error))?;
     let bytes = file.metadata().map_err(|error| error.to_string())?.len();
+    check_rows(&metadata, bytes)?;
+    let rows = claimed_rows(&metadata);
+    Ok((metadata, rows))
+}
+
+fn claimed_rows(metadata: &ParquetMetaData) -> u64 {
     let rows = metadata.row_groups().iter().map(RowGroupMetaData::num_rows);
-    let rows =
-        rows.map(|rows| u64::try_from(rows).unwrap_or(u64::MAX)).fold(0, u64::saturating_add);
+    rows.map(|rows| u64::try_from(rows).unwrap_or(u64::MAX)).fold(0, u64::saturating_add)
+}
+
+/// Refuses a file that claims more rows than files of its size have: it may be made to keep the
+/// cluster busy.
+fn check_rows(metadata: &ParquetMetaData, bytes: u64) -> Result<(), String> {
+    let rows = claimed_rows(metadata);
     if rows / bytes.max(1) > MOST_RATIO {
         return Err(format!(
             "the file claims {rows} rows in {bytes} bytes, which can't be: make it again"
         ));
     }
-    Ok((metadata, rows))
+    Ok(())
 }
 
 /// Checks that a column of a row group can be read, and has a value or a null for each row.
