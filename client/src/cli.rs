@@ -27,7 +27,10 @@ mod rejects;
 mod results;
 mod run_commands;
 mod second_count;
+mod signals;
 mod spool;
+mod sql_command;
+mod sql_progress;
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -112,7 +115,7 @@ fn run(arguments: Arguments) -> Result<(), Error> {
     }
 }
 
-/// Runs a command that needs a cluster.
+/// Runs a command that may need a cluster.
 async fn run_online(
     command: Command,
     global: &GlobalArguments,
@@ -122,6 +125,12 @@ async fn run_online(
     if let Command::Local(command) = command {
         return local_command::run(command, global.cluster.as_deref(), output).await;
     }
+    let command = match command {
+        Command::Sql(arguments) if global.cluster.is_none() && global.connect.is_empty() => {
+            return sql_command::run(None, arguments, output).await;
+        }
+        command => command,
+    };
     let cluster = Arc::new(Cluster::new(&Target {
         profile: global.cluster.clone(),
         addresses: global.connect.clone(),
@@ -142,6 +151,7 @@ async fn run_with(
     output: Output,
 ) -> Result<(), Error> {
     match command {
+        Command::Sql(arguments) => sql_command::run(Some(cluster), arguments, output).await,
         Command::Run(arguments) => run_commands::run(cluster, arguments, output).await,
         Command::Resume(arguments) => run_commands::resume(cluster, arguments, output).await,
         Command::Jobs => job_commands::jobs(&cluster, output).await,

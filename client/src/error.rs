@@ -40,6 +40,9 @@ pub enum Error {
     /// The user interrupted the command before anything was sent.
     #[error("interrupted; nothing was sent")]
     Interrupted,
+    /// The user interrupted a statement; the text says what has become of its job.
+    #[error("interrupted; {0}")]
+    Cancelled(String),
     /// A signal has ended a command that writes a file.
     #[error("interrupted; what was written so far stays")]
     Stopped,
@@ -64,7 +67,7 @@ impl Error {
             Self::NotFound(_) => 3,
             Self::Incomplete(_) => 4,
             Self::Unreachable(_) => 5,
-            Self::Detached(_) | Self::Interrupted | Self::Stopped => 130,
+            Self::Detached(_) | Self::Interrupted | Self::Cancelled(_) | Self::Stopped => 130,
             // The reader has all it wanted (`cortado jobs | head -1`).
             Self::BrokenPipe => 0,
         }

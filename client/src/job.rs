@@ -33,6 +33,7 @@ pub fn new_job_id() -> JobId {
 }
 
 /// A plan and its text.
+#[derive(Clone, Debug)]
 pub struct PlanSource {
     /// The parsed plan.
     pub plan: Plan,
@@ -109,11 +110,16 @@ pub(crate) async fn submit_under(
         owner: String::new(),
         plan_name: source.plan.name().to_owned(),
         plan_toml: source.text.clone(),
-        slots,
+        slots: slots_for(&source.plan, slots),
         tables,
     };
     status_after(cluster, &ClientRequest::submit(rules, spec.clone())).await?;
     Ok(spec)
+}
+
+/// The slots of a job: the usual number, unless a load that it reads has more.
+pub(crate) fn slots_for(plan: &Plan, usual: u8) -> u8 {
+    plan.stored().iter().flat_map(|table| &table.loads).map(|load| load.slots).fold(usual, u8::max)
 }
 
 /// Cancels a job, unless it has ended; returns its state.
@@ -167,7 +173,7 @@ pub async fn send_missing(
     observer: &dyn Observer,
 ) -> Result<(), Error> {
     let mut work = Vec::with_capacity(spec.tables.len());
-    for table in 0..spec.tables.len() {
+    for (table, _) in spec.tables.iter().enumerate().filter(|(_, table)| !table.is_none()) {
         let (job, table) = (spec.job, table as u16);
         let page = |from| ClientRequest::Coverage { job, table, from };
         let known = of_known_job(cluster, || known_batches(cluster, page)).await?.0;

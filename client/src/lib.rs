@@ -1,7 +1,7 @@
 //! The Cortado client as a library: upload, results, local cluster, generators.
 //!
-//! [`Cluster`] sends requests to a cluster's nodes, [`generate`] makes datasets, and `local` (only on
-//! Linux) runs a cluster of processes on this machine. [`cli`] is the command `cortado`, a thin layer on top.
+//! [`Cluster`] sends requests to a cluster's nodes, [`sql`] runs statements, [`generate`] makes datasets, and `local`
+//! (only on Linux) runs a cluster of processes on this machine. [`cli`] is the command `cortado`, a thin layer on top.
 //! Tests and tools use the library, too.
 
 pub mod access;
@@ -9,6 +9,7 @@ mod authorities;
 pub mod chaos;
 pub mod cli;
 mod cluster;
+mod compute;
 mod durability;
 mod error;
 pub mod events;
@@ -23,9 +24,11 @@ mod progress;
 pub mod publish;
 pub mod result;
 pub mod rules;
+pub mod sql;
 mod status;
 pub mod stream;
 mod timing;
+mod unplanned;
 mod upload;
 pub mod verify;
 

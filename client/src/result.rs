@@ -7,7 +7,6 @@ mod head;
 mod ndjson;
 mod parquet;
 mod report;
-mod rows;
 mod sink;
 
 use std::collections::VecDeque;
@@ -25,8 +24,10 @@ use cortado_protocol::{ContentHasher, JobId};
 use tokio::task::JoinHandle;
 
 pub use self::format::ResultFormat;
+pub(crate) use self::format::write_report;
 pub(crate) use self::formulas::Formulas;
 pub use self::head::{Head, Heads};
+pub(crate) use self::report::Report;
 pub use self::sink::{RECEIPT, Sink};
 use crate::cluster::unexpected;
 use crate::{Cluster, Error, files, job};
@@ -87,7 +88,8 @@ pub async fn fetch(
     let result = async {
         while next < finished.chunks || !pending.is_empty() {
             while next < finished.chunks && pending.len() < PIPELINE {
-                pending.push_back(tokio::spawn(chunk(Arc::clone(cluster), job, next)));
+                let cluster = Arc::clone(cluster);
+                pending.push_back(tokio::spawn(async move { chunk(&cluster, job, next).await }));
                 next += 1;
             }
             let Some(first) = pending.pop_front() else { break };
@@ -103,7 +105,8 @@ pub async fn fetch(
     result
 }
 
-async fn chunk(cluster: Arc<Cluster>, job: JobId, chunk: u64) -> Result<Bytes, Error> {
+/// One chunk of a result.
+pub(crate) async fn chunk(cluster: &Cluster, job: JobId, chunk: u64) -> Result<Bytes, Error> {
     match cluster.request(&ClientRequest::Result { job, chunk }).await? {
         (ClientResponse::Chunk, bytes) => Ok(bytes),
         (other, _) => Err(unexpected(&other)),
@@ -209,7 +212,8 @@ impl FolderSink {
         self.close()?;
         for at in 0..self.files.len() {
             let Part { temporary: csv, file, .. } = &self.files[at];
-            if format == ResultFormat::Csv || file.name == RECEIPT {
+            // The file of a load describes its table, and has no rows.
+            if format == ResultFormat::Csv || file.name == RECEIPT || plan.target().is_some() {
                 continue;
             }
             let path = self.folder.join(format.rename(&file.name));

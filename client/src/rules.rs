@@ -44,6 +44,17 @@ fn may_rise(view: &ClusterView, versions: &Versions) -> bool {
     versions.rules() < Rules::NEWEST && members.any(|member| versions.of(member.id).is_none())
 }
 
+/// Checks that new work with these rules can be SQL.
+pub(crate) fn check_sql(rules: Rules) -> Result<(), Error> {
+    if rules >= Rules::V2 {
+        return Ok(());
+    }
+    let needed = Rules::V2;
+    Err(Error::BadInput(format!(
+        "SQL needs rules {needed}: upgrade all nodes first; see `cortado nodes`"
+    )))
+}
+
 /// The rules of a job, or of the newest schema set of a stream.
 ///
 /// # Errors

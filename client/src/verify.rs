@@ -68,7 +68,7 @@ pub fn parse_receipt(bytes: &[u8]) -> Result<Receipt, Error> {
 /// Recomputes a job's files in this process, one batch at a time.
 ///
 /// # Errors
-/// If the dataset can't be read, or can't be computed.
+/// If the dataset can't be read, or can't be computed; [`Error::BadInput`] if the job reads stored tables.
 pub fn recompute(
     root: &Path,
     spec: &JobSpec,
@@ -76,10 +76,15 @@ pub fn recompute(
     durability: Durability,
 ) -> Result<Vec<ReportFile>, Error> {
     let failed = |error: FinalError| Error::Incomplete(error.to_string());
+    if let Some(table) = plan.stored().first() {
+        return Err(Error::BadInput(format!(
+            "job {} reads the stored table '{}', whose rows only the cluster has: verify it without --recompute",
+            spec.job, table.name
+        )));
+    }
     let mut computed = Recompute::new(plan, spec).map_err(failed)?;
-    for (index, table) in spec.tables.iter().enumerate() {
-        let mut reader =
-            TableReader::new(root, spec.job, index as u16, &plan.tables()[index], table);
+    for (index, (schema, table)) in (0..).zip(plan.tables().iter().zip(&spec.tables)) {
+        let mut reader = TableReader::new(root, spec.job, index, schema, table);
         while let Some(batch) = reader.next_batch()? {
             computed.add(&batch.header, &batch.payload).map_err(failed)?;
         }

@@ -4,6 +4,7 @@ mod chaos;
 mod events;
 mod init;
 mod local;
+mod sql;
 
 use std::num::NonZeroU64;
 use std::path::PathBuf;
@@ -21,6 +22,7 @@ pub(super) use init::{InitArguments, InitCommand, NewNodeArguments};
 pub(super) use local::LocalCommand;
 #[cfg(target_os = "linux")]
 pub(super) use local::{NodeArguments, Reviver};
+pub(super) use sql::{RowFormat, SqlArguments, Types};
 
 /// Version, git revision and protocol version.
 pub(super) const VERSION: &str = version();
@@ -34,8 +36,8 @@ const fn version() -> &'static str {
 
 /// Count data exactly once on a cluster without a broker
 ///
-/// Cortado uploads files to a cluster of equal nodes, computes the reports of a plan and proves by a
-/// receipt that every row was counted once.
+/// Cortado uploads files to a cluster of equal nodes, answers SQL or computes the reports of a plan, and
+/// proves by a receipt that every row was counted once.
 #[derive(Debug, Parser)]
 #[command(
     name = "cortado",
@@ -43,8 +45,9 @@ const fn version() -> &'static str {
     propagate_version = true,
     after_help = "\
 Examples:
-  cortado local up --dir demo              five nodes on this machine
   cortado gen coffee --out data            a dataset to try it with
+  cortado sql --data data \"SELECT count(*) FROM 'transactions/*.csv'\"
+  cortado local up --dir demo              five nodes on this machine
   cortado --cluster demo run coffee --data data --out results
   cortado --cluster demo verify JOB --recompute data
   cortado local down --dir demo --wipe
@@ -109,6 +112,18 @@ pub(super) struct GlobalArguments {
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
+    /// Run SQL over files and stored tables
+    ///
+    /// Without statements it reads standard input, or opens a prompt on a terminal. Without a cluster it
+    /// computes in this process. Rows go to standard output, everything else to standard error. Ctrl-C
+    /// cancels the job. docs/sql.md describes the language.
+    #[command(after_help = "\
+Examples:
+  cortado sql \"SELECT city, count(*) FROM 'stores/*.csv' GROUP BY ALL\" --data data
+  cortado sql \"DESCRIBE 'sales.csv'\" --types zip=text --read 'delimiter=;'
+  cortado --cluster demo sql \"CREATE TABLE sales AS SELECT * FROM 'sales/*.parquet'\"
+  cortado --cluster demo sql -f report.sql --out report.parquet")]
+    Sql(SqlArguments),
     /// Run a cluster of node processes on this machine (Linux only)
     #[command(subcommand)]
     Local(LocalCommand),
@@ -130,6 +145,7 @@ Examples:
     #[command(after_help = "\
 Examples:
   cortado run coffee --data data --out results
+  cortado run plans/coffee.sql --data data --out results
   cortado run plans/mine.toml --data data --detach
   zcat sales.csv.gz | cortado run sales.toml --data - --format table")]
     Run(RunArguments),
@@ -253,7 +269,7 @@ Example:
 /// Arguments of `run`.
 #[derive(Debug, Args)]
 pub(super) struct RunArguments {
-    /// `coffee`, or the path of a plan file
+    /// `coffee`, the path of a plan file, or a file NAME.sql with a COPY (query) TO 'name.csv' for each report
     pub(super) plan: String,
     /// Folder of the dataset; - reads standard input, for a plan with one table
     #[arg(long, value_name = "DIR")]
@@ -265,6 +281,9 @@ pub(super) struct RunArguments {
     /// TABLE.KEY=VALUE for one. docs/formats.md has the keys
     #[arg(long, value_name = "KEY=VALUE")]
     pub(super) read: Vec<ReadOption>,
+    /// For SQL: types of the files' columns, instead of guessed ones
+    #[arg(long, value_name = "COLUMN=TYPE,…")]
+    pub(super) types: Vec<Types>,
     /// Id of the job, a UUID; one that exists is resumed
     #[arg(long, value_name = "ID", value_parser = new_id)]
     pub(super) job: Option<JobId>,

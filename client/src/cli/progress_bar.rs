@@ -13,10 +13,21 @@ use crate::{Observer, Progress};
 
 /// Time between plain lines.
 const LINE_EVERY: Duration = Duration::from_secs(3);
+/// Most stages that a line names.
+const NAMED_STAGES: usize = 6;
+/// The bar of an upload, and that of other steps.
+const BYTES: &str = "{bar:16} {bytes}/{total_bytes} {bytes_per_sec} ETA {eta} {wide_msg}";
+const STEPS: &str = "{bar:16} {elapsed} {wide_msg}";
+
+fn style(template: &str) -> ProgressStyle {
+    ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar())
+}
 
 /// Draws progress.
 pub(super) struct ProgressBar {
     bar: Option<Bar>,
+    /// Until then it shows no progress.
+    quiet_until: Instant,
     state: Mutex<State>,
 }
 
@@ -32,12 +43,14 @@ struct State {
 
 impl ProgressBar {
     pub(super) fn new() -> Self {
+        Self::after(Duration::ZERO)
+    }
+
+    /// Shows progress only after some time, and messages at once.
+    pub(super) fn after(quiet: Duration) -> Self {
         let bar = std::io::stderr().is_terminal().then(|| {
-            let bar = Bar::with_draw_target(Some(0), ProgressDrawTarget::stderr());
-            let style = ProgressStyle::with_template(
-                "{bar:16} {bytes}/{total_bytes} {bytes_per_sec} ETA {eta} {wide_msg}",
-            );
-            bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
+            let bar = Bar::with_draw_target(Some(0), ProgressDrawTarget::hidden());
+            bar.set_style(style(BYTES));
             bar
         });
         let state = State {
@@ -49,7 +62,7 @@ impl ProgressBar {
             last_line: None,
             last_text: String::new(),
         };
-        Self { bar, state: Mutex::new(state) }
+        Self { bar, quiet_until: Instant::now() + quiet, state: Mutex::new(state) }
     }
 
     /// Removes the bar.
@@ -60,18 +73,35 @@ impl ProgressBar {
     }
 
     /// Prints a message at once, with or without a bar.
-    fn say(&self, text: &str) {
+    pub(super) fn say(&self, text: &str) {
         match &self.bar {
             Some(bar) => bar.suspend(|| output::note(text)),
             None => output::note(text),
         }
     }
 
-    /// Shows the newest state: beside the bar, or as a line when the next one is due.
+    /// Shows how many steps of some work are done.
+    pub(super) fn steps(&self, done: u64, total: u64, text: String) {
+        self.draw(&mut self.state(), (STEPS, done, total), text);
+    }
+
+    /// Shows the state of the upload.
     fn show(&self, state: &mut State, text: String) {
+        self.draw(state, (BYTES, state.done_bytes, state.total_bytes), text);
+    }
+
+    /// Shows the newest state: beside the bar, or as a line when the next one is due.
+    fn draw(&self, state: &mut State, (template, done, total): (&str, u64, u64), text: String) {
+        if Instant::now() < self.quiet_until {
+            return;
+        }
         if let Some(bar) = &self.bar {
-            bar.set_length(state.total_bytes.max(state.done_bytes));
-            bar.set_position(state.done_bytes);
+            bar.set_style(style(template));
+            bar.set_length(total.max(done));
+            bar.set_position(done);
+            if bar.is_hidden() {
+                bar.set_draw_target(ProgressDrawTarget::stderr());
+            }
             bar.set_message(escaped_inline(&text));
             return;
         }
@@ -156,8 +186,12 @@ impl Observer for ProgressBar {
             }
             Progress::Waiting(reason) => self.show(&mut state, format!("waiting: {reason}")),
             Progress::Status(status) => {
-                let text = status_text(status);
-                self.show(&mut state, text);
+                let stages = status.stages.iter();
+                let done = stages.clone().map(|stage| u64::from(stage.complete)).sum();
+                match stages.map(|stage| u64::from(stage.total)).sum() {
+                    0 => self.show(&mut state, status_text(status)),
+                    total => self.draw(&mut state, (STEPS, done, total), status_text(status)),
+                }
             }
             Progress::Resend { table, batches } => {
                 self.say(&format!("{table}: sending {batches} lost batches again"));
@@ -168,9 +202,13 @@ impl Observer for ProgressBar {
 
 /// The state of a job as a line.
 fn status_text(status: &JobStatus) -> String {
+    // A query may have hundreds of stages.
+    let is_long = status.stages.len() > NAMED_STAGES;
     let stages = status
         .stages
         .iter()
+        .filter(|stage| !is_long || stage.complete < stage.total)
+        .take(NAMED_STAGES)
         .map(|stage| format!("{} {}/{}", stage.name, stage.complete, stage.total))
         .collect::<Vec<_>>()
         .join(", ");

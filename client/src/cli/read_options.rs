@@ -10,6 +10,7 @@ use toml::{Table, Value};
 use super::output::quoted;
 use crate::Error;
 use crate::job::PlanSource;
+use crate::sql::Reading;
 
 /// An option of a plan's table that holds for one run: `KEY=VALUE` for all tables, or `TABLE.KEY=VALUE`.
 #[derive(Clone, Debug, PartialEq)]
@@ -36,6 +37,13 @@ impl FromStr for ReadOption {
             (_, value) => value,
         };
         Ok(Self { table, key: key.to_owned(), value, text: text.to_owned() })
+    }
+}
+
+impl From<ReadOption> for Reading {
+    /// In SQL, a pattern stands for the table.
+    fn from(ReadOption { table, key, value, .. }: ReadOption) -> Self {
+        Self { pattern: table.map(|pattern| pattern.trim_matches('\'').to_owned()), key, value }
     }
 }
 

@@ -42,7 +42,9 @@ pub(super) async fn finish(
         Formulas::new(sink, to.writes_csv().then_some(&plan), to.reports.spreadsheet);
     let mut heads = Heads::new(&mut formulas);
     let receipt = result::fetch(cluster, status.job, &finished, &mut heads).await?;
-    let heads = to.shown().map(|count| heads.rows(count)).transpose()?;
+    // The result of a load describes its table, and has no rows.
+    let heads =
+        to.shown().filter(|_| !status.job.is_load()).map(|count| heads.rows(count)).transpose()?;
     let formulas = formulas.found();
     let receipt = verify::parse_receipt(&receipt)?;
     let mut files = finished.files.clone();

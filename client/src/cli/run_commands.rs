@@ -6,20 +6,23 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use cortado_engine::Plan;
 use cortado_protocol::job::TableFiles;
+use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::{JobId, Rules};
 use serde_json::json;
-use tokio::signal::unix::{SignalKind, signal};
 
-use super::args::{ResumeArguments, RunArguments};
+use super::args::{ResumeArguments, RunArguments, Types};
 use super::destination::Destination;
 use super::output::{self, Output, quoted};
 use super::progress_bar::ProgressBar;
 use super::read_options::{ReadOption, overrule};
 use super::rejects::{self, MaxRejects};
 use super::results::finish;
+use super::signals::Signals;
 use super::spool::Spool;
+use super::sql_progress::SqlProgress;
 use crate::dataset::Sniffed;
 use crate::job::{self, PlanSource};
+use crate::sql::{Options, Planned, Script, Session};
 use crate::{Cluster, Error, Observer, Progress, dataset, files, rules};
 
 /// The arguments for the steps after the submission.
@@ -30,6 +33,16 @@ struct Rest {
     max_rejects: Option<MaxRejects>,
     /// Whether the job is done, so that its input is not needed any more.
     done: AtomicBool,
+}
+
+/// What `run` submits.
+struct Work<'a> {
+    /// The plan and the options for its files, as they were typed.
+    name: &'a str,
+    options: String,
+    source: PlanSource,
+    /// The files of SQL, at which the planner has looked already.
+    tables: Option<Vec<TableFiles>>,
 }
 
 impl Rest {
@@ -48,12 +61,26 @@ pub(super) async fn run(
     arguments: RunArguments,
     output: Output,
 ) -> Result<(), Error> {
-    let RunArguments { plan, data, out, read, job, detach, reports, rejects } = arguments;
+    let RunArguments { plan, data, out, read, types, job, detach, reports, rejects } = arguments;
     let id = job.unwrap_or_else(job::new_job_id);
     let (to, max_rejects) = (Destination::new(out, reports, output), rejects.max_rejects);
     let mut rest = Rest { data, to, detach, max_rejects, done: AtomicBool::new(false) };
     // Finds every mistake in plan, data and output folder before anything is sent.
-    let source = overrule(PlanSource::load(&plan)?, &read, &plan)?;
+    let typed = types.iter().map(|types| format!(" --types {}", quoted(types.text.as_ref())));
+    let options: String = read.iter().map(|option| format!(" {option}")).chain(typed).collect();
+    let (source, tables) =
+        if Path::new(&plan).extension().is_some_and(|of| of.eq_ignore_ascii_case("sql")) {
+            let Planned { source, tables, root } =
+                plan_sql(&cluster, &plan, &rest.data, (read, types)).await?;
+            rest.data = root;
+            (source, Some(tables))
+        } else if types.is_empty() {
+            (overrule(PlanSource::load(&plan)?, &read, &plan)?, None)
+        } else {
+            let message =
+                format!("--types is for SQL; {plan} says the types of its columns itself");
+            return Err(Error::BadInput(message));
+        };
     rest.to.check(source.plan.outputs().count(), output.json)?;
     let mut spool = Spool::of(id, &rest.data);
     if Spool::is_meant(&rest.data) {
@@ -62,9 +89,34 @@ pub(super) async fn run(
         spool = Some(filled);
     }
     let submitted = AtomicBool::new(false);
-    let work = (&*plan, &*read, source);
+    let work = Work { name: &plan, options, source, tables };
     let result = submit(&cluster, (id, job), work, (&rest, &submitted), output).await;
     settle(spool, &rest, result, submitted.into_inner())
+}
+
+/// Plans one job for the `COPY` statements of a file.
+async fn plan_sql(
+    cluster: &Arc<Cluster>,
+    path: &str,
+    data: &Path,
+    (read, types): (Vec<ReadOption>, Vec<Types>),
+) -> Result<Planned, Error> {
+    if Spool::is_meant(data) {
+        let message = "--data - is for TOML plans: for SQL, write the input into a file";
+        return Err(Error::BadInput(message.to_owned()));
+    }
+    let script = Script::load(path.as_ref())?;
+    let options = Options {
+        data: data.to_owned(),
+        types: types.into_iter().flat_map(|types| types.pairs).collect(),
+        read: read.into_iter().map(Into::into).collect(),
+        ..Options::default()
+    };
+    let name = Path::new(path).file_stem().unwrap_or_default().to_string_lossy();
+    let name = &name[..name.floor_char_boundary(NAME_BYTES)];
+    Session::new(Arc::clone(cluster), options)
+        .plan_reports(name, &script, &SqlProgress::new())
+        .await
 }
 
 /// Takes in standard input, unless the user interrupts it.
@@ -102,13 +154,12 @@ fn settle(
 async fn submit(
     cluster: &Arc<Cluster>,
     (id, job): (JobId, Option<JobId>),
-    (plan, read, source): (&str, &[ReadOption], PlanSource),
+    work: Work<'_>,
     (rest, submitted): (&Rest, &AtomicBool),
     output: Output,
 ) -> Result<(), Error> {
     // Mistakes in the files show without a cluster. A job that exists has its own rules, and has looked at them.
-    let looked =
-        job.is_none().then(|| look(&source, Rules::NEWEST, (plan, &rest.data))).transpose()?;
+    let looked = job.is_none().then(|| look(&work, Rules::NEWEST, &rest.data)).transpose()?;
     let exists = match job {
         Some(job) => match job::spec(cluster, job).await {
             Ok(spec) => Some(spec),
@@ -123,13 +174,12 @@ async fn submit(
             format!("resume {id}")
         } else {
             // The job may or may not have been submitted; this command works in both cases.
-            let read: String = read.iter().map(|option| format!(" {option}")).collect();
-            format!("run {}{read} --job {id}", quoted(plan.as_ref()))
+            format!("run {}{} --job {id}", quoted(work.name.as_ref()), work.options)
         }
     };
     detachable(id, rest, again, async {
         let spec = match exists {
-            Some(spec) if !Sniffed::is_completion(&spec.plan_toml, &source.text) => {
+            Some(spec) if !Sniffed::is_completion(&spec.plan_toml, &work.source.text) => {
                 return Err(Error::BadInput(format!("job {id} exists and runs another plan")));
             }
             Some(_) => {
@@ -138,7 +188,7 @@ async fn submit(
                 spec
             }
             None => {
-                let look = |rules| look(&source, rules, (plan, &rest.data));
+                let look = |rules| look(&work, rules, &rest.data);
                 let newest = looked.map_or_else(|| look(Rules::NEWEST), Ok)?;
                 rest.announce(id, output)?;
                 let (view, rules) = rules::for_new_work(cluster).await?;
@@ -155,10 +205,14 @@ async fn submit(
 /// Looks at the files by some rules, and says what they are taken for. Returns the plan with what it leaves open and
 /// the files tell, and the files.
 fn look(
-    source: &PlanSource,
+    Work { name, source, tables, .. }: &Work<'_>,
     rules: Rules,
-    (name, data): (&str, &Path),
+    data: &Path,
 ) -> Result<(PlanSource, Vec<TableFiles>), Error> {
+    if let Some(tables) = tables {
+        rules::check_sql(rules)?;
+        return Ok((source.clone(), tables.clone()));
+    }
     if rules != Rules::NEWEST {
         output::warn(&format!(
             "not all nodes are upgraded, so the files are read by rules {rules} (docs/upgrading.md)"
@@ -168,7 +222,7 @@ fn look(
     output::note(&sniffed.note);
     sniffed.warnings.iter().for_each(|warning| output::warn(warning));
     let PlanSource { plan, text } = match sniffed.options.is_empty() {
-        true => PlanSource { plan: source.plan.clone(), text: source.text.clone() },
+        true => source.clone(),
         false => PlanSource::parse(sniffed.complete(&source.text), name)?,
     };
     let plan = plan.under(rules);
@@ -270,15 +324,6 @@ async fn detachable(
 
 /// Waits until the user or the system interrupts the command.
 async fn interrupted() -> Result<(), Error> {
-    let handler =
-        |kind| signal(kind).map_err(|source| Error::io("handle", "signals".as_ref(), source));
-    let mut interrupt = handler(SignalKind::interrupt())?;
-    let mut terminate = handler(SignalKind::terminate())?;
-    let mut hang_up = handler(SignalKind::hangup())?;
-    tokio::select! {
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
-        _ = hang_up.recv() => {}
-    }
+    Signals::catch()?.next().await;
     Ok(())
 }

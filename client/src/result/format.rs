@@ -11,6 +11,7 @@ use cortado_protocol::job::ResultFile;
 use super::report::Report;
 use super::sink::RECEIPT;
 use super::{ndjson, parquet};
+use crate::unplanned::Planned as _;
 use crate::{Error, files};
 
 /// The format of result files.
@@ -56,7 +57,7 @@ pub(super) fn convert(
     (csv, path): (&Path, &Path),
 ) -> Result<ResultFile, Error> {
     let temporary = files::temporary(path);
-    let report = Report { csv, columns: plan.columns_of(&file.name) };
+    let report = Report { csv, columns: plan.columns_of(&file.name), marks_nulls: plan.is_sql() };
     let written = write(format, &report, &temporary);
     if written.is_err() {
         let _ = std::fs::remove_file(&temporary);
@@ -67,17 +68,29 @@ pub(super) fn convert(
 fn write(format: ResultFormat, report: &Report<'_>, to: &Path) -> Result<u64, Error> {
     let failed = |source| Error::io("write", to, source);
     let mut out = BufWriter::new(File::create(to).map_err(failed)?);
-    match format {
-        ResultFormat::Csv => {
-            let mut csv = File::open(report.csv).map_err(failed)?;
-            std::io::copy(&mut csv, &mut out).map_err(failed)?;
-        }
-        ResultFormat::Ndjson => ndjson::write(report, &mut out, failed)?,
-        ResultFormat::Parquet => parquet::write(report, &mut out, failed)?,
-    }
+    write_report(format, report, &mut out, to)?;
     out.flush().map_err(failed)?;
     let data = out.get_ref().metadata().map_err(failed)?;
     Ok(data.len())
+}
+
+/// Writes a report in a format. `to` names the destination in errors.
+pub(crate) fn write_report(
+    format: ResultFormat,
+    report: &Report<'_>,
+    out: &mut (impl Write + Send),
+    to: &Path,
+) -> Result<(), Error> {
+    let failed = |source| Error::io("write", to, source);
+    match format {
+        ResultFormat::Csv => {
+            let csv =
+                File::open(report.csv).map_err(|source| Error::io("read", report.csv, source));
+            std::io::copy(&mut csv?, out).map(drop).map_err(failed)
+        }
+        ResultFormat::Ndjson => ndjson::write(report, out, failed),
+        ResultFormat::Parquet => parquet::write(report, out, failed),
+    }
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! The first rows of each report, for the terminal.
 
+use cortado_engine::csv::{ResultRow, ResultRows};
 use cortado_protocol::job::ResultFile;
 
-use super::rows::Rows;
 use super::sink::{RECEIPT, Sink};
 use crate::Error;
 
@@ -30,26 +30,19 @@ impl<'s> Heads<'s> {
     /// # Errors
     /// [`Error::Incomplete`] if a report is no CSV.
     pub fn rows(self, count: usize) -> Result<Vec<Head>, Error> {
-        let text = |record: &csv::ByteRecord| -> Vec<String> {
-            record.iter().map(|field| String::from_utf8_lossy(field).into_owned()).collect()
-        };
-        let read = |csv: &[u8]| -> csv::Result<Vec<Vec<String>>> {
-            let mut rows = Rows::new(csv);
-            let mut texts = vec![text(&rows.header()?)];
-            while texts.len() <= count
-                && let Some(row) = rows.next()?
-            {
-                texts.push(text(row));
-            }
-            Ok(texts)
+        let text = |row: &ResultRow| -> Vec<String> {
+            let fields = row.fields().map(Option::unwrap_or_default);
+            fields.map(|field| String::from_utf8_lossy(field).into_owned()).collect()
         };
         let reports = self.heads.into_iter().map(|(file, csv)| {
-            let mut rows = read(&csv).map_err(|error| {
-                Error::Incomplete(format!("{} can't be shown: {error}", file.name))
-            })?;
-            if csv.len() == KEPT_BYTES && (rows.len() as u64) <= file.rows && rows.len() <= count {
-                // The last one is cut.
-                rows.pop();
+            let (mut reader, mut rest) = (ResultRows::default(), &csv[..]);
+            let rows = std::iter::from_fn(|| reader.push(&mut rest).map(text));
+            let rows = rows.take(count.saturating_add(1)).collect();
+            if reader.is_within_row() && csv.len() < KEPT_BYTES {
+                let name = &file.name;
+                return Err(Error::Incomplete(format!(
+                    "{name} can't be shown: it ends within a row"
+                )));
             }
             Ok((file, rows))
         });

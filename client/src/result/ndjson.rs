@@ -31,19 +31,19 @@ pub(super) fn write(
     let mut rows = report.rows()?;
     let names = report.columns.iter().map(|(name, _)| serde_json::json!(name).to_string());
     let names: Vec<_> = names.collect();
-    while let Some(row) = rows.next().map_err(|error| report.unreadable(error))? {
+    while let Some(row) = rows.next()? {
         let mut line = Vec::new();
-        for (at, value) in row.iter().enumerate().take(names.len()) {
+        for (at, name) in names.iter().enumerate() {
             line.push(if at == 0 { b'{' } else { b',' });
-            line.extend_from_slice(names[at].as_bytes());
+            line.extend_from_slice(name.as_bytes());
             line.push(b':');
-            if report.is_null(at, value) {
-                line.extend_from_slice(b"null");
-            } else if styles[at] != Style::Text {
-                line.extend_from_slice(value);
-            } else {
-                let text = serde_json::json!(String::from_utf8_lossy(value));
-                line.extend_from_slice(text.to_string().as_bytes());
+            match report.value(row, at) {
+                None => line.extend_from_slice(b"null"),
+                Some(value) if styles[at] != Style::Text => line.extend_from_slice(value),
+                Some(value) => {
+                    let text = serde_json::json!(String::from_utf8_lossy(value));
+                    line.extend_from_slice(text.to_string().as_bytes());
+                }
             }
         }
         line.extend_from_slice(b"}\n");
@@ -66,8 +66,8 @@ fn styles(report: &Report<'_>) -> Result<Vec<Style>, Error> {
     };
     let mut styles: Vec<_> = report.columns.iter().map(|(_, column)| style(column.ty)).collect();
     let mut rows = report.rows()?;
-    while let Some(row) = rows.next().map_err(|error| report.unreadable(error))? {
-        for (style, value) in styles.iter_mut().zip(row) {
+    while let Some(row) = rows.next()? {
+        for (style, value) in styles.iter_mut().zip(row.fields().map(Option::unwrap_or_default)) {
             if *style == Style::Exact && value.len() > SAFE_DIGITS && digits(value) > SAFE_DIGITS {
                 *style = Style::Text;
             }

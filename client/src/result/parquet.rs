@@ -60,12 +60,12 @@ pub(super) fn write(
         let mut columns: Vec<_> = stores.iter().map(|store| Column::new(*store)).collect();
         let mut count = 0;
         while count < GROUP_ROWS
-            && let Some(row) = rows.next().map_err(|error| report.unreadable(error))?
+            && let Some(row) = rows.next()?
         {
             for (at, column) in columns.iter_mut().enumerate() {
-                let value = row.get(at).unwrap_or_default();
-                let shown = || String::from_utf8_lossy(value).into_owned();
-                column.push(value, report.is_null(at, value)).ok_or_else(|| match column.store {
+                let value = report.value(row, at);
+                let shown = || String::from_utf8_lossy(value.unwrap_or_default()).into_owned();
+                column.push(value).ok_or_else(|| match column.store {
                     Store::Timestamp { nanos: true } => Error::BadInput(format!(
                         "{}: Parquet has no type for nanoseconds and the time {} in one column: choose \
                          another --format",
@@ -111,8 +111,8 @@ fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
     };
     let mut stores: Vec<_> = report.columns.iter().map(|(_, column)| store(column.ty)).collect();
     let mut rows = report.rows()?;
-    while let Some(row) = rows.next().map_err(|error| report.unreadable(error))? {
-        for (store, value) in stores.iter_mut().zip(row) {
+    while let Some(row) = rows.next()? {
+        for (store, value) in stores.iter_mut().zip(row.fields().map(Option::unwrap_or_default)) {
             let fine = || {
                 value.rsplit(|byte| *byte == b'.').next().is_some_and(|f| f.len() > 6)
                     && value.contains(&b'.')
@@ -196,12 +196,10 @@ impl Column {
         Self { store, levels: Vec::new(), values }
     }
 
-    /// Takes a value; `None` if it is none of the column.
-    fn push(&mut self, value: &[u8], null: bool) -> Option<()> {
-        self.levels.push(i16::from(!null));
-        if null {
-            return Some(());
-        }
+    /// Takes a value or a null; `None` if the value does not fit the column.
+    fn push(&mut self, value: Option<&[u8]>) -> Option<()> {
+        self.levels.push(i16::from(value.is_some()));
+        let Some(value) = value else { return Some(()) };
         match &mut self.values {
             Values::Bool(values) => values.push(value == b"true"),
             Values::Days(values) => values.push(parse_date(value)?.try_into().ok()?),

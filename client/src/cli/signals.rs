@@ -1,0 +1,42 @@
+//! The signals by which the user or the system interrupts a command.
+
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+use crate::Error;
+
+/// Who interrupts a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Interruption {
+    /// The user has pressed Ctrl-C.
+    User,
+    /// The process is to end, or its terminal is gone.
+    System,
+}
+
+/// Catches the signals from its making on.
+pub(super) struct Signals {
+    interrupt: Signal,
+    terminate: Signal,
+    hang_up: Signal,
+}
+
+impl Signals {
+    pub(super) fn catch() -> Result<Self, Error> {
+        let handler =
+            |kind| signal(kind).map_err(|source| Error::io("handle", "signals".as_ref(), source));
+        Ok(Self {
+            interrupt: handler(SignalKind::interrupt())?,
+            terminate: handler(SignalKind::terminate())?,
+            hang_up: handler(SignalKind::hangup())?,
+        })
+    }
+
+    /// Waits for the next signal.
+    pub(super) async fn next(&mut self) -> Interruption {
+        tokio::select! {
+            _ = self.interrupt.recv() => Interruption::User,
+            _ = self.terminate.recv() => Interruption::System,
+            _ = self.hang_up.recv() => Interruption::System,
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! `cortado sql`.
+
+mod completion;
+mod printer;
+mod prompt;
+
+use std::collections::BTreeSet;
+use std::io::{self, IsTerminal};
+use std::path::Path;
+use std::sync::Arc;
+
+use cortado_engine::sql::Statement;
+use cortado_protocol::job::JobState;
+
+use self::printer::Printer;
+use self::prompt::{Input, Prompt};
+use super::args::SqlArguments;
+use super::output::{self, Output};
+use super::signals::{Interruption, Signals};
+use super::sql_progress::SqlProgress;
+use crate::sql::{Options, Script, Session};
+use crate::{Cluster, Error};
+
+pub(super) async fn run(
+    cluster: Option<Arc<Cluster>>,
+    arguments: SqlArguments,
+    output: Output,
+) -> Result<(), Error> {
+    let printer = Printer::new(&arguments, output)?;
+    let SqlArguments { statements, file, data, types, read, detach, .. } = arguments;
+    if !data.is_dir() {
+        let message =
+            format!("--data {}: expected the folder that holds the files", data.display());
+        return Err(Error::BadInput(message));
+    }
+    let script = match (statements, file) {
+        (Some(text), _) if text.ends_with(".sql") && !text.contains(char::is_whitespace) => {
+            return Err(Error::BadInput(format!("a file needs -f: cortado sql -f {text}")));
+        }
+        (Some(text), _) => Some(Script::parse(&text)?),
+        (None, Some(path)) if path.as_os_str() != "-" => Some(Script::load(&path)?),
+        (None, None) if io::stdin().is_terminal() => None,
+        (None, _) => Some(Script::read(io::stdin().lock(), "standard input".as_ref())?),
+    };
+    printer.check(script.as_ref())?;
+    if let Some(script) = &script {
+        check(script, detach)?;
+    }
+    let options = Options {
+        data: data.clone(),
+        types: types.into_iter().flat_map(|types| types.pairs).collect(),
+        read: read.into_iter().map(Into::into).collect(),
+        detach,
+        ..Options::default()
+    };
+    let is_local = cluster.is_none();
+    let session = match cluster {
+        Some(cluster) => Session::new(cluster, options),
+        None => {
+            output::note("no cluster is configured, so this process computes (see --cluster)");
+            Session::in_process(options)
+        }
+    };
+    let session = if script.is_none() { session.open_ended() } else { session };
+    let signals = Signals::catch()?;
+    let mut command = Command { session, printer, signals, is_local, must_end: false };
+    match script {
+        Some(script) => command.run(&script).await,
+        None => command.converse(&data).await,
+    }
+}
+
+/// Checks that a script has statements, and that `--detach` can leave its job to the cluster.
+fn check(script: &Script, detach: bool) -> Result<(), Error> {
+    use Statement::{Copy, CreateTable, Insert, Query};
+    let refused = |message: &str| Err(Error::BadInput(message.to_owned()));
+    match script.statements() {
+        [] => refused("there is no statement; try: cortado sql \"SELECT * FROM 'sales.csv'\""),
+        [Query(_) | Copy { .. } | CreateTable { .. } | Insert { .. }] => Ok(()),
+        _ if detach => refused("--detach is for one query, one CREATE TABLE or one INSERT"),
+        _ => Ok(()),
+    }
+}
+
+struct Command {
+    session: Session,
+    printer: Printer,
+    signals: Signals,
+    is_local: bool,
+    /// Whether the system has asked the process to end.
+    must_end: bool,
+}
+
+impl Command {
+    /// Runs statements until one fails.
+    async fn run(&mut self, script: &Script) -> Result<(), Error> {
+        for (at, statement) in script.statements().iter().enumerate() {
+            self.printer.check_statement(statement)?;
+            let progress = SqlProgress::new();
+            let answer = tokio::select! {
+                biased;
+                interruption = self.signals.next() => Err(interruption),
+                answer = self.session.execute(script, at, &progress) => Ok(answer),
+            };
+            progress.finish();
+            let answer = match answer {
+                Ok(answer) => answer?,
+                Err(interruption) => return Err(self.cancel(interruption).await),
+            };
+            // A reader that takes no more must not keep the command from being interrupted.
+            let (printer, is_local) = (self.printer.clone(), self.is_local);
+            let printed = tokio::task::spawn_blocking(move || printer.print(&answer, is_local));
+            tokio::select! {
+                printed = printed => printed.map_err(|error| Error::Incomplete(error.to_string()))??,
+                interruption = self.signals.next() => {
+                    self.must_end = interruption == Interruption::System;
+                    self.printer.stop();
+                    return Err(Error::Stopped);
+                }
+            }
+            progress.check()?;
+        }
+        Ok(())
+    }
+
+    /// Cancels the job of the interrupted statement, unless another signal comes. Returns what to tell the user.
+    async fn cancel(&mut self, interruption: Interruption) -> Error {
+        self.must_end = interruption == Interruption::System;
+        let cancelled = tokio::select! {
+            cancelled = self.session.cancel() => cancelled,
+            interruption = self.signals.next() => {
+                self.must_end |= interruption == Interruption::System;
+                Err(Error::Stopped)
+            }
+        };
+        Error::Cancelled(match cancelled {
+            Ok(None) => "no job is left".to_owned(),
+            Ok(Some(status)) if status.state == JobState::Cancelled => {
+                format!("job {} is cancelled", status.job)
+            }
+            Ok(Some(status)) => format!("job {} had ended: {}", status.job, status.state.name()),
+            Err(_) => "the job may still run; see `cortado jobs` and `cortado cancel`".to_owned(),
+        })
+    }
+
+    /// Runs what the user types, until the input ends. A mistake ends only its own statements.
+    async fn converse(&mut self, data: &Path) -> Result<(), Error> {
+        let mut prompt = Prompt::new(data)?;
+        prompt.learn(self.names().await?);
+        output::note("End statements with ';'. Tab completes, Ctrl-C cancels, Ctrl-D leaves.");
+        loop {
+            let text = match prompt.read(&mut self.signals).await? {
+                Input::Statements(text) => text,
+                Input::End => return Ok(()),
+            };
+            let ran = match Script::parse(&text) {
+                Ok(script) => self.run(&script).await,
+                Err(error) => Err(error),
+            };
+            let names = match ran {
+                Err(error) if self.must_end || matches!(error, Error::BrokenPipe) => {
+                    return Err(error);
+                }
+                Err(error) => Err(error),
+                Ok(()) => self.names().await,
+            };
+            match names {
+                Ok(names) => prompt.learn(names),
+                Err(error) if self.must_end => return Err(error),
+                Err(error) => output::error(&error.to_string()),
+            }
+        }
+    }
+
+    async fn names(&mut self) -> Result<BTreeSet<String>, Error> {
+        tokio::select! {
+            names = self.session.names() => names,
+            interruption = self.signals.next() => Err(self.cancel(interruption).await),
+        }
+    }
+}

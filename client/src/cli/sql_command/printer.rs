@@ -1,0 +1,311 @@
+//! Writes the answers of statements: rows to standard output or a file, everything else to standard error.
+
+use std::fs::{self, File};
+use std::io::{self, BufWriter, IsTerminal, LineWriter, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use cortado_engine::Type;
+use cortado_engine::csv::FormulaGuard;
+use cortado_engine::sql::Statement;
+use serde_json::json;
+
+use crate::cli::args::{RowFormat, SqlArguments};
+use crate::cli::output::{self, Output, grouped};
+use crate::result::ResultFormat;
+use crate::sql::{Answer, Rows, Script, Stage};
+use crate::{Error, files};
+
+/// Rows that a terminal shows, unless `--format table` asks for all.
+const SHOWN_ROWS: usize = 100;
+
+/// Where rows go, and in which format.
+#[derive(Clone)]
+pub(super) struct Printer {
+    out: Option<PathBuf>,
+    format: Option<RowFormat>,
+    spreadsheet: bool,
+    output: Output,
+    /// How often the user has stopped the printing. A print ends when this changes.
+    stops: Arc<AtomicU64>,
+}
+
+impl Printer {
+    pub(super) fn new(arguments: &SqlArguments, output: Output) -> Result<Self, Error> {
+        let out = arguments.out.clone().filter(|out| out.as_os_str() != "-");
+        let (format, spreadsheet) = (arguments.format, arguments.spreadsheet);
+        let printer = Self { out, format, spreadsheet, output, stops: Arc::default() };
+        match &printer.out {
+            None if format == Some(RowFormat::Parquet) => Err(Error::BadInput(
+                "--format parquet writes a file, and none is named; say --out FILE".to_owned(),
+            )),
+            out => printer.check_destination(out.as_deref()).map(|()| printer),
+        }
+    }
+
+    /// Checks that the rows of a script, or of a prompt, fit `--out`.
+    pub(super) fn check(&self, script: Option<&Script>) -> Result<(), Error> {
+        use Statement::{Describe, Explain, Query, ShowTables};
+        let has_rows =
+            |of: &&Statement| matches!(of, Query(_) | Describe(_) | Explain { .. } | ShowTables);
+        let results = script.map(|script| script.statements().iter().filter(has_rows).count());
+        let found = match results {
+            _ if self.out.is_none() => return Ok(()),
+            Some(1) => return Ok(()),
+            Some(count) => format!("{count} statements have rows to show"),
+            None => "the prompt may have many".to_owned(),
+        };
+        Err(Error::BadInput(format!(
+            "--out takes the rows of one statement, and {found}; COPY (query) TO 'name.csv' names its own file"
+        )))
+    }
+
+    /// Checks before a statement runs that its rows can be written.
+    pub(super) fn check_statement(&self, statement: &Statement) -> Result<(), Error> {
+        match statement {
+            Statement::Copy { to, .. } => self.check_destination(Some(to.as_ref())),
+            _ => Ok(()),
+        }
+    }
+
+    fn check_destination(&self, file: Option<&Path>) -> Result<(), Error> {
+        if self.spreadsheet && self.format_of(file) != RowFormat::Csv {
+            return Err(Error::BadInput(
+                "--spreadsheet is for CSV, and no other format".to_owned(),
+            ));
+        }
+        let Some(path) = file.filter(|path| !is_device(path)) else { return Ok(()) };
+        let name = path.display();
+        let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
+        if path.is_dir() || path.as_os_str().is_empty() || name.to_string().ends_with('/') {
+            return Err(Error::BadInput(format!("'{name}' is a folder; expected a file's name")));
+        }
+        if ["gz", "zst", "bz2", "xz", "zip", "xlsx", "tsv"].iter().any(|known| extension == *known)
+        {
+            let message = format!("{name}: rows are written as .csv, .ndjson or .parquet");
+            return Err(Error::BadInput(message));
+        }
+        let probe = files::temporary(path);
+        let made = File::create(&probe).and_then(|_| fs::remove_file(&probe));
+        made.map_err(|source| Error::io("write", path, source))
+    }
+
+    /// The format of a file, or of standard output.
+    fn format_of(&self, file: Option<&Path>) -> RowFormat {
+        let extension = file.and_then(Path::extension).unwrap_or_default().to_ascii_lowercase();
+        let named = match extension.to_str() {
+            Some("parquet") => Some(RowFormat::Parquet),
+            Some("ndjson" | "jsonl" | "json") => Some(RowFormat::Ndjson),
+            _ => None,
+        };
+        self.format.or(named).unwrap_or(match file {
+            None if self.output.json => RowFormat::Ndjson,
+            None if !self.spreadsheet && io::stdout().is_terminal() => RowFormat::Table,
+            _ => RowFormat::Csv,
+        })
+    }
+
+    /// Ends the print that is under way.
+    pub(super) fn stop(&self) {
+        self.stops.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) fn print(&self, answer: &Answer, is_local: bool) -> Result<(), Error> {
+        let out = self.out.as_deref();
+        match answer {
+            Answer::Rows(rows) => return self.rows(rows, out),
+            Answer::Copy { rows, to } => return self.rows(rows, Some(to.as_ref())),
+            Answer::Plan(stages) => return self.plan(stages),
+            Answer::Created { table, rows } => {
+                let until =
+                    if is_local { "; without a cluster, it ends with this command" } else { "" };
+                output::note(&format!("created the table {table} with {}{until}", counted(*rows)));
+            }
+            Answer::Inserted { table, rows } => {
+                output::note(&format!("inserted {} into {table}", counted(*rows)));
+            }
+            Answer::Dropped(table) => output::note(&format!("dropped the table {table}")),
+            Answer::Unchanged => {}
+            Answer::Detached(job) => {
+                output::note(&match job.is_load() {
+                    true => format!(
+                        "everything is uploaded; follow the load with: cortado status {job}"
+                    ),
+                    false => format!(
+                        "everything is uploaded; fetch the rows with: cortado result {job} --format csv"
+                    ),
+                });
+                return self.output.show(&json!({ "job": job }), |_| job.to_string());
+            }
+        }
+        Ok(())
+    }
+
+    /// Prints the stages as text, unless a format for programs is asked for.
+    fn plan(&self, stages: &[Stage]) -> Result<(), Error> {
+        let is_text = self.format.map_or(!self.output.json, |format| format == RowFormat::Table);
+        if is_text && self.out.is_none() {
+            let blocks: Vec<_> = stages.iter().map(block).collect();
+            return self.output.line(&blocks.join("\n"));
+        }
+        let columns = [
+            ("stage", Type::Int),
+            ("rows", Type::Int),
+            ("millis", Type::Int),
+            ("plan", Type::Text),
+        ];
+        let rows = (0..).zip(stages).map(|(number, stage)| {
+            let numbers = [Some(number), stage.rows, stage.millis];
+            let numbers = numbers.map(|number| number.map(|number: u64| number.to_string()));
+            numbers.into_iter().chain([Some(stage.text.trim_end().to_owned())]).collect()
+        });
+        self.rows(&Rows::of(&columns, rows)?, self.out.as_deref())
+    }
+
+    /// Writes rows to a file, which appears when it is complete, or to standard output.
+    fn rows(&self, rows: &Rows, file: Option<&Path>) -> Result<(), Error> {
+        let format = self.format_of(file);
+        let Some(path) = file else {
+            let mut out = LineWriter::with_capacity(1 << 20, StandardOutput(self.output));
+            let mut out = BufWriter::with_capacity(1 << 16, &mut out);
+            return match self.write(rows, format, &mut out, "standard output".as_ref()) {
+                Err(Error::Io { source, .. }) if source.kind() == io::ErrorKind::BrokenPipe => {
+                    Err(Error::BrokenPipe)
+                }
+                written => written,
+            };
+        };
+        let failed = |source| Error::io("write", path, source);
+        let part = if is_device(path) { path.to_owned() } else { files::temporary(path) };
+        let mut out = BufWriter::new(File::create(&part).map_err(failed)?);
+        let written = self.write(rows, format, &mut out, path);
+        if part == path {
+            return written;
+        }
+        if let Err(error) = written.and_then(|()| fs::rename(&part, path).map_err(failed)) {
+            let _ = fs::remove_file(&part);
+            return Err(error);
+        }
+        output::note(&format!("wrote {} to {}", counted(rows.count), path.display()));
+        Ok(())
+    }
+
+    fn write(
+        &self,
+        rows: &Rows,
+        format: RowFormat,
+        out: &mut (impl Write + Send),
+        to: &Path,
+    ) -> Result<(), Error> {
+        let failed = |source| Error::io("write", to, source);
+        let texts = rows.columns.iter().map(|(_, ty)| *ty == Type::Text).collect();
+        let mut out = Guarded {
+            out,
+            formulas: (format == RowFormat::Csv).then(|| FormulaGuard::new(texts)),
+            defuses: self.spreadsheet,
+            safe: Vec::new(),
+            stops: (&self.stops, self.stops.load(Ordering::Relaxed)),
+        };
+        match format {
+            RowFormat::Csv => rows.write(ResultFormat::Csv, &mut out, to)?,
+            RowFormat::Ndjson => rows.write(ResultFormat::Ndjson, &mut out, to)?,
+            RowFormat::Parquet => rows.write(ResultFormat::Parquet, &mut out, to)?,
+            RowFormat::Table => {
+                let most = if self.format.is_some() { usize::MAX } else { SHOWN_ROWS };
+                writeln!(out, "{}", table(rows, most)?).map_err(failed)?;
+            }
+        }
+        out.flush().map_err(failed)?;
+        match out.formulas.map_or(0, |guard| guard.cells()) {
+            0 => {}
+            cells if self.spreadsheet => output::note(&format!(
+                "texts got an apostrophe ({}); the receipt names the bytes without them",
+                grouped(cells)
+            )),
+            cells => output::warn(&format!(
+                "a spreadsheet would run some texts as formulas ({}); --spreadsheet writes them with an apostrophe",
+                grouped(cells)
+            )),
+        }
+        Ok(())
+    }
+}
+
+/// Whether a path is a pipe, a device or a link, which a new file must not replace.
+fn is_device(path: &Path) -> bool {
+    !path.is_dir() && fs::symlink_metadata(path).is_ok_and(|data| !data.is_file())
+}
+
+fn counted(rows: u64) -> String {
+    if rows == 1 { "1 row".to_owned() } else { format!("{} rows", grouped(rows)) }
+}
+
+/// A stage, with its rows and its time behind its first line.
+fn block(stage: &Stage) -> String {
+    let text = stage.text.trim_end();
+    let Some(rows) = stage.rows else { return text.to_owned() };
+    let (head, rest) = text.split_at(text.find('\n').unwrap_or(text.len()));
+    let time = stage.millis.map_or(String::new(), |millis| format!(", {} ms", grouped(millis)));
+    format!("{head}  [{}{time}]{rest}", counted(rows))
+}
+
+/// The first rows as a table, and how many there are.
+fn table(rows: &Rows, most: usize) -> Result<String, Error> {
+    let names: Vec<_> = rows.columns.iter().map(|(name, _)| name.as_str()).collect();
+    let is_number =
+        |at: &usize| matches!(rows.columns[*at].1, Type::Int | Type::Decimal(_) | Type::Float);
+    let right: Vec<_> = (0..names.len()).filter(is_number).collect();
+    let shown = |value: Option<String>| value.unwrap_or_else(|| "NULL".to_owned());
+    let values = rows.values(most)?.into_iter().map(|row| row.into_iter().map(shown).collect());
+    let count = match (most as u64) < rows.count {
+        true => format!("{most} of {}; --format table shows all", counted(rows.count)),
+        false => counted(rows.count),
+    };
+    Ok(format!("{}\n({count})", output::table(&names, &right, values.collect())))
+}
+
+/// Standard output, where a terminal gets no control characters. Each write must hold whole characters.
+struct StandardOutput(Output);
+
+impl Write for StandardOutput {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match self.0.bytes(bytes) {
+            Ok(()) => Ok(bytes.len()),
+            Err(Error::Io { source, .. }) => Err(source),
+            Err(_) => Err(io::ErrorKind::BrokenPipe.into()),
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Passes bytes on until the user stops the print, and finds the formulas in CSV.
+struct Guarded<'a, W> {
+    out: W,
+    formulas: Option<FormulaGuard>,
+    defuses: bool,
+    safe: Vec<u8>,
+    /// The printer's count, and its value when the print began.
+    stops: (&'a AtomicU64, u64),
+}
+
+impl<W: Write> Write for Guarded<'_, W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.stops.0.load(Ordering::Relaxed) != self.stops.1 {
+            return Err(io::Error::other("interrupted"));
+        }
+        self.safe.clear();
+        if let Some(guard) = &mut self.formulas {
+            guard.push(bytes, &mut self.safe);
+        }
+        self.out.write_all(if self.defuses { &self.safe } else { bytes })?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.out.flush()
+    }
+}

@@ -1,0 +1,101 @@
+//! Prints the steps of SQL statements to standard error.
+
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use cortado_engine::Receipt;
+use cortado_protocol::JobId;
+use cortado_protocol::job::JobState;
+
+use super::output::{self, bytes, grouped, quoted};
+use super::progress_bar::ProgressBar;
+use crate::sql::{Event, Listener};
+use crate::{Error, Observer, Progress};
+
+/// Jobs that are shorter show no progress.
+const QUIET: Duration = Duration::from_millis(400);
+
+/// Shows the jobs of one statement.
+pub(super) struct SqlProgress {
+    bar: ProgressBar,
+    began: Instant,
+    /// Why the statement counts as failed although its job is done.
+    failure: Mutex<Option<String>>,
+}
+
+impl SqlProgress {
+    pub(super) fn new() -> Self {
+        Self { bar: ProgressBar::after(QUIET), began: Instant::now(), failure: Mutex::default() }
+    }
+
+    /// Removes the bar.
+    pub(super) fn finish(&self) {
+        self.bar.finish();
+    }
+
+    /// Checks that each pattern that has rows has an accepted one.
+    pub(super) fn check(self) -> Result<(), Error> {
+        let failure = self.failure.into_inner().unwrap_or_else(PoisonError::into_inner);
+        failure.map_or(Ok(()), |failure| Err(Error::Ended(failure)))
+    }
+
+    fn done(&self, job: Option<JobId>, receipt: &Receipt) {
+        for table in &receipt.tables {
+            let name = &table.name;
+            for of in &table.left_out {
+                let (rows, reason) = (grouped(of.rows), &of.reason);
+                self.bar.say(&format!("left out of {name} as no data: {rows} × {reason}"));
+            }
+            for of in &table.rejected {
+                let (rows, reason) = (grouped(of.rows), &of.reason);
+                self.bar.say(&format!("warning: rejected rows of {name}: {rows} × {reason}"));
+            }
+            if table.rows_in > 0 && table.rows_accepted == 0 {
+                *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(format!(
+                    "all rows of {name} were rejected; --read says how the files are written (docs/formats.md)"
+                ));
+            }
+        }
+        let sentence = receipt.sentence();
+        let has_rejects = receipt.tables.iter().any(|table| table.rows_rejected > 0);
+        let text = match job {
+            Some(job) if has_rejects => {
+                format!("{sentence}; see the rejected rows with: cortado rejects {job}")
+            }
+            Some(_) => sentence,
+            // No disk has acknowledged anything.
+            None => sentence.split(", acknowledged").next().unwrap_or_default().to_owned(),
+        };
+        self.bar.say(&format!("{text} ({:.2} s)", self.began.elapsed().as_secs_f64()));
+    }
+}
+
+impl Observer for SqlProgress {
+    fn note(&self, progress: Progress<'_>) {
+        // The receipt says that a job is done.
+        if !matches!(progress, Progress::Status(status) if status.state == JobState::Done) {
+            self.bar.note(progress);
+        }
+    }
+}
+
+impl Listener for SqlProgress {
+    fn tell(&self, event: Event<'_>) {
+        match event {
+            Event::Note(text) => self.bar.say(text),
+            Event::Warning(text) => self.bar.say(&format!("warning: {text}")),
+            Event::Submitted(job) => self.bar.say(&format!("job {job}")),
+            Event::Read { bytes: read, total } => {
+                let text = format!("read {} of {}", bytes(read), bytes(total.max(read)));
+                self.bar.steps(read, total, text);
+            }
+            Event::Done { job, receipt } => self.done(job, receipt),
+            Event::Left { job, data } => {
+                self.bar.finish();
+                let rows = if job.is_load() { "" } else { " --format csv" };
+                let data = quoted(data);
+                output::note(&format!("go on with: cortado resume {job} --data {data}{rows}"));
+            }
+        }
+    }
+}

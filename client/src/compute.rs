@@ -1,0 +1,66 @@
+//! Computes a job in this process: reads its files, and maps their batches on all cores. Sessions of SQL
+//! without a cluster use it.
+
+use std::path::Path;
+use std::sync::{Mutex, PoisonError, mpsc};
+
+use cortado_engine::{FinalError, Mapped, Plan, Recompute, map_batch};
+use cortado_protocol::job::{BatchHeader, JobSpec};
+
+use crate::Error;
+use crate::dataset::{Batch, TableReader};
+use crate::unplanned::Computing as _;
+
+/// A batch that was mapped, and its length in bytes.
+type Made = (BatchHeader, Result<Mapped, FinalError>, u64);
+
+/// Adds all batches of a job's files. `added` gets the length of each, and `failed` words the engine's errors.
+///
+/// # Errors
+/// If the files can't be read or computed, or the first error of `added`.
+pub(crate) fn add_files(
+    computed: &mut Recompute,
+    (root, spec, plan): (&Path, &JobSpec, &Plan),
+    failed: impl Fn(FinalError) -> Error,
+    mut added: impl FnMut(u64) -> Result<(), Error>,
+) -> Result<(), Error> {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    for (index, (schema, table)) in (0..).zip(plan.tables().iter().zip(&spec.tables)) {
+        let layouts = table.files.iter().map(|file| schema.bind_file(&file.name, &file.header));
+        let layouts: Vec<_> = layouts
+            .collect::<Result<_, _>>()
+            .map_err(|error| failed(FinalError::Spec(error.to_string())))?;
+        let reader = Mutex::new(TableReader::new(root, spec.job, index, schema, table));
+        let map = |Batch { header, payload, .. }| -> Made {
+            let layout = &layouts[header.file as usize];
+            let mapped = map_batch(plan, Recompute::SLOTS.into(), layout, &header, &payload);
+            (header, mapped.map_err(FinalError::from), payload.len() as u64)
+        };
+        let next = || {
+            let batch = reader.lock().unwrap_or_else(PoisonError::into_inner).next_batch();
+            batch.map(|batch| batch.map(map)).transpose()
+        };
+        std::thread::scope(|scope| {
+            let (sender, made) = mpsc::sync_channel(cores);
+            for sender in std::iter::repeat_n(sender, cores) {
+                // A thread ends with the table, after an error, or when nobody listens.
+                let work = move || {
+                    while let Some(made) = next() {
+                        let is_last = made.is_err();
+                        if sender.send(made).is_err() || is_last {
+                            return;
+                        }
+                    }
+                };
+                let started = std::thread::Builder::new().spawn_scoped(scope, work);
+                started.map_err(|source| Error::io("start", "a thread".as_ref(), source))?;
+            }
+            made.into_iter().try_for_each(|made| {
+                let (header, mapped, bytes) = made?;
+                mapped.and_then(|mapped| computed.add_mapped(&header, mapped)).map_err(&failed)?;
+                added(bytes)
+            })
+        })?;
+    }
+    Ok(())
+}

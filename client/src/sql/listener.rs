@@ -1,0 +1,52 @@
+//! What a session reports while a statement runs.
+
+use std::path::Path;
+
+use cortado_engine::Receipt;
+use cortado_protocol::JobId;
+
+use crate::Observer;
+
+/// A step of a statement.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Event<'a> {
+    /// What files are taken for, or what a statement has found or left as it is.
+    Note(&'a str),
+    /// What may be meant otherwise than it is read.
+    Warning(&'a str),
+    /// The cluster has accepted a job.
+    Submitted(JobId),
+    /// A job in this process has read a part of its files. Compressed files give more bytes than they have.
+    Read {
+        /// The bytes so far.
+        bytes: u64,
+        /// The bytes of all files.
+        total: u64,
+    },
+    /// A job is done.
+    Done {
+        /// The job, if a cluster has it.
+        job: Option<JobId>,
+        /// Its receipt.
+        receipt: &'a Receipt,
+    },
+    /// The cluster can't be reached, and a job stays in it.
+    Left {
+        /// The job.
+        job: JobId,
+        /// The folder from which it can be resumed.
+        data: &'a Path,
+    },
+}
+
+/// Receives the steps of statements, and the progress of their jobs in a cluster.
+pub trait Listener: Observer {
+    /// Takes one step.
+    fn tell(&self, event: Event<'_>);
+}
+
+/// Ignores everything.
+impl Listener for () {
+    fn tell(&self, _: Event<'_>) {}
+}

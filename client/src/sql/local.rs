@@ -1,0 +1,112 @@
+//! Runs the jobs of a session in this process, and keeps its stored tables in memory.
+
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::sync::Arc;
+
+use cortado_engine::sql::StoredTable;
+use cortado_engine::{Durability, FinalError, Recompute};
+use cortado_protocol::job::JobSpec;
+use cortado_protocol::table::LoadId;
+use tokio::sync::watch;
+
+use super::job::{Done, Job, Purpose, blocking};
+use super::listener::{Event, Listener};
+use super::rows::{no_temporary, temporary_file};
+use super::scratch::{GiveUp, TemporaryFiles};
+use crate::unplanned::{Computing as _, LocalTables, Outcome};
+use crate::{Error, compute, verify};
+
+/// The owner of all tables.
+const OWNER: &str = "local";
+/// A receipt has to name some copies.
+const DURABILITY: Durability = Durability { replicas: 1, min_copies: 1 };
+
+/// The tables of a session without a cluster.
+pub(super) struct Local {
+    pub(super) tables: BTreeMap<String, StoredTable>,
+    batches: LocalTables,
+    memory: usize,
+}
+
+impl Local {
+    pub(super) fn new(memory: usize) -> Self {
+        Self { tables: BTreeMap::new(), batches: LocalTables::default(), memory }
+    }
+
+    /// Computes a job. Dropping the future ends the work at its next batch or scratch file.
+    pub(super) async fn run(
+        &mut self,
+        job: Job,
+        purpose: Purpose,
+        listener: &dyn Listener,
+    ) -> Result<Done, Error> {
+        let name = job.prepared.plan.name().to_owned();
+        let loads = self.tables.get(&name).map_or(0, |table| table.loads.len());
+        let id = match purpose {
+            Purpose::Query => crate::job::new_job_id(),
+            Purpose::Create | Purpose::Insert(_) => LoadId::new(&name, 0, loads as u32).job(),
+        };
+        let spec = JobSpec { owner: OWNER.to_owned(), ..job.spec(id, Recompute::SLOTS) };
+        let total = spec.tables.iter().flat_map(|table| &table.files).map(|file| file.bytes).sum();
+        let scratch = TemporaryFiles::default();
+        let _give_up = GiveUp(scratch.clone());
+        let (read, mut reads) = watch::channel(0);
+        let (batches, memory) = (self.batches.clone(), self.memory);
+        let computing = blocking(move || {
+            let plan = &job.prepared.plan;
+            let computed = Recompute::new(plan, &spec).map_err(failed)?;
+            let mut computed = computed.within(memory, Arc::new(scratch.clone())).reading(&batches);
+            compute::add_files(&mut computed, (&job.root, &spec, plan), failed, |bytes| {
+                read.send_modify(|all| *all += bytes);
+                if scratch.is_given_up() { Err(Error::Interrupted) } else { Ok(()) }
+            })?;
+            let mut outcome = computed.run(DURABILITY).map_err(failed)?;
+            Ok((std::mem::take(&mut outcome.loaded), done(outcome)?))
+        });
+        let telling = async {
+            while reads.changed().await.is_ok() {
+                listener.tell(Event::Read { bytes: *reads.borrow_and_update(), total });
+            }
+        };
+        let (loaded, done) = tokio::join!(computing, telling).0?;
+        if purpose != Purpose::Query {
+            let load = done.table()?;
+            match self.tables.get_mut(&name) {
+                None => drop(self.tables.insert(name, load)),
+                Some(table) => table.append(load).then_some(()).ok_or_else(|| {
+                    Error::Incomplete(format!("the new rows do not fit the table '{name}'"))
+                })?,
+            }
+            self.batches.insert(id, loaded);
+        }
+        Ok(done)
+    }
+
+    /// Returns whether there was such a table.
+    pub(super) fn drop_table(&mut self, name: &str) -> bool {
+        let Some(table) = self.tables.remove(name) else { return false };
+        for load in table.loads {
+            self.batches.remove(load.job);
+        }
+        true
+    }
+}
+
+fn failed(error: FinalError) -> Error {
+    Error::Ended(format!("the query failed: {error}"))
+}
+
+fn done(Outcome { reports, rows_by_stage, .. }: Outcome) -> Result<Done, Error> {
+    let [report, .., receipt] = &reports[..] else {
+        return Err(Error::Incomplete("the query has no result".to_owned()));
+    };
+    let mut file = temporary_file()?;
+    for block in report.content.blocks() {
+        let bytes = block.read().map_err(|error| failed(error.into()))?;
+        file.write_all(&bytes).map_err(no_temporary)?;
+    }
+    let receipt = receipt.content.read().map_err(|error| failed(error.into()))?;
+    let receipt = verify::parse_receipt(&receipt)?;
+    Ok(Done { job: None, receipt, file, rows: report.rows, rows_by_stage })
+}

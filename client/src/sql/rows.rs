@@ -1,0 +1,139 @@
+//! The rows of a result, in a temporary file.
+
+use std::fs::File;
+use std::io::{self, BufReader, BufWriter, Write};
+use std::path::Path;
+
+use cortado_engine::csv::{ResultRow, ResultRows};
+use cortado_engine::{ColumnType, Receipt, Type};
+use cortado_protocol::JobId;
+use tempfile::NamedTempFile;
+
+use crate::Error;
+use crate::result::{self, Report, ResultFormat};
+
+/// Rows with named and typed columns. They are kept as the CSV that the receipt names, in which an empty field is null
+/// and `""` is the empty text.
+#[derive(Debug)]
+pub struct Rows {
+    /// The names and types of the columns.
+    pub columns: Vec<(String, Type)>,
+    /// The number of rows.
+    pub count: u64,
+    /// The job that has computed them, if a cluster has it.
+    pub job: Option<JobId>,
+    /// The receipt, if a job has computed them.
+    pub receipt: Option<Box<Receipt>>,
+    pub(super) file: NamedTempFile,
+}
+
+/// Makes an empty file that vanishes when it is dropped.
+pub(super) fn temporary_file() -> Result<NamedTempFile, Error> {
+    NamedTempFile::with_prefix("cortado-").map_err(no_temporary)
+}
+
+/// The error of a temporary file or folder that can't be written.
+pub(super) fn no_temporary(source: io::Error) -> Error {
+    Error::io("write a temporary file in", &std::env::temp_dir(), source)
+}
+
+impl Rows {
+    /// Rows that the client makes itself.
+    pub(crate) fn of(
+        columns: &[(&str, Type)],
+        rows: impl IntoIterator<Item = Vec<Option<String>>>,
+    ) -> Result<Self, Error> {
+        let field = |value: Option<String>| match value {
+            Some(text) if text.is_empty() || text.contains([',', '"', '\n', '\r']) => {
+                format!("\"{}\"", text.replace('"', "\"\""))
+            }
+            value => value.unwrap_or_default(),
+        };
+        let (mut file, mut count) = (temporary_file()?, 0);
+        let header = columns.iter().map(|(name, _)| Some((*name).to_owned())).collect();
+        let mut out = BufWriter::new(&mut file);
+        for row in std::iter::once(header).chain(rows.into_iter().inspect(|_| count += 1)) {
+            let fields: Vec<_> = row.into_iter().map(field).collect();
+            writeln!(out, "{}", fields.join(",")).map_err(no_temporary)?;
+        }
+        out.into_inner().map_err(|error| no_temporary(error.into_error()))?;
+        let columns = columns.iter().map(|(name, ty)| ((*name).to_owned(), *ty)).collect();
+        Ok(Self { columns, count, job: None, receipt: None, file })
+    }
+
+    /// The file with the header and the rows. It vanishes with this value.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        self.file.path()
+    }
+
+    /// The header and all rows as CSV.
+    ///
+    /// # Errors
+    /// If the temporary file can't be read.
+    pub fn csv(&self) -> Result<String, Error> {
+        std::fs::read_to_string(self.path()).map_err(|source| self.unreadable(source))
+    }
+
+    /// The values of the first rows; `None` is null.
+    ///
+    /// # Errors
+    /// If the temporary file can't be read.
+    pub fn values(&self, most: usize) -> Result<Vec<Vec<Option<String>>>, Error> {
+        let text = |value: &[u8]| String::from_utf8_lossy(value).into_owned();
+        let mut rows = Vec::new();
+        self.visit(most, |row| rows.push(row.fields().map(|value| value.map(text)).collect()))?;
+        Ok(rows)
+    }
+
+    /// Visits the first rows.
+    pub(super) fn visit(&self, most: usize, mut each: impl FnMut(&ResultRow)) -> Result<(), Error> {
+        let failed = |source| self.unreadable(source);
+        let mut file = BufReader::new(File::open(self.path()).map_err(failed)?);
+        let mut rows = ResultRows::default();
+        rows.read(&mut file).map_err(failed)?;
+        for _ in 0..most {
+            let Some(row) = rows.read(&mut file).map_err(failed)? else { break };
+            each(row);
+        }
+        Ok(())
+    }
+
+    /// Writes the rows in a format. `to` names the destination in errors.
+    ///
+    /// # Errors
+    /// If they can't be written, or a value has no place in the format.
+    pub fn write(
+        &self,
+        format: ResultFormat,
+        out: &mut (impl Write + Send),
+        to: &Path,
+    ) -> Result<(), Error> {
+        let columns = self.columns.iter();
+        let columns =
+            columns.map(|(name, ty)| (name.as_str(), ColumnType { ty: *ty, nullable: true }));
+        let report = Report { csv: self.path(), columns: columns.collect(), marks_nulls: true };
+        result::write_report(format, &report, out, to)
+    }
+
+    fn unreadable(&self, source: io::Error) -> Error {
+        Error::io("read", self.path(), source)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nulls_and_empty_texts_stay_apart_in_every_reading() {
+        let values = [None, Some(""), Some("a,\"b\"\n")].map(|of| vec![of.map(str::to_owned)]);
+        let rows = Rows::of(&[("t", Type::Text)], values.clone()).unwrap();
+        assert_eq!((rows.count, rows.values(9).unwrap()), (3, values.to_vec()));
+        assert_eq!(rows.values(1).unwrap(), [[None]]);
+        let mut json = Vec::new();
+        rows.write(ResultFormat::Ndjson, &mut json, "memory".as_ref()).unwrap();
+        let expected = "{\"t\":null}\n{\"t\":\"\"}\n{\"t\":\"a,\\\"b\\\"\\n\"}\n";
+        assert_eq!(String::from_utf8(json).unwrap(), expected);
+    }
+}

@@ -1,0 +1,81 @@
+//! A text of statements.
+
+use std::io::Read;
+use std::path::Path;
+
+use cortado_engine::sql::{self, SqlError, Statement};
+
+use crate::Error;
+
+/// Statements whose syntax is checked, and the text that errors quote.
+#[derive(Clone, Debug)]
+pub struct Script {
+    text: String,
+    /// The file that it comes from.
+    name: Option<String>,
+    statements: Vec<Statement>,
+}
+
+impl Script {
+    /// Parses statements that semicolons separate.
+    ///
+    /// # Errors
+    /// [`Error::BadInput`] with the first mistake and its place.
+    pub fn parse(text: &str) -> Result<Self, Error> {
+        Self::named(text, None)
+    }
+
+    /// Reads a file of statements.
+    ///
+    /// # Errors
+    /// Like [`Script::parse`], or if the file can't be read.
+    pub fn load(path: &Path) -> Result<Self, Error> {
+        let file = std::fs::File::open(path).map_err(|source| Error::io("read", path, source))?;
+        Self::read(file, path)
+    }
+
+    /// Reads statements to the end of the input, which has this name in messages.
+    ///
+    /// # Errors
+    /// Like [`Script::load`].
+    pub fn read(mut input: impl Read, name: &Path) -> Result<Self, Error> {
+        let mut bytes = Vec::new();
+        input.read_to_end(&mut bytes).map_err(|source| Error::io("read", name, source))?;
+        let name = name.display().to_string();
+        match String::from_utf8(bytes) {
+            Ok(text) => Self::named(text.trim_start_matches('\u{feff}'), Some(name)),
+            Err(_) => Err(Error::BadInput(format!("{name} is not UTF-8; save it as UTF-8"))),
+        }
+    }
+
+    fn named(text: &str, name: Option<String>) -> Result<Self, Error> {
+        let mut script = Self { text: text.to_owned(), name, statements: Vec::new() };
+        script.statements = sql::parse(text).map_err(|error| script.mistake(&error))?;
+        Ok(script)
+    }
+
+    /// Its statements.
+    #[must_use]
+    pub fn statements(&self) -> &[Statement] {
+        &self.statements
+    }
+
+    /// Whether a statement after this one may name files, which stand in single quotes.
+    pub(super) fn may_name_files_after(&self, statement: usize) -> bool {
+        self.statements.iter().skip(statement + 1).any(|statement| match statement {
+            Statement::Query(query)
+            | Statement::Describe(query)
+            | Statement::Copy { query, .. }
+            | Statement::Explain { query, .. }
+            | Statement::CreateTable { query, .. }
+            | Statement::Insert { query, .. } => query.text.contains('\''),
+            Statement::DropTable { .. } | Statement::ShowTables => false,
+        })
+    }
+
+    /// An error in one of its statements, with the quoted line.
+    pub(super) fn mistake(&self, error: &SqlError) -> Error {
+        let name = self.name.as_ref().map_or(String::new(), |name| format!("{name}: "));
+        Error::BadInput(name + &error.shown(&self.text))
+    }
+}

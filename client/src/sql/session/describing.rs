@@ -1,0 +1,84 @@
+//! `DESCRIBE`, `SHOW TABLES` and `EXPLAIN`.
+
+use cortado_engine::Type;
+use cortado_engine::sql::Query;
+
+use super::{RESULT, Session, Turn};
+use crate::Error;
+use crate::sql::answer::{Answer, Stage};
+use crate::sql::backend::Backend;
+use crate::sql::job::{Job, Purpose};
+use crate::sql::listener::Event;
+use crate::sql::rows::Rows;
+use crate::unplanned::Planned as _;
+
+impl Session {
+    pub(super) async fn describe(
+        &mut self,
+        turn: Turn<'_>,
+        query: &Query,
+    ) -> Result<Answer, Error> {
+        let (prepared, _) = self.plan_query(turn, query).await?;
+        let columns = prepared.plan.columns_of(RESULT).into_iter();
+        let rows = columns.map(|(name, of)| vec![Some(name.to_owned()), Some(spelled(of.ty))]);
+        Rows::of(&[("column_name", Type::Text), ("column_type", Type::Text)], rows)
+            .map(Answer::Rows)
+    }
+
+    pub(super) async fn show_tables(&mut self) -> Result<Answer, Error> {
+        let mut rows = Vec::new();
+        for name in self.backend.table_names().await? {
+            let Some(table) = self.backend.table(&name).await? else { continue };
+            let bytes = table.loads.iter().map(|load| load.bytes).fold(0, u64::saturating_add);
+            let counts =
+                [table.rows(), table.columns.len() as u64, bytes, table.loads.len() as u64];
+            let row = [table.name, table.owner].into_iter().chain(counts.map(|of| of.to_string()));
+            rows.push(row.map(Some).collect());
+        }
+        let texts = ["name", "owner"].map(|name| (name, Type::Text));
+        let counts = ["rows", "columns", "bytes", "loads"].map(|name| (name, Type::Int));
+        Rows::of(&[&texts[..], &counts].concat(), rows).map(Answer::Rows)
+    }
+
+    pub(super) async fn explain(
+        &mut self,
+        turn: Turn<'_>,
+        query: &Query,
+        analyze: bool,
+    ) -> Result<Answer, Error> {
+        let (prepared, root) = self.plan_query(turn, query).await?;
+        let stages = prepared.plan.explain().into_iter();
+        let mut stages: Vec<_> = stages.map(|text| Stage { text, ..Stage::default() }).collect();
+        if !analyze {
+            return Ok(Answer::Plan(stages));
+        }
+        let job = Job::new(prepared, root).await?;
+        let done = self.backend.run(job, Purpose::Query, turn.listener).await?;
+        for (stage, rows) in stages.iter_mut().zip(done.rows_by_stage) {
+            stage.rows = Some(rows);
+        }
+        if let (Backend::Remote(remote), Some(job)) = (&self.backend, done.job) {
+            let profile = remote.profile(job).await?;
+            if profile.is_empty() {
+                let warning =
+                    "the job's coordinator has changed, so its rows and times are not known";
+                turn.listener.tell(Event::Warning(warning));
+            }
+            for (stage, measured) in stages.iter_mut().zip(profile) {
+                (stage.rows, stage.millis) = (Some(measured.rows), Some(measured.millis));
+            }
+        }
+        Ok(Answer::Plan(stages))
+    }
+}
+
+/// The name of a type in `CAST` and in `--types`.
+fn spelled(ty: Type) -> String {
+    match ty {
+        Type::Int => "bigint".to_owned(),
+        Type::Decimal(scale) => format!("decimal(38, {scale})"),
+        Type::Float => "double".to_owned(),
+        Type::Bool => "boolean".to_owned(),
+        _ => ty.to_string(),
+    }
+}
