@@ -39,6 +39,7 @@ mod rights;
 mod security;
 mod sizes;
 mod slow_node;
+mod sql;
 mod storm;
 mod terminal;
 mod traces;

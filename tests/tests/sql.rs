@@ -1,0 +1,80 @@
+//! `cortado sql`, in its own process and on a cluster.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::fs;
+
+use tempfile::TempDir;
+use tests::cluster::{Cluster, Coffee, Cortado, Shape, path_text};
+
+const TOTALS: &str = "SELECT zip, sum(paid) AS paid FROM 'sales.csv' GROUP BY ALL";
+const EXPECTED: &str = "zip,paid\n007,3.75\n120,4.00\n";
+
+fn sales() -> TempDir {
+    let data = tempfile::tempdir().unwrap();
+    fs::write(data.path().join("sales.csv"), "zip,paid\n007,1.50\n120,4.00\n007,2.25\n").unwrap();
+    data
+}
+
+fn sql(data: &TempDir, statements: &str) -> Cortado {
+    Cortado::new(&["sql", statements, "--data", &path_text(data.path())])
+}
+
+#[test]
+fn mistakes_show_before_anything_runs() {
+    let data = sales();
+    for (statements, options, told) in [
+        ("SELECT 1;\nSELECT (1", &[][..], "line 2"),
+        ("UPDATE t SET a = 1", &[], "UPDATE is not supported"),
+        ("-- nothing here", &[], "there is no statement"),
+        ("report.sql", &[], "cortado sql -f report.sql"),
+        ("DROP TABLE t", &[], "there is no table 't'"),
+        ("SELECT 1", &["--format", "parquet"], "--out FILE"),
+        ("SELECT 1; SELECT 2", &["--out", "/dev/null"], "2 statements have rows"),
+        ("SELECT 1", &["--spreadsheet", "--format", "ndjson"], "--spreadsheet is for CSV"),
+    ] {
+        assert_eq!(sql(&data, statements).args(options).run().exits(2, &[told]).stdout, "");
+    }
+}
+
+#[test]
+#[ignore = "the engine can't plan queries yet"]
+fn a_query_needs_no_cluster() {
+    let data = sales();
+    assert_eq!(sql(&data, TOTALS).run().exits(0, &["no cluster", "3 rows"]).stdout, EXPECTED);
+    sql(&data, TOTALS).args(&["--types", "zp=text"]).run().exits(2, &["did you mean zip"]);
+    let stored = "CREATE TABLE t (a text); INSERT INTO t VALUES (''), (NULL); SELECT * FROM t";
+    let rows = sql(&data, stored).args(&["--format", "ndjson"]).run().ok().stdout;
+    assert_eq!(rows, "{\"a\":\"\"}\n{\"a\":null}\n");
+}
+
+#[test]
+#[ignore = "the engine can't plan queries yet"]
+fn a_table_belongs_to_its_creator_and_survives_a_node() {
+    let (data, cluster) = (sales(), Cluster::up(3));
+    let run = |text: &str| sql(&data, text).env("CORTADO_CLUSTER", cluster.dir()).run();
+    run("CREATE TABLE sales AS SELECT * FROM 'sales.csv'").exits(0, &["with 3 rows"]);
+    run("CREATE TABLE sales AS SELECT 1 AS a").exits(2, &["exists"]);
+    let stranger = cluster.profile("stranger", "client");
+    Cortado::at(&stranger, &["sql", "DROP TABLE sales"]).run().exits(2, &["no table"]);
+    cluster.kill("node-2");
+    assert_eq!(run(&TOTALS.replace("'sales.csv'", "sales")).ok().stdout, EXPECTED);
+    run("DROP TABLE sales; SELECT * FROM sales").exits(2, &["dropped", "no table 'sales'"]);
+}
+
+#[test]
+#[ignore = "the engine can't plan queries yet"]
+fn the_coffee_script_gives_the_reports_of_the_plan() {
+    let (data, cluster) = (Coffee::new(Shape::TINY), Cluster::up(1));
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../plans/coffee.sql");
+    let (folder, out) = (path_text(data.dir()), cluster.path("out"));
+    let run = cluster.cortado(&["run", script, "--data", &folder, "--out", &path_text(&out)]);
+    let printed = run.run().ok().stdout;
+    for (name, expected) in &data.answer().reports {
+        assert_eq!(&fs::read_to_string(out.join(name)).unwrap(), expected, "{name}");
+    }
+    cluster
+        .cortado(&["verify", printed.lines().next().unwrap(), "--recompute", &folder])
+        .run()
+        .ok();
+}
