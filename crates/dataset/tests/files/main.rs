@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod containers;
+mod discovered;
 mod names;
 mod quotes;
 mod rows;

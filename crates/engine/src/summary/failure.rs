@@ -184,3 +184,6 @@ fn argument(text: &str) -> String {
         false => format!("'{}'", plain(text).replace('\'', r"'\''")),
     }
 }
+
+#[cfg(test)]
+mod tests;
