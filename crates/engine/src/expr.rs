@@ -29,7 +29,7 @@ mod unit;
 pub(crate) use aggregate::{
     Aggregate, AggregateKind, Outcome, RowOrder, Spread, State, parse_aggregate,
 };
-pub(crate) use compile::{Compiler, Names, parse_sql};
+pub(crate) use compile::{Compiled, Compiler, Names, parse_sql};
 pub(crate) use eval::Evaluation;
 pub(crate) use function::Function;
 pub(crate) use parse::{is_operator, on_large_stack};

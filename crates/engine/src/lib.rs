@@ -11,6 +11,7 @@
 
 mod accumulate;
 mod batch;
+mod binder;
 mod bool_uuid;
 mod budget;
 mod calendar;

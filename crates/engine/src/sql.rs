@@ -9,7 +9,7 @@ mod error;
 mod prepare;
 mod spec;
 mod statement;
-mod syntax;
+pub(crate) mod syntax;
 
 pub use self::catalog::{
     Catalog, FileTable, Load, Parameter, StoredColumn, StoredTable, TABLE_FILE,

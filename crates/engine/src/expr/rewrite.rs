@@ -77,12 +77,24 @@ impl Program {
         root: NodeId,
         replaced: impl Fn(usize) -> Option<NodeId>,
     ) -> NodeId {
+        let columns = self.below([root]).into_iter().filter_map(|id| match self.nodes[id].op {
+            Op::Column(column) => Some((id, replaced(column)?)),
+            _ => None,
+        });
+        let columns: BTreeMap<_, _> = columns.collect();
+        self.with_replaced(root, |id| columns.get(&id).copied())
+    }
+
+    /// The expression with other nodes of the same types in the place of some of its parts.
+    pub(crate) fn with_replaced(
+        &mut self,
+        root: NodeId,
+        replaced: impl Fn(NodeId) -> Option<NodeId>,
+    ) -> NodeId {
         let mut copies = BTreeMap::new();
         for id in self.below([root]) {
-            let copy = match self.nodes[id].op {
-                Op::Column(column) => replaced(column).unwrap_or(id),
-                _ => self.add_copy(&self.nodes[id].clone(), &copies),
-            };
+            let copy =
+                replaced(id).unwrap_or_else(|| self.add_copy(&self.nodes[id].clone(), &copies));
             copies.insert(id, copy);
         }
         copies[&root]

@@ -17,7 +17,7 @@ const OPERATORS: usize = 4_096;
 const DEPTH: usize = 64;
 
 /// The tokens of a text, without blanks and comments at their start.
-pub(super) fn tokens(text: &str) -> Result<Vec<TokenWithSpan>, SqlError> {
+pub(crate) fn tokens(text: &str) -> Result<Vec<TokenWithSpan>, SqlError> {
     let tokens = Tokenizer::new(&GenericDialect {}, text).tokenize_with_location();
     tokens.map_err(|error| SqlError::new(error.message, Place::of(error.location)))
 }
@@ -58,9 +58,8 @@ pub(super) fn error(error: ParserError, end: Option<Place>) -> SqlError {
     SqlError::new(format!("syntax error: {}", message.replace("found: ", "found ")), place)
 }
 
-/// Parses a text that is one query.
-pub(crate) fn query(text: &str) -> Result<Box<ast::Query>, SqlError> {
-    let tokens = tokens(text)?;
+/// Parses the tokens of one query.
+pub(crate) fn query(tokens: Vec<TokenWithSpan>) -> Result<Box<ast::Query>, SqlError> {
     let end = tokens.last().and_then(|last| Place::of(last.span.end));
     let mut parser = parser(tokens)?;
     let query = parser.parse_query().and_then(|query| expect_end(&parser).map(|()| query));
