@@ -3,6 +3,7 @@
 
 use crate::support::{cut, recompute, text};
 use cortado_engine::{MapError, Plan, Receipt, map_batch};
+use cortado_protocol::Rules;
 use cortado_protocol::job::BatchHeader;
 
 fn plan(query: &str) -> String {
@@ -50,6 +51,12 @@ fn what_can_not_be_computed_rejects_the_row() {
         ("case when n = 2 then 0 else 1 / (n - 2) end", "-1.000000|0.000000|1.000000", 0),
         ("case when 1 / (n - 1) > 0 then 1 end", "1|1", 1),
         ("greatest(1 / (n - 1), 5)", "5.000000|5.000000", 1),
+        ("n // (n - 1)", "2|1", 1),
+        ("split_part(cast(n as text), ',', n - 1)", "2|", 1),
+        ("make_date(2023, 2, 27 + n)", "2023-02-28", 2),
+        ("power(n - 2, -1)", "-1.0|1.0", 1),
+        ("(1 / (n - 1)) is distinct from null", "true|true", 1),
+        ("if(n = 1, null, 2 // (n - 1))", "|2|1", 0),
         ("sqrt(n - 2)", "0.0|1.0", 1),
         ("ln(n - 1)", "0.0|0.6931471805599453", 1),
         ("exp(n * 300)", "1.9424263952412558e+130|3.7730203009299397e+260", 1),
@@ -69,6 +76,24 @@ fn choices_of_our_own_are_as_documented() {
             "extract(epoch from at)",
             "1706695610.500000000|253402300799.000000000|-62167219200.000000000",
         ),
+        // These are as in PostgreSQL, and not as in DuckDB.
+        ("t ~ 'a'", "true|false|"),
+        ("t !~* '^s'", "false|true|"),
+        ("t::varchar(2)", "St|12|"),
+        ("d::numeric", "1.25|-1.25|"),
+        ("div(d, 0.5)", "2|-2|"),
+        ("lpad(t, 4) || rpad(t, 4, '')", "StraStra| 12x12x|"),
+        ("btrim(t, 'Sx')", "traße|12|"),
+        (
+            "to_char(at, 'FMDD Mon yyyy\"T%\"HH24:MI')",
+            "31 Jan 2024T%10:06|31 Dec 9999T%23:59|1 Jan 0000T%00:00",
+        ),
+        (
+            "date_bin('1 day', to_timestamp(n * 50000.5), '1970-01-01')",
+            "1970-01-01 00:00:00|1970-01-02 00:00:00|1970-01-02 00:00:00",
+        ),
+        // The float is a little less than the half, and DuckDB rounds it down.
+        ("round(2526.35::float8, 1)", "2526.4|2526.4|2526.4"),
         ("half(at)", "1|2|1"),
         ("sqrt(n)", "1.0|1.4142135623730951|1.7320508075688772"),
         // The last digits tell one implementation from others: glibc has 98 here, and 45 below.
@@ -138,6 +163,43 @@ fn mistakes_say_what_was_expected() {
         for part in parts {
             assert!(message.contains(part), "{expression}: '{message}' lacks '{part}'");
         }
+    }
+}
+
+/// A node of an older release must be able to compile every plan of a job with rules 1.
+#[test]
+fn newer_constructs_need_rules_2() {
+    let check = |expression: &str| {
+        let plan = plan(&format!("columns = {{ n = 'n', value = \"\"\"{expression}\"\"\" }}"));
+        Plan::parse(&plan).unwrap().under(Rules::V1).check_rules()
+    };
+    for expression in [
+        "n + null",
+        "n = '1'",
+        "(n > 1) is true",
+        "n is distinct from 1",
+        "n // 2",
+        "ifnull(n, 1)",
+        "t ~ 'a'",
+        "t like t",
+        "n::smallint",
+        "position('a' in t)",
+        "round(sqrt(n), 2)",
+        "round(d, 1 + 0)",
+        "year('2024-01-31')",
+        "case when n > 1 then null end",
+        "at + (interval '1 day')",
+        "at at time zone 'UTC'",
+    ] {
+        assert!(check(expression).unwrap_err().contains("needs rules 2"), "{expression}");
+    }
+    for expression in [
+        "case when n in (1, 2, 3) then null else cast(null as int) end",
+        "t ilike 'a!%' escape '!' and at > '2024-01-31'",
+        "date_trunc('day', at - interval -1 day + interval '1 hour')",
+        "round(d, -1) + length(trim(substr(t, 2), 'a'))",
+    ] {
+        assert_eq!(check(expression), Ok(()), "{expression}");
     }
 }
 

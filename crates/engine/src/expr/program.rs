@@ -1,6 +1,7 @@
 //! Typed nodes, and a table's list of them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::OnceLock;
 
 use hashbrown::HashMap;
@@ -98,7 +99,7 @@ pub(crate) struct Node {
 }
 
 /// All expressions over one table.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Program {
     pub(crate) nodes: Vec<Node>,
     /// Bytes of the text literals.
@@ -112,6 +113,17 @@ pub(crate) struct Program {
     matchers: BTreeMap<NodeId, OnceLock<Option<Matcher>>>,
     /// The first construct that a node of the cluster with rules 1 can't compile.
     pub(super) newer: Option<String>,
+}
+
+/// Without the index and the matchers, so that equal programs have the same text.
+impl fmt::Debug for Program {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Program")
+            .field("nodes", &self.nodes)
+            .field("literals", &self.literals)
+            .field("constants", &self.constants)
+            .finish_non_exhaustive()
+    }
 }
 
 impl Program {
