@@ -9,7 +9,6 @@ use cortado_protocol::job::{BatchHeader, JobSpec};
 
 use crate::Error;
 use crate::dataset::{Batch, TableReader};
-use crate::unplanned::Computing as _;
 
 /// A batch that was mapped, and its length in bytes.
 type Made = (BatchHeader, Result<Mapped, FinalError>, u64);

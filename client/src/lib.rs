@@ -28,7 +28,6 @@ pub mod sql;
 mod status;
 pub mod stream;
 mod timing;
-mod unplanned;
 mod upload;
 pub mod verify;
 

@@ -38,7 +38,6 @@ fn mistakes_show_before_anything_runs() {
 }
 
 #[test]
-#[ignore = "the engine can't plan queries yet"]
 fn a_query_needs_no_cluster() {
     let data = sales();
     assert_eq!(sql(&data, TOTALS).run().exits(0, &["no cluster", "3 rows"]).stdout, EXPECTED);
@@ -49,7 +48,6 @@ fn a_query_needs_no_cluster() {
 }
 
 #[test]
-#[ignore = "the engine can't plan queries yet"]
 fn a_table_belongs_to_its_creator_and_survives_a_node() {
     let (data, cluster) = (sales(), Cluster::up(3));
     let run = |text: &str| sql(&data, text).env("CORTADO_CLUSTER", cluster.dir()).run();
@@ -63,7 +61,6 @@ fn a_table_belongs_to_its_creator_and_survives_a_node() {
 }
 
 #[test]
-#[ignore = "the engine can't plan queries yet"]
 fn the_coffee_script_gives_the_reports_of_the_plan() {
     let (data, cluster) = (Coffee::new(Shape::TINY), Cluster::up(1));
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../plans/coffee.sql");

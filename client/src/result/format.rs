@@ -11,7 +11,6 @@ use cortado_protocol::job::ResultFile;
 use super::report::Report;
 use super::sink::RECEIPT;
 use super::{ndjson, parquet};
-use crate::unplanned::Planned as _;
 use crate::{Error, files};
 
 /// The format of result files.

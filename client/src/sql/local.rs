@@ -5,7 +5,7 @@ use std::io::Write;
 use std::sync::Arc;
 
 use cortado_engine::sql::StoredTable;
-use cortado_engine::{Durability, FinalError, Recompute};
+use cortado_engine::{Durability, FinalError, LocalTables, Outcome, Recompute};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::table::LoadId;
 use tokio::sync::watch;
@@ -14,7 +14,6 @@ use super::job::{Done, Job, Purpose, blocking};
 use super::listener::{Event, Listener};
 use super::rows::{no_temporary, temporary_file};
 use super::scratch::{GiveUp, TemporaryFiles};
-use crate::unplanned::{Computing as _, LocalTables, Outcome};
 use crate::{Error, compute, verify};
 
 /// The owner of all tables.

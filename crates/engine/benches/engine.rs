@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::hint::black_box;
 
 use cortado_engine::csv::read_header;
-use cortado_engine::stages::{Scan, Stages, compute_all};
+use cortado_engine::stages::{Deltas, Stages, compute_all};
 use cortado_engine::{COFFEE, Plan, Space, map_batch};
 use cortado_protocol::JobId;
 use cortado_protocol::job::{BatchHeader, trace_id};
@@ -158,12 +158,12 @@ fn batches(criterion: &mut Criterion) {
         group.bench_function("stages", |bencher| {
             bencher.iter(|| {
                 let (stages, space) = (Stages::new(plan, SLOTS as u8), Space::unlimited());
-                let mut scan = Scan::new(&stages);
+                let mut scan = Deltas::default();
                 // Most groups of a batch were in earlier ones, too.
                 for (slot, delta) in (0..BATCHES).flat_map(|_| &deltas) {
-                    scan.add(table, (*slot, delta), &space).expect("a delta of this plan");
+                    scan.add(table, (*slot, delta));
                 }
-                black_box(compute_all(&stages, scan, &space).expect("no scratch files"));
+                black_box(compute_all(&stages, &scan, &space).expect("no scratch files"));
             });
         });
         group.finish();

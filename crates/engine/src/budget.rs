@@ -73,7 +73,7 @@ pub fn mebi(bytes: usize) -> String {
 pub(crate) fn map_bytes(plan: &Plan, table: usize, rows: usize) -> usize {
     let columns = plan.program(table).nodes.len() * COLUMN_ROW;
     let aggregates = |shape: &Shape| match shape {
-        Shape::Rows(_) => 0,
+        Shape::Rows(_) | Shape::Stored(_) => 0,
         Shape::Groups { aggregates, .. } => aggregates.iter().map(state_row).sum(),
     };
     let pipelines = plan.pipelines().iter().filter(|pipeline| pipeline.table == table);

@@ -3,7 +3,7 @@
 use crate::plan::Plan;
 use crate::wire::{DeltaError, Reader};
 
-pub(crate) const UNKNOWN_SECTION: DeltaError = DeltaError::Malformed("unknown section");
+const UNKNOWN_SECTION: DeltaError = DeltaError::Malformed("unknown section");
 
 pub(crate) struct Section<'a> {
     pub(crate) number: usize,
@@ -17,17 +17,11 @@ pub(crate) fn section<'a>(reader: &mut Reader<'a>) -> Result<Section<'a>, DeltaE
     Ok(Section { number, entries: reader.uint()?, content: reader.bytes()? })
 }
 
-/// What has made a section of a delta.
-pub(crate) enum Made {
-    Pipeline(usize),
-    Keying(usize),
-}
-
-/// What has made the section with this number, in a delta of this table.
-pub(crate) fn made_by(plan: &Plan, table: usize, number: usize) -> Result<Made, DeltaError> {
-    let (made, owner) = match number.checked_sub(plan.pipelines().len()) {
-        None => (Made::Pipeline(number), plan.pipelines()[number].table),
-        Some(at) => (Made::Keying(at), plan.keyings().get(at).ok_or(UNKNOWN_SECTION)?.table),
+/// Checks that a delta of this table can have a section with this number.
+pub(crate) fn check_table(plan: &Plan, table: usize, number: usize) -> Result<(), DeltaError> {
+    let owner = match number.checked_sub(plan.pipelines().len()) {
+        None => plan.pipelines()[number].table,
+        Some(at) => plan.keyings().get(at).ok_or(UNKNOWN_SECTION)?.table,
     };
-    if owner == table { Ok(made) } else { Err(DeltaError::Malformed("section of another table")) }
+    if owner == table { Ok(()) } else { Err(DeltaError::Malformed("section of another table")) }
 }

@@ -23,6 +23,7 @@ mod parse;
 mod pattern;
 mod program;
 mod rewrite;
+mod shown;
 mod time_pattern;
 mod unit;
 

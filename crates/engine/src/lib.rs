@@ -17,6 +17,7 @@ mod budget;
 mod calendar;
 mod chunk;
 pub mod columns;
+mod completion;
 pub mod csv;
 mod decimal;
 mod decode;
@@ -27,7 +28,6 @@ mod expr;
 mod float;
 mod fold;
 mod group;
-mod having;
 mod instant;
 mod logical;
 mod map;
@@ -43,11 +43,12 @@ mod receipt;
 mod receipt_builder;
 mod recompute;
 mod report;
-mod rows;
+mod sections;
 mod sort_key;
 mod spill;
 pub mod sql;
 pub mod stages;
+mod stored;
 mod suggestion;
 mod summary;
 mod tally;
@@ -66,14 +67,15 @@ pub use names::RECEIPT_FILE;
 pub use number::write_decimal;
 pub use plan::{
     ColumnSchema, Compression, FileOptions, FilePattern, Filler, Format, HeaderError, Layout, Plan,
-    PlanError, TableSchema, slot_of,
+    PlanError, TableSchema,
 };
 pub use receipt::{
     Durability, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt, ResultReceipt, TableReceipt,
     thousands,
 };
-pub use recompute::Recompute;
+pub use recompute::{LocalTables, Outcome, Recompute};
 pub use report::{Report, ReportFile, hash_of};
+pub use sections::slot_of;
 pub use spill::{Block, MemoryScratch, Run, Scratch, ScratchError, ScratchFile, Space, Spool};
 pub use summary::SummaryFold;
 pub use tally::Tally;

@@ -3,24 +3,23 @@
 //!
 //! A delta is a list of sections: number, length, content. A section whose number is below the
 //! number of pipelines holds rows or groups of that pipeline; the following ones hold rows of a reference
-//! table with their keys. Each key has only one encoding, and its hash decides its slot.
+//! table with their keys.
 
 use bytes::Bytes;
 use cortado_protocol::job::BatchHeader;
-use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::{META_SLOT, Slot};
 
 use crate::batch::{Batch, Column, ERROR, VALUE, Values};
 use crate::budget::{MAP_BYTES, MapError, map_bytes};
+use crate::chunk::Vector;
 use crate::decode::{Decoded, Problem, decode};
 use crate::expr::{Aggregate, Evaluation};
-use crate::group::group_rows;
-use crate::partial::{Grouped, Partial};
-use crate::plan::{Keying, Layout, Pipeline, Plan, Shape, slot_of};
+use crate::plan::{Keying, Layout, Pipeline, Plan, Shape};
+use crate::sections::{Full, Sections, put_groups, put_rows};
 use crate::summary::{BatchSummary, Failure, PipelineCount};
-use crate::tally::Tally;
 use crate::types::ColumnType;
-use crate::wire::{put_bytes, put_uint};
+use crate::wire::put_uint;
+use crate::{stored, whole};
 
 /// The result of mapping a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,6 +31,26 @@ pub struct Mapped {
     pub rows: u32,
     /// Records rejected for the whole table.
     pub rejected: u32,
+}
+
+impl Mapped {
+    /// The same batch with one delta in its home slot, beside the summary.
+    #[must_use]
+    pub fn into_whole(self, home: Slot) -> Self {
+        let (summary, deltas): (Vec<_>, Vec<_>) =
+            self.deltas.into_iter().partition(|(slot, _)| *slot == META_SLOT);
+        let deltas = [(home, whole::pack(&deltas))].into_iter().chain(summary).collect();
+        Self { deltas, ..self }
+    }
+
+    /// The same batch of a load, in its home slot. Only queries that name this key of its owner can read it.
+    #[must_use]
+    pub fn into_stored(mut self, home: Slot, owner: u64) -> Self {
+        for (slot, delta) in self.deltas.iter_mut().filter(|(slot, _)| *slot != META_SLOT) {
+            (*slot, *delta) = (home, stored::owned_by(std::mem::take(delta), owner));
+        }
+        self
+    }
 }
 
 /// Turns a batch into deltas for `slots` slots (at least 1, at most
@@ -85,13 +104,13 @@ pub fn map_within(
         .map_err(|_| MapError::Texts { rows: rows_in })?;
     let batch = evaluation.batch();
     let mut slices = Sections::new(slots, payload.len());
-    let mut counts = Vec::new();
+    let (mut counts, mut kept) = (Vec::new(), None);
     for (number, pipeline) in plan.pipelines().iter().enumerate().filter(|(_, s)| s.table == index)
     {
         let selection = select(pipeline, &evaluation, batch.rows);
         let problem = Problem::Arithmetic { pipeline: number };
         problems.extend(selection.errors.iter().map(|row| (starts[*row as usize], problem)));
-        let types = plan.key_types(pipeline);
+        let types = plan.compiled().key_types(pipeline);
         match &pipeline.shape {
             Shape::Rows(nodes) => {
                 let columns: Vec<_> = nodes.iter().map(|node| evaluation.column(*node)).collect();
@@ -103,8 +122,17 @@ pub fn map_within(
                 put_groups(&selection.rows, &keys, &types, aggregates, &evaluation, &mut slices)
                     .map_err(too_much)?;
             }
+            Shape::Stored(nodes) => {
+                let vector = |(node, ty): (&usize, &ColumnType)| {
+                    let column = evaluation.column(*node).gather(&selection.rows);
+                    (Vector::owning(column, batch.texts()), ty.ty)
+                };
+                let packed =
+                    stored::pack(selection.rows.len(), nodes.iter().zip(&types).map(vector));
+                kept = Some(packed.ok_or(MapError::Output(payload.len()))?);
+            }
         }
-        let made = slices.close(number);
+        let made = kept.as_ref().map_or_else(|| slices.close(number), |(made, _)| *made);
         counts.push(PipelineCount {
             pipeline: number as u32,
             passed: selection.rows.len() as u64,
@@ -119,7 +147,7 @@ pub fn map_within(
         slices.close(plan.pipelines().len() + number);
     }
     let summary = BatchSummary::new(plan, header, payload, rows, rejected, counts, &problems);
-    let mut deltas = slices.finish();
+    let mut deltas = kept.map_or_else(|| slices.finish(), |(_, batch)| vec![(Slot(0), batch)]);
     let failure = Failure::first((table, layout), (header, payload), &problems);
     deltas.push((META_SLOT, summary.encode(plan, table, failure)));
     Ok(Mapped { deltas, rows, rejected })
@@ -159,7 +187,7 @@ fn select(pipeline: &Pipeline, evaluation: &Evaluation<'_>, rows: usize) -> Sele
     }
     selection.filtered = (rows - selection.rows.len() - selection.errors.len()) as u64;
     let arguments = match &pipeline.shape {
-        Shape::Rows(nodes) => nodes.clone(),
+        Shape::Rows(nodes) | Shape::Stored(nodes) => nodes.clone(),
         Shape::Groups { keys, aggregates } => {
             keys.iter().copied().chain(aggregates.iter().flat_map(Aggregate::arguments)).collect()
         }
@@ -180,144 +208,6 @@ fn select(pipeline: &Pipeline, evaluation: &Evaluation<'_>, rows: usize) -> Sele
     selection
 }
 
-/// Groups whose entries are written together, column by column.
-const RUN: usize = 64;
-
-/// All deltas together are larger than an entry.
-struct Full;
-
-/// An open section for every slot.
-struct Sections {
-    slots: Vec<(Vec<u8>, Vec<u8>, u64)>,
-    /// Bytes in all sections.
-    bytes: usize,
-}
-
-impl Sections {
-    /// With room for so many bytes in all, so that few sections are copied while they grow.
-    fn new(slots: usize, room: usize) -> Self {
-        let slots = slots.clamp(1, cortado_protocol::limits::SLOTS);
-        let slot = |_| (Vec::with_capacity(room / slots), Vec::with_capacity(room / slots / 2), 0);
-        Self { slots: (0..slots).map(slot).collect(), bytes: 0 }
-    }
-
-    /// Appends an entry with its key to the open section of the key's slot.
-    fn put(&mut self, key: &[u8], rest: impl FnOnce(&mut Vec<u8>)) -> Result<(), Full> {
-        self.put_in(self.slot(key), |section| {
-            section.extend_from_slice(key);
-            rest(section);
-        })
-    }
-
-    #[inline]
-    fn slot(&self, key: &[u8]) -> Slot {
-        slot_of(key, self.slots.len())
-    }
-
-    #[inline]
-    fn put_in(&mut self, slot: Slot, write: impl FnOnce(&mut Vec<u8>)) -> Result<(), Full> {
-        let (_, section, entries) = &mut self.slots[usize::from(slot.0)];
-        *entries += 1;
-        let before = section.len();
-        write(section);
-        self.bytes += section.len() - before;
-        if self.bytes > ENTRY_BYTES { Err(Full) } else { Ok(()) }
-    }
-
-    /// Closes the section of each slot, and returns what they contain.
-    fn close(&mut self, number: usize) -> Tally {
-        let mut made = Tally::default();
-        for (delta, section, entries) in &mut self.slots {
-            if *entries > 0 {
-                put_uint(delta, number as u64);
-                put_uint(delta, *entries);
-                put_bytes(delta, section);
-                made.add(*entries, section);
-            }
-            section.clear();
-            *entries = 0;
-        }
-        made
-    }
-
-    fn finish(self) -> Vec<(Slot, Bytes)> {
-        let slots = self.slots.into_iter().enumerate();
-        slots
-            .filter(|(_, (delta, ..))| !delta.is_empty())
-            .map(|(slot, (delta, ..))| (Slot(slot as u8), Bytes::from(delta)))
-            .collect()
-    }
-}
-
-fn put_rows(
-    rows: &[u32],
-    columns: &[&Column],
-    types: &[ColumnType],
-    batch: &Batch<'_>,
-    sections: &mut Sections,
-) -> Result<(), Full> {
-    let texts = batch.texts();
-    let mut row_bytes = Vec::new();
-    for &row in rows {
-        row_bytes.clear();
-        for (column, ty) in columns.iter().zip(types) {
-            texts.put(&mut row_bytes, column, *ty, row as usize);
-            if row_bytes.len() > ENTRY_BYTES {
-                return Err(Full);
-            }
-        }
-        sections.put(&row_bytes, |_| ())?;
-    }
-    Ok(())
-}
-
-#[inline(never)]
-fn put_groups(
-    rows: &[u32],
-    keys: &[&Column],
-    types: &[ColumnType],
-    aggregates: &[Aggregate],
-    evaluation: &Evaluation<'_>,
-    sections: &mut Sections,
-) -> Result<(), Full> {
-    let texts = evaluation.texts();
-    let groups = group_rows(rows, keys, texts);
-    let grouped = Grouped::new(rows, &groups.of_row, groups.first_row.len());
-    let partial = |aggregate: &Aggregate| {
-        let column = aggregate.arg.map(|node| evaluation.column(node));
-        let order = aggregate.order.map(|order| evaluation.column(order.node));
-        grouped.aggregate(aggregate, column, order, texts)
-    };
-    let states: Vec<_> = aggregates.iter().map(partial).collect();
-    let mut entries = vec![Vec::new(); RUN.min(groups.first_row.len())];
-    let mut slots = Vec::new();
-    for (run, rows) in groups.first_row.chunks(RUN).enumerate() {
-        let entries = &mut entries[..rows.len()];
-        for (key, ty) in keys.iter().zip(types) {
-            for (entry, row) in entries.iter_mut().zip(rows) {
-                texts.put(entry, key, *ty, *row as usize);
-            }
-            check_size(entries)?;
-        }
-        slots.extend(entries.iter().map(|key| sections.slot(key)));
-        for state in &states {
-            grouped.encode(state, run * RUN, entries);
-            if matches!(state, Partial::Any(_)) {
-                check_size(entries)?;
-            }
-        }
-        for (entry, slot) in entries.iter_mut().zip(slots.drain(..)) {
-            sections.put_in(slot, |section| section.append(entry))?;
-        }
-    }
-    Ok(())
-}
-
-/// Ends a run as soon as a column of values of any length has made it too large.
-fn check_size(entries: &[Vec<u8>]) -> Result<(), Full> {
-    if entries.iter().map(Vec::len).sum::<usize>() > ENTRY_BYTES { Err(Full) } else { Ok(()) }
-}
-
 fn put_keyed(
     plan: &Plan,
     number: usize,
@@ -326,8 +216,8 @@ fn put_keyed(
     sections: &mut Sections,
 ) -> Result<(), Full> {
     let texts = batch.texts();
-    let key_type = plan.keying_key(keying);
-    let types = plan.keying_columns(keying);
+    let types = keying.types(&plan.tables()[keying.table]);
+    let (key_type, types) = (types[0], &types[1..]);
     let key = &batch.columns[keying.key];
     let mut key_bytes = Vec::new();
     for row in (0..batch.rows).filter(|row| key.state(*row) == VALUE) {
@@ -335,7 +225,7 @@ fn put_keyed(
         put_uint(&mut key_bytes, number as u64);
         texts.put(&mut key_bytes, key, key_type, row);
         sections.put(&key_bytes, |section| {
-            for (column, ty) in keying.columns.iter().zip(&types) {
+            for (column, ty) in keying.columns.iter().zip(types) {
                 texts.put(section, &batch.columns[*column], *ty, row);
             }
         })?;

@@ -1,20 +1,24 @@
-//! Plans: the tables of a job and the queries over them. A plan is data (TOML); no code here or
+//! Plans: the tables of a job and the queries over them. A plan is data (TOML or SQL); no code here or
 //! below knows any particular plan. `docs/plans.md` describes the format. Client and nodes parse the same
 //! text.
 //!
 //! A plan compiles into *pipelines* (what is computed over the batches of one table),
-//! *keyings* (columns of a reference table with the key column for joins) and *queries* (the steps
-//! from a pipeline's rows to a file). Queries over the same rows and keys share a pipeline.
+//! *keyings* (columns of a reference table with the key column for joins) and a logical plan from their
+//! rows to the files, which is lowered to stages. Queries over the same rows and keys share a pipeline.
 
+mod compiled;
 mod discovered;
 mod document;
 mod files;
+mod from_toml;
 mod layout;
 mod names;
 mod parser;
 mod pattern;
+mod push_into_upload;
 mod query;
 mod sources;
+pub(crate) mod sql;
 mod steps;
 mod tables;
 mod types;
@@ -28,14 +32,16 @@ pub use layout::{Filler, HeaderError, Layout};
 pub use pattern::FilePattern;
 pub use tables::{ColumnSchema, TableSchema};
 use toml::de::DeTable;
-pub use types::slot_of;
-pub(crate) use types::{Having, Join, Keying, Order, Pipeline, Query, Shape, Top};
+pub(crate) use types::{Keying, Pipeline, Shape};
 
+use self::compiled::Compiled;
 use self::document::{Source, Table};
 use self::parser::QueryParser;
 use self::types::LIST_LIMIT;
 use crate::expr::{Program, on_large_stack};
-use crate::tally::Tally;
+use crate::sections::slot_of;
+use crate::sql::StoredTable;
+use crate::stages::dataflow::Dataflow;
 use crate::types::ColumnType;
 
 /// Longest plan in bytes.
@@ -58,29 +64,21 @@ pub struct Plan {
     tables: Arc<[TableSchema]>,
 }
 
-#[derive(Debug)]
-struct Compiled {
-    name: String,
-    hash: u64,
-    programs: Vec<Program>,
-    pipelines: Vec<Pipeline>,
-    keyings: Vec<Keying>,
-    queries: Vec<Query>,
-}
-
 impl Plan {
     /// A plan that computes nothing.
     #[must_use]
     pub fn none() -> Self {
-        let compiled = Compiled {
-            name: String::new(),
-            hash: 0,
-            programs: Vec::new(),
-            pipelines: Vec::new(),
-            keyings: Vec::new(),
-            queries: Vec::new(),
-        };
-        Self { compiled: Arc::new(compiled), rules: Rules::NEWEST, tables: Arc::new([]) }
+        Self::of((Compiled::default(), Vec::new()), "")
+    }
+
+    /// The plan of a text.
+    pub(crate) fn of((compiled, tables): (Compiled, Vec<TableSchema>), text: &str) -> Self {
+        let hash = if text.is_empty() { 0 } else { content_hash(text.as_bytes()) };
+        Self {
+            compiled: Arc::new(Compiled { hash, ..compiled }),
+            rules: Rules::NEWEST,
+            tables: tables.into(),
+        }
     }
 
     /// Parses and checks a plan. It has the newest rules.
@@ -89,6 +87,10 @@ impl Plan {
     /// If the plan has a mistake: the line, what is wrong and what was expected.
     pub fn parse(text: &str) -> Result<Self, PlanError> {
         let source = Source(text);
+        if text.starts_with(sql::MARK) {
+            let compiled = sql::read(text).map_err(|message| source.error(0, message))?;
+            return Ok(Self::of(compiled, text));
+        }
         if text.len() > PLAN_BYTES {
             return Err(source.error(0, format!("a plan has at most {PLAN_BYTES} bytes")));
         }
@@ -115,9 +117,10 @@ impl Plan {
             parser.query(&query.table()?)?;
         }
         let QueryParser { programs, pipelines, keyings, queries, .. } = parser;
-        let hash = content_hash(text.as_bytes());
-        let compiled = Compiled { name, hash, programs, pipelines, keyings, queries };
-        Ok(Self { compiled: Arc::new(compiled), rules: Rules::NEWEST, tables: tables.into() })
+        let compiled = Compiled { name, programs, pipelines, keyings, ..Compiled::default() };
+        let compiled = from_toml::complete(compiled, &tables, &queries)
+            .map_err(|message| source.error(0, message))?;
+        Ok(Self::of((compiled, tables), text))
     }
 
     /// The same plan for a job with these rules.
@@ -133,11 +136,11 @@ impl Plan {
     /// # Errors
     /// A sentence that names what needs newer rules.
     pub fn check_rules(&self) -> Result<(), String> {
-        let havings =
-            self.compiled.queries.iter().filter_map(|query| Some(&query.having.as_ref()?.program));
-        let function =
-            self.compiled.programs.iter().chain(havings).find_map(Program::needs_rules_2);
-        let new = self.tables().iter().find_map(|table| table.files.key_of_rules_2()).or(function);
+        let new = self
+            .tables()
+            .iter()
+            .find_map(|table| table.files.key_of_rules_2())
+            .or(self.compiled.needs_rules_2.as_deref());
         new.filter(|_| !self.rules.checks_files()).map_or(Ok(()), |new| {
             Err(format!(
                 "'{new}' needs rules {}: upgrade all nodes first; see `cortado nodes`",
@@ -172,17 +175,32 @@ impl Plan {
 
     /// Names of the result files in order, without the receipt.
     pub fn outputs(&self) -> impl Iterator<Item = &str> {
-        self.compiled.queries.iter().map(|query| query.output.as_str())
+        self.compiled.results.iter().map(|result| result.name.as_str())
     }
 
     /// Names and types of the columns of a result file; none if the plan has no such output.
     #[must_use]
     pub fn columns_of(&self, output: &str) -> Vec<(&str, ColumnType)> {
-        let query = self.compiled.queries.iter().find(|query| query.output == output);
-        let column = |query: &Query, at: usize| query.columns[at].1;
-        query.map_or_else(Vec::new, |query| {
-            query.select.iter().map(|(name, at)| (name.as_str(), column(query, *at))).collect()
-        })
+        let result = self.compiled.results.iter().filter(|result| result.name == output);
+        result.flat_map(|result| &result.columns).map(|(name, ty)| (name.as_str(), *ty)).collect()
+    }
+
+    /// Whether it was made of SQL.
+    #[must_use]
+    pub fn is_sql(&self) -> bool {
+        self.compiled.is_sql
+    }
+
+    /// The stored tables that it reads.
+    #[must_use]
+    pub fn stored(&self) -> &[StoredTable] {
+        &self.compiled.stored
+    }
+
+    /// The table that it loads.
+    #[must_use]
+    pub fn target(&self) -> Option<&str> {
+        self.compiled.target.as_ref().map(|target| target.name.as_str())
     }
 
     /// Whether any query reads the table's rows; if not, the table only serves lookups.
@@ -217,54 +235,15 @@ impl Plan {
         &self.compiled.pipelines
     }
 
-    /// The pipelines of a query, one for each of its tables.
-    pub(crate) fn pipelines_of(&self, query: &Query) -> impl Iterator<Item = (usize, &Pipeline)> {
-        let own = query.pipeline;
-        self.pipelines().iter().enumerate().filter(move |(_, pipeline)| pipeline.into == own)
-    }
-
-    /// Whether a query aggregates without keys, and its pipelines have made nothing.
-    pub(crate) fn aggregates_nothing(&self, query: &Query, made: &[Tally]) -> bool {
-        let is_empty = |at: usize| made.get(at).is_none_or(|made| made.entries == 0);
-        query.global && self.pipelines_of(query).all(|(at, _)| is_empty(at))
-    }
-
-    /// The queries that read what a pipeline makes.
-    pub(crate) fn queries_of(&self, pipeline: usize) -> impl Iterator<Item = &Query> {
-        let into = self.pipelines().get(pipeline).map(|pipeline| pipeline.into);
-        self.queries().iter().filter(move |query| Some(query.pipeline) == into)
-    }
-
     pub(crate) fn keyings(&self) -> &[Keying] {
         &self.compiled.keyings
     }
 
-    pub(crate) fn queries(&self) -> &[Query] {
-        &self.compiled.queries
+    pub(crate) fn compiled(&self) -> &Compiled {
+        &self.compiled
     }
 
-    /// The types of a pipeline's keys, or of its rows if it has none.
-    pub(crate) fn key_types(&self, pipeline: &Pipeline) -> Vec<ColumnType> {
-        let program = self.program(pipeline.table);
-        let (Shape::Rows(nodes) | Shape::Groups { keys: nodes, .. }) = &pipeline.shape;
-        nodes.iter().map(|node| program.ty(*node)).collect()
-    }
-
-    /// The type of a keying's key. It is never null, since null matches nothing.
-    pub(crate) fn keying_key(&self, keying: &Keying) -> ColumnType {
-        let ty = self.tables[keying.table].columns[keying.key].ty;
-        ColumnType { nullable: false, ..ty }
-    }
-
-    /// The types of the columns that a join adds.
-    pub(crate) fn joined_types(&self, join: &Join) -> Vec<ColumnType> {
-        let columns = self.keying_columns(&self.keyings()[join.keying]);
-        join.picks.iter().map(|pick| ColumnType { nullable: true, ..columns[*pick] }).collect()
-    }
-
-    /// The types of a keying's columns.
-    pub(crate) fn keying_columns(&self, keying: &Keying) -> Vec<ColumnType> {
-        let columns = &self.tables[keying.table].columns;
-        keying.columns.iter().map(|column| columns[*column].ty).collect()
+    pub(crate) fn dataflow(&self) -> &Dataflow {
+        &self.compiled.dataflow
     }
 }

@@ -200,9 +200,12 @@ impl Receipt {
         }
         let mut outputs: Vec<_> = self.queries.iter().map(|query| &query.output).collect();
         outputs.dedup();
-        expect(outputs.into_iter().eq(self.results.iter().map(|result| &result.name)), &|| {
-            "the results are not those of the queries".to_owned()
-        });
+        // A query that reads no files has no entry.
+        let mut results = self.results.iter();
+        expect(
+            outputs.into_iter().all(|output| results.any(|result| result.name == *output)),
+            &|| "the results are not those of the queries".to_owned(),
+        );
         expect(self.summary == self.sentence(), &|| "the summary says something else".to_owned());
         if problems.is_empty() { Ok(()) } else { Err(problems) }
     }

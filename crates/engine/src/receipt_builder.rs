@@ -9,6 +9,7 @@ use crate::receipt::{
     TableReceipt, hex,
 };
 use crate::report::{Report, hash_of};
+use crate::sql::{Load, StoredTable};
 use crate::summary::{NO_DATA, ReasonCount, SummaryFold, TableSummary};
 use crate::tally::Tally;
 
@@ -28,7 +29,8 @@ impl SummaryFold {
         folded: &[Tally],
     ) -> Result<Receipt, FinalError> {
         let schemas = self.plan.tables();
-        if spec.tables.len() != schemas.len() || ends.len() != schemas.len() {
+        // A job without uploads has one table without files.
+        if [spec.tables.len(), ends.len()] != [schemas.len().max(1); 2] {
             return Err(FinalError::Spec(format!("expected {} tables", schemas.len())));
         }
         let mut tables = Vec::with_capacity(schemas.len());
@@ -45,9 +47,12 @@ impl SummaryFold {
             tables.push(table_receipt(&schemas[at].name, files, declared, summary));
         }
         let (missing, twice) = self.compare(folded)?;
-        let queries = self.plan.queries().iter().flat_map(|query| {
-            let pipelines = self.plan.pipelines_of(query);
-            pipelines.map(|(pipeline, of)| self.query_receipt(&query.output, pipeline, of.table))
+        tables.extend(self.plan.stored().iter().map(stored_receipt));
+        let queries = self.plan.compiled().results.iter().flat_map(|result| {
+            let of = |at: &usize| {
+                self.query_receipt(&result.name, *at, self.plan.pipelines()[*at].table)
+            };
+            result.pipelines.iter().map(of)
         });
         let result = |file: &Report| {
             let (bytes, hash) = (file.content.len(), hex(hash_of(&file.content)?));
@@ -76,8 +81,9 @@ impl SummaryFold {
             let pipeline = count.pipeline as usize;
             let (made, folded) = (count.made, folded.get(pipeline).copied().unwrap_or_default());
             if made != folded {
-                let mut queries = self.plan.queries_of(pipeline);
-                let query = queries.next().map(|query| query.output.clone()).unwrap_or_default();
+                let mut results = self.plan.compiled().results.iter();
+                let query = results.find(|result| result.pipelines.contains(&pipeline));
+                let query = query.map(|result| result.name.clone()).unwrap_or_default();
                 let (made, folded) = (made.sections, folded.sections);
                 return Err(FinalError::Tally { query, made, folded });
             }
@@ -116,6 +122,23 @@ fn table_receipt(name: &str, files: u64, batches: u64, summary: &TableSummary) -
         rows_rejected: summary.rejected,
         rejected: reasons(summary, None),
         left_out: reasons(summary, Some(NO_DATA)),
+    }
+}
+
+/// The merge has checked that each scan has read exactly these loads.
+fn stored_receipt(table: &StoredTable) -> TableReceipt {
+    let sum = |of: fn(&Load) -> u64| table.loads.iter().map(of).fold(0, u64::wrapping_add);
+    TableReceipt {
+        name: table.name.clone(),
+        files: table.loads.len() as u64,
+        bytes: sum(|load| load.bytes),
+        batches: sum(|load| load.batches),
+        content_hash: hex(sum(|load| load.tally().hash)),
+        rows_in: table.rows(),
+        rows_accepted: table.rows(),
+        rows_rejected: 0,
+        rejected: Vec::new(),
+        left_out: Vec::new(),
     }
 }
 

@@ -1,58 +1,105 @@
-//! Computes a whole job in one process, without replicas, with the same result.
-//! `cortado verify --recompute` uses it.
+//! Computes a whole job in one process, without replicas, with the same result. `cortado verify --recompute` uses it,
+//! and so does `cortado sql` without a cluster.
 
-use cortado_protocol::META_SLOT;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
 use cortado_protocol::job::{BatchHeader, JobSpec};
+use cortado_protocol::{JobId, META_SLOT, Slot, client_key};
 
 use crate::error::FinalError;
-use crate::map::map_batch;
+use crate::map::{Mapped, map_batch};
 use crate::plan::{Layout, Plan};
 use crate::receipt::Durability;
 use crate::report::{Report, ReportFile};
-use crate::spill::Space;
-use crate::stages::{Merged, Scan, Stages, compute_all};
+use crate::spill::{Block, Scratch, Space, Spool};
+use crate::stages::{Batches, Held, Source, Stages, compute_watched};
 use crate::summary::SummaryFold;
 
-/// Computes a job from its batches, in any order. Its memory grows with the number of groups and
-/// rows of the result, and with the needed columns of reference tables.
+/// The batches of the stored tables of one process. Cloning is cheap.
+#[derive(Clone, Debug, Default)]
+pub struct LocalTables(BTreeMap<JobId, Arc<[Bytes]>>);
+
+impl LocalTables {
+    /// Keeps [`Outcome::loaded`] of a load.
+    pub fn insert(&mut self, job: JobId, loaded: Vec<Bytes>) {
+        self.0.insert(job, loaded.into());
+    }
+
+    /// Forgets a load.
+    pub fn remove(&mut self, job: JobId) {
+        self.0.remove(&job);
+    }
+}
+
+/// What a job has made.
+#[derive(Debug)]
+pub struct Outcome {
+    /// The result files, the receipt last.
+    pub reports: Vec<Report>,
+    /// The batches of a load.
+    pub loaded: Vec<Bytes>,
+    /// The rows that each stage has sent.
+    pub rows_by_stage: Vec<u64>,
+}
+
+/// Computes a job from its batches, in any order. It keeps what they are mapped to.
 pub struct Recompute {
     plan: Plan,
     spec: JobSpec,
     layouts: Vec<Vec<Layout>>,
-    stages: Stages,
-    scan: Scan,
     summaries: SummaryFold,
-    ends: Vec<u64>,
+    /// By table.
+    batches: Vec<Vec<Block>>,
+    bytes: usize,
+    stored: LocalTables,
+    within: Option<(usize, Arc<dyn Scratch + Send + Sync>, Spool)>,
 }
 
 impl Recompute {
+    /// The slots for which batches are mapped.
+    pub const SLOTS: usize = 16;
+
     /// A job without batches.
     ///
     /// # Errors
     /// If the specification's tables or headers do not fit the plan.
     pub fn new(plan: &Plan, spec: &JobSpec) -> Result<Self, FinalError> {
         let tables = plan.tables();
-        if spec.tables.len() != tables.len() {
+        if spec.tables.len() != tables.len().max(1) {
             return Err(FinalError::Spec(format!("expected {} tables", tables.len())));
         }
         let mut layouts = Vec::with_capacity(tables.len());
-        for (at, table) in spec.tables.iter().enumerate() {
+        for (schema, table) in tables.iter().zip(&spec.tables) {
             let bind = |file: &cortado_protocol::job::FileSpec| {
-                let bound = tables[at].bind_file(&file.name, &file.header);
+                let bound = schema.bind_file(&file.name, &file.header);
                 bound.map_err(|error| FinalError::Spec(format!("{}: {error}", file.name)))
             };
             layouts.push(table.files.iter().map(bind).collect::<Result<Vec<_>, _>>()?);
         }
-        let stages = Stages::new(plan, 1);
         Ok(Self {
             plan: plan.clone(),
             spec: spec.clone(),
             layouts,
-            scan: Scan::new(&stages),
-            stages,
             summaries: SummaryFold::new(plan),
-            ends: vec![0; tables.len()],
+            batches: vec![Vec::new(); spec.tables.len()],
+            bytes: 0,
+            stored: LocalTables::default(),
+            within: None,
         })
+    }
+
+    /// The same job in so many bytes of memory. The rest goes to scratch files.
+    #[must_use]
+    pub fn within(self, memory: usize, scratch: Arc<dyn Scratch + Send + Sync>) -> Self {
+        Self { within: Some((memory, scratch, Spool::default())), ..self }
+    }
+
+    /// The same job with the batches of its stored tables.
+    #[must_use]
+    pub fn reading(self, stored: &LocalTables) -> Self {
+        Self { stored: stored.clone(), ..self }
     }
 
     /// Adds a batch.
@@ -60,33 +107,102 @@ impl Recompute {
     /// # Errors
     /// If the batch names a table or file that is not in the specification, or was added before.
     pub fn add(&mut self, header: &BatchHeader, payload: &[u8]) -> Result<(), FinalError> {
-        let table = usize::from(header.table);
-        let layout = self.layouts.get(table).and_then(|files| files.get(header.file as usize));
+        let layout = self
+            .layouts
+            .get(usize::from(header.table))
+            .and_then(|files| files.get(header.file as usize));
         let layout = layout.ok_or_else(|| FinalError::Spec("batch of an unknown file".into()))?;
-        let mapped = map_batch(&self.plan, 1, layout, header, payload)?;
-        for (slot, delta) in mapped.deltas {
+        self.add_mapped(header, map_batch(&self.plan, Self::SLOTS, layout, header, payload)?)
+    }
+
+    /// Adds a batch that was mapped for [`Recompute::SLOTS`].
+    ///
+    /// # Errors
+    /// If the batch was added before, or a scratch file can't be written.
+    pub fn add_mapped(&mut self, header: &BatchHeader, mapped: Mapped) -> Result<(), FinalError> {
+        let mapped = match self.plan.target() {
+            Some(_) => mapped.into_stored(Slot(0), client_key(&self.spec.owner)),
+            None => mapped.into_whole(Slot(0)),
+        };
+        // The summary comes last, and tells whether the table exists.
+        for (slot, delta) in mapped.deltas.into_iter().rev() {
             if slot == META_SLOT {
-                self.summaries.add(table, header.number, &delta)?;
-            } else {
-                self.scan.add(table, (slot, &delta), &Space::unlimited())?;
+                self.summaries.add(usize::from(header.table), header.number, &delta)?;
+                continue;
             }
+            let block = Block::from(delta);
+            self.bytes += block.len();
+            if let Some((memory, scratch, spool)) = &self.within
+                && self.bytes > memory / 4
+            {
+                spool.evict(&**scratch, &block)?;
+            }
+            self.batches[usize::from(header.table)].push(block);
         }
-        self.ends[table] += 1;
         Ok(())
     }
 
-    /// The result files, the receipt last: the same bytes as those of a cluster with this
-    /// durability.
+    /// Computes the stages. The files have the same bytes as those of a cluster with this durability.
     ///
     /// # Errors
-    /// If a table's batches have a gap.
+    /// If a table's batches have a gap, the plan can't be computed for their rows, or scratch files fail.
+    pub fn run(self, durability: Durability) -> Result<Outcome, FinalError> {
+        let space = self
+            .within
+            .as_ref()
+            .map_or_else(Space::unlimited, |(memory, scratch, _)| Space::new(*memory, &**scratch));
+        let mut rows_by_stage = Vec::new();
+        let mut merged = compute_watched(
+            &Stages::new(&self.plan, Self::SLOTS as u8),
+            &self,
+            &space,
+            |output| {
+                rows_by_stage.push(output.sizes().iter().map(|size| size.rows).sum());
+            },
+        )?;
+        self.summaries.complete(&self.spec, &mut merged)?;
+        rows_by_stage.push(merged.reports.iter().map(|report| report.rows).sum());
+        let ends: Vec<_> = self.batches.iter().map(|batches| batches.len() as u64).collect();
+        let receipt = self.summaries.receipt(
+            &self.spec,
+            &ends,
+            durability,
+            &merged.reports,
+            &merged.scanned,
+        )?;
+        merged.reports.push(receipt.to_file().into());
+        let loaded = self.batches.iter().flatten().filter(|_| self.plan.target().is_some());
+        Ok(Outcome {
+            reports: merged.reports,
+            loaded: loaded.map(Block::read).collect::<Result<_, _>>()?,
+            rows_by_stage,
+        })
+    }
+
+    /// The result files of [`Recompute::run`], in memory.
+    ///
+    /// # Errors
+    /// As `run`.
     pub fn finish(self, durability: Durability) -> Result<Vec<ReportFile>, FinalError> {
-        let Merged { reports, scanned } =
-            compute_all(&self.stages, self.scan, &Space::unlimited())?;
-        let receipt =
-            self.summaries.receipt(&self.spec, &self.ends, durability, &reports, &scanned)?;
-        let mut files = reports.iter().map(Report::load).collect::<Result<Vec<_>, _>>()?;
-        files.push(receipt.to_file());
-        Ok(files)
+        Ok(self.run(durability)?.reports.iter().map(Report::load).collect::<Result<_, _>>()?)
+    }
+}
+
+impl Batches for Recompute {
+    fn for_each(
+        &self,
+        source: Source,
+        visit: &mut dyn FnMut(Held<'_>) -> Result<(), FinalError>,
+    ) -> Result<(), FinalError> {
+        match source {
+            Source::Upload(table) => {
+                self.batches[table].iter().try_for_each(|batch| visit(Held::Whole(batch.read()?)))
+            }
+            Source::Load { load, .. } => {
+                let mut batches =
+                    self.stored.0.get(&load.job).into_iter().flat_map(|batches| batches.iter());
+                batches.try_for_each(|batch| visit(Held::Whole(batch.clone())))
+            }
+        }
     }
 }

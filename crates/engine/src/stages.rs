@@ -1,28 +1,28 @@
 //! Stages: the graph in which a cluster computes a plan's result from the stored batches.
 //!
-//! A *task* computes some *partitions* of one stage. The partitions of the scan are the slots that hold the batches.
-//! Those of the other stages are hashes of keys, and a job has as many of them as slots. A task leaves an [`Output`]
-//! for the stages that read it. A later task takes one *piece* of each output that it needs, and checks that its
-//! pieces cover the stage before it exactly once (`piece`).
-//!
-//! ```text
-//! scan ──▶ fold ──▶ top ──▶ join 1 ──▶ … ──▶ join n ──▶ merge
-//! ```
-//! The rows of a query skip the stages that it does not need. The last of its stages sorts them for the merge.
+//! `lower` cuts the logical plan into *fragments* at its exchanges. A stage has all fragments whose input is ready at
+//! the same time. A *task* computes some *partitions* of one stage: it reads the batches in the slots with these
+//! numbers, and the rows whose keys have these hashes. A job has as many partitions as slots. A task leaves an
+//! [`Output`] for the stages that read it. A later task takes one *piece* of each output that it needs, and checks
+//! that its pieces cover the stage before it exactly once (`piece`). The last stage merges sorted lines.
 //!
 //! Invariant: the result does not depend on which partitions share a task. So any task can be computed again, on
 //! any node, whole or in parts.
 
 mod batches;
 mod compute;
+pub(crate) mod dataflow;
+mod explain;
 mod graph;
+pub(crate) mod lower;
 mod piece;
-mod route;
 mod scan;
 mod sink;
+mod task;
 
-pub use self::batches::{Batches, Held, compute};
-pub use self::compute::{Computed, Merged, compute_all, compute_pieces};
-pub use self::graph::{Source, Stage, Stages};
+pub use self::batches::{Batches, Deltas, Held};
+pub(crate) use self::compute::compute_watched;
+pub use self::compute::{Computed, Merged, compute, compute_all};
+pub use self::dataflow::Source;
+pub use self::graph::{Stage, Stages};
 pub use self::piece::Output;
-pub use self::scan::Scan;

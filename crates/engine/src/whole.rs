@@ -8,12 +8,12 @@ use bytes::Bytes;
 use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::{META_SLOT, Slot, content_hash};
 
-use crate::map::Mapped;
 use crate::wire::{DeltaError, Reader, put_bytes};
 
 const PLAIN: u8 = 0;
 /// The length of the body in four bytes, then a block of LZ4.
 const LZ4: u8 = 1;
+// The codec 2 marks a batch of a stored table.
 const HEAD: usize = 9;
 /// A body is compressed only if so many bytes from its middle shrink by a quarter. Less would not pay for the time.
 const SAMPLE: usize = 8 << 10;
@@ -21,18 +21,7 @@ const SAMPLE: usize = 8 << 10;
 const BODY_BYTES: usize = 2 * ENTRY_BYTES;
 const DAMAGED: DeltaError = DeltaError::Malformed("whole batch");
 
-impl Mapped {
-    /// The same batch with one delta in its home slot, beside the summary.
-    #[must_use]
-    pub fn into_whole(self, home: Slot) -> Self {
-        let (summary, deltas): (Vec<_>, Vec<_>) =
-            self.deltas.into_iter().partition(|(slot, _)| *slot == META_SLOT);
-        let deltas = [(home, pack(&deltas))].into_iter().chain(summary).collect();
-        Self { deltas, ..self }
-    }
-}
-
-fn pack(deltas: &[(Slot, Bytes)]) -> Bytes {
+pub(crate) fn pack(deltas: &[(Slot, Bytes)]) -> Bytes {
     let mut whole =
         Vec::with_capacity(HEAD + deltas.iter().map(|(_, of)| of.len() + 6).sum::<usize>());
     whole.resize(HEAD, PLAIN);

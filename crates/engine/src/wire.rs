@@ -22,12 +22,8 @@ pub enum DeltaError {
          more columns, or let the column have fewer fractional digits"
     )]
     TooLarge,
-    /// The condition on the groups of a query can't be computed for one of them. The queries count
-    /// from 1.
-    #[error(
-        "'having' of query {0} can't be computed for a group: it divides by zero, converts what can't be \
-         converted, or makes a number or text that is too large; let 'case' or 'nullif' leave such groups out"
-    )]
+    /// Not used: [`FinalError::Query`](crate::FinalError::Query) shows the group.
+    #[error("'having' of query {0} can't be computed for a group")]
     Having(usize),
 }
 

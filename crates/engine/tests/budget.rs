@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use cortado_engine::stages::{Scan, Stages, compute_all};
+use cortado_engine::stages::{Deltas, Stages, compute_all};
 use cortado_engine::{MAP_BYTES, MapError, Mapped, MemoryScratch, Plan, Space, map_batch};
 use cortado_protocol::META_SLOT;
 use cortado_protocol::job::BatchHeader;
@@ -75,17 +75,18 @@ fn groups_that_do_not_fit_spill_and_a_full_disk_says_so() {
     let mut rows = String::new();
     (0..GROUPS).for_each(|n| writeln!(rows, "{n},a").unwrap());
     let (stages, deltas) = (Stages::new(&plan, 4), map(&plan, &rows).unwrap().deltas);
-    let scan = |space: &Space<'_>| {
-        let mut scan = Scan::new(&stages);
-        let mut deltas = deltas.iter().filter(|(slot, _)| *slot != META_SLOT);
-        deltas.try_for_each(|(slot, delta)| scan.add(0, (*slot, delta), space)).map(|()| scan)
-    };
+    let mut scan = Deltas::default();
+    deltas
+        .iter()
+        .filter(|(slot, _)| *slot != META_SLOT)
+        .for_each(|(slot, delta)| scan.add(0, (*slot, delta)));
     let (roomy, full) = (MemoryScratch::new(usize::MAX), MemoryScratch::new(100));
     let space = Space::new(1 << 16, &roomy);
-    let scanned = scan(&space).unwrap();
-    assert!(scanned.bytes() < 1 << 16 && roomy.used() > 3 * GROUPS, "{}", roomy.used());
-    assert_eq!(compute_all(&stages, scanned, &space).unwrap().reports[1].rows, GROUPS as u64);
-    let error = scan(&Space::new(1 << 16, &full)).err().unwrap();
+    let merged = compute_all(&stages, &scan, &space).unwrap();
+    assert!(roomy.used() > 3 * GROUPS, "{}", roomy.used());
+    assert_eq!(merged.reports[1].rows, GROUPS as u64);
+    drop(merged);
+    let error = compute_all(&stages, &scan, &Space::new(1 << 16, &full)).unwrap_err();
     assert!(error.to_string().ends_with("of 100 bytes"), "{error}");
     drop(space);
     assert_eq!((roomy.used(), full.used()), (0, 0), "the files of a task vanish");
@@ -101,15 +102,10 @@ fn different_values_count_as_memory_once() {
     (0..VALUES).for_each(|n| writeln!(rows, "{n},a").unwrap());
     let deltas = map(&plan, &rows).unwrap().deltas;
     let (slot, delta) = deltas.iter().find(|(slot, _)| *slot != META_SLOT).unwrap();
-    let (mut scan, scratch) = (Scan::new(&Stages::new(&plan, 4)), MemoryScratch::new(0));
-    let (space, mut bytes) = (Space::new(16 << 20, &scratch), Vec::new());
-    // The deltas wait until there are enough of them.
-    for _ in 0..3 {
-        (0..4).for_each(|_| scan.add(0, (*slot, delta), &space).unwrap());
-        bytes.push(scan.bytes());
-    }
-    // A value of 3 bytes with its place in the list, and an entry of the table.
-    let least = VALUES * (3 + 16 + 5);
-    assert!((least..4 * least).contains(&bytes[0]), "{bytes:?}");
-    assert!(bytes.iter().all(|later| *later <= bytes[0]), "{bytes:?}");
+    let (mut scan, scratch) = (Deltas::default(), MemoryScratch::new(0));
+    (0..100).for_each(|_| scan.add(0, (*slot, delta)));
+    // A hundred copies of the values would need scratch files, which have no room.
+    let merged =
+        compute_all(&Stages::new(&plan, 4), &scan, &Space::new(32 << 20, &scratch)).unwrap();
+    assert_eq!(merged.reports[0].load().unwrap().bytes, format!("c\n{VALUES}\n"));
 }

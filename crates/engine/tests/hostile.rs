@@ -2,7 +2,7 @@
 
 use crate::support::{Random, coffee, cut, rides};
 use bytes::Bytes;
-use cortado_engine::stages::{Scan, Stages, compute_all, compute_pieces as compute};
+use cortado_engine::stages::{Deltas, Stages, compute, compute_all};
 use cortado_engine::{COFFEE, DeltaError, Plan, Receipt, Space, SummaryFold, map_batch};
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::{META_SLOT, Slot, SlotSet};
@@ -13,13 +13,15 @@ fn feed(plan: &Plan, bytes: &[u8]) {
     let (stages, space, delta) =
         (Stages::new(plan, 1), Space::unlimited(), Bytes::copy_from_slice(bytes));
     for table in 0..=plan.tables().len() {
-        let mut scan = Scan::new(&stages);
-        if scan.add(table, (Slot(0), &delta), &space).is_ok() {
-            let _ = compute_all(&stages, scan, &space);
-        }
+        let mut scan = Deltas::default();
+        scan.add(table, (Slot(0), &delta));
+        let _ = compute_all(&stages, &scan, &space);
         let _ = SummaryFold::new(plan).add(table, 0, bytes);
     }
-    assert!(compute(&stages, (1, SlotSet::first(1)), vec![delta.into()], &space).is_err());
+    assert!(
+        compute(&stages, (1, SlotSet::first(1)), (vec![delta.into()], &Deltas::default()), &space)
+            .is_err()
+    );
     let _ = Receipt::parse(bytes);
 }
 
@@ -81,16 +83,16 @@ proptest! {
                     prop_assert!(mapped.rejected <= mapped.rows);
                     prop_assert_eq!(mapped.deltas.last().unwrap().0, META_SLOT);
                     let stages = Stages::new(&plan, 7);
-                    let mut scan = Scan::new(&stages);
+                    let mut scan = Deltas::default();
                     let mut summaries = SummaryFold::new(&plan);
                     for (slot, delta) in &mapped.deltas {
                         if *slot == META_SLOT {
                             summaries.add(table, 0, delta).unwrap();
                         } else {
-                            scan.add(table, (*slot, delta), &Space::unlimited()).unwrap();
+                            scan.add(table, (*slot, delta));
                         }
                     }
-                    compute_all(&stages, scan, &Space::unlimited()).unwrap();
+                    compute_all(&stages, &scan, &Space::unlimited()).unwrap();
                 }
             }
         }

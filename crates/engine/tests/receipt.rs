@@ -1,7 +1,7 @@
 //! Rejects and receipts: receipts list rejected rows, and inconsistent receipts are detected.
 
 use crate::support::{Batch, DURABILITY, Dataset, Random, coffee, cut, ends, recompute};
-use cortado_engine::stages::{Scan, Stages, compute_all};
+use cortado_engine::stages::{Deltas, Stages, compute_all};
 use cortado_engine::{
     COFFEE, FinalError, Plan, RECEIPT_FILE, Receipt, Space, SummaryFold, map_batch,
 };
@@ -139,11 +139,9 @@ fn what_a_slot_left_out_or_counted_twice_is_no_receipt() {
     }
     let receipt = |deltas: &[Delta]| {
         let (stages, space) = (Stages::new(&plan, SLOTS as u8), Space::unlimited());
-        let mut scan = Scan::new(&stages);
-        deltas
-            .iter()
-            .for_each(|(slot, table, delta)| scan.add(*table, (*slot, delta), &space).unwrap());
-        let scanned = compute_all(&stages, scan, &space).unwrap().scanned;
+        let mut scan = Deltas::default();
+        deltas.iter().for_each(|(slot, table, delta)| scan.add(*table, (*slot, delta)));
+        let scanned = compute_all(&stages, &scan, &space).unwrap().scanned;
         summaries.receipt(&spec, &ends(&plan, &batches), DURABILITY, &[], &scanned)
     };
     let right = receipt(&deltas).unwrap();

@@ -1,6 +1,6 @@
 //! A task computes nothing of pieces that are not exactly its input.
 
-use cortado_engine::stages::{Computed, Scan, Stages, compute_pieces as compute};
+use cortado_engine::stages::{Computed, Deltas, Stages, compute};
 use cortado_engine::{COFFEE, FinalError, Plan, Run, Space};
 use cortado_protocol::{META_SLOT, SlotSet};
 
@@ -61,13 +61,16 @@ fn pieces_that_go_back_to_different_batches_are_refused() {
         let (graph, all, space) =
             (Stages::new(plan, SLOTS), SlotSet::first(SLOTS.into()), Space::unlimited());
         let scan = |skipped: u64| {
-            let mut scan = Scan::new(&graph);
+            let mut scan = Deltas::default();
             for (slot, table, _, delta) in
                 ledger.iter().filter(|of| of.0 != META_SLOT && of.2 >= skipped)
             {
-                scan.add(*table, (*slot, delta), &space).unwrap();
+                scan.add(*table, (*slot, delta));
             }
-            scan.finish(all, &space).unwrap()
+            match compute(&graph, (0, all), (Vec::new(), &scan), &space).unwrap() {
+                Computed::Output(output) => output,
+                Computed::Merged(_) => panic!("it merges"),
+            }
         };
         let mut outputs = vec![scan(1)];
         for stage in 1..=graph.last() {
@@ -78,7 +81,7 @@ fn pieces_that_go_back_to_different_batches_are_refused() {
                 .inputs(stage)
                 .iter()
                 .map(|from| outputs[usize::from(*from)].piece(stage, all));
-            match compute(&graph, (stage, all), pieces.collect(), &space) {
+            match compute(&graph, (stage, all), (pieces.collect(), &Deltas::default()), &space) {
                 Ok(Computed::Output(output)) => outputs.push(output),
                 Ok(Computed::Merged(_)) => panic!("it merges"),
                 Err(error) => assert!(

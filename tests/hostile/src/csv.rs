@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use cortado_engine::csv::{Cut, Cutter, HeaderRead, read_header};
-use cortado_engine::stages::{Scan, Stages, compute_all};
+use cortado_engine::stages::{Deltas, Stages, compute_all};
 use cortado_engine::{Layout, Plan, Space, SummaryFold, map_batch};
 use cortado_protocol::META_SLOT;
 use cortado_protocol::job::BatchHeader;
@@ -93,7 +93,7 @@ struct Counted {
 impl Counted {
     fn of(plan: &Plan, table: usize, layout: &Layout, file: &[u8], batches: &[Batch]) -> Self {
         let (stages, space) = (Stages::new(plan, 1), Space::unlimited());
-        let mut scan = Scan::new(&stages);
+        let mut scan = Deltas::default();
         let mut summaries = SummaryFold::new(plan);
         let (mut rows, mut rejected) = (0, 0);
         for (number, (start, end, line)) in batches.iter().enumerate() {
@@ -111,11 +111,11 @@ impl Counted {
                 if *slot == META_SLOT {
                     summaries.add(table, number as u64, delta).unwrap();
                 } else {
-                    scan.add(table, (*slot, delta), &space).unwrap();
+                    scan.add(table, (*slot, delta));
                 }
             }
         }
-        let reports = compute_all(&stages, scan, &space).unwrap().reports;
+        let reports = compute_all(&stages, &scan, &space).unwrap().reports;
         Self {
             rows,
             rejected,

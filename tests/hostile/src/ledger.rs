@@ -1,7 +1,7 @@
 //! The contents of ledgers and of exchanges: deltas, whole batches, summaries, pieces, receipts.
 
 use bytes::Bytes;
-use cortado_engine::stages::{Scan, Stages, compute_all, compute_pieces as compute};
+use cortado_engine::stages::{Computed, Deltas, Stages, compute, compute_all};
 use cortado_engine::{Durability, FinalError, Mapped, Plan, Receipt, Space, SummaryFold, whole};
 use cortado_protocol::{META_SLOT, Slot, SlotSet};
 
@@ -34,12 +34,16 @@ fn stages(plan: &Plan, table: usize, bytes: &Bytes) {
     let _ = whole::unpack(bytes);
     let (stages, all, space) = (Stages::new(plan, 1), SlotSet::first(1), Space::unlimited());
     for stage in 0..=stages.last() + 1 {
-        let _ = compute(&stages, (stage, all), vec![bytes.clone().into()], &space);
+        let _ = compute(
+            &stages,
+            (stage, all),
+            (vec![bytes.clone().into()], &Deltas::default()),
+            &space,
+        );
     }
-    let mut scan = Scan::new(&stages);
-    if scan.add(table, (Slot(0), bytes), &space).is_ok()
-        && let Err(error @ FinalError::Exchange { .. }) = compute_all(&stages, scan, &space)
-    {
+    let mut scan = Deltas::default();
+    scan.add(table, (Slot(0), bytes));
+    if let Err(error @ FinalError::Exchange { .. }) = compute_all(&stages, &scan, &space) {
         panic!("a task refuses its own pieces: {error}");
     }
 }
@@ -50,7 +54,7 @@ pub fn samples() -> Vec<Vec<u8>> {
     let (plan, space) = (sample::plan(0), Space::unlimited());
     let (mut samples, mut summaries) = (Vec::new(), SummaryFold::new(plan));
     let stages = Stages::new(plan, sample::SLOTS);
-    let (mut scan, mut other) = (Scan::new(&stages), Scan::new(&Stages::new(plan, 1)));
+    let (mut scan, mut other) = (Deltas::default(), Deltas::default());
     for (table, deltas) in sample::deltas().into_iter().enumerate() {
         let whole = Mapped { deltas: deltas.clone(), rows: 0, rejected: 0 }.into_whole(Slot(0));
         samples.push([&[0], &whole.deltas[0].1[..]].concat());
@@ -59,15 +63,18 @@ pub fn samples() -> Vec<Vec<u8>> {
             if slot == META_SLOT {
                 summaries.add(table, 0, &delta).unwrap();
             } else {
-                scan.add(table, (slot, &delta), &space).unwrap();
-                other.add(table, (Slot(0), &delta), &space).unwrap();
+                scan.add(table, (slot, &delta));
+                other.add(table, (Slot(0), &delta));
             }
         }
     }
-    let piece = other.finish(SlotSet::first(1), &space).unwrap().piece(1, SlotSet::first(1));
+    let scanned =
+        compute(&Stages::new(plan, 1), (0, SlotSet::first(1)), (Vec::new(), &other), &space);
+    let Ok(Computed::Output(output)) = scanned else { panic!("the scan has an output") };
+    let piece = output.piece(1, SlotSet::first(1));
     samples.push([&[0], &piece.read().unwrap()[..]].concat());
     let (durability, merged) =
-        (Durability { replicas: 3, min_copies: 2 }, compute_all(&stages, scan, &space).unwrap());
+        (Durability { replicas: 3, min_copies: 2 }, compute_all(&stages, &scan, &space).unwrap());
     let receipt =
         summaries.receipt(&sample::spec(), &[1; 5], durability, &[], &merged.scanned).unwrap();
     samples.push([&[0], &receipt.to_file().bytes[..]].concat());

@@ -1,7 +1,7 @@
 //! Plans that users write and clients submit.
 
 use cortado_engine::csv::{HeaderRead, read_header};
-use cortado_engine::stages::{Scan, Stages, compute_all};
+use cortado_engine::stages::{Deltas, Stages, compute_all};
 use cortado_engine::{COFFEE, Plan, Space, SummaryFold, map_batch};
 use cortado_protocol::META_SLOT;
 
@@ -25,7 +25,7 @@ pub fn check(bytes: &[u8]) {
 /// Every column takes each value in turn; all rows go through one slot.
 fn run(plan: &Plan) {
     let (stages, space) = (Stages::new(plan, 1), Space::unlimited());
-    let mut scan = Scan::new(&stages);
+    let mut scan = Deltas::default();
     let mut summaries = SummaryFold::new(plan);
     for table in 0..plan.tables().len() {
         let names: Vec<_> =
@@ -44,11 +44,11 @@ fn run(plan: &Plan) {
             if slot == META_SLOT {
                 summaries.add(table, 0, &delta).unwrap();
             } else {
-                scan.add(table, (slot, &delta), &space).unwrap();
+                scan.add(table, (slot, &delta));
             }
         }
     }
-    for report in compute_all(&stages, scan, &space).unwrap().reports {
+    for report in compute_all(&stages, &scan, &space).unwrap().reports {
         let file = report.load().unwrap();
         assert!(matches!(read_header(&file.bytes, true), Ok(HeaderRead::Header { .. })));
     }

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use cortado_engine::csv::read_header;
-use cortado_engine::stages::{Scan, Stages, compute_pieces as compute};
+use cortado_engine::stages::{Deltas, Stages, compute};
 use cortado_engine::{COFFEE, Plan, Receipt, Space, SummaryFold, map_batch, whole};
 use cortado_protocol::client::{BatchReply, ClientRequest, ClientResponse};
 use cortado_protocol::entry::Entry;
@@ -56,10 +56,11 @@ fn head<T: DeserializeOwned>(bytes: &Bytes) {
 fn deltas(bytes: &Bytes) {
     let (stages, all, space) = (Stages::new(&PLAN, 1), SlotSet::first(1), Space::unlimited());
     for table in 0..PLAN.tables().len() {
-        let mut scan = Scan::new(&stages);
-        let _ = scan.add(table, (Slot(0), bytes), &space).and_then(|()| scan.finish(all, &space));
+        let mut scan = Deltas::default();
+        scan.add(table, (Slot(0), bytes));
+        let _ = compute(&stages, (0, all), (Vec::new(), &scan), &space);
     }
-    let _ = compute(&stages, (1, all), vec![bytes.clone().into()], &space);
+    let _ = compute(&stages, (1, all), (vec![bytes.clone().into()], &Deltas::default()), &space);
     let _ = whole::unpack(bytes);
 }
 

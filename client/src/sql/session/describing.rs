@@ -10,7 +10,6 @@ use crate::sql::backend::Backend;
 use crate::sql::job::{Job, Purpose};
 use crate::sql::listener::Event;
 use crate::sql::rows::Rows;
-use crate::unplanned::Planned as _;
 
 impl Session {
     pub(super) async fn describe(

@@ -68,7 +68,7 @@ impl Problem {
                 None => format!("column {column} can't be read"),
             },
             Self::Arithmetic { pipeline } => {
-                let outputs = plan.queries_of(pipeline).map(|query| query.output.as_str());
+                let outputs = plan.compiled().results.iter().filter(|of| of.pipelines.contains(&pipeline)).map(|of| of.name.as_str());
                 let outputs = outputs.collect::<Vec<_>>().join(", ");
                 match plan.rules() {
                     Rules::V0 => format!("{outputs}: arithmetic error"),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use memchr::memmem;
 
+use super::aggregate::{Aggregate, AggregateKind};
 use super::program::{Node, NodeId, Op, Program};
 use crate::types::{ColumnType, Type};
 
@@ -127,5 +128,22 @@ impl Program {
         let op = node.op.with_operands(|operand| copies[&operand]);
         let fallible = node.fallible || op.operands().iter().any(|of| self.nodes[*of].fallible);
         self.add(op, node.ty, fallible)
+    }
+}
+
+impl Aggregate {
+    /// `count(*)`.
+    pub(crate) fn count() -> Self {
+        let int = ColumnType { ty: Type::Int, nullable: false };
+        Self { kind: AggregateKind::Count, arg: None, order: None, input: int, output: int }
+    }
+
+    /// The same aggregate of other nodes, which can be null.
+    pub(crate) fn over(mut self, mut other: impl FnMut(NodeId) -> NodeId) -> Self {
+        (self.arg, self.input.nullable) = (self.arg.map(&mut other), self.arg.is_some());
+        if let Some(order) = &mut self.order {
+            (order.node, order.ty.nullable) = (other(order.node), true);
+        }
+        self
     }
 }

@@ -1,4 +1,4 @@
-//! The keys of a pipeline in one partition, as they are encoded, and the search for a key's group.
+//! The keys of the groups in one partition, as they are encoded, and the search for a key's group.
 
 use cortado_protocol::content_hash;
 use hashbrown::HashTable;

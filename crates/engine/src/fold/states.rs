@@ -1,4 +1,4 @@
-//! The states of a pipeline's aggregates in one partition.
+//! The states of the aggregates in one partition.
 //!
 //! The states of most entries are a few short numbers. These are collected for a run of entries, and then
 //! merged aggregate by aggregate, in loops without decisions (Boncz, Zukowski and Nes, "MonetDB/X100",

@@ -70,7 +70,7 @@ pub(crate) enum Relation {
 pub(crate) enum Upload {
     /// The rows or the complete groups of this pipeline, and of those that go into it.
     Pipeline(usize),
-    /// The rows of this keying: the key, then the other columns.
+    /// The rows of this keying: its number, the key, then the other columns.
     Keying(usize),
 }
 
@@ -152,6 +152,15 @@ pub(crate) struct JoinKey {
     pub(crate) right: NodeId,
     /// Whether null is equal to null.
     pub(crate) nulls_match: bool,
+}
+
+impl Side {
+    pub(crate) const fn other(self) -> Self {
+        match self {
+            Self::Left => Self::Right,
+            Self::Right => Self::Left,
+        }
+    }
 }
 
 impl JoinKind {

@@ -1,160 +1,229 @@
-//! A sort-merge join of a query's rows with the rows of a reference table. The matches of one key are a run,
-//! so they need not fit in memory.
+//! A hash join. One side is *built* into a table, and the rows of the other side *probe* it. If the built side does not
+//! fit in memory, it becomes several tables, and the other side probes each of them. So no key is too frequent.
 
-use super::relation::{Relation, value};
+mod table;
+
+use std::rc::Rc;
+
+use self::table::{ROW_BYTES, Table, Then};
+use super::expressions::{Expressions, example};
+use super::filter::passing;
+use crate::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Feed, Field, Spooled, Vector, rows_where};
 use crate::error::FinalError;
-use crate::plan::{Join, Plan};
-use crate::spill::{Merge, Run, ScratchError, Sorter, Space, Writer};
-use crate::types::ColumnType;
-use crate::wire::{DeltaError, put_uint};
+use crate::logical::{JoinKind, Side};
+use crate::spill::Space;
 
-/// Makes `key` the key of an encoded value: the number of the keying, and the value.
-fn put_key(key: &mut Vec<u8>, keying: usize, value: &[u8]) {
-    key.clear();
-    put_uint(key, keying as u64);
-    key.extend_from_slice(value);
+/// What a join does. Its columns are the kept ones of the left side, those of the right side, and the mark.
+#[derive(Clone, Debug)]
+pub(crate) struct HashJoin {
+    pub(crate) kind: JoinKind,
+    pub(crate) left: Input,
+    pub(crate) right: Input,
+    /// For each key, whether null is equal to null.
+    pub(crate) nulls_match: Vec<bool>,
+    /// Over the tested columns of the left side, and then those of the right side.
+    pub(crate) conditions: Option<Expressions>,
 }
 
-/// Makes `key` the key of a query's row. Null has the empty key, which matches nothing.
-pub(crate) fn put_key_of(
-    key: &mut Vec<u8>,
-    join: &Join,
-    row: &[u8],
-    types: &[ColumnType],
-) -> Result<(), DeltaError> {
-    match value(row, types, join.left)? {
-        Some(value) => put_key(key, join.keying, value),
-        None => key.clear(),
-    }
-    Ok(())
+/// A side of a join. Columns are places in its fields.
+#[derive(Clone, Debug)]
+pub(crate) struct Input {
+    pub(crate) fields: Vec<Field>,
+    pub(crate) keys: Vec<usize>,
+    pub(crate) tested: Vec<usize>,
+    pub(crate) kept: Vec<usize>,
 }
 
-/// The columns that a join adds, sorted by their keys.
-pub(crate) struct Reference<'j> {
-    picks: &'j [usize],
-    types: Vec<ColumnType>,
-    picked: Vec<u8>,
-    sorter: Sorter,
-}
+/// How many matches each row has, up to 255.
+type Matches = Vec<u8>;
 
-impl<'j> Reference<'j> {
-    pub(crate) fn new(plan: &Plan, join: &'j Join) -> Self {
-        let types = plan.keying_columns(&plan.keyings()[join.keying]);
-        Self { picks: &join.picks, types, picked: Vec::new(), sorter: Sorter::default() }
+impl HashJoin {
+    pub(crate) fn input(&self, side: Side) -> &Input {
+        if side == Side::Left { &self.left } else { &self.right }
     }
 
-    /// Adds a row with all columns of the join's keying.
-    pub(crate) fn add(
-        &mut self,
-        key: &[u8],
-        row: &[u8],
-        space: &Space<'_>,
+    /// Joins the rows of the `built` side with those of the other one. A table takes about so much memory.
+    pub(crate) fn run(
+        &self,
+        (built, rows): (Side, &Spooled),
+        probing: Feed<'_>,
+        (memory, space): (usize, &Space<'_>),
+        emit: Emit<'_>,
     ) -> Result<(), FinalError> {
-        self.picked.clear();
-        for pick in self.picks {
-            let value = value(row, &self.types, *pick)?;
-            self.picked.push(u8::from(value.is_some()));
-            self.picked.extend_from_slice(value.unwrap_or_default());
+        let (other, mut next) = (built.other(), 0);
+        let mut prober = self.next_table((built, rows), &mut next, memory)?;
+        if next == rows.chunks.len() {
+            probing(&mut |chunk| {
+                let mut matches = vec![0; chunk.rows];
+                prober.probe(&chunk, &mut matches, emit)?;
+                self.finish(other, chunk, &matches, emit)
+            })?;
+            return prober.finish(emit);
         }
-        Ok(self.sorter.push(space, key, &self.picked)?)
-    }
-}
-
-/// Repeats each row for each match. A row without a match stays once with nulls, or is dropped.
-pub(crate) fn join(
-    plan: &Plan,
-    join: &Join,
-    input: Relation,
-    mut reference: Reference<'_>,
-    space: &Space<'_>,
-) -> Result<Relation, FinalError> {
-    reference.sorter.flush(space)?;
-    let added = plan.joined_types(join);
-    let (types, nulls) = ([&input.types[..], &added].concat(), vec![0; added.len()]);
-    let mut left = by_key(join, input, space)?.finish(space)?;
-    let mut right = reference.sorter.finish(space)?;
-    let (mut count, mut joined) = (0, Writer::default());
-    let mut put = |row: &[u8], added: &[u8]| {
-        count += 1;
-        joined.buffer.extend_from_slice(row);
-        joined.buffer.extend_from_slice(added);
-        joined.wrote(space)
-    };
-    let mut matches = Matches { types: added, ..Matches::default() };
-    while let Some((key, row)) = left.peek() {
-        matches.seek(key, &mut right, space)?;
-        if matches.count > 0 {
-            matches.for_each(|added| put(row, added))?;
-        } else if !join.inner {
-            put(row, &nulls)?;
+        let mut spooled = Spooled::default();
+        probing(&mut |chunk| spooled.push(&chunk, space))?;
+        let mut all: Vec<Matches> = Vec::new();
+        loop {
+            let (is_last, mut at) = (next == rows.chunks.len(), 0);
+            spooled.emit(&self.input(other).fields, space, &mut |chunk| {
+                let mut matches =
+                    all.get_mut(at).map_or_else(|| vec![0; chunk.rows], std::mem::take);
+                prober.probe(&chunk, &mut matches, emit)?;
+                if is_last {
+                    self.finish(other, chunk, &matches, emit)?;
+                } else if self.kind.tracks(other) {
+                    all.resize(all.len().max(at + 1), Vec::new());
+                    all[at] = matches;
+                }
+                at += 1;
+                Ok(())
+            })?;
+            prober.finish(emit)?;
+            if is_last {
+                return Ok(());
+            }
+            prober = self.next_table((built, rows), &mut next, memory)?;
         }
-        left.advance()?;
     }
-    Ok(Relation::new(types, count, joined.finish(space)?))
-}
 
-/// The rows with their keys.
-fn by_key(join: &Join, input: Relation, space: &Space<'_>) -> Result<Sorter, FinalError> {
-    let (types, mut scan) = (input.types.clone(), input.scan());
-    let (mut sorter, mut key) = (Sorter::default(), Vec::new());
-    while let Some(row) = scan.row()? {
-        put_key_of(&mut key, join, row, &types)?;
-        sorter.push(space, &key, row)?;
+    /// A table of as many chunks from the `next` one on as fit.
+    fn next_table(
+        &self,
+        (built, rows): (Side, &Spooled),
+        next: &mut usize,
+        memory: usize,
+    ) -> Result<Prober<'_>, FinalError> {
+        let Input { fields, keys, .. } = self.input(built);
+        let mut all = Builder::new(fields);
+        while *next < rows.chunks.len() && all.bytes() + ROW_BYTES * all.rows() <= memory {
+            all.append(&rows.get(*next, fields)?);
+            *next += 1;
+        }
+        let matches = vec![0; if self.kind.tracks(built) { all.rows() } else { 0 }];
+        Ok(Prober {
+            join: self,
+            built,
+            table: Table::new(all.take(), keys, &self.nulls_match),
+            matches,
+        })
     }
-    Ok(sorter)
-}
 
-/// The matches of one key.
-#[derive(Default)]
-struct Matches {
-    types: Vec<ColumnType>,
-    key: Vec<u8>,
-    count: u64,
-    /// Most keys have one match, which needs no run.
-    first: Vec<u8>,
-    others: Run,
-}
-
-impl Matches {
-    /// Reads the matches of a key, which is not smaller than the last one.
-    fn seek(&mut self, key: &[u8], right: &mut Merge, space: &Space<'_>) -> Result<(), FinalError> {
-        if self.key == key {
+    /// Emits what the kind makes of the rows of a side, once all their matches are known.
+    fn finish(
+        &self,
+        side: Side,
+        chunk: Chunk,
+        matches: &[u8],
+        emit: Emit<'_>,
+    ) -> Result<(), FinalError> {
+        if !self.kind.tracks(side) {
             return Ok(());
         }
-        key.clone_into(&mut self.key);
-        self.count = 0;
-        let mut others = Writer::default();
-        while let Some((other, added)) = right.peek().filter(|(other, _)| *other <= key) {
-            if other == key {
-                if self.count == 0 {
-                    added.clone_into(&mut self.first);
-                } else {
-                    others.buffer.extend_from_slice(added);
-                    others.wrote(space)?;
-                }
-                self.count += 1;
-            }
-            right.advance()?;
+        let Input { fields, kept, .. } = self.input(side);
+        if self.kind == JoinKind::Single
+            && let Some(row) = matches.iter().position(|matches| *matches > 1)
+        {
+            return Err(FinalError::Query(format!(
+                "a subquery that stands for one value has several rows{}: aggregate them, or give it a limit of 1",
+                example(fields.iter().zip(&chunk.vectors), row)
+            )));
         }
-        self.others = others.finish_in_memory();
-        Ok(())
+        let mut chunk = chunk.pick(kept);
+        if let JoinKind::Mark(_) = self.kind {
+            chunk.vectors.push(Rc::new(Vector::numbers(
+                matches.iter().map(|matches| i64::from(*matches > 0)).collect(),
+            )));
+            return chunk.emit_by(2 * CHUNK_ROWS, emit);
+        }
+        let wants_match = self.kind == JoinKind::Semi;
+        let rows = rows_where(matches.iter().map(|matches| (*matches > 0) == wants_match));
+        let Input { fields, kept, .. } = self.input(side.other());
+        rows.chunks(2 * CHUNK_ROWS).try_for_each(|rows| {
+            let nulls =
+                kept.iter().map(|column| Rc::new(Vector::nulls(fields[*column].ty, rows.len())));
+            let nulls = Chunk { rows: rows.len(), vectors: nulls.collect() };
+            emit(side_by_side(side, chunk.clone().select(rows), nulls))
+        })
+    }
+}
+
+/// The columns of this side and of the other one, from left to right.
+fn side_by_side(side: Side, own: Chunk, other: Chunk) -> Chunk {
+    let (mut left, right) = if side == Side::Left { (own, other) } else { (other, own) };
+    left.vectors.extend(right.vectors);
+    left
+}
+
+/// One table of a join.
+struct Prober<'j> {
+    join: &'j HashJoin,
+    built: Side,
+    table: Table,
+    /// Of the table's rows, if the kind tracks them.
+    matches: Matches,
+}
+
+impl Prober<'_> {
+    /// Emits the pairs that match, and counts them.
+    fn probe(
+        &mut self,
+        chunk: &Chunk,
+        of_chunk: &mut [u8],
+        emit: Emit<'_>,
+    ) -> Result<(), FinalError> {
+        let Self { join, built, table, matches: of_table } = self;
+        let (own, other) = (join.input(*built), join.input(built.other()));
+        if !join.kind.has_pairs() && join.conditions.is_none() {
+            // All rows of the table with one key get their first match together.
+            return table.probe((chunk, &other.keys), |row, found| {
+                of_chunk[row as usize] = 1;
+                let is_first = of_table
+                    .get_mut(found as usize)
+                    .is_some_and(|of| std::mem::replace(of, 1) == 0);
+                Ok(if is_first { Then::NextMatch } else { Then::NextRow })
+            });
+        }
+        let pairs = |columns: [&[usize]; 2], [found, rows]: &[Vec<u32>; 2]| {
+            side_by_side(
+                *built,
+                table.rows.pick(columns[0]).gather(found),
+                chunk.pick(columns[1]).gather(rows),
+            )
+        };
+        let mut flush = |places: &mut [Vec<u32>; 2]| {
+            if let Some(conditions) = &join.conditions {
+                let passed = passing(conditions, &pairs([&own.tested, &other.tested], places))?;
+                for places in &mut *places {
+                    *places = passed.iter().map(|at| places[*at as usize]).collect();
+                }
+            }
+            for (side, matches, places) in [
+                (*built, &mut of_table[..], &places[0]),
+                (built.other(), &mut *of_chunk, &places[1]),
+            ] {
+                for at in places.iter().take_while(|_| join.kind.tracks(side)) {
+                    matches[*at as usize] = matches[*at as usize].saturating_add(1);
+                }
+            }
+            if join.kind.has_pairs() && !places[0].is_empty() {
+                emit(pairs([&own.kept, &other.kept], places))?;
+            }
+            places.iter_mut().for_each(Vec::clear);
+            Ok::<_, FinalError>(())
+        };
+        let mut places = [Vec::with_capacity(chunk.rows), Vec::with_capacity(chunk.rows)];
+        table.probe((chunk, &other.keys), |row, found| {
+            places[0].push(found);
+            places[1].push(row);
+            if places[0].len() >= 2 * CHUNK_ROWS {
+                flush(&mut places)?;
+            }
+            Ok::<_, FinalError>(Then::NextMatch)
+        })?;
+        flush(&mut places)
     }
 
-    fn for_each(
-        &self,
-        mut visit: impl FnMut(&[u8]) -> Result<(), ScratchError>,
-    ) -> Result<(), FinalError> {
-        visit(&self.first)?;
-        if self.types.is_empty() {
-            return Ok((1..self.count).try_for_each(|_| visit(&[]))?);
-        }
-        if self.count > 1 {
-            let mut others =
-                Relation::new(self.types.clone(), self.count - 1, self.others.clone()).scan();
-            while let Some(added) = others.row()? {
-                visit(added)?;
-            }
-        }
-        Ok(())
+    fn finish(self, emit: Emit<'_>) -> Result<(), FinalError> {
+        self.join.finish(self.built, self.table.rows, &self.matches, emit)
     }
 }

@@ -1,5 +1,6 @@
 //! Parses the queries of a plan.
 
+use super::compiled::check_output;
 use super::document::{Located, PlanError, Source, Table, Value};
 use super::names;
 use super::parser::{Columns, QueryParser, with_names};
@@ -111,7 +112,6 @@ impl<'a> QueryParser<'a> {
             Some(order) => self.orders(&order.texts()?, &columns)?,
         };
         let limit = query.optional("limit").map(|limit| limit.count()).transpose()?;
-        let global = matches!(&self.pipelines[pipeline].shape, Shape::Groups { keys, .. } if keys.is_empty());
         self.queries.push(Query {
             output,
             pipeline,
@@ -123,7 +123,6 @@ impl<'a> QueryParser<'a> {
             select,
             order,
             limit,
-            global,
         });
         Ok(())
     }
@@ -147,22 +146,10 @@ impl<'a> QueryParser<'a> {
     }
 
     fn output_name(&self, name: &Located) -> Result<String, PlanError> {
-        let text = &name.text;
-        let plain = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
-        let problem = if text.is_empty()
-            || text.len() > 100
-            || text.starts_with('.')
-            || !text.bytes().all(plain)
-        {
-            "is no file name; expected letters, digits, '.', '_' and '-'"
-        } else if text == crate::names::RECEIPT_FILE {
-            "is the name of the receipt; expected another one"
-        } else if self.queries.iter().any(|query| query.output == *text) {
-            "is the output of another query; expected another name"
-        } else {
-            return Ok(text.clone());
-        };
-        Err(self.source.error(name.offset, format!("'{text}' {problem}")))
+        let taken = self.queries.iter().map(|query| query.output.as_str());
+        check_output(&name.text, taken)
+            .map_err(|problem| self.source.error(name.offset, problem))?;
+        Ok(name.text.clone())
     }
 
     /// Adds a pipeline without aggregation: the query's rows. The columns are in the order of the query's

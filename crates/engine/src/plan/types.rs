@@ -1,7 +1,5 @@
 //! The parts of a compiled plan: pipelines, keyings and the steps after them.
 
-use cortado_protocol::{Slot, content_hash};
-
 use crate::expr::{Aggregate, NodeId, Program};
 use crate::types::ColumnType;
 
@@ -22,12 +20,22 @@ pub(crate) struct Pipeline {
 }
 
 /// The output of a pipeline, for the rows that pass its filter.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Shape {
     /// One row of these values for each row.
     Rows(Vec<NodeId>),
     /// One row for all rows with equal keys: the keys, then the aggregates.
     Groups { keys: Vec<NodeId>, aggregates: Vec<Aggregate> },
+    /// These values of each row, as a batch of a stored table.
+    Stored(Vec<NodeId>),
+}
+
+impl Shape {
+    /// The keys of its groups, or the values of its rows.
+    pub(crate) fn keys(&self) -> &[NodeId] {
+        let (Self::Rows(nodes) | Self::Stored(nodes) | Self::Groups { keys: nodes, .. }) = self;
+        nodes
+    }
 }
 
 /// Columns of a reference table with the key column that finds them.
@@ -53,20 +61,6 @@ pub(crate) struct Query {
     pub(crate) select: Vec<(String, usize)>,
     pub(crate) order: Vec<Order>,
     pub(crate) limit: Option<u64>,
-    /// Whether the query aggregates without keys: then it has one row even for no input rows.
-    pub(crate) global: bool,
-}
-
-impl Query {
-    /// The types of the query's rows before its joins.
-    pub(crate) fn base_types(&self) -> Vec<ColumnType> {
-        self.columns[..self.base.len()].iter().map(|(_, ty)| *ty).collect()
-    }
-
-    /// Most rows of its result.
-    pub(crate) fn most_rows(&self) -> usize {
-        self.limit.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX))
-    }
 }
 
 /// The condition on a query's groups.
@@ -96,13 +90,6 @@ pub(crate) struct Top {
     pub(crate) ties: Vec<Order>,
 }
 
-impl Top {
-    /// An order in which the rows of each group follow each other.
-    pub(crate) fn per_order(&self) -> Vec<Order> {
-        self.per.iter().map(|&column| Order { column, descending: false }).collect()
-    }
-}
-
 /// Columns of a reference table, added to a query's rows.
 #[derive(Clone, Debug)]
 pub(crate) struct Join {
@@ -113,13 +100,4 @@ pub(crate) struct Join {
     pub(crate) picks: Vec<usize>,
     /// Whether rows without a match are dropped; otherwise they get nulls.
     pub(crate) inner: bool,
-}
-
-/// The slot of a key: `xxh3(key) % slots`.
-#[must_use]
-#[inline]
-pub fn slot_of(key: &[u8], slots: usize) -> Slot {
-    let (hash, slots) = (content_hash(key), slots.max(1) as u64);
-    // The mask gives the same for powers of two, which are usual, without a division for each row.
-    Slot(if slots.is_power_of_two() { hash & (slots - 1) } else { hash % slots } as u8)
 }

@@ -12,7 +12,7 @@ use crate::types::Type;
 pub const TABLE_FILE: &str = "table.json";
 
 /// See the module's description.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Catalog {
     /// By the pattern as the query writes it.
     pub files: BTreeMap<String, FileTable>,
@@ -23,7 +23,7 @@ pub struct Catalog {
 }
 
 /// The files of a pattern, described like a table of a TOML plan.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct FileTable {
     /// The pattern below the dataset's folder.
     pub pattern: String,

@@ -1,9 +1,9 @@
 //! Makes the text of a job's plan.
 
 use super::catalog::Catalog;
-use super::error::{SqlError, Unprepared};
+use super::error::Unprepared;
 use super::spec::Work;
-use crate::plan::Plan;
+use crate::plan::{self, Plan};
 
 /// A plan and its text, from which [`Plan::parse`] makes the same plan.
 #[derive(Clone, Debug)]
@@ -18,6 +18,7 @@ pub struct Prepared {
 ///
 /// # Errors
 /// What the catalog lacks, or what is wrong.
-pub fn prepare(_name: &str, _work: &Work, _catalog: &Catalog) -> Result<Prepared, Unprepared> {
-    Err(SqlError::new("queries can't be planned", None).into())
+pub fn prepare(name: &str, work: &Work, catalog: &Catalog) -> Result<Prepared, Unprepared> {
+    let (compiled, text) = plan::sql::write(name, work, catalog)?;
+    Ok(Prepared { plan: Plan::of(compiled, &text), text })
 }

@@ -3,19 +3,10 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use cortado_protocol::job::JobSpec;
-use cortado_protocol::{Slot, SlotSet};
+use cortado_protocol::Slot;
 
-use super::compute::{Computed, Merged, compute_pieces};
-use super::graph::{Source, Stages};
-use super::scan::Scan;
+use super::dataflow::Source;
 use crate::error::FinalError;
-use crate::map::Mapped;
-use crate::plan::Plan;
-use crate::spill::{Run, Space};
-use crate::sql::StoredTable;
-use crate::summary::SummaryFold;
-use crate::whole;
 
 /// The batches in a task's slots.
 pub trait Batches {
@@ -36,68 +27,30 @@ pub enum Held<'a> {
     Partition(Slot, Bytes),
     /// The home delta as it is stored.
     Whole(Bytes),
-    /// Unchecked reads of a load's home delta; `None` beyond its end.
+    /// Unchecked reads of a load's home delta; `None` beyond its end. If they give [`FinalError::Damaged`], nothing of
+    /// the batch was counted.
     Parts(&'a dyn Fn(Range<usize>) -> Option<Bytes>),
 }
 
-/// Computes some partitions of a stage from its pieces and batches.
-///
-/// # Errors
-/// If these are not the task's input, the plan can't be computed for them, or scratch files fail.
-pub fn compute(
-    stages: &Stages,
-    task: (u8, SlotSet),
-    (pieces, batches): (Vec<Run>, &dyn Batches),
-    space: &Space<'_>,
-) -> Result<Computed, FinalError> {
-    if task.0 != Stages::SCAN {
-        return compute_pieces(stages, task, pieces, space);
-    }
-    let mut scan = Scan::new(stages);
-    if stages.float_sums {
-        scan.plant_float_sums();
-    }
-    for (table, source) in stages.reads(task.0).iter().enumerate() {
-        batches.for_each(*source, &mut |held| {
-            let deltas = match held {
-                Held::Partition(slot, delta) => vec![(slot, delta)],
-                Held::Whole(delta) => whole::unpack(&delta)?,
-                Held::Parts(_) => return Err(FinalError::Damaged),
-            };
-            deltas.iter().try_for_each(|(slot, delta)| scan.add(table, (*slot, delta), space))
-        })?;
-    }
-    Ok(Computed::Output(scan.finish(task.1, space)?))
-}
+/// Deltas in memory, each with its table and its partition.
+#[derive(Clone, Debug, Default)]
+pub struct Deltas(Vec<(usize, Slot, Bytes)>);
 
-impl Plan {
-    /// The stored tables that it reads.
-    #[must_use]
-    pub fn stored(&self) -> &[StoredTable] {
-        &[]
-    }
-
-    /// The table that it loads.
-    #[must_use]
-    pub fn target(&self) -> Option<&str> {
-        None
+impl Deltas {
+    /// Adds the delta that a batch of a table has for a partition.
+    pub fn add(&mut self, table: usize, (partition, delta): (Slot, &Bytes)) {
+        self.0.push((table, partition, delta.clone()));
     }
 }
 
-impl Mapped {
-    /// The same batch as a load of this owner stores it.
-    #[must_use]
-    pub fn into_stored(self, home: Slot, _owner: u64) -> Self {
-        self.into_whole(home)
-    }
-}
-
-impl SummaryFold {
-    /// Completes the result files with what the summaries say.
-    ///
-    /// # Errors
-    /// If a row fails the job.
-    pub fn complete(&self, _spec: &JobSpec, _merged: &mut Merged) -> Result<(), FinalError> {
-        Ok(())
+impl Batches for Deltas {
+    fn for_each(
+        &self,
+        source: Source,
+        visit: &mut dyn FnMut(Held<'_>) -> Result<(), FinalError>,
+    ) -> Result<(), FinalError> {
+        let mut deltas = self.0.iter().filter(|(table, ..)| Source::Upload(*table) == source);
+        deltas
+            .try_for_each(|(_, partition, delta)| visit(Held::Partition(*partition, delta.clone())))
     }
 }

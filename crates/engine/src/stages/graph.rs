@@ -1,59 +1,40 @@
-//! Which stages a plan has, and which ones each reads.
+//! Which stages a job has, and what each reads.
 
 use cortado_protocol::limits::SLOTS;
 
-use crate::plan::{Plan, Query, Shape};
+use super::dataflow::{Dataflow, Kind, Source, Step};
+use crate::plan::Plan;
 
-/// What a stage does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Stage {
-    /// Reads the batches of its slots, and combines their groups.
-    Scan,
-    /// Completes the groups of its keys.
-    Fold,
-    /// Takes the top n of its groups of rows.
-    Top,
-    /// Does the join with this place in each query, for its keys.
-    Join(usize),
-    /// Merges sorted lines into the result files. It has one task, at the coordinator.
-    Merge,
+/// The name of a stage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Stage {
+    kind: Kind,
+    /// How many stages of this kind come before it.
+    earlier: u8,
 }
 
 impl Stage {
-    /// The name of its kind.
+    /// The name of its kind: of what it does first.
     #[must_use]
     pub const fn kind(self) -> &'static str {
-        match self {
-            Self::Scan => "scan",
-            Self::Fold => "fold",
-            Self::Top => "top",
-            Self::Join(_) => "join",
-            Self::Merge => "merge",
+        match self.kind {
+            Kind::Scan => "scan",
+            Kind::Fold => "fold",
+            Kind::Top => "top",
+            Kind::Window => "window",
+            Kind::Join => "join",
+            Kind::Merge => "merge",
         }
     }
 }
 
 impl std::fmt::Display for Stage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Join(at @ 1..) => write!(f, "join {}", at + 1),
-            _ => f.write_str(self.kind()),
+        match self.earlier {
+            0 => f.write_str(self.kind()),
+            earlier => write!(f, "{} {}", self.kind(), earlier + 1),
         }
     }
-}
-
-/// Batches that a stage reads.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Source {
-    /// A table of the job itself.
-    Upload(usize),
-    /// A load of a stored table.
-    Load {
-        /// The load.
-        load: crate::sql::Load,
-        /// The key of the table's owner.
-        owner: u64,
-    },
 }
 
 /// The stages of a job. They are numbered from the scan to the merge, and each reads only earlier ones.
@@ -61,62 +42,56 @@ pub enum Source {
 pub struct Stages {
     pub(super) plan: Plan,
     pub(super) partitions: usize,
-    all: Vec<Stage>,
-    /// By stage, the stages that it reads.
-    inputs: Vec<Vec<u8>>,
-    uploads: Vec<Source>,
     pub(super) float_sums: bool,
 }
 
 impl Stages {
-    /// The number of the scan.
+    /// The number of the first stage, which reads no other one.
     pub const SCAN: u8 = 0;
 
     /// The stages of a job with so many slots.
     #[must_use]
     pub fn new(plan: &Plan, slots: u8) -> Self {
-        let paths: Vec<_> = plan.queries().iter().map(|query| path(plan, query)).collect();
-        let mut all: Vec<_> =
-            paths.iter().flatten().copied().chain([Stage::Scan, Stage::Merge]).collect();
-        all.sort_unstable();
-        all.dedup();
-        let partitions = usize::from(slots).clamp(1, SLOTS);
-        let uploads = (0..plan.tables().len()).map(Source::Upload).collect();
-        let (plan, inputs) = (plan.clone(), vec![Vec::new(); all.len()]);
-        let mut stages = Self { plan, partitions, inputs, all, uploads, float_sums: false };
-        for step in paths.iter().flat_map(|path| path.windows(2)) {
-            let (from, to) = (stages.number(step[0]), stages.number(step[1]));
-            let inputs = &mut stages.inputs[usize::from(to)];
-            inputs.push(from);
-            inputs.extend(matches!(step[1], Stage::Join(_)).then_some(Self::SCAN));
-            inputs.sort_unstable();
-            inputs.dedup();
+        Self {
+            plan: plan.clone(),
+            partitions: usize::from(slots).clamp(1, SLOTS),
+            float_sums: false,
         }
-        stages
     }
 
-    /// The number of the merge.
+    pub(super) fn dataflow(&self) -> &Dataflow {
+        self.plan.dataflow()
+    }
+
+    fn step(&self, stage: u8) -> Option<&Step> {
+        self.dataflow().stages.get(usize::from(stage))
+    }
+
+    /// The number of the merge. It has one task, at the coordinator.
     #[must_use]
     pub fn last(&self) -> u8 {
-        (self.all.len() - 1) as u8
+        self.dataflow().stages.len().saturating_sub(1) as u8
     }
 
     /// The stage with this number.
     #[must_use]
     pub fn get(&self, stage: u8) -> Option<Stage> {
-        self.all.get(usize::from(stage)).copied()
+        let kind = self.step(stage)?.kind;
+        let earlier =
+            self.dataflow().stages[..stage.into()].iter().filter(|step| step.kind == kind);
+        Some(Stage { kind, earlier: earlier.count() as u8 })
     }
 
     /// The stages that a stage reads.
     #[must_use]
     pub fn inputs(&self, stage: u8) -> &[u8] {
-        self.inputs.get(usize::from(stage)).map_or(&[], Vec::as_slice)
+        self.step(stage).map_or(&[], |step| &step.inputs)
     }
 
     /// The batches that a stage reads.
     #[must_use]
     pub fn reads(&self, stage: u8) -> &[Source] {
-        if stage == Self::SCAN { &self.uploads } else { &[] }
+        self.step(stage).map_or(&[], |step| &step.reads)
     }
 
     /// Sums in floating point, which loses digits: a fault that the simulator must find.
@@ -126,22 +101,9 @@ impl Stages {
         Self { float_sums: true, ..self }
     }
 
-    pub(super) fn number(&self, stage: Stage) -> u8 {
-        self.all.partition_point(|other| *other < stage) as u8
+    pub(super) fn name(&self, stage: u8) -> String {
+        self.get(stage).map_or_else(String::new, |stage| stage.to_string())
     }
-}
-
-/// The stages through which the rows of a query go.
-pub(super) fn path(plan: &Plan, query: &Query) -> Vec<Stage> {
-    let mut path = vec![Stage::Scan];
-    path.extend(
-        matches!(plan.pipelines()[query.pipeline].shape, Shape::Groups { .. })
-            .then_some(Stage::Fold),
-    );
-    path.extend(query.top.as_ref().map(|_| Stage::Top));
-    path.extend((0..query.joins.len()).map(Stage::Join));
-    path.push(Stage::Merge);
-    path
 }
 
 #[cfg(test)]
@@ -157,7 +119,7 @@ mod tests {
         };
         assert_eq!(
             graph(crate::COFFEE),
-            "scan [], fold [0], top [1], join [0, 1, 2], join 2 [0, 3], merge [0, 3, 4]"
+            "scan [], fold [0], top [0, 1], join [0, 2], join 2 [0, 3], merge [0, 2, 3, 4]"
         );
         let rows = "name = 'x'\n[tables.t]\nfiles = 't.csv'\ncolumns = { a = 'int' }\n[[queries]]\noutput = 'o'\nfrom = 't'";
         assert_eq!(graph(rows), "scan [], merge [0]");

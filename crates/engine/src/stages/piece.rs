@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use cortado_protocol::stage::Exchanged;
-use cortado_protocol::{Slot, SlotSet, frame};
+use cortado_protocol::{META_SLOT, Slot, SlotSet, frame};
 use serde::{Deserialize, Serialize};
 
 use super::graph::Stages;
@@ -17,39 +17,14 @@ use crate::spill::{Block, Cursor, Run};
 use crate::tally::Tally;
 use crate::wire::{DeltaError, put_bytes};
 
-/// What the entries of a section are.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Content {
-    /// Groups of this pipeline, with the states of their aggregates.
-    Groups(usize),
-    /// Rows of a reference table behind their keys, for this keying.
-    Keyed(usize),
-    /// Rows of this query. For the merge, they are its lines with their sort keys, in order.
-    Rows(usize),
-}
-
-impl Content {
-    pub(super) fn number(self) -> u64 {
-        match self {
-            Self::Groups(at) => 3 * at as u64,
-            Self::Keyed(at) => 3 * at as u64 + 1,
-            Self::Rows(at) => 3 * at as u64 + 2,
-        }
-    }
-
-    fn of(number: usize) -> Self {
-        [Self::Groups, Self::Keyed, Self::Rows][number % 3](number / 3)
-    }
-}
-
 /// What a task has made for the stages that read it.
 pub struct Output {
     pub(super) stage: u8,
     /// The task's partitions.
     pub(super) covers: SlotSet,
-    /// By pipeline, what was read of the batches: by this scan, or by all scans that this task goes back to.
-    pub(super) scanned: Vec<Tally>,
-    /// The sections for each stage and partition.
+    /// By scan, what was read of the batches: by this task, or by all tasks of an earlier stage that it goes back to.
+    pub(super) scanned: Vec<Option<Tally>>,
+    /// The sections for each stage and partition. Those of the meta slot are broadcast.
     pub(super) made: BTreeMap<(u8, Slot), (Tally, Run)>,
 }
 
@@ -57,7 +32,7 @@ pub struct Output {
 struct Head {
     from: u8,
     covers: SlotSet,
-    scanned: Vec<Tally>,
+    scanned: Vec<Option<Tally>>,
     to: u8,
     partitions: SlotSet,
     /// The partitions that have sections, and their bytes.
@@ -69,7 +44,7 @@ impl Output {
     #[must_use]
     pub fn piece(&self, to: u8, partitions: SlotSet) -> Run {
         let (mut made, mut sections, mut encoded) = (Vec::new(), Run::default(), Vec::new());
-        for partition in partitions.iter() {
+        for partition in partitions.iter().filter(|slot| *slot != META_SLOT).chain([META_SLOT]) {
             if let Some((tally, run)) = self.made.get(&(to, partition)) {
                 made.push((partition, *tally, run.len()));
                 sections.append(run.clone());
@@ -103,17 +78,18 @@ impl Output {
 pub(super) struct Received {
     /// The place of the piece among those of the task.
     pub(super) piece: usize,
-    pub(super) partition: Slot,
-    pub(super) content: Content,
     pub(super) entries: u64,
     pub(super) bytes: Run,
 }
 
+/// By exchange and partition.
+type Sections = BTreeMap<(usize, Slot), Vec<Received>>;
+
 /// The input of a task, which is proved to be complete.
 pub(super) struct Input {
-    pub(super) sections: Vec<Received>,
-    /// By pipeline, what the scans have read of the batches.
-    pub(super) scanned: Vec<Tally>,
+    sections: Sections,
+    /// By scan, what the earlier stages have read of the batches.
+    pub(super) scanned: Vec<Option<Tally>>,
 }
 
 impl Input {
@@ -124,13 +100,16 @@ impl Input {
         (stage, partitions): (u8, SlotSet),
         pieces: Vec<Run>,
     ) -> Result<Self, FinalError> {
-        let name = |stage| stages.get(stage).map_or_else(String::new, |stage| stage.to_string());
-        let wrong =
-            |from, problem| FinalError::Exchange { from: name(from), to: name(stage), problem };
+        let wrong = |from, problem| FinalError::Exchange {
+            from: stages.name(from),
+            to: stages.name(stage),
+            problem,
+        };
         let mut covered: BTreeMap<_, _> =
             stages.inputs(stage).iter().map(|from| (*from, SlotSet::EMPTY)).collect();
-        let (mut sections, mut lineages) = (Vec::new(), Vec::new());
-        let mut of_scans = vec![Tally::default(); stages.plan.pipelines().len()];
+        let (scans, mut sections, mut lineages) =
+            (&stages.dataflow().scans, Sections::new(), Vec::new());
+        let mut scanned = vec![None; scans.len()];
         for (piece, run) in pieces.into_iter().enumerate() {
             let mut cursor = Cursor::new(run);
             let head: Head = frame::from_postcard(cursor.bytes()?)
@@ -151,10 +130,14 @@ impl Input {
                     _ => return Err(wrong(head.from, "a piece has other rows than were made")),
                 }
             }
-            if head.from == Stages::SCAN {
-                of_scans.iter_mut().zip(head.scanned).for_each(|(all, own)| all.merge(own));
-            } else {
-                lineages.push((head.from, head.scanned));
+            for (at, (scan, read)) in scans.iter().zip(head.scanned).enumerate() {
+                match read {
+                    Some(read) if scan.stage == head.from => {
+                        scanned[at].get_or_insert_with(Tally::default).merge(read)
+                    }
+                    Some(read) => lineages.push((head.from, at, read)),
+                    None => {}
+                }
             }
         }
         if let Some((from, _)) =
@@ -162,17 +145,16 @@ impl Input {
         {
             return Err(wrong(*from, "a piece is missing"));
         }
-        let earlier = lineages.first().filter(|_| !covered.contains_key(&Stages::SCAN));
-        let scanned = earlier.map_or(of_scans, |(_, scanned)| scanned.clone());
-        match lineages.iter().find(|(_, other)| *other != scanned) {
-            Some((from, _)) => Err(wrong(*from, "the pieces were made of different batches")),
+        match lineages.iter().find(|(_, scan, read)| *scanned[*scan].get_or_insert(*read) != *read)
+        {
+            Some((from, ..)) => Err(wrong(*from, "the pieces were made of different batches")),
             None => Ok(Self { sections, scanned }),
         }
     }
 
-    /// The sections with this content.
-    pub(super) fn of(&self, content: Content) -> impl Iterator<Item = &Received> {
-        self.sections.iter().filter(move |section| section.content == content)
+    /// Takes the sections that an exchange has for a partition, in the order of the pieces.
+    pub(super) fn take(&mut self, exchange: usize, partition: Slot) -> Vec<Received> {
+        self.sections.remove(&(exchange, partition)).unwrap_or_default()
     }
 }
 
@@ -180,7 +162,7 @@ impl Input {
 fn read_sections(
     mut run: Run,
     (piece, partition): (usize, Slot),
-    sections: &mut Vec<Received>,
+    sections: &mut Sections,
 ) -> Result<Tally, FinalError> {
     let (mut cursor, mut tally) = (Cursor::new(run.clone()), Tally::default());
     while !cursor.is_empty() {
@@ -188,8 +170,8 @@ fn read_sections(
             .record(|reader| section(reader).map(|of| (of.number, of.entries, of.content.len())))?;
         tally.add(entries, whole);
         let _head = run.split_to((whole.len() - len) as u64);
-        let (content, bytes) = (Content::of(number), run.split_to(len as u64));
-        sections.push(Received { piece, partition, content, entries, bytes });
+        let received = Received { piece, entries, bytes: run.split_to(len as u64) };
+        sections.entry((number, partition)).or_default().push(received);
     }
     Ok(tally)
 }

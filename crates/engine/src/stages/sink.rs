@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 
 use cortado_protocol::{Slot, SlotSet};
 
-use super::piece::{Content, Output};
+use super::piece::Output;
+use crate::chunk::{Builder, CHUNK_ROWS, COPY_BYTES, Chunk, Field};
+use crate::error::FinalError;
 use crate::spill::{Run, ScratchError, Space};
 use crate::tally::Tally;
 use crate::wire::{put_bytes, put_uint};
 
-/// The stage and the partition that read some entries, and what the entries are.
-pub(super) type Address = (u8, Slot, Content);
+/// The stage and the partition that read some entries, and their exchange.
+pub(super) type Address = (u8, Slot, usize);
 
 /// See the module's description.
 #[derive(Default)]
@@ -51,11 +53,21 @@ impl Sink {
     fn close(&mut self, address: Address, space: &Space<'_>) -> Result<(), ScratchError> {
         let Some((entries, bytes)) = self.open.remove(&address) else { return Ok(()) };
         self.open_bytes -= bytes.len();
-        let (to, partition, content) = address;
+        self.put_section(address, entries, &bytes, space)
+    }
+
+    fn put_section(
+        &mut self,
+        address: Address,
+        entries: u64,
+        bytes: &[u8],
+        space: &Space<'_>,
+    ) -> Result<(), ScratchError> {
+        let (to, partition, exchange) = address;
         let mut section = Vec::with_capacity(bytes.len() + 32);
-        put_uint(&mut section, content.number());
+        put_uint(&mut section, exchange as u64);
         put_uint(&mut section, entries);
-        put_bytes(&mut section, &bytes);
+        put_bytes(&mut section, bytes);
         let (tally, run) = self.made.entry((to, partition)).or_default();
         tally.add(entries, &section);
         run.push(space.keep(&section)?);
@@ -66,10 +78,72 @@ impl Sink {
     pub(super) fn finish(
         mut self,
         (stage, covers): (u8, SlotSet),
-        scanned: Vec<Tally>,
+        scanned: Vec<Option<Tally>>,
         space: &Space<'_>,
     ) -> Result<Output, ScratchError> {
         self.close_all(space)?;
         Ok(Output { stage, covers, scanned, made: self.made })
+    }
+}
+
+/// Deals rows to partitions by the hashes of their keys. Each chunk of a partition is a section.
+pub(super) struct Scatter {
+    partitions: Vec<(Address, Builder)>,
+    /// By partition, the rows of the current chunk.
+    rows: Vec<Vec<u32>>,
+    encoded: Vec<u8>,
+}
+
+impl Scatter {
+    pub(super) fn new(fields: &[Field], addresses: impl IntoIterator<Item = Address>) -> Self {
+        let partitions: Vec<_> =
+            addresses.into_iter().map(|address| (address, Builder::new(fields))).collect();
+        Self { rows: vec![Vec::new(); partitions.len()], partitions, encoded: Vec::new() }
+    }
+
+    pub(super) fn add(
+        &mut self,
+        chunk: &Chunk,
+        keys: &[usize],
+        sink: &mut Sink,
+        space: &Space<'_>,
+    ) -> Result<(), FinalError> {
+        let (count, full) = (self.partitions.len(), space.block_bytes() / 2);
+        for (row, hash) in chunk.hashes(keys).into_iter().enumerate() {
+            // The highest bits decide, so that the others are left to the tables of joins.
+            self.rows[(((hash >> 32) * count as u64) >> 32) as usize].push(row as u32);
+        }
+        let at_once = chunk.rows_within(COPY_BYTES.min(4 * full));
+        for partition in 0..count {
+            let mut rows = std::mem::take(&mut self.rows[partition]);
+            for rows in rows.chunks(at_once) {
+                let builder = &mut self.partitions[partition].1;
+                builder.append_rows(chunk, rows);
+                if builder.rows() >= CHUNK_ROWS / 2 || builder.bytes() >= full {
+                    self.flush(partition, sink, space)?;
+                }
+            }
+            rows.clear();
+            self.rows[partition] = rows;
+        }
+        Ok(())
+    }
+
+    fn flush(
+        &mut self,
+        partition: usize,
+        sink: &mut Sink,
+        space: &Space<'_>,
+    ) -> Result<(), FinalError> {
+        let (address, builder) = &mut self.partitions[partition];
+        builder.emit_rest(&mut |chunk| {
+            self.encoded.clear();
+            chunk.encode(&mut self.encoded);
+            Ok(sink.put_section(*address, chunk.rows as u64, &self.encoded, space)?)
+        })
+    }
+
+    pub(super) fn finish(mut self, sink: &mut Sink, space: &Space<'_>) -> Result<(), FinalError> {
+        (0..self.partitions.len()).try_for_each(|partition| self.flush(partition, sink, space))
     }
 }

@@ -1,6 +1,6 @@
 //! The stages of a job, with partitions that share tasks at random.
 
-use cortado_engine::stages::{Computed, Merged, Output, Scan, Stages, compute_pieces as compute};
+use cortado_engine::stages::{Computed, Deltas, Merged, Output, Stages, compute};
 use cortado_engine::{FinalError, Plan, Run, Space};
 use cortado_protocol::{META_SLOT, Slot, SlotSet};
 
@@ -27,18 +27,7 @@ pub(crate) fn run(
     mut meddle: impl FnMut(u8, &mut Vec<Run>),
 ) -> Result<Merged, FinalError> {
     let (stages, mut outputs) = (Stages::new(plan, slots), Vec::<(u8, Output)>::new());
-    for task in tasks(slots, random) {
-        let mut scan = Scan::new(&stages);
-        for (partition, table, number, delta) in
-            ledger.iter().filter(|(slot, ..)| *slot != META_SLOT)
-        {
-            if task.contains(Slot((number % u64::from(slots)) as u8)) {
-                scan.add(*table, (*partition, delta), space)?;
-            }
-        }
-        outputs.push((Stages::SCAN, scan.finish(task, space)?));
-    }
-    for stage in 1.. {
+    for stage in 0.. {
         let all = if stage == stages.last() {
             vec![SlotSet::first(slots.into())]
         } else {
@@ -49,7 +38,15 @@ pub(crate) fn run(
             let mut pieces: Vec<_> = inputs.map(|(_, output)| output.piece(stage, task)).collect();
             random.shuffle(&mut pieces);
             meddle(stage, &mut pieces);
-            match compute(&stages, (stage, task), pieces, space)? {
+            let mut deltas = Deltas::default();
+            for (partition, table, number, delta) in
+                ledger.iter().filter(|(slot, ..)| *slot != META_SLOT)
+            {
+                if task.contains(Slot((number % u64::from(slots)) as u8)) {
+                    deltas.add(*table, (*partition, delta));
+                }
+            }
+            match compute(&stages, (stage, task), (pieces, &deltas), space)? {
                 Computed::Output(output) => outputs.push((stage, output)),
                 Computed::Merged(merged) => return Ok(merged),
             }

@@ -1,31 +1,44 @@
-//! The groups of one pipeline that a fold has in memory.
+//! The groups that a fold has in memory.
 
 use super::keys::Keys;
 use super::states::{Pending, States};
 use crate::accumulate::Accumulator;
-use crate::plan::{Pipeline, Plan, Query, Shape};
+use crate::expr::Aggregate;
+use crate::types::ColumnType;
 use crate::wire::{DeltaError, Reader};
 
+/// What an encoded group consists of: its keys, and a state for each aggregate.
+#[derive(Clone, Debug)]
+pub(crate) struct Grouping {
+    pub(crate) keys: Vec<ColumnType>,
+    pub(crate) aggregates: Vec<Aggregate>,
+}
+
+impl Grouping {
+    /// The types of a complete group: its keys, and these aggregates.
+    pub(crate) fn row(&self, aggregates: &[usize]) -> Vec<ColumnType> {
+        let results = aggregates
+            .iter()
+            .map(|at| ColumnType { nullable: true, ..self.aggregates[*at].output });
+        self.keys.iter().copied().chain(results).collect()
+    }
+}
+
 /// See the module's description.
-pub(super) struct PipelineFold {
+pub(super) struct Groups {
     pub(super) keys: Keys,
     pub(super) states: States,
     /// Entries that were added.
     entries: u64,
 }
 
-impl PipelineFold {
-    pub(super) fn new(plan: &Plan, pipeline: &Pipeline) -> Self {
-        let states = match &pipeline.shape {
-            Shape::Rows(_) => States::new(&[]),
-            Shape::Groups { aggregates, .. } => States::new(aggregates),
-        };
-        Self { keys: Keys::new(plan.key_types(pipeline)), states, entries: 0 }
-    }
-
-    /// Moves the content out. This is the plan's pipeline `at`.
-    pub(super) fn take(&mut self, plan: &Plan, at: usize) -> Self {
-        std::mem::replace(self, Self::new(plan, &plan.pipelines()[at]))
+impl Groups {
+    pub(super) fn new(grouping: &Grouping) -> Self {
+        Self {
+            keys: Keys::new(grouping.keys.clone()),
+            states: States::new(&grouping.aggregates),
+            entries: 0,
+        }
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -51,14 +64,5 @@ impl PipelineFold {
         }
         self.entries = self.entries.saturating_add(entries);
         self.states.merge(&mut self.keys, entries, content, run)
-    }
-
-    /// The query's columns of a group: all keys, then its aggregates.
-    pub(super) fn query_row(&self, query: &Query, at: usize, row: &mut Vec<u8>) {
-        row.extend_from_slice(self.keys.encoded.get(at));
-        let keys = self.keys.types.len();
-        for (place, (_, ty)) in query.base.iter().zip(&query.columns).skip(keys) {
-            self.states.all[place - keys].finish(at, *ty, row);
-        }
     }
 }

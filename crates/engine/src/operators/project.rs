@@ -1,0 +1,28 @@
+//! Projection: a column for each expression.
+
+use std::rc::Rc;
+
+use super::expressions::Expressions;
+use crate::batch::VALUE;
+use crate::chunk::{Chunk, Emit, Vector};
+use crate::error::FinalError;
+
+/// Emits the rows of a chunk with these of its columns, and then a column for each expression.
+pub(crate) fn project(
+    (kept, computed): (&[usize], &Expressions),
+    chunk: &Chunk,
+    emit: Emit<'_>,
+) -> Result<(), FinalError> {
+    computed.evaluate(chunk, &mut |of| {
+        let mut projected = of.chunk.pick(kept);
+        for node in &computed.roots {
+            computed.check(&of, *node, |_| true)?;
+            let mut column = of.evaluation.column(*node).clone();
+            if column.states.iter().all(|state| *state == VALUE) {
+                column.states.clear();
+            }
+            projected.vectors.push(Rc::new(Vector::owning(column, of.evaluation.texts())));
+        }
+        emit(projected).map(|()| true)
+    })
+}

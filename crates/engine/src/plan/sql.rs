@@ -1,0 +1,145 @@
+//! Plans of SQL. Their text is JSON with the queries and with what they name, and each node plans them again.
+
+use serde::{Deserialize, Serialize};
+
+use super::compiled::{Compiled, check_output};
+use super::push_into_upload::{Chain, Uploads};
+use super::tables::TableSchema;
+use super::types::{LIST_LIMIT, Shape};
+use crate::binder::bind;
+use crate::expr::{Aggregate, AggregateKind, on_large_stack};
+use crate::logical::{Logical, Output, Relation, SortKey, Upload};
+use crate::optimizer::optimize;
+use crate::sql::{Catalog, SqlError, StoredColumn, Target, Unprepared, Work};
+use crate::types::Type;
+
+/// How the text begins. No TOML does.
+pub(super) const MARK: &str = "{\"sql\":";
+/// The version of the planner. Nodes that plan a text in different ways must not share a job.
+const VERSION: u32 = 1;
+/// Longest text in bytes. It names all loads of its tables.
+const TEXT_BYTES: usize = 1 << 20;
+
+#[derive(Serialize, Deserialize)]
+struct Text {
+    sql: u32,
+    name: String,
+    work: Work,
+    catalog: Catalog,
+}
+
+type Planned = (Compiled, Vec<TableSchema>);
+
+/// Plans some work, and writes its text.
+pub(crate) fn write(
+    name: &str,
+    work: &Work,
+    catalog: &Catalog,
+) -> Result<(Planned, String), Unprepared> {
+    let (planned, named) = on_large_stack(|| plan(name, work, catalog)).map_err(wrong)??;
+    let text = Text { sql: VERSION, name: name.to_owned(), work: work.clone(), catalog: named };
+    let text = serde_json::to_string(&text).map_err(|error| wrong(error.to_string()))?;
+    if text.len() > TEXT_BYTES {
+        return Err(wrong(format!(
+            "the queries and their tables take more than {TEXT_BYTES} bytes: run fewer at once"
+        )));
+    }
+    Ok((planned, text))
+}
+
+pub(super) fn read(text: &str) -> Result<Planned, String> {
+    if text.len() > TEXT_BYTES {
+        return Err(format!("a plan of SQL has at most {TEXT_BYTES} bytes"));
+    }
+    let Text { sql, name, work, catalog } =
+        serde_json::from_str(text).map_err(|error| error.to_string())?;
+    if sql != VERSION {
+        return Err(format!(
+            "this is version {VERSION} of the planner, not {sql}: use one release for all"
+        ));
+    }
+    Ok(on_large_stack(|| plan(&name, &work, &catalog))?.map_err(|error| error.to_string())?.0)
+}
+
+fn wrong(message: String) -> Unprepared {
+    SqlError::new(message, None).into()
+}
+
+/// The plan, and the part of the catalog that the queries name.
+fn plan(name: &str, work: &Work, catalog: &Catalog) -> Result<(Planned, Catalog), Unprepared> {
+    if let Work::Reports(reports) = work {
+        if !(1..=LIST_LIMIT).contains(&reports.len()) {
+            return Err(wrong(format!("a job has 1 to {LIST_LIMIT} queries")));
+        }
+        for (at, (name, _)) in reports.iter().enumerate() {
+            check_output(name, reports[..at].iter().map(|(name, _)| name.as_str()))
+                .map_err(wrong)?;
+        }
+    }
+    let (mut logical, mut named, mut uploads) =
+        (bind(work, catalog)?, catalog.clone(), Uploads::default());
+    named.files.retain(|name, _| logical.files.iter().any(|files| files.name == *name));
+    named.stored.retain(|_, table| logical.stored.contains(table));
+    optimize(&mut logical)?;
+    let target = match work {
+        Work::Load(target, _) => Some(load(&target.name, &mut logical, &mut uploads)?),
+        Work::Reports(_) => None,
+    };
+    logical
+        .outputs
+        .iter_mut()
+        .for_each(|output| uploads.push(&mut output.relation, &mut logical.scalars));
+    let (mut tables, mut programs) = (Vec::new(), Vec::new());
+    for table in uploads.tables {
+        let name = &logical.files[table.files].name;
+        let files = catalog.files.get(name).ok_or_else(|| Unprepared::NeedsFiles(name.clone()))?;
+        tables.push(files.schema(&table.needed).map_err(wrong)?);
+        programs.push(table.program);
+    }
+    let (name, pipelines, needs_rules_2) =
+        (name.to_owned(), uploads.pipelines, Some("SQL".to_owned()));
+    let compiled = Compiled {
+        name,
+        is_sql: true,
+        needs_rules_2,
+        programs,
+        pipelines,
+        target,
+        ..Compiled::default()
+    };
+    Ok(((compiled.lowered(&tables, logical).map_err(wrong)?, tables), named))
+}
+
+/// Lets the batches keep the query's rows. The stages only find the range of each column then.
+fn load(name: &str, logical: &mut Logical, uploads: &mut Uploads) -> Result<Target, Unprepared> {
+    let Logical { scalars, outputs, .. } = logical;
+    let [Output { relation, select, order, offset: 0, limit: None, .. }] = &mut outputs[..] else {
+        return Err(Unprepared::Indirect);
+    };
+    let chain = Chain::of(relation, scalars).ok_or(Unprepared::Indirect)?;
+    let shape = Shape::Stored(select.iter().map(|(_, column)| scalars.read(*column)).collect());
+    let upload = Upload::Pipeline(uploads.add(&chain, &shape, scalars));
+    let column = |(name, id): &(String, _)| StoredColumn {
+        name: name.clone(),
+        ty: scalars.column_type(*id),
+        range: None,
+    };
+    let columns = select.iter().map(column).collect();
+    let [place, from, to, least, most] =
+        ["column", "from", "to", "least", "most"].map(|name| scalars.declare(name, Type::Int));
+    let aggregates = [(least, AggregateKind::Min, from), (most, AggregateKind::Max, to)].map(
+        |(id, kind, of)| {
+            let node = scalars.read(of);
+            (id, Aggregate::new(kind, node, None, scalars.program.ty(node)))
+        },
+    );
+    let input = Box::new(Relation::Upload {
+        upload,
+        columns: [place, from, to].into_iter().zip(0..).collect(),
+    });
+    *relation =
+        Relation::Aggregate { input, keys: scalars.passed([place]), aggregates: aggregates.into() };
+    *select = [place, least, most].map(|id| (scalars.name(id).to_owned(), id)).into();
+    *order = vec![SortKey::ascending(place)];
+    Ok(Target { name: name.to_owned(), columns, given: Vec::new() })
+}

@@ -1,0 +1,302 @@
+//! Lowers a logical plan to a dataflow: puts exchanges where an operator needs rows together, and cuts the trees there.
+
+mod flow;
+mod leaves;
+mod lowering;
+
+use std::sync::Arc;
+
+use self::flow::{Flow, Reads, lost_column};
+use self::lowering::{Lowering, Needed};
+pub(crate) use self::lowering::{Mapped, Uploads};
+use super::dataflow::{Dataflow, Does, Kind, Sends};
+use crate::chunk::Field;
+use crate::expr::{Aggregate, NodeId};
+use crate::fold::Grouping;
+use crate::logical::{
+    Bound, ColumnId, Join, JoinKind, Logical, Output, Relation, Side, SortKey, Top, Window,
+    WindowFunction,
+};
+use crate::operators::join::{HashJoin, Input};
+use crate::operators::sort::Lines;
+use crate::types::{ColumnType, Type};
+
+/// The dataflow of a plan that has no files and no dependent joins left. See [`Lines::marks_empty`].
+pub(crate) fn lower(
+    plan: &mut Logical,
+    uploads: Uploads<'_>,
+    marks_empty: bool,
+) -> Result<Dataflow, String> {
+    let Logical { scalars, stored, outputs, .. } = plan;
+    let mut lowering = Lowering { scalars, stored, uploads, dataflow: Dataflow::default() };
+    let lines = outputs.iter().map(|output| lowering.output(output, marks_empty));
+    let lines = lines.collect::<Result<Vec<_>, _>>()?;
+    lowering.dataflow.add_merge(lines.into_iter());
+    Ok(lowering.dataflow)
+}
+
+impl Lowering<'_> {
+    fn output(&mut self, output: &Output, marks_empty: bool) -> Result<usize, String> {
+        let Output { name, relation, select, order, offset, limit } = output;
+        let needed =
+            select.iter().map(|(_, column)| *column).chain(order.iter().map(|by| by.column));
+        let mut flow = self.exactly(relation, &needed.collect())?;
+        let order = placed(&flow, order)?;
+        if let Some(limit) = limit {
+            let n = limit.saturating_add(*offset);
+            let (top, columns) = (
+                Top { per: Vec::new(), by: order.clone(), offset: 0, n, all_ties: false },
+                flow.columns.clone(),
+            );
+            flow = flow.then(self.scalars, columns, |input| Does::Top(input, top));
+        }
+        let field = |(name, column): &(String, ColumnId)| {
+            Ok((
+                Field { name: name.clone(), ty: self.scalars.column_type(*column) },
+                flow.place(*column)?,
+            ))
+        };
+        let select = select.iter().map(field).collect::<Result<_, String>>()?;
+        let lines = Lines {
+            name: name.clone(),
+            select,
+            order,
+            offset: *offset,
+            limit: *limit,
+            marks_empty,
+        };
+        self.dataflow.add_fragment(Sends::Lines(flow.operator, lines), flow.reads)
+    }
+
+    /// A relation with exactly these columns, by ascending ids.
+    fn exactly(&mut self, relation: &Relation, needed: &Needed) -> Result<Flow, String> {
+        self.lower(relation, needed)?.pick(self.scalars, needed.iter().copied().collect())
+    }
+
+    fn lower(&mut self, relation: &Relation, needed: &Needed) -> Result<Flow, String> {
+        match relation {
+            Relation::Values { columns, rows } => {
+                let row = |row: &Vec<NodeId>| self.expressions(row, &[]);
+                let rows = rows.iter().map(row).collect::<Result<_, _>>()?;
+                Ok(Flow::new(self.scalars, columns.clone(), Does::Values(rows), Reads::default()))
+            }
+            Relation::Files { .. } => Err(lost_column()),
+            Relation::Stored { table, columns } => Ok(self.stored(*table, columns, &[], needed)),
+            Relation::Upload { upload, columns } => self.upload(*upload, columns, needed),
+            Relation::Filter { input, conditions } => {
+                let read = needed | &self.scalars.columns_of(conditions.iter().copied());
+                let flow = match &**input {
+                    Relation::Stored { table, columns } => {
+                        self.stored(*table, columns, conditions, &read)
+                    }
+                    input => self.lower(input, &read)?,
+                };
+                let columns: Vec<_> = needed.iter().copied().collect();
+                let (kept, conditions) =
+                    (flow.places(&columns)?, self.expressions(conditions, &flow.columns)?);
+                Ok(flow.then(self.scalars, columns, |input| Does::Filter(input, kept, conditions)))
+            }
+            Relation::Project { input, columns } => {
+                let columns: Vec<_> =
+                    columns.iter().copied().filter(|(id, _)| needed.contains(id)).collect();
+                let flow = self.lower(
+                    input,
+                    &self.scalars.columns_of(columns.iter().map(|(_, node)| *node)),
+                )?;
+                self.project(flow, &columns)
+            }
+            Relation::Aggregate { input, keys, aggregates } => {
+                let aggregates = aggregates.iter().copied().filter(|(id, _)| needed.contains(id));
+                self.aggregate(input, keys, aggregates.collect())
+            }
+            Relation::Join(join) => self.join(join, needed),
+            Relation::Window { input, window } => self.window(input, window),
+            Relation::Top { input, top } => self.top(input, top),
+            Relation::Union { columns, inputs } => {
+                let of = |all: &[ColumnId]| -> Vec<_> {
+                    columns
+                        .iter()
+                        .zip(all)
+                        .filter(|(id, _)| needed.contains(id))
+                        .map(|(_, own)| *own)
+                        .collect()
+                };
+                let flow = |(input, own): &(Relation, Vec<ColumnId>)| {
+                    self.lower(input, &of(own).into_iter().collect())?.pick(self.scalars, of(own))
+                };
+                let inputs = inputs.iter().map(flow).collect::<Result<_, _>>()?;
+                Ok(self.union(of(columns), inputs))
+            }
+        }
+    }
+
+    fn aggregate(
+        &mut self,
+        input: &Relation,
+        keys: &[(ColumnId, NodeId)],
+        mut aggregates: Vec<(ColumnId, Aggregate)>,
+    ) -> Result<Flow, String> {
+        if keys.is_empty() && aggregates.is_empty() {
+            aggregates.push((self.scalars.declare("count", Type::Int), Aggregate::count()));
+        }
+        let arguments = aggregates.iter().flat_map(|(_, aggregate)| aggregate.arguments());
+        let nodes: Vec<_> = keys.iter().map(|(_, node)| *node).chain(arguments).collect();
+        let flow = self.lower(input, &self.scalars.columns_of(nodes.iter().copied()))?;
+        let expressions = self.expressions(&nodes, &flow.columns)?;
+        let root = |node| {
+            nodes.iter().position(|other| *other == node).map_or(node, |at| expressions.roots[at])
+        };
+        let grouping = Arc::new(Grouping {
+            keys: keys
+                .iter()
+                .map(|(_, node)| ColumnType { ty: self.scalars.ty(*node), nullable: true })
+                .collect(),
+            aggregates: aggregates.iter().map(|(_, aggregate)| aggregate.over(root)).collect(),
+        });
+        let sends = Sends::Groups(flow.operator, Arc::clone(&grouping), expressions);
+        let exchange = self.dataflow.add_fragment(sends, flow.reads)?;
+        let columns = keys.iter().map(|(id, _)| *id).chain(aggregates.iter().map(|(id, _)| *id));
+        Ok(self.complete((exchange, grouping), (0..aggregates.len()).collect(), columns.collect()))
+    }
+
+    fn join(&mut self, join: &Join, needed: &Needed) -> Result<Flow, String> {
+        if join.is_dependent {
+            return Err(lost_column());
+        }
+        let tested = self.scalars.columns_of(join.conditions.iter().copied());
+        let (left_flow, left) = self.side(join, Side::Left, [needed, &tested])?;
+        let (right_flow, right) = self.side(join, Side::Right, [needed, &tested])?;
+        let both = |of: fn(&Input) -> &[usize]| -> Vec<_> {
+            let sides = [(&left_flow, &left), (&right_flow, &right)].into_iter();
+            sides.flat_map(|(flow, input)| of(input).iter().map(|at| flow.columns[*at])).collect()
+        };
+        let mut columns = both(|input| &input.kept);
+        if let JoinKind::Mark(mark) = join.kind {
+            columns.push(mark);
+        }
+        let conditions = self.expressions(&join.conditions, &both(|input| &input.tested))?;
+        let (kind, conditions) = (join.kind, Some(conditions).filter(|of| !of.roots.is_empty()));
+        let nulls_match = join.keys.iter().map(|key| key.nulls_match).collect();
+        let hash_join = Box::new(HashJoin { kind, left, right, nulls_match, conditions });
+        // Without keys, all rows would go to one partition.
+        let mut broadcast =
+            join.broadcast.into_iter().chain(join.keys.is_empty().then_some(Side::Right));
+        let Some(side) = broadcast.find(|side| !kind.tracks(*side)) else {
+            let [left, right] = [(left_flow, &hash_join.left), (right_flow, &hash_join.right)].map(
+                |(flow, input)| {
+                    self.dataflow
+                        .add_fragment(Sends::Hashed(flow.operator, input.keys.clone()), flow.reads)
+                },
+            );
+            let (left, right) = (left?, right?);
+            let reads = Reads::exchange(left, Kind::Join).and(Reads::exchange(right, Kind::Join));
+            return Ok(Flow::new(
+                self.scalars,
+                columns,
+                Does::PartitionedJoin { join: hash_join, left, right },
+                reads,
+            ));
+        };
+        let (built, probing) =
+            if side == Side::Left { (left_flow, right_flow) } else { (right_flow, left_flow) };
+        let exchange = self.dataflow.add_fragment(Sends::Broadcast(built.operator), built.reads)?;
+        let does = Does::BroadcastJoin {
+            join: hash_join,
+            built: (side, exchange),
+            probing: Box::new(probing.operator),
+        };
+        Ok(Flow::new(
+            self.scalars,
+            columns,
+            does,
+            probing.reads.and(Reads::exchange(exchange, Kind::Join)),
+        ))
+    }
+
+    /// A side of a join, with a column for each key, and those of its columns that are needed or tested.
+    fn side(
+        &mut self,
+        join: &Join,
+        side: Side,
+        [needed, tested]: [&Needed; 2],
+    ) -> Result<(Flow, Input), String> {
+        let relation = if side == Side::Left { &join.left } else { &join.right };
+        let own: Needed = relation.columns().into_iter().collect();
+        let kept =
+            if side == Side::Left || join.kind.has_pairs() { &own & needed } else { Needed::new() };
+        let tested = &own & tested;
+        let (mut columns, mut keys) = (self.scalars.passed(&kept | &tested), Vec::new());
+        for node in
+            join.keys.iter().map(|key| if side == Side::Left { key.left } else { key.right })
+        {
+            keys.push(
+                columns.iter().find(|(_, other)| *other == node).map(|(id, _)| *id).unwrap_or_else(
+                    || {
+                        let name =
+                            self.scalars.program.shown(node, &|column| self.scalars.name(column));
+                        let id = self.scalars.declare(name, self.scalars.ty(node));
+                        columns.push((id, node));
+                        id
+                    },
+                ),
+            );
+        }
+        let flow =
+            self.lower(relation, &self.scalars.columns_of(columns.iter().map(|(_, node)| *node)))?;
+        let flow = self.project(flow, &columns)?;
+        let places = |columns: Needed| flow.places(&Vec::from_iter(columns));
+        let input = Input {
+            fields: flow.operator.fields.clone(),
+            keys: flow.places(&keys)?,
+            tested: places(tested)?,
+            kept: places(kept)?,
+        };
+        Ok((flow, input))
+    }
+
+    /// All columns take part, since they break ties.
+    fn window(&mut self, input: &Relation, window: &Window) -> Result<Flow, String> {
+        let flow = self.exactly(input, &input.columns().into_iter().collect())?;
+        let flow = self.exchanged(flow, &window.partition, Kind::Window)?;
+        let (mut columns, mut calls) = (flow.columns.clone(), window.calls.clone());
+        for call in &mut calls {
+            columns.push(std::mem::replace(&mut call.column, columns.len()));
+            let arguments = match &mut call.function {
+                WindowFunction::Shift { value, default, .. } => [Some(value), default.as_mut()],
+                WindowFunction::Nth(value, _) | WindowFunction::Last(value) => [Some(value), None],
+                WindowFunction::Aggregate(_, value) => [value.as_mut(), None],
+                _ => [None, None],
+            };
+            let bounds = [&mut call.frame.start, &mut call.frame.end]
+                .map(|bound| if let Bound::Value(column) = bound { Some(column) } else { None });
+            for column in arguments.into_iter().chain(bounds).flatten() {
+                *column = flow.place(*column)?;
+            }
+        }
+        let window = Window {
+            partition: flow.places(&window.partition)?,
+            order: placed(&flow, &window.order)?,
+            calls,
+        };
+        Ok(flow.then(self.scalars, columns, |input| Does::Window(input, window)))
+    }
+
+    /// Each task takes its own top before the exchange. All columns take part, since they break ties.
+    fn top(&mut self, input: &Relation, top: &Top) -> Result<Flow, String> {
+        let flow = self.exactly(input, &input.columns().into_iter().collect())?;
+        let (whole, columns) = (
+            Top { per: flow.places(&top.per)?, by: placed(&flow, &top.by)?, ..*top },
+            flow.columns.clone(),
+        );
+        let partial = Top { offset: 0, n: top.n.saturating_add(top.offset), ..whole.clone() };
+        let flow = flow.then(self.scalars, columns.clone(), |input| Does::Top(input, partial));
+        Ok(self
+            .exchanged(flow, &top.per, Kind::Top)?
+            .then(self.scalars, columns, |input| Does::Top(input, whole)))
+    }
+}
+
+/// An order by the places of its columns.
+fn placed(flow: &Flow, order: &[SortKey]) -> Result<Vec<SortKey>, String> {
+    order.iter().map(|by| Ok(SortKey { column: flow.place(by.column)?, ..*by })).collect()
+}

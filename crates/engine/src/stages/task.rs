@@ -1,0 +1,195 @@
+//! Runs the operators of a task. Each pushes its chunks into the next one.
+
+use std::cell::{Cell, RefCell};
+
+use cortado_protocol::{META_SLOT, Slot, SlotSet};
+
+use super::batches::Batches;
+use super::dataflow::{Does, Operator, Sends};
+use super::graph::Stages;
+use super::piece::Input;
+use super::scan::Scanner;
+use super::sink::{Scatter, Sink};
+use crate::chunk::{Builder, Chunk, Emit, Spooled};
+use crate::error::FinalError;
+use crate::logical::Side;
+use crate::operators::aggregate::{Combiner, complete, of_nothing};
+use crate::operators::filter::passing;
+use crate::operators::project::project;
+use crate::operators::top::top;
+use crate::operators::window::window;
+use crate::sections::slot_of;
+use crate::spill::{Space, put_record};
+use crate::tally::Tally;
+
+/// See the module's description.
+pub(super) struct Task<'t> {
+    pub(super) stages: &'t Stages,
+    pub(super) partitions: SlotSet,
+    pub(super) input: RefCell<Input>,
+    pub(super) batches: &'t dyn Batches,
+    pub(super) space: &'t Space<'t>,
+    /// Bytes for the table of each join in the fragment that runs.
+    pub(super) join_memory: Cell<usize>,
+}
+
+impl Task<'_> {
+    /// Runs the fragment of an exchange.
+    pub(super) fn send(&self, exchange: usize, sink: &mut Sink) -> Result<(), FinalError> {
+        let (fragment, space, partitions) =
+            (&self.stages.dataflow().fragments[exchange], self.space, self.stages.partitions);
+        let address = |partition| (fragment.to, partition, exchange);
+        let run = |operator: &Operator, emit: Emit<'_>| {
+            // A table may have twice the capacity that it needs.
+            self.join_memory.set(space.working() / 2 / operator.joins().max(1));
+            self.run(operator, emit)
+        };
+        let (grouping, mut send) = match &fragment.sends {
+            Sends::Hashed(operator, keys) => {
+                let mut scatter =
+                    Scatter::new(&operator.fields, (0..partitions as u8).map(Slot).map(address));
+                run(operator, &mut |chunk| scatter.add(&chunk, keys, sink, space))?;
+                return scatter.finish(sink, space);
+            }
+            Sends::Broadcast(operator) => {
+                let mut scatter = Scatter::new(&operator.fields, [address(META_SLOT)]);
+                run(operator, &mut |chunk| scatter.add(&chunk, &[], sink, space))?;
+                return scatter.finish(sink, space);
+            }
+            Sends::Lines(operator, lines) => {
+                let (mut sorted, mut record) =
+                    (lines.sort(&mut |emit| run(operator, emit), space)?, Vec::new());
+                while let Some((key, line)) = sorted.peek() {
+                    record.clear();
+                    put_record(&mut record, key, line);
+                    sink.put(address(Slot(0)), 1, &record, space)?;
+                    sorted.advance()?;
+                }
+                return Ok(());
+            }
+            Sends::Groups(_, grouping, _) | Sends::MappedGroups(_, grouping) => {
+                (grouping, |partition, entries, list: &[u8]| {
+                    sink.put(address(partition), entries, list, space)
+                })
+            }
+        };
+        let mut combiner = Combiner::new(grouping, partitions, space, &mut send);
+        if self.stages.float_sums {
+            combiner.plant_float_sums();
+        }
+        if let Sends::Groups(operator, _, expressions) = &fragment.sends {
+            run(operator, &mut |chunk| combiner.add_rows(expressions, &chunk))?;
+        } else if let Sends::MappedGroups(scans, _) = &fragment.sends {
+            let mut add = |partition, entries, list| combiner.add_list(partition, entries, list);
+            scans
+                .iter()
+                .try_for_each(|scan| self.scan(*scan, |scanner| scanner.sections(&mut add)))?;
+        }
+        combiner.finish()
+    }
+
+    fn scan(
+        &self,
+        scan: usize,
+        read: impl FnOnce(Scanner<'_>) -> Result<Tally, FinalError>,
+    ) -> Result<(), FinalError> {
+        let Self { stages, batches, space, .. } = *self;
+        let tally = read(Scanner {
+            plan: &stages.plan,
+            scan: &stages.dataflow().scans[scan],
+            batches,
+            space,
+        })?;
+        self.input.borrow_mut().scanned[scan] = Some(tally);
+        Ok(())
+    }
+
+    /// Takes what an exchange has for a partition, so that its reader frees it.
+    fn take(&self, exchange: usize, partition: Slot) -> Spooled {
+        let sections = self.input.borrow_mut().take(exchange, partition);
+        Spooled {
+            chunks: sections.into_iter().map(|section| (section.entries, section.bytes)).collect(),
+        }
+    }
+
+    fn run(&self, operator: &Operator, emit: Emit<'_>) -> Result<(), FinalError> {
+        let (Operator { fields, does }, space) = (operator, self.space);
+        let memory = (self.join_memory.get(), space);
+        match does {
+            Does::Values(rows) => {
+                let (mut all, unit) =
+                    (Builder::new(fields), Chunk { rows: 1, vectors: Vec::new() });
+                for row in rows.iter().filter(|_| self.partitions.contains(Slot(0))) {
+                    project((&[], row), &unit, &mut |row| {
+                        all.append(&row);
+                        all.emit_full(emit)
+                    })?;
+                }
+                all.emit_rest(emit)
+            }
+            Does::Stored { scan, columns, ranges } => {
+                self.scan(*scan, |of| of.columns((columns, fields), ranges, emit))
+            }
+            Does::Mapped { scan, types } => self.scan(*scan, |of| of.rows(types, emit)),
+            Does::Loaded { scan } => self.scan(*scan, |of| of.ranges(emit)),
+            Does::Receive(exchange) => {
+                let chunks = self
+                    .partitions
+                    .iter()
+                    .flat_map(|partition| self.take(*exchange, partition).chunks);
+                Spooled { chunks: chunks.collect() }.emit(fields, space, emit)
+            }
+            Does::Complete { exchange, grouping, aggregates } => {
+                let lists =
+                    self.partitions.iter().map(|partition| self.take(*exchange, partition).chunks);
+                if grouping.keys.is_empty() {
+                    let lists: Vec<_> = lists.flatten().collect();
+                    if lists.is_empty()
+                        && self.partitions.contains(slot_of(&[], self.stages.partitions))
+                    {
+                        return emit(of_nothing(grouping, aggregates));
+                    }
+                    return complete((grouping, aggregates), std::iter::once(lists), space, emit);
+                }
+                complete((grouping, aggregates), lists, space, emit)
+            }
+            Does::Pick(input, columns) => self.run(input, &mut |chunk| emit(chunk.pick(columns))),
+            Does::Filter(input, kept, conditions) => self.run(input, &mut |chunk| {
+                let rows = passing(conditions, &chunk)?;
+                if rows.is_empty() { Ok(()) } else { emit(chunk.pick(kept).select(&rows)) }
+            }),
+            Does::Project(input, kept, computed) => {
+                self.run(input, &mut |chunk| project((kept, computed), &chunk, emit))
+            }
+            Does::BroadcastJoin { join, built: (side, exchange), probing } => join.run(
+                (*side, &self.take(*exchange, META_SLOT)),
+                &mut |emit| self.run(probing, emit),
+                memory,
+                emit,
+            ),
+            Does::PartitionedJoin { join, left, right } => {
+                self.partitions.iter().try_for_each(|partition| {
+                    let (left, right) = (self.take(*left, partition), self.take(*right, partition));
+                    let (side, built, probing) = match left.rows() < right.rows() {
+                        true => (Side::Left, left, right),
+                        false => (Side::Right, right, left),
+                    };
+                    let fields = &join.input(side.other()).fields;
+                    join.run(
+                        (side, &built),
+                        &mut |emit| probing.emit(fields, space, emit),
+                        memory,
+                        emit,
+                    )
+                })
+            }
+            Does::Window(input, calls) => {
+                window(calls, fields, &mut |emit| self.run(input, emit), space, emit)
+            }
+            Does::Top(input, best) => {
+                top(best, fields, &mut |emit| self.run(input, emit), space, emit)
+            }
+            Does::Union(inputs) => inputs.iter().try_for_each(|input| self.run(input, emit)),
+        }
+    }
+}
