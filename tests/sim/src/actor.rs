@@ -1,4 +1,4 @@
-//! The clients of the simulated cluster: one with a job, the owner of a stream, a publisher.
+//! The clients of the simulated cluster: one with a job, a session of SQL, the owner of a stream, a publisher.
 
 use std::time::Duration;
 
@@ -10,33 +10,58 @@ use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{Edge, JobId, NodeId};
 
 use crate::client::{Sent, SimClient};
+use crate::sql::Session;
 use crate::stream::{SimPublisher, StreamOwner};
 
 /// See the module's description.
 pub(crate) enum Actor {
     Job(Box<SimClient>),
+    Session(Box<Session>),
     Owner(Box<StreamOwner>),
     Publisher(Box<SimPublisher>),
 }
 
 impl Actor {
+    /// Its present job.
     pub(crate) fn job(&self) -> JobId {
         match self {
             Self::Job(client) => client.data.spec.job,
+            Self::Session(session) => session.jobs.last().copied().unwrap_or_default(),
             Self::Owner(owner) => owner.job(),
             Self::Publisher(publisher) => publisher.job(),
         }
     }
 
+    /// All its jobs.
+    pub(crate) fn jobs(&self) -> Vec<JobId> {
+        match self {
+            Self::Session(session) => session.jobs.clone(),
+            _ => vec![self.job()],
+        }
+    }
+
+    /// The client that uploads its present job.
+    fn uploader(&self) -> Option<&SimClient> {
+        match self {
+            Self::Job(client) => Some(client),
+            Self::Session(session) => session.client(),
+            Self::Owner(_) | Self::Publisher(_) => None,
+        }
+    }
+
     /// Its name: all actors of a job have the same one.
     pub(crate) fn caller(&self) -> Caller {
-        Caller::new(format!("owner of {}", self.job()), Role::Client)
+        match self {
+            Self::Session(session) => session.caller.clone(),
+            _ => Caller::new(format!("owner of {}", self.job()), Role::Client),
+        }
     }
 
     /// Number of the process: answers to an earlier one are dropped.
     pub(crate) fn life(&self) -> u64 {
         match self {
             Self::Job(client) => client.life,
+            Self::Session(session) => session.life,
             Self::Owner(_) => 0,
             Self::Publisher(publisher) => publisher.life,
         }
@@ -46,6 +71,7 @@ impl Actor {
     pub(crate) fn acknowledged(&self) -> usize {
         match self {
             Self::Job(client) => client.acknowledged.len(),
+            Self::Session(session) => session.acknowledged,
             Self::Owner(_) => 0,
             Self::Publisher(publisher) => publisher.acknowledged(),
         }
@@ -55,6 +81,7 @@ impl Actor {
     pub(crate) fn poll(&mut self, now: Duration, live: &[NodeId]) -> Vec<(Option<NodeId>, Sent)> {
         match self {
             Self::Job(client) => client.poll(now, live),
+            Self::Session(session) => session.poll(now, live),
             Self::Owner(owner) => owner.poll(now),
             Self::Publisher(publisher) => publisher.poll(now, live),
         }
@@ -63,6 +90,7 @@ impl Actor {
     pub(crate) fn on_response(&mut self, now: Duration, response: ClientResponse, tail: Bytes) {
         match self {
             Self::Job(client) => client.on_response(now, response, tail),
+            Self::Session(session) => session.on_response(now, response, tail),
             Self::Owner(owner) => owner.on_response(now, response, &tail),
             Self::Publisher(publisher) => publisher.on_response(now, response, &tail),
         }
@@ -71,6 +99,7 @@ impl Actor {
     pub(crate) fn on_batch_reply(&mut self, now: Duration, reply: BatchReply) {
         match self {
             Self::Job(client) => client.on_batch_reply(now, reply),
+            Self::Session(session) => session.on_batch_reply(now, reply),
             Self::Owner(_) => {}
             Self::Publisher(publisher) => publisher.on_batch_reply(now, reply),
         }
@@ -79,9 +108,8 @@ impl Actor {
     /// A batch that it sends.
     pub(crate) fn batch(&self, table: usize, number: u64) -> Option<(BatchHeader, Bytes)> {
         match self {
-            Self::Job(client) => Some(client.data.batch(table, number)),
-            Self::Owner(_) => None,
             Self::Publisher(publisher) => Some(publisher.batch(number)),
+            _ => Some(self.uploader()?.data.batch(table, number)),
         }
     }
 
@@ -103,16 +131,14 @@ impl Actor {
 
     /// The number of a batch beyond the end of a table, as a broken client may send it.
     pub(crate) fn beyond_end(&self, table: usize) -> Option<u64> {
-        match self {
-            Self::Job(client) => Some(client.data.tables[table].len() as u64),
-            _ => None,
-        }
+        Some(self.uploader()?.data.tables[table].len() as u64)
     }
 
     /// Whether it wants nothing more.
     pub(crate) fn is_over(&self) -> bool {
         match self {
             Self::Job(client) => client.is_over(),
+            Self::Session(session) => session.is_over(),
             Self::Owner(owner) => owner.is_over(),
             Self::Publisher(publisher) => publisher.is_over(),
         }
@@ -121,6 +147,7 @@ impl Actor {
     pub(crate) fn failure(&self) -> Option<&str> {
         match self {
             Self::Job(client) => client.failure(),
+            Self::Session(session) => session.failed.as_deref(),
             Self::Owner(owner) => owner.failed.as_deref(),
             Self::Publisher(publisher) => publisher.failed.as_deref(),
         }
@@ -130,6 +157,7 @@ impl Actor {
     pub(crate) fn resume(&mut self) -> bool {
         match self {
             Self::Job(client) => client.resume(),
+            Self::Session(session) => session.resume(),
             Self::Owner(_) => false,
             Self::Publisher(publisher) => publisher.resume(),
         }
@@ -139,7 +167,7 @@ impl Actor {
     pub(crate) fn took(&self) -> Duration {
         match self {
             Self::Job(client) => client.took(),
-            Self::Owner(_) | Self::Publisher(_) => Duration::ZERO,
+            Self::Session(_) | Self::Owner(_) | Self::Publisher(_) => Duration::ZERO,
         }
     }
 
@@ -148,7 +176,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.result().is_some(),
             Self::Owner(owner) => owner.is_over(),
-            Self::Publisher(_) => false,
+            Self::Session(_) | Self::Publisher(_) => false,
         }
     }
 
@@ -166,6 +194,7 @@ impl Actor {
     pub(crate) fn describe(&self) -> String {
         match self {
             Self::Job(client) => client.describe(),
+            Self::Session(session) => session.describe(),
             Self::Owner(owner) => owner.describe(),
             Self::Publisher(publisher) => publisher.describe(),
         }
@@ -184,7 +213,7 @@ impl Actor {
         let client = match self {
             Self::Job(client) => client,
             Self::Owner(owner) => return owner.compare(),
-            Self::Publisher(_) => return Ok(()),
+            Self::Session(_) | Self::Publisher(_) => return Ok(()),
         };
         let expected = client.data.answer(durability);
         let expected: Vec<u8> =

@@ -7,7 +7,7 @@ use std::time::Duration;
 use cortado_core::Config;
 use cortado_engine::Durability;
 use cortado_membership::ring;
-use cortado_protocol::Coverage;
+use cortado_protocol::{Coverage, Edge, JobId, META_SLOT};
 
 use crate::actor::Actor;
 use crate::event::Event;
@@ -39,15 +39,24 @@ impl World {
         }
         self.wait_until_none(SETTLE, |world| {
             let open = world.missing_copies().or_else(|| world.different_views());
-            open.or_else(|| world.job_left(Actor::has_deleted))
+            let is_deleted =
+                |of: &Actor, job| of.has_deleted() || world.history.borrow().has_deleted(job);
+            open.or_else(|| world.job_left(is_deleted))
         })?;
         self.expire()
     }
 
-    /// When all nodes run and clients ask nothing any more, all nodes drop every job.
+    /// When all nodes run and clients ask nothing any more, all nodes drop every job except the loads of tables.
     fn expire(&mut self) -> Result<(), String> {
         let Some(ttl) = self.scenario.job_ttl else { return Ok(()) };
-        self.wait_until_none(ttl + EXPIRE, |world| world.job_left(|_| true))
+        let stored: BTreeMap<_, _> = self.history.borrow().stored().collect();
+        let until = self.now + if stored.is_empty() { Duration::ZERO } else { 2 * ttl };
+        self.wait_until_none(2 * ttl + EXPIRE, |world| {
+            let left = world.job_left(|_, job| !stored.contains_key(&job));
+            left.or_else(|| {
+                (world.now < until).then(|| "loads have to outlast the others".to_owned())
+            })
+        })
     }
 
     /// Goes on until nothing is open any more, and looks twice a second.
@@ -72,12 +81,13 @@ impl World {
         }
     }
 
-    /// A node that still has records of a job of these clients, in a sentence.
-    fn job_left(&self, of: impl Fn(&Actor) -> bool) -> Option<String> {
+    /// A node that still has records of one of these jobs, in a sentence.
+    fn job_left(&self, of: impl Fn(&Actor, JobId) -> bool) -> Option<String> {
         self.nodes.iter().find_map(|node| {
             let core = &node.process.as_ref()?.core;
-            let clients = self.clients.iter().filter(|client| of(client));
-            let left = clients.map(Actor::job).find(|job| !core.held(*job).is_empty())?;
+            let is_left = |client, job: &JobId| of(client, *job) && !core.held(*job).is_empty();
+            let left = |client| Actor::jobs(client).into_iter().find(|job| is_left(client, job));
+            let left = self.clients.iter().find_map(left)?;
             Some(format!("{} keeps {left} for ever: {}", node.id, core.describe_expiry(left)))
         })
     }
@@ -99,17 +109,18 @@ impl World {
         let live: Vec<_> =
             self.nodes.iter().filter(|node| node.process.is_some()).map(|node| node.id).collect();
         let copies = usize::from(self.config.replicas);
-        for client in self.clients.iter().filter(|client| client.is_done()) {
-            let job = client.job();
+        let done =
+            self.clients.iter().filter(|client| client.is_done()).map(|client| (client.job(), 0));
+        for (job, batches) in done.chain(self.history.borrow().stored()) {
             let cores = self.nodes.iter().filter_map(|node| Some(&node.process.as_ref()?.core));
-            if cores.into_iter().any(|core| core.is_forgotten(job)) {
+            if !job.is_load() && cores.into_iter().any(|core| core.is_forgotten(job)) {
                 continue;
             }
             let mut held = BTreeMap::new();
             for node in &self.nodes {
                 let Some(process) = &node.process else { continue };
                 for part in process.core.held(job) {
-                    if part.edge.as_table().is_some() {
+                    if part.edge.as_table().is_some() && !job.is_load() {
                         return Some(format!("{} keeps batches of {job}, which is done", node.id));
                     }
                     for slot in part.slots.iter() {
@@ -120,6 +131,14 @@ impl World {
             let mut all: BTreeMap<_, Coverage> = BTreeMap::new();
             for ((slot, edge, _), coverage) in &held {
                 all.entry((*slot, *edge)).or_default().union(coverage);
+            }
+            let mut kept = Coverage::default();
+            let homes = all
+                .iter()
+                .filter(|((slot, edge), _)| *slot != META_SLOT && *edge == Edge::table(0));
+            homes.for_each(|(_, coverage)| kept.union(coverage));
+            if !kept.contains_all(&Coverage::range(0, batches)) {
+                return Some(format!("of {batches} batches of {job}, nodes have only {kept:?}"));
             }
             for ((slot, edge), coverage) in all {
                 let owners = ring::owners(ring::slot_key(job, slot), &live);
@@ -161,6 +180,7 @@ impl World {
         let is_aborted = |of: &&Actor| matches!(of, Actor::Job(client) if client.is_aborted());
         Ok(Outcome {
             aborted: self.clients.iter().filter(is_aborted).count(),
+            statements: self.history.borrow().statements,
             trace: self.trace.finish(),
             took: self.now,
             seen: self.seen,

@@ -86,6 +86,8 @@ pub(crate) struct SimClient {
     /// there is no such job.
     nodes_join: bool,
     resumed: bool,
+    /// Whether a submission of its job was acknowledged.
+    pub(crate) is_submitted: bool,
     /// Stops when it has so many acknowledgements, for so long.
     stop: Option<(usize, Duration)>,
     /// Pause after each batch that is sent.
@@ -131,6 +133,7 @@ impl SimClient {
             may_abort: false,
             nodes_join: false,
             resumed: false,
+            is_submitted: false,
             stop: None,
             pace: Duration::ZERO,
             next_at: Duration::ZERO,
@@ -225,6 +228,7 @@ impl SimClient {
         }
         let mut fresh = Self::new(self.data.clone(), false, self.may_expire);
         fresh.acknowledged = std::mem::take(&mut self.acknowledged);
+        fresh.is_submitted = self.is_submitted;
         fresh.todo.retain(|key| !fresh.acknowledged.contains(key));
         let (life, pace, nodes_join) = (self.life + 1, self.pace, self.nodes_join);
         let (quick, began, may_abort) = (self.quick, self.began, self.may_abort);
@@ -459,10 +463,14 @@ impl SimClient {
                     self.step = Step::Failed(format!("cancelled, and told it is {other:?}"));
                 }
             },
-            (Step::Submit, ClientResponse::Status(_)) if self.resumed => {
-                self.step = Step::Compare { table: 0, from: 0 };
+            (Step::Submit, ClientResponse::Status(_)) => {
+                self.is_submitted = true;
+                self.step = match self.resumed {
+                    _ if self.data.tables.is_empty() => Step::Wait,
+                    true => Step::Compare { table: 0, from: 0 },
+                    false => Step::Upload,
+                };
             }
-            (Step::Submit, ClientResponse::Status(_)) => self.step = Step::Upload,
             (Step::Compare { table, from }, ClientResponse::Coverage(there)) => {
                 for (number, _) in &there.batches {
                     self.todo.remove(&(usize::from(*table), *number));

@@ -161,6 +161,15 @@ impl Copies {
         all.iter().map(held).min().unwrap_or(0)
     }
 
+    /// Disks that have a whole batch, or have lost it.
+    pub(crate) fn homes_ever(&self, key: EntryKey) -> usize {
+        let is_home = |slots: SlotSet| !slots.minus(SlotSet::META).is_empty();
+        let held = self.held.get(&key).into_iter().flat_map(|nodes| nodes.values());
+        let lost = self.lost.get(&key).into_iter().flat_map(|lost| lost.values());
+        held.filter(|records| is_home(all_slots(records.values()))).count()
+            + lost.filter(|copy| is_home(copy.slots)).count()
+    }
+
     /// Whether this disk may be lost although its batches that are not acknowledged yet go with it.
     /// They may be acknowledged by what was said before, so all but one of W copies may be lost.
     pub(crate) fn may_lose_unacknowledged(&self, node: usize, needed: usize) -> bool {

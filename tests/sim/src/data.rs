@@ -4,11 +4,14 @@ use std::fmt::Write;
 
 use bytes::Bytes;
 use cortado_engine::csv::{Cut, Cutter, HeaderRead, read_header};
-use cortado_engine::{Durability, Plan, Recompute, ReportFile};
+use cortado_engine::{Durability, Plan, Recompute, ReportFile, TableSchema};
 use cortado_protocol::job::{BatchHeader, FileSpec, JobSpec, TableFiles, trace_id};
 use cortado_protocol::{JobId, content_hash, frame, limits};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+
+/// Slots of every job.
+pub(crate) const SLOTS: u8 = 8;
 
 /// A job's specification and its batches, table by table.
 #[derive(Clone, Debug)]
@@ -34,7 +37,7 @@ impl Dataset {
     /// A coffee dataset drawn from a seed: fewer than so many transactions in small batches, with
     /// ties, anonymous users and rows that can't be read.
     #[must_use]
-    pub fn coffee(job: JobId, seed: u64, slots: u8, rows: usize) -> Self {
+    pub fn coffee(job: JobId, seed: u64, rows: usize) -> Self {
         let rng = &mut StdRng::seed_from_u64(seed);
         let count = rng.random_range(0..rows);
         let target = rng.random_range(200..2_000);
@@ -47,28 +50,41 @@ impl Dataset {
             vec![stores()],
             vec![menu()],
         ];
-        let mut spec = JobSpec {
-            job,
-            owner: String::new(),
-            plan_name: plan.name().to_owned(),
-            plan_toml: text.to_owned(),
-            slots,
-            tables: Vec::new(),
+        let named = |(table, texts): (&TableSchema, Vec<String>)| {
+            let name = |file| format!("{}/{file}.csv", table.name);
+            (table.name.clone(), (0..).map(name).zip(texts).collect())
         };
-        let mut tables = Vec::new();
-        for (table, files) in texts.into_iter().enumerate() {
-            let name = plan.tables()[table].name.clone();
-            let mut batches = Vec::new();
-            let mut specs = Vec::new();
-            for (file, text) in files.iter().enumerate() {
-                let header = cut(job, table as u16, file as u32, text, target, &mut batches);
-                let (bytes, header) = (text.len() as u64, header.into());
-                specs.push(FileSpec { name: format!("{name}/{file}.csv"), bytes, header });
+        Self::of(
+            job,
+            (plan.name(), text),
+            plan.tables().iter().zip(texts).map(named).collect(),
+            target,
+        )
+    }
+
+    /// The job of a plan with this name and text, over tables with these files, in batches of about `target` bytes.
+    pub(crate) fn of(
+        job: JobId,
+        (plan_name, text): (&str, &str),
+        texts: Vec<(String, Vec<(String, String)>)>,
+        target: usize,
+    ) -> Self {
+        let (mut named, mut tables) = (Vec::new(), Vec::new());
+        for (table, (name, texts)) in (0..).zip(texts) {
+            let (mut files, mut batches) = (Vec::new(), Vec::new());
+            for (file, (name, text)) in (0..).zip(texts) {
+                let header = cut(job, table, file, &text, target, &mut batches).into();
+                files.push(FileSpec { name, bytes: text.len() as u64, header });
             }
-            spec.tables.push(TableFiles { name, files: specs });
+            named.push(TableFiles { name, files });
             tables.push(batches);
         }
-        Self { spec, tables }
+        named.extend(tables.is_empty().then(TableFiles::none));
+        let (owner, plan_name, plan_toml) = (String::new(), plan_name.to_owned(), text.to_owned());
+        Self {
+            spec: JobSpec { job, owner, plan_name, plan_toml, slots: SLOTS, tables: named },
+            tables,
+        }
     }
 
     /// Adds so many files without rows, and makes the specification a kilobyte shorter than the longest head of

@@ -123,8 +123,10 @@ impl World {
     }
 
     pub(crate) fn forget(&mut self, node: usize, group: Group) {
-        let jobs = || self.clients.iter().map(Actor::job);
-        if let Some(job) = jobs().find(|job| Group::batches(*job) == group) {
+        let jobs = || self.clients.iter().flat_map(Actor::jobs);
+        if let Some(load) = jobs().find(|job| job.is_load() && Group::all(*job).contains(&group)) {
+            self.forget_load(node, load);
+        } else if let Some(job) = jobs().find(|job| Group::batches(*job) == group) {
             self.check_completion(node, job);
             self.copies.complete(node, job);
         } else if let Some(job) = jobs().find(|job| Group::kept(*job) == group) {
@@ -178,6 +180,33 @@ impl World {
         }
     }
 
+    /// A node drops records of a load. It may do so only with the whole load, and only if no table has that.
+    fn forget_load(&mut self, node: usize, load: JobId) {
+        let core = self.nodes[node].process.as_ref().map(|process| &process.core);
+        let is_stored = self.history.borrow().stored().any(|(job, _)| job == load);
+        if is_stored || core.is_some_and(|core| !core.is_forgotten(load)) {
+            let message = format!("{} dropped records of the load {load}", self.nodes[node].id);
+            self.violation.get_or_insert(message);
+        }
+        self.forget_job(node, load);
+    }
+
+    /// Clients have heard that loads are done. From now on all their batches must survive, also those that were never
+    /// acknowledged.
+    pub(crate) fn promise_loads(&mut self) {
+        let done = self.history.borrow_mut().take_unchecked();
+        for (job, batches) in done {
+            for key in (0..batches).map(|number| EntryKey { job, edge: Edge::table(0), number }) {
+                let copies = self.copies.homes_ever(key);
+                if copies < self.config.min_copies.into() {
+                    self.violation
+                        .get_or_insert(format!("a load is done, and {copies} disks have {key:?}"));
+                }
+                self.copies.promised.insert(key);
+            }
+        }
+    }
+
     fn forget_job(&mut self, node: usize, job: JobId) {
         let now = self.now;
         let copies = &self.copies;
@@ -196,7 +225,8 @@ impl World {
 
     /// Whether its client has asked for the job to be deleted.
     fn is_deleted(&self, job: JobId) -> bool {
-        self.clients.iter().any(|client| client.job() == job && client.asked_to_delete())
+        let asks = |client: &Actor| client.job() == job && client.asked_to_delete();
+        self.clients.iter().any(asks) || self.history.borrow().is_deleted(job)
     }
 
     /// A batch is acknowledged: from now on it must survive.

@@ -13,6 +13,7 @@ use rand::{RngExt, SeedableRng};
 use crate::versions::Upgraded;
 
 use crate::scratch::BadScratch;
+use crate::sql::Statements;
 
 /// How a stream forgets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,7 +121,7 @@ pub struct Spilling {
 /// A fault that comes during a task of a stage, or right after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Strike {
-    /// One of [`Strike::STAGES`].
+    /// One of [`Strike::STAGES`], or `window`.
     pub stage: &'static str,
     /// So many such tasks begin first.
     pub after: u32,
@@ -152,6 +153,8 @@ pub struct Scenario {
     pub nodes: usize,
     /// Clients, each with its own job.
     pub clients: usize,
+    /// Clients that run SQL over files and over the same stored tables.
+    pub sessions: usize,
     /// When clients begin.
     pub begin: Range<Duration>,
     /// Whether clients are as quick as the shipped one to ask another node. Otherwise they ask any node, also
@@ -239,6 +242,7 @@ impl Scenario {
         Self {
             nodes,
             clients,
+            sessions: 0,
             begin: Duration::from_millis(50)..Duration::from_millis(1_500),
             quick: false,
             publishers: 0,
@@ -305,6 +309,7 @@ impl Scenario {
         Self {
             filling_files,
             clients: 1,
+            sessions: 0,
             publishers: 0,
             queues: None,
             crowded: None,
@@ -388,7 +393,26 @@ impl Scenario {
             cancels,
             ..calm
         };
-        drawn.under_load(seed)
+        drawn.under_load(seed).with_sessions(seed)
+    }
+
+    /// The same with sessions of SQL in place of most jobs, in every second run without a stream or an upgrade.
+    fn with_sessions(mut self, seed: u64) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0x5_91);
+        if self.publishers > 0 || self.upgrade.is_some() || self.clients > 3 || rng.random() {
+            return self;
+        }
+        (self.sessions, self.clients) = (rng.random_range(1..=4), rng.random_range(0..=1));
+        if rng.random() {
+            // They create their first table at the same moment.
+            let at = Duration::from_millis(rng.random_range(500..3_000));
+            self.begin = at..at + Duration::from_millis(20);
+        }
+        // Sessions take longer than jobs.
+        let stretch = rng.random_range(1..=4);
+        self.faults.iter_mut().for_each(|(at, _)| *at *= stretch);
+        self.strikes.iter_mut().filter(|of| of.stage == "top").for_each(|of| of.stage = "window");
+        self
     }
 
     /// The same with more load on its stream, now and then.
@@ -600,6 +624,8 @@ pub struct Outcome {
     pub acknowledged: usize,
     /// Jobs that failed for bad scratch space.
     pub aborted: usize,
+    /// What the sessions of SQL have done.
+    pub statements: Statements,
     /// Frames sent between nodes.
     pub frames: u64,
     /// The longest time from a client's first question to its result.

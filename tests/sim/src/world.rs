@@ -1,9 +1,11 @@
 //! The world: one heap of events over all nodes, links, disks and clients.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::{self, Write};
 use std::hash::{DefaultHasher, Hash};
 use std::ops::Range;
+use std::rc::Rc;
 use std::time::Duration;
 
 use cortado_core::task::execute;
@@ -18,11 +20,12 @@ use crate::actor::Actor;
 use crate::agenda::Agenda;
 use crate::client::SimClient;
 use crate::copies::Copies;
-use crate::data::Dataset;
+use crate::data::{Dataset, SLOTS};
 use crate::event::Event;
 use crate::net::Net;
 use crate::node::{SimNode, SimRecords};
 use crate::scenario::{Fault, Outcome, Scenario, Spilling};
+use crate::sql::{History, Session};
 use crate::stream::{Clock, Feed, Progress, SimPublisher, StreamOwner, Webhook};
 use crate::versions::{OLD, Upgraded};
 
@@ -44,6 +47,8 @@ pub struct World {
     pub(crate) net: Net,
     pub(crate) clients: Vec<Actor>,
     pub(crate) copies: Copies,
+    /// What the sessions of SQL were told.
+    pub(crate) history: Rc<RefCell<History>>,
     /// The first broken promise.
     pub(crate) violation: Option<String>,
     pub(crate) events: Agenda,
@@ -143,7 +148,7 @@ impl World {
             log: LogId::default(),
             replicas: copies,
             min_copies: copies.min(2),
-            slots: 8,
+            slots: SLOTS,
             expected_nodes: scenario.nodes as u16,
             max_running_jobs: 4,
             upload_idle: Duration::from_secs(rng.random_range(2..=30)),
@@ -157,7 +162,7 @@ impl World {
         };
         let job = |client: usize| JobId::v7(START_MS, client as u32);
         let client = |number| {
-            let data = Dataset::coffee(job(number), rng.random(), 8, scenario.rows);
+            let data = Dataset::coffee(job(number), rng.random(), scenario.rows);
             let data = data.filled(scenario.filling_files);
             let stop = scenario.stop.filter(|_| number == 0);
             let deletes = number == 0 && scenario.rows.is_multiple_of(2);
@@ -169,6 +174,10 @@ impl World {
             Actor::Job(Box::new(client.with_bad_scratch(scenario.bad_scratch.is_some())))
         };
         let mut clients: Vec<_> = (0..scenario.clients).map(client).collect();
+        let history = Rc::default();
+        let session = |number| Session::new(seed, number, &scenario, Rc::clone(&history));
+        clients
+            .extend((0..scenario.sessions).map(|number| Actor::Session(Box::new(session(number)))));
         if scenario.publishers > 0 {
             clients.extend(of_stream(seed, &scenario, job(clients.len())));
         }
@@ -182,6 +191,7 @@ impl World {
             net: Net::default(),
             clients,
             copies: Copies::default(),
+            history,
             violation: None,
             events: Agenda::default(),
             inputs: None,
@@ -222,10 +232,10 @@ impl World {
             self.plan(at, Event::Upgrade(pause));
         }
         while !self.clients.iter().all(Actor::is_over) {
+            self.step()?;
             if let Some(message) = self.clients.iter().find_map(Actor::failure) {
                 return Err(format!("a client failed: {message}"));
             }
-            self.step()?;
             if self.scenario.absence {
                 self.keep_one_away();
             }
@@ -374,6 +384,7 @@ impl World {
                 if self.lives(client, life) && self.asked.get(&client) == Some(&ticket) =>
             {
                 self.clients[client].on_response(self.now, *response, tail);
+                self.promise_loads();
                 self.client_soon(client);
             }
             Event::BatchAnswer { client, life, reply } if self.lives(client, life) => {

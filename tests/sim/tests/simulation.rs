@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cortado_core::PlantedBug;
 use cortado_protocol::Rules;
-use sim::{Fault, Lasting, Outcome, Retention, Scenario, Strike, World};
+use sim::{Fault, Lasting, Outcome, Retention, Scenario, Statements, Strike, World};
 
 const LIMIT: Duration = Duration::from_secs(180);
 
@@ -259,4 +259,44 @@ fn an_idle_node_sends_no_more_among_24_nodes_than_among_6() {
 #[test]
 fn a_job_that_an_absent_member_reported_as_done_can_be_deleted() {
     run(572_001_952, Scenario::drawn(572_001_952));
+}
+
+/// Sessions that begin at the same moment, once the nodes have found each other.
+fn sessions(nodes: usize) -> Scenario {
+    let begin = Duration::from_millis(3_000)..Duration::from_millis(3_002);
+    Scenario { sessions: 4, begin, ..Scenario::calm(nodes, 0) }
+}
+
+#[test]
+fn sessions_that_race_for_tables_get_the_models_answers_on_a_cluster_of_any_size() {
+    let mut all = Statements::default();
+    for seed in 0..20 {
+        all += run(seed, sessions(1 + seed as usize % 5)).statements;
+    }
+    let Statements { loads, queries, drops, lost_races, overtaken } = all;
+    assert!(loads > 30 && queries > 30 && drops > 3 && lost_races > 10 && overtaken > 0, "{all:?}");
+}
+
+#[test]
+fn tables_outlast_the_time_to_live_and_the_loads_of_dropped_ones_do_not() {
+    let (job_ttl, mut all) = (Some(Duration::from_secs(4)), Statements::default());
+    for seed in 0..10 {
+        all += run(seed, Scenario { job_ttl, ..sessions(5) }).statements;
+    }
+    assert!(all.loads > 10 && all.drops > 0, "{all:?}");
+}
+
+#[test]
+fn a_node_may_die_or_lose_its_disk_in_the_stages_of_sql() {
+    for stage in ["scan", "join", "window"] {
+        for fault in [Fault::Crash, Fault::Wipe] {
+            let strikes = vec![Strike { stage, after: 1, fault }];
+            let struck =
+                |seed| run(seed, Scenario { strikes: strikes.clone(), ..sessions(5) }).seen;
+            assert!(
+                (0..20).any(|seed| struck(seed).get(&fault) == Some(&1)),
+                "{fault:?} in {stage}"
+            );
+        }
+    }
 }

@@ -33,6 +33,9 @@ struct Flags {
     /// Only the seeds that have a stream, about a quarter.
     #[arg(long, conflicts_with_all = ["one", "large"])]
     streams: bool,
+    /// Only the seeds that run SQL.
+    #[arg(long, conflicts_with_all = ["one", "large", "streams"])]
+    sql: bool,
     /// Instead of drawn runs: with the first seed, so many nodes start, gain a node, lose one, restart and run a job.
     /// Prints what each node sends.
     #[arg(long, conflicts_with_all = ["one", "large", "streams", "plant"], value_parser = clap::value_parser!(u16).range(3..512))]
@@ -135,6 +138,7 @@ fn main() -> ExitCode {
     };
     let (mut seen, mut traces) = (BTreeMap::<_, u32>::new(), DefaultHasher::new());
     let (mut acknowledged, mut virtual_time) = (0, Duration::ZERO);
+    let mut statements = sim::Statements::default();
     for outcome in outcomes.values() {
         for (fault, count) in &outcome.seen {
             *seen.entry(*fault).or_default() += count;
@@ -142,10 +146,11 @@ fn main() -> ExitCode {
         outcome.trace.hash(&mut traces);
         virtual_time += outcome.took;
         acknowledged += outcome.acknowledged;
+        statements += outcome.statements;
     }
     println!(
         "{} seeds passed in {virtual_time:.0?} of virtual time, {acknowledged} batches \
-         acknowledged; all that happened hashes to {:016x}; faults: {seen:?}",
+         acknowledged; all that happened hashes to {:016x}; faults: {seen:?}; {statements:?}",
         outcomes.len(),
         traces.finish()
     );
@@ -211,7 +216,8 @@ fn run_all(flags: &Flags, limit: Duration) -> Result<BTreeMap<u64, Outcome>, Fai
             if seed >= flags.seeds.end {
                 return;
             }
-            if flags.streams && Scenario::drawn(seed).publishers == 0 {
+            let drawn = Scenario::drawn(seed);
+            if flags.streams && drawn.publishers == 0 || flags.sql && drawn.sessions == 0 {
                 continue;
             }
             match run(seed, flags, limit) {
