@@ -46,7 +46,7 @@ impl Local {
             Purpose::Query => crate::job::new_job_id(),
             Purpose::Create | Purpose::Insert(_) => LoadId::new(&name, 0, loads as u32).job(),
         };
-        let spec = JobSpec { owner: OWNER.to_owned(), ..job.spec(id, Recompute::SLOTS) };
+        let spec = JobSpec { owner: OWNER.to_owned(), ..job.spec(id, Recompute::SLOTS as u8) };
         let total = spec.tables.iter().flat_map(|table| &table.files).map(|file| file.bytes).sum();
         let scratch = TemporaryFiles::default();
         let _give_up = GiveUp(scratch.clone());

@@ -81,20 +81,3 @@ impl Frame {
     pub(crate) const WHOLE: Self =
         Self { unit: FrameUnit::Rows, start: Bound::Unbounded, end: Bound::Unbounded };
 }
-
-impl WindowCall {
-    /// The columns that it reads.
-    pub(crate) fn arguments(&self) -> impl Iterator<Item = ColumnId> {
-        let own = match self.function {
-            WindowFunction::Shift { value, default, .. } => [Some(value), default],
-            WindowFunction::Nth(value, _) | WindowFunction::Last(value) => [Some(value), None],
-            WindowFunction::Aggregate(_, value) => [value, None],
-            _ => [None; 2],
-        };
-        let bounds = [self.frame.start, self.frame.end].map(|bound| match bound {
-            Bound::Value(column) => Some(column),
-            Bound::Unbounded | Bound::Offset(_) => None,
-        });
-        own.into_iter().chain(bounds).flatten()
-    }
-}

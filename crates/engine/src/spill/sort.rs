@@ -73,24 +73,6 @@ impl Sorter {
         Ok(())
     }
 
-    /// Adds records that are in order already. `record` appends the key and the value of each item.
-    pub(crate) fn push_sorted<T>(
-        &mut self,
-        space: &Space<'_>,
-        items: impl IntoIterator<Item = T>,
-        mut record: impl FnMut(T, &mut Vec<u8>, &mut Vec<u8>),
-    ) -> Result<(), ScratchError> {
-        let (mut run, mut key, mut value) = (Writer::default(), Vec::new(), Vec::new());
-        for item in items {
-            key.clear();
-            value.clear();
-            record(item, &mut key, &mut value);
-            write_record(&mut run, space, &key, &value)?;
-        }
-        self.runs.push_back(run.finish(space)?);
-        Ok(())
-    }
-
     /// Adds a run of records that [`put_record`] wrote in order.
     pub(crate) fn push_run(&mut self, run: Run) {
         self.runs.push_back(run);

@@ -140,12 +140,4 @@ impl Writer {
         self.flush(space)?;
         Ok(self.run)
     }
-
-    /// Ends a run that is dropped soon: its last block stays in memory.
-    pub(crate) fn finish_in_memory(mut self) -> Run {
-        if !self.buffer.is_empty() {
-            self.run.push(Bytes::from(self.buffer).into());
-        }
-        self.run
-    }
 }
