@@ -16,4 +16,4 @@ if ! venv=$(scripts/python.sh "duckdb==$version"); then
     exit 0
 fi
 # With the whole workspace, whose tests are built: alone the crate would have other features.
-DUCKDB_PYTHON=$venv/bin/python cargo test -q --workspace --test engine duckdb:: -- --nocapture
+DUCKDB_PYTHON=$venv/bin/python cargo test -q --workspace --test engine duckdb::expressions -- --nocapture

@@ -282,6 +282,7 @@ if [[ -n $extras ]]; then
     lints
     step 'documentation examples' cargo test --workspace --doc -q
     extra 'expressions against DuckDB' scripts/expressions.sh
+    extra 'queries against DuckDB' scripts/queries.sh
     extra 'schemas against the JSON Schema test suite' scripts/schema_suite.sh
     extra 'HTTP as described' env OPENAPI_BIN="$bin" scripts/openapi.sh
     extra "fuzzing, $fuzz_seconds s a target" scripts/fuzz.sh --seconds "$fuzz_seconds"

@@ -5,6 +5,7 @@
 #![expect(clippy::disallowed_methods, reason = "it asks another program, by files")]
 
 mod cases;
+mod queries;
 mod table;
 
 use std::fmt::Write as _;

@@ -1,0 +1,177 @@
+//! Compares generated queries over small tables with DuckDB. `scripts/queries.sh` runs it; `QUERIES_SEEDS` is a range
+//! such as `0..3000`, with a query for each seed. A query that differs is shrunk, and so are its tables.
+
+mod calls;
+mod choices;
+mod engine;
+mod peer;
+mod scalars;
+mod select;
+mod tables;
+
+use std::collections::BTreeMap;
+use std::panic::catch_unwind;
+
+use choices::{Choices, shrink};
+use cortado_engine::csv::ResultRows;
+use engine::Way;
+use peer::{DuckDb, Rows};
+use scalars::Relation;
+use select::{generate, spelled};
+use tables::{Kind, NAMES, Tables};
+
+/// So many seeds in a row have the same tables.
+const SEEDS_PER_TABLES: u64 = 20;
+/// The test ends after so many differences.
+const DIFFERENCES: usize = 8;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Verdict {
+    Equal,
+    EqualAndEmpty,
+    /// DuckDB has two answers, and the one without its optimizer is ours.
+    EqualWithoutOptimizer,
+    DuckDbFails,
+    Fails,
+    Panics,
+    OtherRows,
+    /// Memory, estimates or storage change the result.
+    OtherBytes,
+}
+
+/// Compares one query. The text tells more about a difference.
+fn judge(query: &Relation, tables: &Tables, way: Way, duckdb: &mut DuckDb) -> (Verdict, String) {
+    let text = spelled(&query.text, true, str::to_owned);
+    let theirs = match duckdb.rows(tables, &text, true) {
+        Ok(rows) => rows,
+        Err(error) => return (Verdict::DuckDbFails, error),
+    };
+    let compute = |way| match catch_unwind(|| engine::result(&query.text, tables, way)) {
+        Ok(result) => result.map_err(|error| (Verdict::Fails, format!("{error}\n{way:?}"))),
+        Err(_) => Err((Verdict::Panics, format!("{way:?}"))),
+    };
+    let (plain, other) = match compute(Way::PLAIN).and_then(|plain| Ok((plain, compute(way)?))) {
+        Ok(both) => both,
+        Err(failure) => return failure,
+    };
+    let ours = rows(&plain);
+    if plain != other {
+        return (
+            Verdict::OtherBytes,
+            format!("{}, but with {way:?} {}", shown(&ours), shown(&rows(&other))),
+        );
+    }
+    let verdict = if are_equal(query, &ours, &theirs) {
+        if ours.is_empty() { Verdict::EqualAndEmpty } else { Verdict::Equal }
+    } else if duckdb.rows(tables, &text, false).is_ok_and(|theirs| are_equal(query, &ours, &theirs))
+    {
+        Verdict::EqualWithoutOptimizer
+    } else {
+        return (
+            Verdict::OtherRows,
+            format!("Cortado: {}\nDuckDB:  {}", shown(&ours), shown(&theirs)),
+        );
+    };
+    (verdict, String::new())
+}
+
+fn rows(file: &[u8]) -> Rows {
+    let (mut reader, mut rest, mut rows) = (ResultRows::default(), file, Rows::new());
+    let text = |field: &[u8]| String::from_utf8(field.to_vec()).unwrap();
+    while let Some(row) = reader.push(&mut rest) {
+        rows.push(row.fields().map(|field| field.map(text)).collect());
+    }
+    rows.split_off(1)
+}
+
+fn shown(rows: &Rows) -> String {
+    let field = |field: &Option<String>| {
+        field.as_ref().map_or("null".to_owned(), |text| format!("'{text}'"))
+    };
+    rows.iter()
+        .map(|row| format!("({})", row.iter().map(field).collect::<Vec<_>>().join(", ")))
+        .collect()
+}
+
+/// Whether the rows are equal and in the same order. Numbers may be written with other digits.
+fn are_equal(query: &Relation, ours: &Rows, theirs: &Rows) -> bool {
+    let same = |kind: Kind, ours: &Option<String>, theirs: &Option<String>| {
+        let number = |field: &Option<String>| field.as_ref()?.parse::<f64>().ok();
+        match (kind, number(ours).zip(number(theirs))) {
+            (Kind::Rounded, Some((ours, theirs))) => {
+                (ours - theirs).abs() < 1e-6 * theirs.abs().max(1.0)
+            }
+            (Kind::Int | Kind::Decimal | Kind::Float, Some((ours, theirs))) => ours == theirs,
+            _ => ours == theirs,
+        }
+    };
+    ours.len() == theirs.len()
+        && ours.iter().zip(theirs).all(|(ours, theirs)| {
+            let mut fields = query.columns.iter().zip(ours).zip(theirs);
+            ours.len() == theirs.len()
+                && fields.all(|(((_, kind), ours), theirs)| same(*kind, ours, theirs))
+        })
+}
+
+/// The shortest query and the fewest rows that were found to have the same verdict as a seed.
+fn smallest(seed: u64, verdict: Verdict, duckdb: &mut DuckDb) -> String {
+    let (mut tables, way) = (Tables::of_seed(seed / SEEDS_PER_TABLES), Way::of_seed(seed));
+    let (mut query, made) = generate(Choices::of_seed(seed), &tables);
+    shrink(made, |made| {
+        let (other, made) = generate(Choices::replay(made), &tables);
+        let is_better =
+            other.text.len() < query.text.len() && judge(&other, &tables, way, duckdb).0 == verdict;
+        is_better.then(|| query = other).map(|()| made)
+    });
+    for table in 0..NAMES.len() {
+        for row in (0..tables.0[table].len()).rev() {
+            let mut fewer = tables.clone();
+            fewer.0[table].remove(row);
+            if judge(&query, &fewer, way, duckdb).0 == verdict {
+                tables = fewer;
+            }
+        }
+    }
+    let mut report = spelled(&query.text, false, |name| format!("'{name}.csv'")) + "\n";
+    for (at, name) in
+        NAMES.iter().enumerate().filter(|(_, name)| query.text.contains(&format!("@{name}")))
+    {
+        report += &format!(
+            "{name}.csv: {}",
+            tables.csv(at).replace('\n', "\n       ").trim_end_matches(' ')
+        );
+    }
+    report + &judge(&query, &tables, way, duckdb).1
+}
+
+#[test]
+fn generated_queries_have_the_rows_of_duckdb() {
+    let Ok(python) = std::env::var("DUCKDB_PYTHON") else {
+        println!("skipped: DUCKDB_PYTHON names no Python with the package duckdb");
+        return;
+    };
+    let seeds = std::env::var("QUERIES_SEEDS").unwrap_or_else(|_| "0..3000".to_owned());
+    let (first, end) = seeds.split_once("..").expect("seeds are a range such as 0..3000");
+    let seeds = first.parse::<u64>().unwrap()..end.parse().unwrap();
+    let mut duckdb = DuckDb::start(&python);
+    let (mut counts, mut differences) = (BTreeMap::<Verdict, usize>::new(), 0);
+    for seed in seeds.clone() {
+        let tables = Tables::of_seed(seed / SEEDS_PER_TABLES);
+        let (query, _) = generate(Choices::of_seed(seed), &tables);
+        let (verdict, _) = judge(&query, &tables, Way::of_seed(seed), &mut duckdb);
+        *counts.entry(verdict).or_default() += 1;
+        if verdict > Verdict::DuckDbFails {
+            let report = smallest(seed, verdict, &mut duckdb);
+            println!("{verdict:?}: scripts/queries.sh --seeds {seed}..{}\n{report}\n", seed + 1);
+            differences += 1;
+            if differences == DIFFERENCES {
+                break;
+            }
+        }
+    }
+    println!("{counts:?}");
+    assert_eq!(differences, 0, "queries differ from DuckDB");
+    let unanswered = counts.get(&Verdict::DuckDbFails).copied().unwrap_or(0);
+    assert!(unanswered <= 5 + seeds.clone().count() / 20, "DuckDB answers too few queries");
+    println!("queries against DuckDB: {} seeds passed", seeds.count() - unanswered);
+}
