@@ -31,6 +31,7 @@ mod group;
 mod instant;
 mod logical;
 mod map;
+mod map_memory;
 mod names;
 mod nearest;
 mod number;

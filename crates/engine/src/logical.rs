@@ -4,11 +4,13 @@
 //! Every column of a plan has an id of its own, so an expression keeps its meaning when it is moved. Relations have
 //! no order of rows.
 
+mod order;
 mod relation;
 mod scalars;
 mod window;
 
-pub(crate) use self::relation::{Join, JoinKey, JoinKind, Relation, Side, SortKey, Top, Upload};
+pub(crate) use self::order::SortKey;
+pub(crate) use self::relation::{Join, JoinKey, JoinKind, Relation, Side, Top, Upload};
 pub(crate) use self::scalars::{ColumnId, Scalars};
 pub(crate) use self::window::{Bound, Frame, FrameUnit, Window, WindowCall, WindowFunction};
 use crate::sql::StoredTable;

@@ -10,10 +10,11 @@ use cortado_protocol::job::BatchHeader;
 use cortado_protocol::{META_SLOT, Slot};
 
 use crate::batch::{Batch, Column, ERROR, VALUE, Values};
-use crate::budget::{MAP_BYTES, MapError, map_bytes};
+use crate::budget::{MAP_BYTES, MapError};
 use crate::chunk::Vector;
 use crate::decode::{Decoded, Problem, decode};
 use crate::expr::{Aggregate, Evaluation};
+use crate::map_memory::map_bytes;
 use crate::plan::{Keying, Layout, Pipeline, Plan, Shape};
 use crate::sections::{Full, Sections, put_groups, put_rows};
 use crate::summary::{BatchSummary, Failure, PipelineCount};

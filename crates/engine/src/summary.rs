@@ -5,6 +5,8 @@
 //! parameter `R` is one of the two.
 
 mod failure;
+mod rows;
+mod sentence;
 
 use cortado_protocol::client::Reject;
 use cortado_protocol::frame::FrameError;
@@ -14,8 +16,8 @@ use cortado_protocol::{Coverage, content_hash, frame};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::failure::Failure;
+use self::rows::{count_lines, rejected_row};
 use crate::columns::Columns;
-use crate::csv::{Dialect, REJECT_ROW_BYTES, Records, Scan, Scanner};
 use crate::decode::{Problem, has_columns};
 use crate::plan::{Plan, TableSchema};
 use crate::tally::Tally;
@@ -203,36 +205,6 @@ fn kept_of_columns(
         );
     }
     kept
-}
-
-/// What is kept of the row that starts there.
-fn rejected_row(table: &TableSchema, text: &[u8], (start, problem): (usize, Problem)) -> Vec<u8> {
-    let dialect = table.files.dialect();
-    if !(matches!(problem, Problem::Fields { .. }) && table.files.is_converted()) {
-        return raw_row(text, start, &dialect).to_vec();
-    }
-    let row = Records::new(dialect, &text[start..], true)
-        .next()
-        .and_then(|fields| fields.into_iter().next());
-    let mut row = row.unwrap_or_default().into_owned();
-    row.truncate(REJECT_ROW_BYTES);
-    row
-}
-
-fn count_lines(bytes: &[u8]) -> u64 {
-    memchr::memchr_iter(b'\n', bytes).count() as u64
-}
-
-/// The row that starts at `start`, without its line break and cut at the limit.
-fn raw_row<'p>(payload: &'p [u8], start: usize, dialect: &Dialect) -> &'p [u8] {
-    let next = match Scanner::default().record((payload, true), start, dialect, |_| ()) {
-        Scan::Record(next) => Some(next),
-        Scan::Malformed(_) => dialect.next_line(payload, start),
-        Scan::TextEnd | Scan::Open => None,
-    };
-    let end = next.map_or(payload.len(), |next| next - 1);
-    let row = &payload[start..end.min(start + REJECT_ROW_BYTES)];
-    row.strip_suffix(b"\r").unwrap_or(row)
 }
 
 /// The summary of a table's batches.

@@ -1,5 +1,6 @@
 //! The relational operators of a logical plan.
 
+use super::order::SortKey;
 use super::scalars::ColumnId;
 use super::window::Window;
 use crate::expr::{Aggregate, NodeId};
@@ -72,21 +73,6 @@ pub(crate) enum Upload {
     Pipeline(usize),
     /// The rows of this keying: its number, the key, then the other columns.
     Keying(usize),
-}
-
-/// A column to order by.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SortKey {
-    pub(crate) column: ColumnId,
-    pub(crate) descending: bool,
-    pub(crate) nulls_first: bool,
-}
-
-impl SortKey {
-    /// From the least value to the greatest, and then the nulls.
-    pub(crate) const fn ascending(column: ColumnId) -> Self {
-        Self { column, descending: false, nulls_first: false }
-    }
 }
 
 /// The first rows of each group of rows. Without `per` it is `LIMIT`.

@@ -1,6 +1,6 @@
 //! Window functions in a logical plan.
 
-use super::relation::SortKey;
+use super::order::SortKey;
 use super::scalars::ColumnId;
 use crate::expr::AggregateKind;
 

@@ -56,15 +56,17 @@ pub(crate) fn top(
     select(top, fields, sorter.finish(space)?, emit)
 }
 
+/// The hash of a group's part of the keys, and its keys with the worst on top.
+type Group = (u64, BinaryHeap<Box<[u8]>>);
+
 /// The keys of the best rows of each group so far. They keep most rows out of the sort, and may be forgotten.
 struct Best {
     n: u64,
-    /// The hash of a group's part of the keys, and its keys with the worst on top.
-    groups: HashTable<(u64, BinaryHeap<Box<[u8]>>)>,
+    groups: HashTable<Group>,
     bytes: usize,
 }
 
-fn is_of(group: &[u8]) -> impl Fn(&(u64, BinaryHeap<Box<[u8]>>)) -> bool {
+fn is_of(group: &[u8]) -> impl Fn(&Group) -> bool {
     |(_, keys)| keys.peek().is_some_and(|key| key.starts_with(group))
 }
 

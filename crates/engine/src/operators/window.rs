@@ -1,13 +1,13 @@
 //! Window functions. The rows are sorted into pages, and each function then walks through them with cursors of its
 //! own. So a partition may be larger than memory, and the time of a row does not grow with its frame.
 
+mod current;
 mod frame;
 mod function;
 mod pages;
 mod sliding;
 
-use std::ops::Range;
-
+use self::current::{Current, group_of, put_cell};
 use self::function::Function;
 use self::pages::Pages;
 use crate::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Feed, Field};
@@ -122,39 +122,6 @@ impl Sorted {
         to.push_row(&mut Reader(&self.row))?;
         self.merge.advance()
     }
-}
-
-/// The row for which the functions are computed. Rows are numbered through all partitions.
-struct Current<'c> {
-    number: usize,
-    partition: Range<usize>,
-    /// The number of its first peer.
-    first_peer: usize,
-    page: &'c Chunk,
-    /// Its place in the page.
-    place: usize,
-}
-
-impl Current<'_> {
-    fn cell(&self, column: usize) -> Option<Cell<'_>> {
-        self.page.vectors[column].cell(self.place)
-    }
-
-    fn group(&self) -> i128 {
-        group_of(self.page, self.place)
-    }
-}
-
-/// The number of a row's group of peers, which is the last column of a page.
-fn group_of(page: &Chunk, place: usize) -> i128 {
-    let groups = page.vectors.last().and_then(|groups| groups.plain());
-    groups.map_or(0, |groups| groups[place].into())
-}
-
-/// Appends a value for [`Builder::push_row`].
-fn put_cell(out: &mut Vec<u8>, cell: Option<Cell<'_>>) {
-    out.push(u8::from(cell.is_some()));
-    cell.inspect(|cell| cell.put(out));
 }
 
 /// Computes the functions for sorted rows.

@@ -2,10 +2,10 @@
 //!
 //! Invariant: the row is the first one by table, file and line, however the files were cut into batches.
 
-use cortado_protocol::job::{BatchHeader, JobSpec};
+use cortado_protocol::job::BatchHeader;
 use serde::{Deserialize, Serialize};
 
-use super::{SummaryFold, count_lines, rejected_row};
+use super::rows::{count_lines, rejected_row};
 use crate::columns::Columns;
 use crate::csv::Records;
 use crate::decimal::{self, MAX_DIGITS};
@@ -20,7 +20,7 @@ const SHOWN_BYTES: usize = 300;
 /// A row with which a job fails.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Failure {
-    file: u32,
+    pub(super) file: u32,
     line: u64,
     problem: Problem,
     /// The value that does not fit, or else the row. It is cut behind [`SHOWN_BYTES`].
@@ -61,7 +61,7 @@ impl Failure {
         one.into_iter().chain(other).min_by_key(|failure| (failure.file, failure.line))
     }
 
-    fn sentence(&self, table: &TableSchema, file: &str) -> String {
+    pub(super) fn sentence(&self, table: &TableSchema, file: &str) -> String {
         let unit = if table.files.format == Some(Format::Parquet) { "row" } else { "line" };
         let place = format!("{}, {unit} {}", plain(file), self.line);
         let misfit = match self.problem {
@@ -138,19 +138,6 @@ impl Failure {
             }
             _ => Type::Text,
         }
-    }
-}
-
-impl SummaryFold {
-    /// The sentence with which a job of SQL fails, if a value does not fit its column or an expression can't be
-    /// computed. Malformed records do not fail a job.
-    pub(crate) fn failure(&self, spec: &JobSpec) -> Option<String> {
-        let mut tables = self.tables.iter().zip(self.plan.tables()).zip(&spec.tables);
-        tables.find_map(|((summary, table), files)| {
-            let failure = summary.failure.as_ref()?;
-            let file = files.files.get(failure.file as usize);
-            Some(failure.sentence(table, file.map_or(&table.name, |file| &file.name)))
-        })
     }
 }
 

@@ -101,11 +101,8 @@ impl Core {
             }
             answers::Next::Deleted(job, client) => self.confirm_deleted(job, vec![client]),
             answers::Next::Profile(job, client) => {
-                answer(
-                    &mut self.out,
-                    client,
-                    ClientResponse::Profile(self.coordination.profile(job)),
-                );
+                let profile = ClientResponse::Profile(self.coordination.profile(job));
+                answer(&mut self.out, client, profile);
             }
             answers::Next::Stream { origin, job, request } => {
                 self.on_stream_request((origin, job), *request)

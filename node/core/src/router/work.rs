@@ -64,13 +64,8 @@ impl Core {
                 self.slot_tasks.retain(facts, (from, job), &attempts)
             }
             StageMessage::Pull { part, stage, partitions } => {
-                self.slot_tasks.exchange.on_pull(
-                    facts,
-                    out,
-                    (from, job),
-                    part,
-                    (stage, partitions),
-                );
+                let exchange = &mut self.slot_tasks.exchange;
+                exchange.on_pull(facts, out, (from, job), part, (stage, partitions));
             }
             StageMessage::Part { part, len } => {
                 self.slot_tasks.exchange.on_part(facts, out, (part, len), tail)

@@ -3,8 +3,8 @@
 use std::cmp::Ordering;
 use std::ops::Range;
 
+use super::current::{Current, group_of};
 use super::pages::{Cursor, Pages};
-use super::{Current, group_of};
 use crate::chunk::Chunk;
 use crate::error::FinalError;
 use crate::logical::{Bound, Frame, FrameUnit, SortKey};

@@ -1,9 +1,9 @@
 //! The value of each window function for a row.
 
+use super::current::{Current, put_cell};
 use super::frame::Frames;
 use super::pages::{Cursor, Pages};
 use super::sliding::Sliding;
-use super::{Current, put_cell};
 use crate::chunk::Field;
 use crate::error::FinalError;
 use crate::float;

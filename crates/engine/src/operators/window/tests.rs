@@ -1,6 +1,7 @@
 //! The operator against a model that looks at the whole partition for every row.
 
 use std::cmp::Ordering;
+use std::ops::Range;
 
 use proptest::prelude::*;
 
