@@ -71,7 +71,7 @@ fn a_having_that_can_not_be_computed_fails_the_job() {
         recompute.add(header, payload).unwrap();
     }
     let error = recompute.finish(DURABILITY).unwrap_err().to_string();
-    assert!(error.contains("'having' of query 1"), "{error}");
+    assert!(error.contains("can't be computed for a row with s = 2"), "{error}");
 }
 
 #[test]
