@@ -32,7 +32,7 @@ pub(crate) fn add_files(
         let reader = Mutex::new(TableReader::new(root, spec.job, index, schema, table));
         let map = |Batch { header, payload, .. }| -> Made {
             let layout = &layouts[header.file as usize];
-            let mapped = map_batch(plan, Recompute::SLOTS.into(), layout, &header, &payload);
+            let mapped = map_batch(plan, Recompute::SLOTS, layout, &header, &payload);
             (header, mapped.map_err(FinalError::from), payload.len() as u64)
         };
         let next = || {

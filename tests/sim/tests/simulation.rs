@@ -212,7 +212,7 @@ fn found_at(bug: PlantedBug) -> u64 {
         PlantedBug::DropLate => 38,
         PlantedBug::ReuseNumbers => 93,
         PlantedBug::IgnoreTouches => 712,
-        PlantedBug::CountLostCopies => 270,
+        PlantedBug::CountLostCopies => 334,
     }
 }
 
