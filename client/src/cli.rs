@@ -64,7 +64,7 @@ pub fn main() -> ExitCode {
     match run(arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            if !matches!(error, Error::BrokenPipe) {
+            if !matches!(error, Error::BrokenPipe | Error::Interrupted) {
                 output::error(&explained(error.to_string()));
             }
             error.exit_code().into()

@@ -7,6 +7,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientError, ErrorKind};
 
 /// Why a command failed. Each variant stands for one exit code.
+// Programs match all variants, so a new one would break them.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The job failed or was cancelled.
@@ -37,15 +38,9 @@ pub enum Error {
     /// The user interrupted the command; the job continues in the cluster.
     #[error("interrupted; job {0} stays in the cluster")]
     Detached(JobId),
-    /// The user interrupted the command before anything was sent.
-    #[error("interrupted; nothing was sent")]
+    /// The user interrupted the command, which has said what became of its work.
+    #[error("interrupted")]
     Interrupted,
-    /// The user interrupted a statement; the text says what has become of its job.
-    #[error("interrupted; {0}")]
-    Cancelled(String),
-    /// A signal has ended a command that writes a file.
-    #[error("interrupted; what was written so far stays")]
-    Stopped,
     /// Standard output was closed by its reader.
     #[error("standard output is closed")]
     BrokenPipe,
@@ -67,7 +62,7 @@ impl Error {
             Self::NotFound(_) => 3,
             Self::Incomplete(_) => 4,
             Self::Unreachable(_) => 5,
-            Self::Detached(_) | Self::Interrupted | Self::Cancelled(_) | Self::Stopped => 130,
+            Self::Detached(_) | Self::Interrupted => 130,
             // The reader has all it wanted (`cortado jobs | head -1`).
             Self::BrokenPipe => 0,
         }
@@ -94,6 +89,23 @@ impl From<ClientError> for Error {
             ErrorKind::NotFound => Self::NotFound(error.message),
             ErrorKind::Unavailable => Self::Unreachable(error.message),
             ErrorKind::Ended => Self::Ended(error.message),
+        }
+    }
+}
+
+impl From<cortado_session::Error> for Error {
+    fn from(error: cortado_session::Error) -> Self {
+        use cortado_session::Error as Of;
+        match error {
+            Of::Mistake { shown: why, .. }
+            | Of::BadInput(why)
+            | Of::Forbidden(why)
+            | Of::Conflict(why) => Self::BadInput(why),
+            Of::NotFound(why) => Self::NotFound(why),
+            Of::Ended(why) => Self::Ended(why),
+            Of::Incomplete(why) => Self::Incomplete(why),
+            Of::Unreachable(why) => Self::Unreachable(why),
+            Of::Io { action, path, source } => Self::Io { action, path, source },
         }
     }
 }

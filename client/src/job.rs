@@ -11,6 +11,8 @@ use cortado_protocol::job::{JobSpec, JobState, JobStatus, TableFiles};
 use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::listing::JobRow;
 use cortado_protocol::{JobId, Rules};
+pub use cortado_session::terms::new_job_id;
+use cortado_session::terms::slots_for;
 use cortado_stream::StreamPlan;
 
 use crate::cluster::unexpected;
@@ -25,12 +27,6 @@ use crate::{Cluster, Error, Observer, Progress, dataset};
 const STATUS_WAIT: Duration = Duration::from_secs(5);
 /// Shortest time between two requests for a job's state.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-
-/// A new job's id: a UUIDv7 (RFC 9562 §5.7), so that ids sort by time.
-#[must_use]
-pub fn new_job_id() -> JobId {
-    JobId(uuid::Uuid::now_v7().as_u128())
-}
 
 /// A plan and its text.
 #[derive(Clone, Debug)]
@@ -115,11 +111,6 @@ pub(crate) async fn submit_under(
     };
     status_after(cluster, &ClientRequest::submit(rules, spec.clone())).await?;
     Ok(spec)
-}
-
-/// The slots of a job: the usual number, unless a load that it reads has more.
-pub(crate) fn slots_for(plan: &Plan, usual: u8) -> u8 {
-    plan.stored().iter().flat_map(|table| &table.loads).map(|load| load.slots).fold(usual, u8::max)
 }
 
 /// Cancels a job, unless it has ended; returns its state.

@@ -9,7 +9,6 @@ mod authorities;
 pub mod chaos;
 pub mod cli;
 mod cluster;
-mod compute;
 mod durability;
 mod error;
 pub mod events;
@@ -20,7 +19,6 @@ pub mod init;
 pub mod job;
 #[cfg(target_os = "linux")]
 pub mod local;
-mod progress;
 pub mod publish;
 pub mod result;
 pub mod rules;
@@ -34,9 +32,9 @@ pub mod verify;
 pub use cortado_dataset as dataset;
 
 pub use cluster::{Cluster, DEFAULT_PATIENCE, Target};
+pub use cortado_session::{Observer, Progress};
 pub use dataset::TableWork;
 pub use durability::Durability;
 pub use error::Error;
-pub use progress::{Observer, Progress};
 pub use timing::Timing;
 pub use upload::upload;

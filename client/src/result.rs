@@ -4,9 +4,7 @@
 mod format;
 mod formulas;
 mod head;
-mod ndjson;
 mod parquet;
-mod report;
 mod sink;
 
 use std::collections::VecDeque;
@@ -27,7 +25,6 @@ pub use self::format::ResultFormat;
 pub(crate) use self::format::write_report;
 pub(crate) use self::formulas::Formulas;
 pub use self::head::{Head, Heads};
-pub(crate) use self::report::Report;
 pub use self::sink::{RECEIPT, Sink};
 use crate::cluster::unexpected;
 use crate::{Cluster, Error, files, job};
@@ -106,7 +103,7 @@ pub async fn fetch(
 }
 
 /// One chunk of a result.
-pub(crate) async fn chunk(cluster: &Cluster, job: JobId, chunk: u64) -> Result<Bytes, Error> {
+async fn chunk(cluster: &Cluster, job: JobId, chunk: u64) -> Result<Bytes, Error> {
     match cluster.request(&ClientRequest::Result { job, chunk }).await? {
         (ClientResponse::Chunk, bytes) => Ok(bytes),
         (other, _) => Err(unexpected(&other)),

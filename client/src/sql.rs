@@ -1,4 +1,4 @@
-//! Runs SQL, on a cluster or in this process. `cortado sql` is a thin layer on a [`Session`].
+//! Runs SQL, on a cluster or in this process.
 //!
 //! ```
 //! use cortado::sql::{Answer, Options, Session};
@@ -10,21 +10,52 @@
 //! # });
 //! ```
 
-mod answer;
-mod backend;
-mod files;
-mod job;
-mod listener;
-mod local;
-mod remote;
-mod rows;
-mod scratch;
-mod script;
-mod session;
+mod port;
 
-pub use self::answer::{Answer, Stage};
-pub use self::files::{Options, Reading};
-pub use self::listener::{Event, Listener};
-pub use self::rows::Rows;
-pub use self::script::Script;
-pub use self::session::{Planned, Session};
+use std::sync::Arc;
+
+use cortado_protocol::job::JobStatus;
+use cortado_session::Script;
+pub use cortado_session::{Answer, Options, Reading, Rows, Stage};
+
+pub(crate) use self::port::session_on;
+use crate::{Cluster, Error};
+
+/// Runs statements. Each query and each load is a job with a receipt.
+pub struct Session(cortado_session::Session);
+
+impl Session {
+    /// A session whose jobs and tables are in a cluster.
+    #[must_use]
+    pub fn new(cluster: Arc<Cluster>, options: Options) -> Self {
+        Self(session_on(cluster, options))
+    }
+
+    /// A session that computes in this process. Its tables are in memory, and end with it.
+    #[must_use]
+    pub fn in_process(options: Options) -> Self {
+        Self(cortado_session::Session::in_process(options))
+    }
+
+    /// Runs all statements of a text, and returns the answer of the last one. After dropping the future, call
+    /// [`Session::cancel`].
+    ///
+    /// # Errors
+    /// [`Error::BadInput`] for a mistake in a statement or its files, [`Error::Ended`] if its job fails; otherwise
+    /// like [`Cluster::request`]. The statements before the failed one have run.
+    pub async fn run(&mut self, text: &str) -> Result<Answer, Error> {
+        let (script, mut answer) = (Script::parse(text)?, Answer::Unchanged);
+        for at in 0..script.statements().len() {
+            answer = self.0.execute(&script, at, &()).await?;
+        }
+        Ok(answer)
+    }
+
+    /// Cancels the job of a statement that was given up. Returns its state, if a cluster has it: it may be done.
+    ///
+    /// # Errors
+    /// Like [`Cluster::request`].
+    pub async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
+        Ok(self.0.cancel().await?)
+    }
+}

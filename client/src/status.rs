@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::job::{JobState, JobStatus};
+use cortado_protocol::job::JobStatus;
 
 use crate::cluster::unexpected;
 use crate::{Cluster, Error};
@@ -52,11 +52,5 @@ pub(crate) async fn of_known_job<T, F: Future<Output = Result<T, Error>>>(
 /// The error for a job that failed or was cancelled; `None` while it runs or if it is done.
 #[must_use]
 pub fn ended(status: &JobStatus) -> Option<Error> {
-    match &status.state {
-        JobState::Failed { message } => {
-            Some(Error::Ended(format!("job {} failed: {message}", status.job)))
-        }
-        JobState::Cancelled => Some(Error::Ended(format!("job {} was cancelled", status.job))),
-        _ => None,
-    }
+    cortado_session::Error::ended(status).map(Into::into)
 }

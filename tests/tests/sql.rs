@@ -4,8 +4,9 @@
 
 use std::fs;
 
+use rustix::process::Signal;
 use tempfile::TempDir;
-use tests::cluster::{Cluster, Coffee, Cortado, Shape, path_text};
+use tests::cluster::{Cluster, Coffee, Cortado, Running, Shape, path_text, wait_for};
 
 const TOTALS: &str = "SELECT zip, sum(paid) AS paid FROM 'sales.csv' GROUP BY ALL";
 const EXPECTED: &str = "zip,paid\n007,3.75\n120,4.00\n";
@@ -74,4 +75,67 @@ fn the_coffee_script_gives_the_reports_of_the_plan() {
         .cortado(&["verify", printed.lines().next().unwrap(), "--recompute", &folder])
         .run()
         .ok();
+}
+
+#[test]
+fn columns_of_one_name_all_reach_formats_with_keys() {
+    let (data, twice) = (sales(), "SELECT 1 AS a, 2 AS a, 3 AS a_1");
+    let rows = sql(&data, twice).args(&["--format", "ndjson"]).run().ok().stdout;
+    assert_eq!(rows, "{\"a\":1,\"a_2\":2,\"a_1\":3}\n");
+    sql(&data, twice).args(&["--out", &path_text(&data.path().join("a.parquet"))]).run().ok();
+    assert_eq!(sql(&data, "SELECT * FROM 'a.parquet'").run().ok().stdout, "a,a_2,a_1\n1,2,3\n");
+}
+
+/// A file so large that finding its types reads only a small part of it.
+fn numbers() -> TempDir {
+    let data = tempfile::tempdir().unwrap();
+    let rows: String = (1..=20_000).map(|n| format!("{n},{}\n", "x".repeat(1_000))).collect();
+    fs::write(data.path().join("numbers.csv"), format!("n,filler\n{rows}")).unwrap();
+    data
+}
+
+/// Runs a statement until a part of its upload is durable, and returns it with its job.
+fn held(cluster: &Cluster, data: &TempDir, statement: &str) -> (Running, String) {
+    let running =
+        sql(data, statement).env("CORTADO_CLUSTER", cluster.dir()).gate(data.path(), 90).spawn();
+    let job = wait_for("the job's id", 60, || {
+        Some(running.stderr().split_once("\njob ")?.1.split_once('\n')?.0.to_owned())
+    });
+    cluster.await_upload(&job, 10);
+    (running, job)
+}
+
+#[test]
+fn ctrl_c_cancels_the_job_and_frees_the_name_of_its_table() {
+    let (data, cluster) = (numbers(), Cluster::up(1));
+    for start in ["", "CREATE TABLE t AS "] {
+        let (mut running, job) =
+            held(&cluster, &data, &format!("{start}SELECT n FROM 'numbers.csv'"));
+        running.signal(Signal::INT);
+        let told = format!("interrupted; job {job} is cancelled");
+        assert_eq!(running.wait_at_gate().exits(130, &[&told]).stdout, "");
+        assert_eq!(cluster.status(&job)["state"], "cancelled");
+    }
+    cluster.cortado(&["sql", "CREATE TABLE t AS SELECT 1 AS a"]).run().exits(0, &["with 1 row"]);
+}
+
+#[test]
+fn a_killed_load_shows_no_rows_until_it_is_resumed() {
+    let (data, cluster) = (numbers(), Cluster::up(1));
+    let run = |text: &str| sql(&data, text).env("CORTADO_CLUSTER", cluster.dir()).run();
+    let total = || run("SELECT sum(n) AS n FROM t");
+    let create = "CREATE TABLE t AS SELECT n FROM 'numbers.csv'";
+    let (running, job) = held(&cluster, &data, create);
+    running.kill();
+    total().exits(2, &[&job, "run the same CREATE TABLE again"]);
+    run(create).exits(0, &["resumed", "with 20,000 rows"]);
+
+    let (running, job) = held(&cluster, &data, "INSERT INTO t SELECT n FROM 'numbers.csv'");
+    running.kill();
+    assert_eq!(total().ok().stdout, "n\n200010000\n");
+    cluster
+        .cortado(&["resume", &job, "--data", &path_text(data.path())])
+        .run()
+        .exits(0, &["resumed"]);
+    assert_eq!(total().ok().stdout, "n\n400020000\n");
 }

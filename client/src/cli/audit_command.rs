@@ -18,6 +18,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::lag_file::LagFile;
 use super::output::{self, Output, grouped, table};
 use super::publish_command::new_name;
+use super::signals::interrupted;
 use crate::history::Stood;
 use crate::stream::{self, POLL_EVERY};
 use crate::{Cluster, Error, history};
@@ -131,7 +132,7 @@ async fn until_signal() -> Result<Infallible, Error> {
         _ = interrupt.recv() => {}
         _ = terminate.recv() => {}
     }
-    Err(Error::Stopped)
+    Err(interrupted("what was written so far stays"))
 }
 
 /// The number of valid events that the file lacks.

@@ -8,6 +8,7 @@ use cortado_engine::Plan;
 use cortado_protocol::job::TableFiles;
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::{JobId, Rules};
+use cortado_session::{Options, Planned, Script, terms};
 use serde_json::json;
 
 use super::args::{ResumeArguments, RunArguments, Types};
@@ -17,12 +18,13 @@ use super::progress_bar::ProgressBar;
 use super::read_options::{ReadOption, overrule};
 use super::rejects::{self, MaxRejects};
 use super::results::finish;
+use super::signals;
 use super::signals::Signals;
 use super::spool::Spool;
 use super::sql_progress::SqlProgress;
 use crate::dataset::Sniffed;
 use crate::job::{self, PlanSource};
-use crate::sql::{Options, Planned, Script, Session};
+use crate::sql::session_on;
 use crate::{Cluster, Error, Observer, Progress, dataset, files, rules};
 
 /// The arguments for the steps after the submission.
@@ -70,10 +72,10 @@ pub(super) async fn run(
     let options: String = read.iter().map(|option| format!(" {option}")).chain(typed).collect();
     let (source, tables) =
         if Path::new(&plan).extension().is_some_and(|of| of.eq_ignore_ascii_case("sql")) {
-            let Planned { source, tables, root } =
+            let Planned { prepared, tables, root } =
                 plan_sql(&cluster, &plan, &rest.data, (read, types)).await?;
             rest.data = root;
-            (source, Some(tables))
+            (PlanSource { plan: prepared.plan, text: prepared.text }, Some(tables))
         } else if types.is_empty() {
             (overrule(PlanSource::load(&plan)?, &read, &plan)?, None)
         } else {
@@ -114,9 +116,8 @@ async fn plan_sql(
     };
     let name = Path::new(path).file_stem().unwrap_or_default().to_string_lossy();
     let name = &name[..name.floor_char_boundary(NAME_BYTES)];
-    Session::new(Arc::clone(cluster), options)
-        .plan_reports(name, &script, &SqlProgress::new())
-        .await
+    let mut session = session_on(Arc::clone(cluster), options);
+    Ok(session.plan_reports(name, &script, &SqlProgress::new()).await?)
 }
 
 /// Takes in standard input, unless the user interrupts it.
@@ -127,7 +128,7 @@ async fn receive(job: JobId, plan: &Plan) -> Result<Spool, Error> {
         filled = filled => filled.map_err(|error| Error::BadInput(error.to_string()))?,
         interrupted = interrupted() => {
             Spool::abandon(job);
-            Err(interrupted.err().unwrap_or(Error::Interrupted))
+            Err(interrupted.err().unwrap_or_else(|| signals::interrupted("nothing was sent")))
         }
     }
 }
@@ -210,7 +211,7 @@ fn look(
     data: &Path,
 ) -> Result<(PlanSource, Vec<TableFiles>), Error> {
     if let Some(tables) = tables {
-        rules::check_sql(rules)?;
+        terms::check_sql(rules)?;
         return Ok((source.clone(), tables.clone()));
     }
     if rules != Rules::NEWEST {

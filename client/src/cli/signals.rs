@@ -2,7 +2,14 @@
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+use super::output;
 use crate::Error;
+
+/// Tells the user what an interruption has left, and returns the error that ends the command.
+pub(super) fn interrupted(outcome: &str) -> Error {
+    output::error(&format!("{}; {outcome}", Error::Interrupted));
+    Error::Interrupted
+}
 
 /// Who interrupts a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,14 +11,15 @@ use std::sync::Arc;
 
 use cortado_engine::sql::Statement;
 use cortado_protocol::job::JobState;
+use cortado_session::{Options, Script, Session};
 
 use self::printer::Printer;
 use self::prompt::{Input, Prompt};
 use super::args::SqlArguments;
 use super::output::{self, Output};
-use super::signals::{Interruption, Signals};
+use super::signals::{Interruption, Signals, interrupted};
 use super::sql_progress::SqlProgress;
-use crate::sql::{Options, Script, Session};
+use crate::sql::session_on;
 use crate::{Cluster, Error};
 
 pub(super) async fn run(
@@ -55,7 +56,7 @@ pub(super) async fn run(
     };
     let is_local = cluster.is_none();
     let session = match cluster {
-        Some(cluster) => Session::new(cluster, options),
+        Some(cluster) => session_on(cluster, options),
         None => {
             output::note("no cluster is configured, so this process computes (see --cluster)");
             Session::in_process(options)
@@ -115,7 +116,7 @@ impl Command {
                 interruption = self.signals.next() => {
                     self.must_end = interruption == Interruption::System;
                     self.printer.stop();
-                    return Err(Error::Stopped);
+                    return Err(interrupted("what was written so far stays"));
                 }
             }
             progress.check()?;
@@ -123,23 +124,23 @@ impl Command {
         Ok(())
     }
 
-    /// Cancels the job of the interrupted statement, unless another signal comes. Returns what to tell the user.
+    /// Cancels the job of the interrupted statement, unless another signal comes. Tells the user the outcome.
     async fn cancel(&mut self, interruption: Interruption) -> Error {
         self.must_end = interruption == Interruption::System;
         let cancelled = tokio::select! {
-            cancelled = self.session.cancel() => cancelled,
+            cancelled = self.session.cancel() => cancelled.ok(),
             interruption = self.signals.next() => {
                 self.must_end |= interruption == Interruption::System;
-                Err(Error::Stopped)
+                None
             }
         };
-        Error::Cancelled(match cancelled {
-            Ok(None) => "no job is left".to_owned(),
-            Ok(Some(status)) if status.state == JobState::Cancelled => {
+        interrupted(&match cancelled {
+            Some(None) => "no job is left".to_owned(),
+            Some(Some(status)) if status.state == JobState::Cancelled => {
                 format!("job {} is cancelled", status.job)
             }
-            Ok(Some(status)) => format!("job {} had ended: {}", status.job, status.state.name()),
-            Err(_) => "the job may still run; see `cortado jobs` and `cortado cancel`".to_owned(),
+            Some(Some(status)) => format!("job {} had ended: {}", status.job, status.state.name()),
+            None => "the job may still run; see `cortado jobs` and `cortado cancel`".to_owned(),
         })
     }
 
@@ -155,7 +156,7 @@ impl Command {
             };
             let ran = match Script::parse(&text) {
                 Ok(script) => self.run(&script).await,
-                Err(error) => Err(error),
+                Err(error) => Err(error.into()),
             };
             let names = match ran {
                 Err(error) if self.must_end || matches!(error, Error::BrokenPipe) => {
@@ -167,6 +168,7 @@ impl Command {
             match names {
                 Ok(names) => prompt.learn(names),
                 Err(error) if self.must_end => return Err(error),
+                Err(Error::Interrupted) => {}
                 Err(error) => output::error(&error.to_string()),
             }
         }
@@ -174,7 +176,7 @@ impl Command {
 
     async fn names(&mut self) -> Result<BTreeSet<String>, Error> {
         tokio::select! {
-            names = self.session.names() => names,
+            names = self.session.names() => Ok(names?),
             interruption = self.signals.next() => Err(self.cancel(interruption).await),
         }
     }

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use cortado_engine::Receipt;
 use cortado_protocol::JobId;
 use cortado_protocol::job::JobState;
+use cortado_session::{Event, Listener, check_accepted};
 
-use super::output::{self, bytes, grouped, quoted};
+use super::output::{self, bytes, quoted};
 use super::progress_bar::ProgressBar;
-use crate::sql::{Event, Listener};
 use crate::{Error, Observer, Progress};
 
 /// Jobs that are shorter show no progress.
@@ -20,7 +20,7 @@ pub(super) struct SqlProgress {
     bar: ProgressBar,
     began: Instant,
     /// Why the statement counts as failed although its job is done.
-    failure: Mutex<Option<String>>,
+    failure: Mutex<Option<Error>>,
 }
 
 impl SqlProgress {
@@ -36,25 +36,12 @@ impl SqlProgress {
     /// Checks that each pattern that has rows has an accepted one.
     pub(super) fn check(self) -> Result<(), Error> {
         let failure = self.failure.into_inner().unwrap_or_else(PoisonError::into_inner);
-        failure.map_or(Ok(()), |failure| Err(Error::Ended(failure)))
+        failure.map_or(Ok(()), Err)
     }
 
     fn done(&self, job: Option<JobId>, receipt: &Receipt) {
-        for table in &receipt.tables {
-            let name = &table.name;
-            for of in &table.left_out {
-                let (rows, reason) = (grouped(of.rows), &of.reason);
-                self.bar.say(&format!("left out of {name} as no data: {rows} × {reason}"));
-            }
-            for of in &table.rejected {
-                let (rows, reason) = (grouped(of.rows), &of.reason);
-                self.bar.say(&format!("warning: rejected rows of {name}: {rows} × {reason}"));
-            }
-            if table.rows_in > 0 && table.rows_accepted == 0 {
-                *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(format!(
-                    "all rows of {name} were rejected; --read says how the files are written (docs/formats.md)"
-                ));
-            }
+        if let Err(error) = check_accepted(receipt) {
+            *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(error.into());
         }
         let sentence = receipt.sentence();
         let has_rejects = receipt.tables.iter().any(|table| table.rows_rejected > 0);

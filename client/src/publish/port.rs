@@ -38,7 +38,10 @@ enum Note {
     Waiting(String),
 }
 
-impl Observer for mpsc::UnboundedSender<Note> {
+/// Passes the progress on from the task of the loop.
+struct Notifier(mpsc::UnboundedSender<Note>);
+
+impl Observer for Notifier {
     fn note(&self, progress: Progress<'_>) {
         let note = match progress {
             Progress::Durable { bytes, rows, rejected, copies, replicas, took } => {
@@ -49,14 +52,15 @@ impl Observer for mpsc::UnboundedSender<Note> {
             _ => return,
         };
         // Fails only if nobody waits for the batch any more.
-        let _ = self.send(note);
+        let _ = self.0.send(note);
     }
 }
 
 impl Upload {
     fn start(cluster: Arc<Cluster>, job: JobId) -> Self {
         let (batches, mut reads) = mpsc::channel(1);
-        let (observer, notes) = mpsc::unbounded_channel();
+        let (sender, notes) = mpsc::unbounded_channel();
+        let observer = Notifier(sender);
         let mut task = JoinSet::new();
         task.spawn(async move {
             cluster.view().await?;

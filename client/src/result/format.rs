@@ -7,10 +7,10 @@ use std::path::Path;
 
 use cortado_engine::Plan;
 use cortado_protocol::job::ResultFile;
+use cortado_session::{JsonRows, Report};
 
-use super::report::Report;
+use super::parquet;
 use super::sink::RECEIPT;
-use super::{ndjson, parquet};
 use crate::{Error, files};
 
 /// The format of result files.
@@ -87,7 +87,7 @@ pub(crate) fn write_report(
                 File::open(report.csv).map_err(|source| Error::io("read", report.csv, source));
             std::io::copy(&mut csv?, out).map(drop).map_err(failed)
         }
-        ResultFormat::Ndjson => ndjson::write(report, out, failed),
+        ResultFormat::Ndjson => Ok(JsonRows::of(report)?.write_objects(out, to)?),
         ResultFormat::Parquet => parquet::write(report, out, failed),
     }
 }

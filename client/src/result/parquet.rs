@@ -4,6 +4,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 
 use cortado_engine::{Type, parse_date, parse_time};
+use cortado_session::Report;
 use parquet::basic::{Compression, LogicalType, Repetition, TimeUnit, Type as Physical};
 use parquet::column::writer::ColumnWriter;
 use parquet::data_type::{ByteArray, FixedLenByteArray};
@@ -12,7 +13,6 @@ use parquet::file::properties::WriterProperties;
 use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::Type as Schema;
 
-use super::report::Report;
 use crate::Error;
 
 /// Rows of a row group.
@@ -60,7 +60,7 @@ pub(super) fn write(
         let mut columns: Vec<_> = stores.iter().map(|store| Column::new(*store)).collect();
         let mut count = 0;
         while count < GROUP_ROWS
-            && let Some(row) = rows.next()?
+            && let Some(row) = rows.read()?
         {
             for (at, column) in columns.iter_mut().enumerate() {
                 let value = report.value(row, at);
@@ -72,7 +72,7 @@ pub(super) fn write(
                         report.columns[at].0,
                         shown()
                     )),
-                    _ => report.unreadable(shown()),
+                    _ => report.unreadable(shown()).into(),
                 })?;
             }
             count += 1;
@@ -111,7 +111,7 @@ fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
     };
     let mut stores: Vec<_> = report.columns.iter().map(|(_, column)| store(column.ty)).collect();
     let mut rows = report.rows()?;
-    while let Some(row) = rows.next()? {
+    while let Some(row) = rows.read()? {
         for (store, value) in stores.iter_mut().zip(row.fields().map(Option::unwrap_or_default)) {
             let fine = || {
                 value.rsplit(|byte| *byte == b'.').next().is_some_and(|f| f.len() > 6)
@@ -132,7 +132,7 @@ fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
 
 fn schema(report: &Report<'_>, stores: &[Store]) -> Written<Schema> {
     let unit = |nanos| if nanos { TimeUnit::NANOS } else { TimeUnit::MICROS };
-    let field = |((name, _), store): (&(&str, _), &Store)| {
+    let field = |(name, store): (&String, &Store)| {
         let (physical, logical) = match *store {
             Store::Bool => (Physical::BOOLEAN, None),
             Store::Int => (Physical::INT64, None),
@@ -160,7 +160,7 @@ fn schema(report: &Report<'_>, stores: &[Store]) -> Written<Schema> {
         }
         field.build().map(Arc::new)
     };
-    let fields: Written<Vec<_>> = report.columns.iter().zip(stores).map(field).collect();
+    let fields: Written<Vec<_>> = report.keys().iter().zip(stores).map(field).collect();
     Schema::group_type_builder("rows").with_fields(fields?).build()
 }
 

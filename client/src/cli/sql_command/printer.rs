@@ -9,12 +9,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use cortado_engine::Type;
 use cortado_engine::csv::FormulaGuard;
 use cortado_engine::sql::Statement;
+use cortado_session::{Answer, Rows, Script, Stage};
 use serde_json::json;
 
 use crate::cli::args::{RowFormat, SqlArguments};
 use crate::cli::output::{self, Output, grouped};
-use crate::result::ResultFormat;
-use crate::sql::{Answer, Rows, Script, Stage};
+use crate::result::{ResultFormat, write_report};
 use crate::{Error, files};
 
 /// Rows that a terminal shows, unless `--format table` asks for all.
@@ -126,7 +126,6 @@ impl Printer {
                 output::note(&format!("inserted {} into {table}", counted(*rows)));
             }
             Answer::Dropped(table) => output::note(&format!("dropped the table {table}")),
-            Answer::Unchanged => {}
             Answer::Detached(job) => {
                 output::note(&match job.is_load() {
                     true => format!(
@@ -138,6 +137,8 @@ impl Printer {
                 });
                 return self.output.show(&json!({ "job": job }), |_| job.to_string());
             }
+            // The session has said why nothing has changed.
+            _ => {}
         }
         Ok(())
     }
@@ -149,18 +150,7 @@ impl Printer {
             let blocks: Vec<_> = stages.iter().map(block).collect();
             return self.output.line(&blocks.join("\n"));
         }
-        let columns = [
-            ("stage", Type::Int),
-            ("rows", Type::Int),
-            ("millis", Type::Int),
-            ("plan", Type::Text),
-        ];
-        let rows = (0..).zip(stages).map(|(number, stage)| {
-            let numbers = [Some(number), stage.rows, stage.millis];
-            let numbers = numbers.map(|number| number.map(|number: u64| number.to_string()));
-            numbers.into_iter().chain([Some(stage.text.trim_end().to_owned())]).collect()
-        });
-        self.rows(&Rows::of(&columns, rows)?, self.out.as_deref())
+        self.rows(&Stage::table(stages, &std::env::temp_dir())?, self.out.as_deref())
     }
 
     /// Writes rows to a file, which appears when it is complete, or to standard output.
@@ -208,9 +198,11 @@ impl Printer {
             stops: (&self.stops, self.stops.load(Ordering::Relaxed)),
         };
         match format {
-            RowFormat::Csv => rows.write(ResultFormat::Csv, &mut out, to)?,
-            RowFormat::Ndjson => rows.write(ResultFormat::Ndjson, &mut out, to)?,
-            RowFormat::Parquet => rows.write(ResultFormat::Parquet, &mut out, to)?,
+            RowFormat::Csv => write_report(ResultFormat::Csv, &rows.report(), &mut out, to)?,
+            RowFormat::Ndjson => write_report(ResultFormat::Ndjson, &rows.report(), &mut out, to)?,
+            RowFormat::Parquet => {
+                write_report(ResultFormat::Parquet, &rows.report(), &mut out, to)?
+            }
             RowFormat::Table => {
                 let most = if self.format.is_some() { usize::MAX } else { SHOWN_ROWS };
                 writeln!(out, "{}", table(rows, most)?).map_err(failed)?;

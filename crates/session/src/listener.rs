@@ -9,7 +9,6 @@ use crate::Observer;
 
 /// A step of a statement.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub enum Event<'a> {
     /// What files are taken for, or what a statement has found or left as it is.
     Note(&'a str),

@@ -1,8 +1,12 @@
 //! What statements give.
 
+use std::path::Path;
+
+use cortado_engine::Type;
 use cortado_protocol::JobId;
 
-use super::rows::Rows;
+use crate::Error;
+use crate::rows::Rows;
 
 /// The outcome of a statement.
 #[derive(Debug)]
@@ -50,4 +54,25 @@ pub struct Stage {
     pub rows: Option<u64>,
     /// Milliseconds from the start of its first task to the end of its last one, if a cluster has run it.
     pub millis: Option<u64>,
+}
+
+impl Stage {
+    /// A row for each stage, in a file in `folder`.
+    ///
+    /// # Errors
+    /// Like [`Rows::of`].
+    pub fn table(stages: &[Self], folder: &Path) -> Result<Rows, Error> {
+        let columns = [
+            ("stage", Type::Int),
+            ("rows", Type::Int),
+            ("millis", Type::Int),
+            ("plan", Type::Text),
+        ];
+        let rows = (0..).zip(stages).map(|(number, stage)| {
+            let numbers = [Some(number), stage.rows, stage.millis];
+            let numbers = numbers.map(|number| number.map(|number: u64| number.to_string()));
+            numbers.into_iter().chain([Some(stage.text.trim_end().to_owned())]).collect()
+        });
+        Rows::of(folder, &columns, rows)
+    }
 }

@@ -3,27 +3,35 @@
 use cortado_engine::sql::StoredTable;
 use cortado_protocol::JobId;
 
-use super::job::{Done, Job, Purpose};
-use super::listener::{Event, Listener};
-use super::local::Local;
-use super::remote::Remote;
-use crate::Error;
+use crate::job::{Done, Job, Purpose};
+use crate::listener::{Event, Listener};
+use crate::local::Local;
+use crate::remote::Remote;
+use crate::{Error, rejects};
 
-pub(super) enum Backend {
+pub(crate) enum Backend {
     Local(Local),
     Remote(Remote),
 }
 
 impl Backend {
     /// The names of the stored tables, in order.
-    pub(super) async fn table_names(&mut self) -> Result<Vec<String>, Error> {
+    pub(crate) async fn table_names(&mut self) -> Result<Vec<String>, Error> {
         match self {
             Self::Local(local) => Ok(local.tables.keys().cloned().collect()),
             Self::Remote(remote) => remote.table_names().await,
         }
     }
 
-    pub(super) async fn table(&mut self, name: &str) -> Result<Option<StoredTable>, Error> {
+    /// Checks that the temporary folder may take so many more bytes.
+    pub(crate) fn check_room(&self, bytes: u64) -> std::io::Result<()> {
+        match self {
+            Self::Local(_) => Ok(()),
+            Self::Remote(remote) => remote.port.check_room(bytes),
+        }
+    }
+
+    pub(crate) async fn table(&mut self, name: &str) -> Result<Option<StoredTable>, Error> {
         match self {
             Self::Local(local) => Ok(local.tables.get(name).cloned()),
             Self::Remote(remote) => remote.table(name).await,
@@ -31,7 +39,7 @@ impl Backend {
     }
 
     /// Returns whether there was such a table.
-    pub(super) async fn drop_table(
+    pub(crate) async fn drop_table(
         &mut self,
         name: &str,
         listener: &dyn Listener,
@@ -43,7 +51,7 @@ impl Backend {
     }
 
     /// Runs a job to its end.
-    pub(super) async fn run(
+    pub(crate) async fn run(
         &mut self,
         job: Job,
         purpose: Purpose,
@@ -56,12 +64,13 @@ impl Backend {
                 remote.finish(&job, &spec, listener).await?
             }
         };
+        rejects::tell(&done.receipt, listener);
         listener.tell(Event::Done { job: done.job, receipt: &done.receipt });
         Ok(done)
     }
 
     /// Starts a job, and leaves it to the cluster.
-    pub(super) async fn detach(
+    pub(crate) async fn detach(
         &mut self,
         job: &Job,
         purpose: Purpose,

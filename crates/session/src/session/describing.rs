@@ -5,11 +5,11 @@ use cortado_engine::sql::Query;
 
 use super::{RESULT, Session, Turn};
 use crate::Error;
-use crate::sql::answer::{Answer, Stage};
-use crate::sql::backend::Backend;
-use crate::sql::job::{Job, Purpose};
-use crate::sql::listener::Event;
-use crate::sql::rows::Rows;
+use crate::answer::{Answer, Stage};
+use crate::backend::Backend;
+use crate::job::{Job, Purpose};
+use crate::listener::Event;
+use crate::rows::{Rows, type_name};
 
 impl Session {
     pub(super) async fn describe(
@@ -19,9 +19,13 @@ impl Session {
     ) -> Result<Answer, Error> {
         let (prepared, _) = self.plan_query(turn, query).await?;
         let columns = prepared.plan.columns_of(RESULT).into_iter();
-        let rows = columns.map(|(name, of)| vec![Some(name.to_owned()), Some(spelled(of.ty))]);
-        Rows::of(&[("column_name", Type::Text), ("column_type", Type::Text)], rows)
-            .map(Answer::Rows)
+        let rows = columns.map(|(name, of)| vec![Some(name.to_owned()), Some(type_name(of.ty))]);
+        Rows::of(
+            &self.options.temporary,
+            &[("column_name", Type::Text), ("column_type", Type::Text)],
+            rows,
+        )
+        .map(Answer::Rows)
     }
 
     pub(super) async fn show_tables(&mut self) -> Result<Answer, Error> {
@@ -36,7 +40,7 @@ impl Session {
         }
         let texts = ["name", "owner"].map(|name| (name, Type::Text));
         let counts = ["rows", "columns", "bytes", "loads"].map(|name| (name, Type::Int));
-        Rows::of(&[&texts[..], &counts].concat(), rows).map(Answer::Rows)
+        Rows::of(&self.options.temporary, &[&texts[..], &counts].concat(), rows).map(Answer::Rows)
     }
 
     pub(super) async fn explain(
@@ -51,7 +55,7 @@ impl Session {
         if !analyze {
             return Ok(Answer::Plan(stages));
         }
-        let job = Job::new(prepared, root).await?;
+        let job = Job::new(prepared, root, &*self.finder).await?;
         let done = self.backend.run(job, Purpose::Query, turn.listener).await?;
         for (stage, rows) in stages.iter_mut().zip(done.rows_by_stage) {
             stage.rows = Some(rows);
@@ -68,16 +72,5 @@ impl Session {
             }
         }
         Ok(Answer::Plan(stages))
-    }
-}
-
-/// The name of a type in `CAST` and in `--types`.
-fn spelled(ty: Type) -> String {
-    match ty {
-        Type::Int => "bigint".to_owned(),
-        Type::Decimal(scale) => format!("decimal(38, {scale})"),
-        Type::Float => "double".to_owned(),
-        Type::Bool => "boolean".to_owned(),
-        _ => ty.to_string(),
     }
 }

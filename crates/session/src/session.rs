@@ -10,17 +10,18 @@ use std::sync::Arc;
 use cortado_engine::sql::{self, Catalog, Prepared, Query, SqlError, Statement, Unprepared, Work};
 use cortado_protocol::job::{JobStatus, TableFiles};
 
-use super::answer::Answer;
-use super::backend::Backend;
-use super::files::{Files, Options, Seen};
-use super::job::{Job, Purpose};
-use super::listener::{Event, Listener};
-use super::local::Local;
-use super::remote::Remote;
-use super::rows::Rows;
-use super::script::Script;
-use crate::job::PlanSource;
-use crate::{Cluster, Error};
+use crate::Error;
+use crate::answer::Answer;
+use crate::backend::Backend;
+use crate::files::{Files, Options, Seen};
+use crate::finder::{Finder, OwnFiles};
+use crate::job::{Job, Purpose};
+use crate::listener::{Event, Listener};
+use crate::local::Local;
+use crate::port::Port;
+use crate::remote::Remote;
+use crate::rows::Rows;
+use crate::script::Script;
 
 /// The name of a query's plan in lists of jobs.
 const PLAN: &str = "sql";
@@ -30,6 +31,7 @@ const RESULT: &str = "result.csv";
 /// Runs statements. Each query and each load is a job with a receipt.
 pub struct Session {
     backend: Backend,
+    finder: Arc<dyn Finder>,
     options: Options,
     seen: Seen,
     /// The columns of the stored tables that statements have named.
@@ -42,7 +44,7 @@ pub struct Session {
 #[derive(Clone, Debug)]
 pub struct Planned {
     /// Its plan.
-    pub source: PlanSource,
+    pub prepared: Prepared,
     /// Its files.
     pub tables: Vec<TableFiles>,
     /// The folder from which they are named.
@@ -61,19 +63,19 @@ struct Turn<'a> {
 impl Session {
     /// A session whose jobs and tables are in a cluster.
     #[must_use]
-    pub fn new(cluster: Arc<Cluster>, options: Options) -> Self {
-        Self::on(Backend::Remote(Remote::new(cluster)), options)
+    pub fn new(port: Arc<dyn Port>, finder: Arc<dyn Finder>, options: Options) -> Self {
+        Self::on(Backend::Remote(Remote::new(port, options.temporary.clone())), finder, options)
     }
 
     /// A session that computes in this process. Its tables are in memory, and end with it.
     #[must_use]
     pub fn in_process(options: Options) -> Self {
-        Self::on(Backend::Local(Local::new(options.memory)), options)
+        Self::on(Backend::Local(Local::new(&options)), Arc::new(OwnFiles), options)
     }
 
-    fn on(backend: Backend, options: Options) -> Self {
+    fn on(backend: Backend, finder: Arc<dyn Finder>, options: Options) -> Self {
         let (seen, stored_columns, is_open_ended) = Default::default();
-        Self { backend, options, seen, stored_columns, is_open_ended }
+        Self { backend, finder, options, seen, stored_columns, is_open_ended }
     }
 
     /// Makes an option that applies to none of a script's files a warning instead of an error, as for a prompt.
@@ -82,23 +84,11 @@ impl Session {
         Self { is_open_ended: true, ..self }
     }
 
-    /// Runs all statements of a text, and returns the answer of the last one.
-    ///
-    /// # Errors
-    /// Like [`Session::execute`]. The statements before the failed one have run.
-    pub async fn run(&mut self, text: &str) -> Result<Answer, Error> {
-        let (script, mut answer) = (Script::parse(text)?, Answer::Unchanged);
-        for at in 0..script.statements().len() {
-            answer = self.execute(&script, at, &()).await?;
-        }
-        Ok(answer)
-    }
-
     /// Runs the statement of a script that has this index. After dropping the future, call [`Session::cancel`].
     ///
     /// # Errors
-    /// [`Error::BadInput`] for a mistake in the statement or its files, [`Error::Ended`] if its job fails; otherwise
-    /// like [`Cluster::request`].
+    /// [`Error::Mistake`] for the statement, [`Error::BadInput`] for its files, [`Error::Ended`] if its job fails; otherwise
+    /// like [`Port::ask`].
     pub async fn execute(
         &mut self,
         script: &Script,
@@ -133,7 +123,7 @@ impl Session {
     /// Cancels the job of a statement that was given up. Returns its state, if a cluster has it: it may be done.
     ///
     /// # Errors
-    /// Like [`Cluster::request`].
+    /// Like [`Port::ask`].
     pub async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
         match &mut self.backend {
             Backend::Local(_) => Ok(None),
@@ -144,7 +134,7 @@ impl Session {
     /// Plans one job with this name for a script of `COPY` statements, so that it reads each file once.
     ///
     /// # Errors
-    /// [`Error::BadInput`] if the script has another statement; otherwise like [`Session::execute`].
+    /// [`Error::Mistake`] if the script has another statement; otherwise like [`Session::execute`].
     pub async fn plan_reports(
         &mut self,
         name: &str,
@@ -177,15 +167,14 @@ impl Session {
         let turn = Turn { script, at: reports.len() - 1, listener };
         let (prepared, root) = self.plan(turn, name, &Work::Reports(reports)).await?;
         let prepared = prepared.ok_or_else(not_planned)?;
-        let Job { prepared: Prepared { plan, text }, root, tables, .. } =
-            Job::new(prepared, root).await?;
-        Ok(Planned { source: PlanSource { plan, text }, tables, root })
+        let Job { prepared, root, tables, .. } = Job::new(prepared, root, &*self.finder).await?;
+        Ok(Planned { prepared, tables, root })
     }
 
     /// The names of the stored tables, and of the columns that statements have met.
     ///
     /// # Errors
-    /// Like [`Cluster::request`].
+    /// Like [`Port::ask`].
     pub async fn names(&mut self) -> Result<BTreeSet<String>, Error> {
         self.begin_statement();
         let columns = self.seen.columns.iter().chain(&self.stored_columns).cloned();
@@ -222,7 +211,7 @@ impl Session {
 
     async fn job_of(&mut self, turn: Turn<'_>, query: &Query) -> Result<Job, Error> {
         let (prepared, root) = self.plan_query(turn, query).await?;
-        Job::new(prepared, root).await
+        Job::new(prepared, root, &*self.finder).await
     }
 
     async fn plan_query(
@@ -243,8 +232,9 @@ impl Session {
         name: &str,
         work: &Work,
     ) -> Result<(Option<Prepared>, PathBuf), Error> {
-        let options = self.options.clone();
-        let (mut catalog, mut files) = (Catalog::default(), Files::new(&options));
+        let (options, finder) = (self.options.clone(), Arc::clone(&self.finder));
+        let mut catalog = Catalog { parameters: options.parameters.clone(), ..Catalog::default() };
+        let mut files = Files::new(&options, &*finder);
         let planned = loop {
             match sql::prepare(name, work, &catalog) {
                 Ok(prepared) => break Ok(prepared),
@@ -282,6 +272,14 @@ impl Session {
 
     /// The message for a name that no stored table has.
     async fn no_table(&mut self, name: &str) -> Result<String, Error> {
+        if let Backend::Remote(remote) = &mut self.backend
+            && let Some(job) = remote.unfinished(name).await?
+        {
+            return Ok(format!(
+                "there is no table '{name}' yet: job {job} has not finished creating it. If its client was \
+                 stopped, run the same CREATE TABLE again"
+            ));
+        }
         let names = self.backend.table_names().await?;
         let advice = match (sql::nearest(name, names.iter().map(String::as_str)), &self.backend) {
             (Some(near), _) if near != name => format!("did you mean {near}?"),

@@ -14,13 +14,14 @@ use cortado_protocol::limits::RECORD_BYTES;
 use tempfile::TempDir;
 
 use super::{Session, Turn, not_planned};
-use crate::Error;
-use crate::result::ResultFormat;
-use crate::sql::answer::Answer;
-use crate::sql::backend::Backend;
-use crate::sql::job::{Job, Purpose, blocking};
-use crate::sql::listener::Event;
-use crate::sql::rows::{Rows, no_temporary};
+use crate::answer::Answer;
+use crate::backend::Backend;
+use crate::blocking::blocking;
+use crate::job::{Job, Purpose};
+use crate::json::JsonRows;
+use crate::listener::Event;
+use crate::rows::Rows;
+use crate::{Error, temporary};
 
 /// Most loads of a table. Each query names all of them.
 const LOADS: usize = 1_000;
@@ -40,7 +41,7 @@ impl Session {
             if !if_not_exists {
                 let advice =
                     format!("add rows with INSERT INTO {name}, or DROP TABLE {name} first");
-                return Err(Error::BadInput(format!("{exists}; {advice}")));
+                return Err(Error::Conflict(format!("{exists}; {advice}")));
             }
             turn.listener.tell(Event::Note(&format!("{exists}, and stays as it is")));
             return Ok(Answer::Unchanged);
@@ -101,7 +102,7 @@ impl Session {
                 (prepared, folder.path().to_owned(), Some(folder))
             }
         };
-        let job = Job { owner, ..Job::new(prepared, root).await? };
+        let job = Job { owner, ..Job::new(prepared, root, &*self.finder).await? };
         if self.options.detach {
             return self.backend.detach(&job, purpose, turn.listener).await.map(Answer::Detached);
         }
@@ -135,7 +136,10 @@ impl Session {
             _ => not_planned(),
         })?;
         let rows = self.rows(turn, job).await?;
-        let folder = TempDir::with_prefix("cortado-").map_err(no_temporary)?;
+        let within = &self.options.temporary;
+        let (rows, bytes) = blocking(move || measure(&rows).map(|bytes| (rows, bytes))).await?;
+        self.backend.check_room(bytes).map_err(temporary::failed(within))?;
+        let folder = temporary::folder(within)?;
         let path = folder.path().join(PASSAGE);
         blocking(move || write_passage(rows, &path)).await?;
         Ok((prepared, folder))
@@ -168,11 +172,13 @@ fn load_of(target: &Target, columns: &[(&str, Type)]) -> Result<Prepared, Unprep
     sql::prepare(&target.name, &Work::Load(target.clone(), query), &catalog)
 }
 
-fn write_passage(mut rows: Rows, path: &Path) -> Result<(), Error> {
-    // A load would reject a longer row. Each value has a few more bytes than its text.
-    let mut longest = 0;
+/// About how many bytes the [`PASSAGE`] will have. Fails for a row that a load would reject.
+fn measure(rows: &Rows) -> Result<u64, Error> {
+    let (mut longest, mut all) = (0, 0);
     rows.visit(usize::MAX, |row| {
-        longest = longest.max(row.fields().map(|of| of.map_or(0, <[u8]>::len) + 16).sum());
+        // Each value has a few more bytes than its text.
+        let bytes: usize = row.fields().map(|of| of.map_or(0, <[u8]>::len) + 16).sum();
+        (longest, all) = (longest.max(bytes), all + bytes as u64);
     })?;
     if longest > RECORD_BYTES {
         return Err(Error::Ended(format!(
@@ -180,9 +186,13 @@ fn write_passage(mut rows: Rows, path: &Path) -> Result<(), Error> {
              nothing was stored"
         )));
     }
+    Ok(all)
+}
+
+fn write_passage(mut rows: Rows, path: &Path) -> Result<(), Error> {
     rows.columns.iter_mut().enumerate().for_each(|(at, (name, _))| *name = key(at));
     let failed = |source| Error::io("write", path, source);
     let mut file = BufWriter::new(File::create(path).map_err(failed)?);
-    rows.write(ResultFormat::Ndjson, &mut file, path)?;
+    JsonRows::of(&rows.report())?.write_objects(&mut file, path)?;
     file.flush().map_err(failed)
 }

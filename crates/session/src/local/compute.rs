@@ -1,14 +1,13 @@
-//! Computes a job in this process: reads its files, and maps their batches on all cores. Sessions of SQL
-//! without a cluster use it.
+//! Computes a job in this process: reads its files, and maps their batches on all cores.
 
 use std::path::Path;
 use std::sync::{Mutex, PoisonError, mpsc};
 
+use cortado_dataset::{Batch, TableReader};
 use cortado_engine::{FinalError, Mapped, Plan, Recompute, map_batch};
 use cortado_protocol::job::{BatchHeader, JobSpec};
 
 use crate::Error;
-use crate::dataset::{Batch, TableReader};
 
 /// A batch that was mapped, and its length in bytes.
 type Made = (BatchHeader, Result<Mapped, FinalError>, u64);
@@ -17,7 +16,7 @@ type Made = (BatchHeader, Result<Mapped, FinalError>, u64);
 ///
 /// # Errors
 /// If the files can't be read or computed, or the first error of `added`.
-pub(crate) fn add_files(
+pub(super) fn add_files(
     computed: &mut Recompute,
     (root, spec, plan): (&Path, &JobSpec, &Plan),
     failed: impl Fn(FinalError) -> Error,

@@ -1,7 +1,11 @@
 //! Runs the jobs of a session in this process, and keeps its stored tables in memory.
 
+mod compute;
+mod scratch;
+
 use std::collections::BTreeMap;
 use std::io::Write;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use cortado_engine::sql::StoredTable;
@@ -10,11 +14,12 @@ use cortado_protocol::job::JobSpec;
 use cortado_protocol::table::LoadId;
 use tokio::sync::watch;
 
-use super::job::{Done, Job, Purpose, blocking};
-use super::listener::{Event, Listener};
-use super::rows::{no_temporary, temporary_file};
-use super::scratch::{GiveUp, TemporaryFiles};
-use crate::{Error, compute, verify};
+use self::scratch::{GiveUp, TemporaryFiles};
+use crate::blocking::blocking;
+use crate::files::Options;
+use crate::job::{Done, Job, Purpose, parse_receipt};
+use crate::listener::{Event, Listener};
+use crate::{Error, temporary, terms};
 
 /// The owner of all tables.
 const OWNER: &str = "local";
@@ -22,19 +27,21 @@ const OWNER: &str = "local";
 const DURABILITY: Durability = Durability { replicas: 1, min_copies: 1 };
 
 /// The tables of a session without a cluster.
-pub(super) struct Local {
-    pub(super) tables: BTreeMap<String, StoredTable>,
+pub(crate) struct Local {
+    pub(crate) tables: BTreeMap<String, StoredTable>,
     batches: LocalTables,
     memory: usize,
+    temporary: PathBuf,
 }
 
 impl Local {
-    pub(super) fn new(memory: usize) -> Self {
-        Self { tables: BTreeMap::new(), batches: LocalTables::default(), memory }
+    pub(crate) fn new(options: &Options) -> Self {
+        let (memory, temporary) = (options.memory, options.temporary.clone());
+        Self { tables: BTreeMap::new(), batches: LocalTables::default(), memory, temporary }
     }
 
     /// Computes a job. Dropping the future ends the work at its next batch or scratch file.
-    pub(super) async fn run(
+    pub(crate) async fn run(
         &mut self,
         job: Job,
         purpose: Purpose,
@@ -43,7 +50,7 @@ impl Local {
         let name = job.prepared.plan.name().to_owned();
         let loads = self.tables.get(&name).map_or(0, |table| table.loads.len());
         let id = match purpose {
-            Purpose::Query => crate::job::new_job_id(),
+            Purpose::Query => terms::new_job_id(),
             Purpose::Create | Purpose::Insert(_) => LoadId::new(&name, 0, loads as u32).job(),
         };
         let spec = JobSpec { owner: OWNER.to_owned(), ..job.spec(id, Recompute::SLOTS as u8) };
@@ -51,17 +58,21 @@ impl Local {
         let scratch = TemporaryFiles::default();
         let _give_up = GiveUp(scratch.clone());
         let (read, mut reads) = watch::channel(0);
-        let (batches, memory) = (self.batches.clone(), self.memory);
+        let (batches, memory, folder) = (self.batches.clone(), self.memory, self.temporary.clone());
         let computing = blocking(move || {
             let plan = &job.prepared.plan;
             let computed = Recompute::new(plan, &spec).map_err(failed)?;
             let mut computed = computed.within(memory, Arc::new(scratch.clone())).reading(&batches);
             compute::add_files(&mut computed, (&job.root, &spec, plan), failed, |bytes| {
                 read.send_modify(|all| *all += bytes);
-                if scratch.is_given_up() { Err(Error::Interrupted) } else { Ok(()) }
+                if scratch.is_given_up() {
+                    Err(Error::Ended("the query was cancelled".to_owned()))
+                } else {
+                    Ok(())
+                }
             })?;
             let mut outcome = computed.run(DURABILITY).map_err(failed)?;
-            Ok((std::mem::take(&mut outcome.loaded), done(outcome)?))
+            Ok((std::mem::take(&mut outcome.loaded), done(outcome, &folder)?))
         });
         let telling = async {
             while reads.changed().await.is_ok() {
@@ -83,7 +94,7 @@ impl Local {
     }
 
     /// Returns whether there was such a table.
-    pub(super) fn drop_table(&mut self, name: &str) -> bool {
+    pub(crate) fn drop_table(&mut self, name: &str) -> bool {
         let Some(table) = self.tables.remove(name) else { return false };
         for load in table.loads {
             self.batches.remove(load.job);
@@ -96,16 +107,16 @@ fn failed(error: FinalError) -> Error {
     Error::Ended(format!("the query failed: {error}"))
 }
 
-fn done(Outcome { reports, rows_by_stage, .. }: Outcome) -> Result<Done, Error> {
+fn done(Outcome { reports, rows_by_stage, .. }: Outcome, folder: &Path) -> Result<Done, Error> {
     let [report, .., receipt] = &reports[..] else {
         return Err(Error::Incomplete("the query has no result".to_owned()));
     };
-    let mut file = temporary_file()?;
+    let mut file = temporary::file(folder)?;
     for block in report.content.blocks() {
         let bytes = block.read().map_err(|error| failed(error.into()))?;
-        file.write_all(&bytes).map_err(no_temporary)?;
+        file.write_all(&bytes).map_err(temporary::failed(folder))?;
     }
     let receipt = receipt.content.read().map_err(|error| failed(error.into()))?;
-    let receipt = verify::parse_receipt(&receipt)?;
+    let receipt = parse_receipt(&receipt)?;
     Ok(Done { job: None, receipt, file, rows: report.rows, rows_by_stage })
 }

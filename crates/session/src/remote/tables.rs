@@ -1,6 +1,7 @@
 //! Lists, describes and deletes the loads of a cluster's stored tables.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use cortado_engine::sql::StoredTable;
 use cortado_protocol::JobId;
@@ -10,24 +11,24 @@ use cortado_protocol::limits::JOBS_PER_ANSWER;
 use cortado_protocol::table::{self, TableState};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-use crate::cluster::unexpected;
-use crate::sql::job::stored_table;
-use crate::{Cluster, Error, job, result};
+use crate::Error;
+use crate::job::stored_table;
+use crate::port::Port;
 
 /// Requests under way at the same time.
 const AT_ONCE: usize = 8;
 
 /// The state of every name that this client may see, at one moment.
-pub(super) async fn list(cluster: &Cluster) -> Result<Vec<TableState>, Error> {
+pub(super) async fn list(port: &Arc<dyn Port>) -> Result<Vec<TableState>, Error> {
     let mut loads: Vec<ListedJob> = Vec::new();
     loop {
         let (before, after) = (loads.len(), loads.last().map(|load| load.job));
-        match cluster.request(&ClientRequest::Loads { table: None, after }).await? {
+        match port.ask(ClientRequest::Loads { table: None, after }).await? {
             // Only larger ids are accepted, so the loop ends whatever the node answers.
             (ClientResponse::JobStates(page), _) => {
                 loads.extend(page.into_iter().filter(|load| Some(load.job) > after));
             }
-            (other, _) => return Err(unexpected(&other)),
+            _ => return Err(Error::unexpected()),
         }
         if loads.len() - before < JOBS_PER_ANSWER {
             return Ok(table::states(&loads));
@@ -43,12 +44,12 @@ impl Descriptions {
     /// A table with all its loads; `None` if it was dropped since it was listed.
     pub(super) async fn of(
         &mut self,
-        cluster: &Cluster,
+        port: &Arc<dyn Port>,
         state: &TableState,
     ) -> Result<Option<StoredTable>, Error> {
         let unknown = state.loads.iter().filter(|load| !self.0.contains_key(load));
         let asked = stream::iter(unknown.copied().collect::<Vec<_>>()).map(|load| async move {
-            Ok::<_, Error>((load, stored_table(&result::chunk(cluster, load, 0).await?)?))
+            Ok::<_, Error>((load, stored_table(&port.chunk(load, 0).await?)?))
         });
         match asked.buffer_unordered(AT_ONCE).try_collect::<Vec<_>>().await {
             Err(Error::NotFound(_)) => return Ok(None),
@@ -67,14 +68,18 @@ impl Descriptions {
 }
 
 /// Deletes a load, and cancels it first unless it `has_ended`. A load that is gone already is no error.
-pub(super) async fn delete(cluster: &Cluster, load: JobId, has_ended: bool) -> Result<(), Error> {
+pub(super) async fn delete(
+    port: &Arc<dyn Port>,
+    load: JobId,
+    has_ended: bool,
+) -> Result<(), Error> {
     let deleted = async {
         if !has_ended {
-            job::cancel(cluster, load).await?;
+            port.status_after(ClientRequest::Cancel(load)).await?;
         }
-        match cluster.request(&ClientRequest::Delete(load)).await? {
+        match port.ask(ClientRequest::Delete(load)).await? {
             (ClientResponse::Accepted, _) => Ok(()),
-            (other, _) => Err(unexpected(&other)),
+            _ => Err(Error::unexpected()),
         }
     };
     match deleted.await {
@@ -84,9 +89,9 @@ pub(super) async fn delete(cluster: &Cluster, load: JobId, has_ended: bool) -> R
 }
 
 /// Deletes the loads of a table whose head is deleted.
-pub(super) async fn delete_rest(cluster: &Cluster, state: &TableState) -> Result<(), Error> {
+pub(super) async fn delete_rest(port: &Arc<dyn Port>, state: &TableState) -> Result<(), Error> {
     let done = state.loads.iter().skip(1).map(|load| (*load, true));
     let loads: Vec<_> = done.chain(state.others.iter().map(|load| (*load, false))).collect();
-    let deleted = stream::iter(loads).map(|(load, has_ended)| delete(cluster, load, has_ended));
+    let deleted = stream::iter(loads).map(|(load, has_ended)| delete(port, load, has_ended));
     deleted.buffer_unordered(AT_ONCE).try_collect().await
 }

@@ -20,7 +20,7 @@ impl Script {
     /// Parses statements that semicolons separate.
     ///
     /// # Errors
-    /// [`Error::BadInput`] with the first mistake and its place.
+    /// [`Error::Mistake`] with the first mistake and its place.
     pub fn parse(text: &str) -> Result<Self, Error> {
         Self::named(text, None)
     }
@@ -61,7 +61,7 @@ impl Script {
     }
 
     /// Whether a statement after this one may name files, which stand in single quotes.
-    pub(super) fn may_name_files_after(&self, statement: usize) -> bool {
+    pub(crate) fn may_name_files_after(&self, statement: usize) -> bool {
         self.statements.iter().skip(statement + 1).any(|statement| match statement {
             Statement::Query(query)
             | Statement::Describe(query)
@@ -74,8 +74,8 @@ impl Script {
     }
 
     /// An error in one of its statements, with the quoted line.
-    pub(super) fn mistake(&self, error: &SqlError) -> Error {
+    pub(crate) fn mistake(&self, error: &SqlError) -> Error {
         let name = self.name.as_ref().map_or(String::new(), |name| format!("{name}: "));
-        Error::BadInput(name + &error.shown(&self.text))
+        Error::Mistake { shown: name + &error.shown(&self.text), error: error.clone() }
     }
 }

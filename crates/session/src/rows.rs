@@ -9,8 +9,8 @@ use cortado_engine::{ColumnType, Receipt, Type};
 use cortado_protocol::JobId;
 use tempfile::NamedTempFile;
 
-use crate::Error;
-use crate::result::{self, Report, ResultFormat};
+use crate::report::Report;
+use crate::{Error, temporary};
 
 /// Rows with named and typed columns. They are kept as the CSV that the receipt names, in which an empty field is null
 /// and `""` is the empty text.
@@ -24,22 +24,28 @@ pub struct Rows {
     pub job: Option<JobId>,
     /// The receipt, if a job has computed them.
     pub receipt: Option<Box<Receipt>>,
-    pub(super) file: NamedTempFile,
+    pub(crate) file: NamedTempFile,
 }
 
-/// Makes an empty file that vanishes when it is dropped.
-pub(super) fn temporary_file() -> Result<NamedTempFile, Error> {
-    NamedTempFile::with_prefix("cortado-").map_err(no_temporary)
-}
-
-/// The error of a temporary file or folder that can't be written.
-pub(super) fn no_temporary(source: io::Error) -> Error {
-    Error::io("write a temporary file in", &std::env::temp_dir(), source)
+/// The name of a type in `CAST` and in `--types`.
+#[must_use]
+pub fn type_name(ty: Type) -> String {
+    match ty {
+        Type::Int => "bigint".to_owned(),
+        Type::Decimal(scale) => format!("decimal(38, {scale})"),
+        Type::Float => "double".to_owned(),
+        Type::Bool => "boolean".to_owned(),
+        _ => ty.to_string(),
+    }
 }
 
 impl Rows {
-    /// Rows that the client makes itself.
-    pub(crate) fn of(
+    /// Rows that no job has computed, in a file in `folder`.
+    ///
+    /// # Errors
+    /// If the file can't be written.
+    pub fn of(
+        folder: &Path,
         columns: &[(&str, Type)],
         rows: impl IntoIterator<Item = Vec<Option<String>>>,
     ) -> Result<Self, Error> {
@@ -49,14 +55,15 @@ impl Rows {
             }
             value => value.unwrap_or_default(),
         };
-        let (mut file, mut count) = (temporary_file()?, 0);
+        let (mut file, mut count, failed) =
+            (temporary::file(folder)?, 0, temporary::failed(folder));
         let header = columns.iter().map(|(name, _)| Some((*name).to_owned())).collect();
         let mut out = BufWriter::new(&mut file);
         for row in std::iter::once(header).chain(rows.into_iter().inspect(|_| count += 1)) {
             let fields: Vec<_> = row.into_iter().map(field).collect();
-            writeln!(out, "{}", fields.join(",")).map_err(no_temporary)?;
+            writeln!(out, "{}", fields.join(",")).map_err(failed)?;
         }
-        out.into_inner().map_err(|error| no_temporary(error.into_error()))?;
+        out.into_inner().map_err(|error| failed(error.into_error()))?;
         let columns = columns.iter().map(|(name, ty)| ((*name).to_owned(), *ty)).collect();
         Ok(Self { columns, count, job: None, receipt: None, file })
     }
@@ -87,7 +94,7 @@ impl Rows {
     }
 
     /// Visits the first rows.
-    pub(super) fn visit(&self, most: usize, mut each: impl FnMut(&ResultRow)) -> Result<(), Error> {
+    pub(crate) fn visit(&self, most: usize, mut each: impl FnMut(&ResultRow)) -> Result<(), Error> {
         let failed = |source| self.unreadable(source);
         let mut file = BufReader::new(File::open(self.path()).map_err(failed)?);
         let mut rows = ResultRows::default();
@@ -99,21 +106,13 @@ impl Rows {
         Ok(())
     }
 
-    /// Writes the rows in a format. `to` names the destination in errors.
-    ///
-    /// # Errors
-    /// If they can't be written, or a value has no place in the format.
-    pub fn write(
-        &self,
-        format: ResultFormat,
-        out: &mut (impl Write + Send),
-        to: &Path,
-    ) -> Result<(), Error> {
+    /// The rows, for writing them in another format.
+    #[must_use]
+    pub fn report(&self) -> Report<'_> {
         let columns = self.columns.iter();
         let columns =
             columns.map(|(name, ty)| (name.as_str(), ColumnType { ty: *ty, nullable: true }));
-        let report = Report { csv: self.path(), columns: columns.collect(), marks_nulls: true };
-        result::write_report(format, &report, out, to)
+        Report { csv: self.path(), columns: columns.collect(), marks_nulls: true }
     }
 
     fn unreadable(&self, source: io::Error) -> Error {
@@ -128,11 +127,14 @@ mod tests {
     #[test]
     fn nulls_and_empty_texts_stay_apart_in_every_reading() {
         let values = [None, Some(""), Some("a,\"b\"\n")].map(|of| vec![of.map(str::to_owned)]);
-        let rows = Rows::of(&[("t", Type::Text)], values.clone()).unwrap();
+        let rows = Rows::of(&std::env::temp_dir(), &[("t", Type::Text)], values.clone()).unwrap();
         assert_eq!((rows.count, rows.values(9).unwrap()), (3, values.to_vec()));
         assert_eq!(rows.values(1).unwrap(), [[None]]);
         let mut json = Vec::new();
-        rows.write(ResultFormat::Ndjson, &mut json, "memory".as_ref()).unwrap();
+        crate::JsonRows::of(&rows.report())
+            .unwrap()
+            .write_objects(&mut json, "memory".as_ref())
+            .unwrap();
         let expected = "{\"t\":null}\n{\"t\":\"\"}\n{\"t\":\"a,\\\"b\\\"\\n\"}\n";
         assert_eq!(String::from_utf8(json).unwrap(), expected);
     }

@@ -1,14 +1,14 @@
 //! The files that statements name: where they are, and how they are read.
 
 use std::collections::BTreeSet;
-use std::path::{Component, Path, PathBuf};
+use std::path::PathBuf;
 
-use cortado_engine::sql::{Catalog, nearest};
+use cortado_dataset::Discovered;
+use cortado_engine::sql::{Catalog, Parameter, nearest};
 
-use super::job::blocking;
-use super::listener::{Event, Listener};
 use crate::Error;
-use crate::dataset::{self, Discovered};
+use crate::finder::Finder;
+use crate::listener::{Event, Listener};
 
 /// How a session finds and reads files, and how it runs jobs.
 #[derive(Clone, Debug)]
@@ -23,6 +23,10 @@ pub struct Options {
     pub detach: bool,
     /// Bytes that the operators of a job in this process hold before they spill to the temporary folder.
     pub memory: usize,
+    /// The values of `$1`, `$2` and so on, in all statements.
+    pub parameters: Vec<Parameter>,
+    /// The folder for the files that hold rows.
+    pub temporary: PathBuf,
 }
 
 impl Default for Options {
@@ -33,6 +37,8 @@ impl Default for Options {
             read: Vec::new(),
             detach: false,
             memory: 1 << 30,
+            parameters: Vec::new(),
+            temporary: std::env::temp_dir(),
         }
     }
 }
@@ -50,14 +56,14 @@ pub struct Reading {
 
 /// The patterns and columns that a session has met, by which it finds options that name nothing.
 #[derive(Debug, Default)]
-pub(super) struct Seen {
-    pub(super) patterns: BTreeSet<String>,
-    pub(super) columns: BTreeSet<String>,
+pub(crate) struct Seen {
+    pub(crate) patterns: BTreeSet<String>,
+    pub(crate) columns: BTreeSet<String>,
 }
 
 impl Seen {
     /// A sentence about the first option that applies to none of the files.
-    pub(super) fn unused(&self, options: &Options) -> Option<String> {
+    pub(crate) fn unused(&self, options: &Options) -> Option<String> {
         let hint = |wrong: &str, known: &BTreeSet<String>| {
             let near = nearest(wrong, known.iter().map(String::as_str));
             near.map_or(String::new(), |name| format!("; did you mean {name}?"))
@@ -81,27 +87,28 @@ fn folded(name: &str) -> impl Iterator<Item = char> {
 
 /// The files of one job. A job names all of them from one folder, its root. That is the folder of the options, unless a
 /// pattern leaves it: then it is the deepest folder that holds all patterns.
-pub(super) struct Files<'o> {
+pub(crate) struct Files<'o> {
     options: &'o Options,
+    finder: &'o dyn Finder,
     /// The patterns as the queries write them, and what their files are.
     found: Vec<(String, Discovered)>,
-    pub(super) root: PathBuf,
+    pub(crate) root: PathBuf,
 }
 
 impl<'o> Files<'o> {
-    pub(super) fn new(options: &'o Options) -> Self {
-        Self { options, found: Vec::new(), root: options.data.clone() }
+    pub(crate) fn new(options: &'o Options, finder: &'o dyn Finder) -> Self {
+        Self { options, finder, found: Vec::new(), root: options.data.clone() }
     }
 
     /// Looks at the files of a pattern, and describes them in the catalog.
-    pub(super) async fn add(&mut self, pattern: String, to: &mut Catalog) -> Result<(), Error> {
+    pub(crate) async fn add(&mut self, pattern: String, to: &mut Catalog) -> Result<(), Error> {
         if pattern.contains("://") {
             let message = format!("'{pattern}': only local files are read; download it first");
             return Err(Error::BadInput(message));
         }
         self.found.push((pattern, Discovered::default()));
         let patterns: Vec<_> = self.found.iter().map(|(pattern, _)| pattern.as_str()).collect();
-        let (root, below) = rooted(&self.options.data, &patterns)?;
+        let (root, below) = self.finder.locate(&self.options.data, &patterns)?;
         for ((written, found), pattern) in self.found.iter_mut().zip(below) {
             if root == self.root && found.table.pattern == pattern {
                 continue;
@@ -109,9 +116,10 @@ impl<'o> Files<'o> {
             let applies = |of: &&Reading| of.pattern.as_ref().is_none_or(|of| of == written);
             let keys = self.options.read.iter().filter(applies);
             let keys = keys.map(|of| (of.key.clone(), of.value.clone())).collect();
-            let (root, types) = (root.clone(), self.options.types.clone());
-            *found =
-                blocking(move || Ok(dataset::discover(&root, &pattern, &keys, &types)?)).await?;
+            *found = self
+                .finder
+                .discover(root.clone(), pattern, keys, self.options.types.clone())
+                .await?;
             to.files.insert(written.clone(), found.table.clone());
         }
         self.root = root;
@@ -119,72 +127,17 @@ impl<'o> Files<'o> {
     }
 
     /// Whether no pattern was added.
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.found.is_empty()
     }
 
     /// Says what the files are taken for, and remembers them.
-    pub(super) fn tell(&self, seen: &mut Seen, listener: &dyn Listener) {
+    pub(crate) fn tell(&self, seen: &mut Seen, listener: &dyn Listener) {
         for (pattern, found) in &self.found {
             listener.tell(Event::Note(&found.note));
             found.warnings.iter().for_each(|warning| listener.tell(Event::Warning(warning)));
             seen.patterns.insert(pattern.clone());
             seen.columns.extend(found.table.columns.iter().map(|(name, _)| name.clone()));
-        }
-    }
-}
-
-/// The root of some patterns, and each of them below it.
-fn rooted(data: &Path, patterns: &[&str]) -> Result<(PathBuf, Vec<String>), Error> {
-    let leaves = |pattern: &&str| {
-        let mut parts = Path::new(pattern).components();
-        parts.any(|part| matches!(part, Component::RootDir | Component::ParentDir))
-    };
-    if !patterns.iter().any(leaves) {
-        let plain = |pattern: &&str| pattern.trim_start_matches("./").to_owned();
-        return Ok((data.to_owned(), patterns.iter().map(plain).collect()));
-    }
-    let mut parts = Vec::new();
-    for pattern in patterns {
-        // The folder ends before the first wildcard. A zip archive is no folder, and `key=value` is a column.
-        let fixed = &pattern[..pattern.find(['*', '?', '=']).unwrap_or(pattern.len())];
-        let mut ends = fixed.rmatch_indices('/').map(|(at, _)| at + 1);
-        let end = ends.find(|end| data.join(&pattern[..*end]).is_dir()).unwrap_or(0);
-        let folder = data.join(&pattern[..end]);
-        let folder = folder.canonicalize().map_err(|source| Error::io("read", &folder, source))?;
-        parts.push((folder, &pattern[end..]));
-    }
-    let holds_all = |root: &&Path| parts.iter().all(|(folder, _)| folder.starts_with(root));
-    let root = parts.first().and_then(|(folder, _)| folder.ancestors().find(holds_all));
-    let root = root.unwrap_or(data);
-    let below = parts.iter().map(|(folder, rest)| {
-        folder.strip_prefix(root).unwrap_or(folder).join(rest).to_string_lossy().into_owned()
-    });
-    Ok((root.to_owned(), below.collect()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn patterns_that_leave_the_folder_are_named_from_the_deepest_one_that_holds_all() {
-        let folder = tempfile::tempdir().unwrap();
-        let top = folder.path().canonicalize().unwrap();
-        for name in ["here", "there/year=2024"] {
-            std::fs::create_dir_all(top.join(name)).unwrap();
-        }
-        let here = top.join("here");
-        let whole = format!("{}/there/year=2024/*.csv", top.display());
-        for (patterns, root, below) in [
-            (&["./a.csv", "b/*.csv"][..], "here", &["a.csv", "b/*.csv"][..]),
-            (&["../there/a.zip/b.csv"], "there", &["a.zip/b.csv"]),
-            (&[&whole], "there", &["year=2024/*.csv"]),
-            (&["a.csv", "../there/*/b.csv"], "", &["here/a.csv", "there/*/b.csv"]),
-        ] {
-            let found = rooted(&here, patterns).unwrap();
-            assert_eq!(found.0, top.join(root), "{patterns:?}");
-            assert_eq!(found.1, below, "{patterns:?}");
         }
     }
 }

@@ -1,0 +1,100 @@
+//! Why a statement fails.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use cortado_engine::sql::SqlError;
+use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::job::{JobState, JobStatus};
+
+/// Why a statement has failed. The statements before it have run.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The text has a mistake.
+    #[error("{shown}")]
+    Mistake {
+        /// The mistake, with its place in the script.
+        error: SqlError,
+        /// The same with the quoted line, for a terminal.
+        shown: String,
+    },
+    /// Files, options or names that the user can fix.
+    #[error("{0}")]
+    BadInput(String),
+    /// The caller lacks a right.
+    #[error("{0}")]
+    Forbidden(String),
+    /// A name is taken, or a file is incomplete.
+    #[error("{0}")]
+    Conflict(String),
+    /// There is no such job or dataset.
+    #[error("{0}")]
+    NotFound(String),
+    /// The job failed or was cancelled.
+    #[error("{0}")]
+    Ended(String),
+    /// A result is not what it should be.
+    #[error("{0}")]
+    Incomplete(String),
+    /// The cluster can't be reached. A job that was submitted may go on.
+    #[error("{0}")]
+    Unreachable(String),
+    /// A file can't be read or written.
+    #[error("can't {action} {}: {source}", path.display())]
+    Io {
+        /// The action, for example `read`.
+        action: &'static str,
+        /// The path.
+        path: PathBuf,
+        /// The error of the system.
+        source: io::Error,
+    },
+}
+
+impl Error {
+    /// An I/O error at a path; `action` completes the sentence "can't …".
+    #[must_use]
+    pub fn io(action: &'static str, path: &Path, source: io::Error) -> Self {
+        Self::Io { action, path: path.to_owned(), source }
+    }
+
+    /// The error for a job that failed or was cancelled; `None` while it runs or if it is done.
+    #[must_use]
+    pub fn ended(status: &JobStatus) -> Option<Self> {
+        match &status.state {
+            JobState::Failed { message } => {
+                Some(Self::Ended(format!("job {} failed: {message}", status.job)))
+            }
+            JobState::Cancelled => Some(Self::Ended(format!("job {} was cancelled", status.job))),
+            _ => None,
+        }
+    }
+
+    /// The error for an answer of the wrong kind.
+    #[must_use]
+    pub fn unexpected() -> Self {
+        Self::Unreachable("a node answered something else; is it another version?".to_owned())
+    }
+}
+
+impl From<cortado_dataset::Error> for Error {
+    fn from(error: cortado_dataset::Error) -> Self {
+        match error {
+            cortado_dataset::Error::BadInput(message) => Self::BadInput(message),
+            cortado_dataset::Error::Io { action, path, source } => Self::io(action, &path, source),
+        }
+    }
+}
+
+impl From<ClientError> for Error {
+    fn from(ClientError { kind, message }: ClientError) -> Self {
+        match kind {
+            ErrorKind::BadInput => Self::BadInput(message),
+            ErrorKind::Forbidden => Self::Forbidden(message),
+            ErrorKind::Conflict => Self::Conflict(message),
+            ErrorKind::NotFound => Self::NotFound(message),
+            ErrorKind::Unavailable => Self::Unreachable(message),
+            ErrorKind::Ended => Self::Ended(message),
+        }
+    }
+}

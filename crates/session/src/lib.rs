@@ -1,0 +1,44 @@
+//! Runs SQL: plans each statement, runs its jobs, and keeps their rows in a temporary file. `cortado sql` and
+//! `POST /api/v1/sql` share it.
+//!
+//! ```text
+//! Script ──▶ Session ──┬─▶ Finder: what the files of a pattern are
+//!                      └─▶ Port: a cluster; without one, this process computes
+//! ```
+//!
+//! Planning and writing block the thread, so a server gives each session a thread of its own.
+
+mod answer;
+mod backend;
+mod blocking;
+mod error;
+mod files;
+mod finder;
+mod job;
+mod json;
+mod listener;
+mod local;
+mod port;
+mod progress;
+mod rejects;
+mod remote;
+mod report;
+mod rows;
+mod script;
+mod session;
+mod temporary;
+pub mod terms;
+
+pub use self::answer::{Answer, Stage};
+pub use self::error::Error;
+pub use self::files::{Options, Reading};
+pub use self::finder::{Finder, OwnFiles};
+pub use self::json::JsonRows;
+pub use self::listener::{Event, Listener};
+pub use self::port::{Port, Reply};
+pub use self::progress::{Observer, Progress};
+pub use self::rejects::check_accepted;
+pub use self::report::{Report, ReportRows};
+pub use self::rows::{Rows, type_name};
+pub use self::script::Script;
+pub use self::session::{Planned, Session};
