@@ -90,6 +90,12 @@ headers = { Authorization = "Bearer $token" }
 checks.positive_data_acceptance.enabled = false
 
 [[operations]]
+include-path = "/api/v1/sql"
+headers = { Authorization = "Bearer $token" }
+# Not every text is a statement.
+checks.positive_data_acceptance.enabled = false
+
+[[operations]]
 include-path = "/api/v1/jobs/{id}/rejects"
 parameters = { "path.id" = "$job" }
 TOML

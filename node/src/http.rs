@@ -30,6 +30,7 @@ mod rollups;
 mod routes;
 mod serve;
 mod site;
+mod sql;
 mod streams;
 #[cfg(test)]
 mod tests;
@@ -48,6 +49,7 @@ use datasets::cleanup::clean_up;
 use serve::Places;
 use site::Site;
 pub use site::{HttpConfig, Known, Started};
+use sql::abandoned;
 pub use tls::Certificate;
 
 /// Serves HTTP on a thread of its own, so that HTTP requests and batches do not delay each other. Dropping it
@@ -104,9 +106,10 @@ impl Http {
     /// From now on, all requests are answered.
     pub fn started(&self, started: Started) {
         let inside = started.inside.clone();
+        let abandoned = abandoned::take_over(&started.data, &inside, &self.runtime);
         self.site.started(started);
         if let Ok(datasets) = self.site.datasets() {
-            self.runtime.spawn(clean_up(datasets, inside));
+            self.runtime.spawn(clean_up(datasets, inside, abandoned));
         }
     }
 }

@@ -13,13 +13,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Stdio};
 
 use bytes::Bytes;
-use cortado_dataset::{TableReader, scan, sniff};
+use cortado_dataset::{TableReader, discover, scan, sniff};
 use cortado_engine::Plan;
 use cortado_protocol::Rules;
 use cortado_protocol::frame::{self, PREFIX_BYTES};
 use cortado_protocol::job::{BatchHeader, JobSpec, TableFiles};
 use cortado_stream::StreamPlan;
 use rustix::process::{Resource, Rlimit, setrlimit};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
@@ -40,7 +41,7 @@ const AHEAD: usize = 2;
 /// What the process has to read.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Question {
-    /// The files that a plan names in a folder, and the options that the plan leaves open.
+    /// The files that a plan names in a folder, and the options that the plan leaves open: [`Files`].
     Files {
         /// The folder.
         folder: PathBuf,
@@ -48,6 +49,24 @@ pub enum Question {
         plan: String,
         /// The rules that the job will have.
         rules: Rules,
+    },
+    /// How the files of a pattern are written, and their columns: [`cortado_dataset::Discovered`].
+    Columns {
+        /// The folder.
+        folder: PathBuf,
+        /// The pattern below it.
+        pattern: String,
+        /// What the client says about the files, as TOML.
+        options: String,
+        /// Names of columns with their types.
+        types: Vec<(String, String)>,
+    },
+    /// The [`TableFiles`] of each table of a plan that leaves no option open.
+    Tables {
+        /// The folder.
+        folder: PathBuf,
+        /// The plan's text.
+        plan: String,
     },
     /// The batches of some tables of a job.
     Batches {
@@ -65,8 +84,8 @@ pub enum Question {
 /// A message of the process.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Told {
-    /// The files; the tail has them ([`Files`]).
-    Files,
+    /// The tail is the answer to a question about files, as JSON.
+    Found,
     /// A batch; the tail is its payload.
     Batch(BatchHeader),
     /// A table was read completely.
@@ -112,6 +131,20 @@ pub fn read(question: Question) -> io::Result<mpsc::Receiver<(Told, Bytes)>> {
         let _ = sender.blocking_send((failed, Bytes::new()));
     })?;
     Ok(told)
+}
+
+/// The answer to a question about files, or what is wrong with them.
+///
+/// # Errors
+/// Like [`read`].
+pub async fn find<T: DeserializeOwned>(question: Question) -> io::Result<Result<T, String>> {
+    Ok(match read(question)?.recv().await {
+        Some((Told::Found, json)) => {
+            serde_json::from_slice(&json).map_err(|error| error.to_string())
+        }
+        Some((Told::Failed(error), _)) => Err(error),
+        _ => Err("the files can't be read".to_owned()),
+    })
 }
 
 /// Passes on the messages of the process until the last one.
@@ -210,7 +243,17 @@ pub fn answer() -> ExitCode {
             question.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
         })
         .and_then(|question| match question {
-            Question::Files { folder, plan, rules } => tell_files(&folder, &plan, rules),
+            Question::Files { folder, plan, rules } => tell_found(files(&folder, &plan, rules)),
+            Question::Columns { folder, pattern, options, types } => {
+                let options = options.parse().map_err(io::Error::other)?;
+                let found = discover(&folder, &pattern, &options, &types);
+                tell_found(found.map_err(|error| failed(&folder, &error)))
+            }
+            Question::Tables { folder, plan } => {
+                let plan = Plan::parse(&plan).map_err(io::Error::other)?;
+                tell_found(scan(&folder, &plan).map_err(|error| failed(&folder, &error)))
+            }
+
             Question::Batches { folder, spec, rules, tables } => {
                 tell_batches(&folder, (&spec, rules), &tables)
             }
@@ -238,10 +281,10 @@ fn failed(folder: &Path, error: &dyn ToString) -> Told {
     Told::Failed(message.replace(&folder, "the dataset"))
 }
 
-fn tell_files(folder: &Path, plan: &str, rules: Rules) -> io::Result<Told> {
-    match files(folder, plan, rules) {
-        Ok(files) => {
-            tell(&Told::Files, &frame::to_postcard(&files))?;
+fn tell_found(found: Result<impl Serialize, Told>) -> io::Result<Told> {
+    match found {
+        Ok(found) => {
+            tell(&Told::Found, &serde_json::to_vec(&found)?)?;
             Ok(Told::All)
         }
         Err(told) => Ok(told),

@@ -19,6 +19,7 @@ mod naming;
 mod ports;
 mod preload;
 mod processes;
+mod queue;
 mod released;
 mod shim;
 mod stream;

@@ -11,20 +11,6 @@ use serde_json::{Value, json};
 use tests::cluster::{Answer, Cluster, Coffee, Http, Shape, job_id, path_text, wait_for};
 use tests::packages::Python;
 
-/// A token, as a header, that the node knows.
-fn token(cluster: &Cluster, name: &str, role: &str) -> String {
-    let made = cluster.cortado(&["init", "token", name, "--role", role]).run().ok();
-    let token = format!("Bearer {}", made.stdout.trim());
-    for node in cluster.nodes() {
-        let http = cluster.http(node.name().as_str());
-        wait_for("the token to be known", 20, || {
-            let answer = http.try_get("/api/v1/nodes", &[("Authorization", &token)])?;
-            (answer.status == 200).then_some(())
-        });
-    }
-    token
-}
-
 /// The files below a folder, by their paths in it.
 fn files(folder: &Path) -> Vec<(String, Vec<u8>)> {
     let mut files = Vec::new();
@@ -74,7 +60,7 @@ impl Client<'_> {
 fn a_job_reads_what_was_sent_although_its_node_dies() {
     let cluster = Cluster::up(3);
     let coffee = Coffee::new(Shape { transactions_per_month: 60_000, users: 500, seed: 3 });
-    let token = token(&cluster, "alice", "client");
+    let token = cluster.token("alice", "client");
     let client = || Client { http: cluster.http("node-2"), token: &token };
     let alice = client();
     // One file comes in two parts, and the node is killed between them.
@@ -150,7 +136,7 @@ const PLAN: &str = "name = 'sums'\n[tables.t]\nfiles = '*'\ncolumns = { k = 'tex
 fn unreadable_files_are_reported_and_harm_no_node() {
     let cluster = Cluster::up(1);
     let [alice, eve, rita] = [("alice", "client"), ("eve", "client"), ("rita", "reader")]
-        .map(|(name, role)| token(&cluster, name, role));
+        .map(|(name, role)| cluster.token(name, role));
     let of = |token| Client { http: cluster.http("node-1"), token };
     let (alice, eve, rita) = (of(&alice), of(&eve), of(&rita));
     let dataset = "/api/v1/datasets/d";
@@ -222,7 +208,7 @@ fn unreadable_files_are_reported_and_harm_no_node() {
 #[test]
 fn clients_that_others_have_written_upload_files() {
     let cluster = Cluster::up(1);
-    let token = token(&cluster, "alice", "client");
+    let token = cluster.token("alice", "client");
     let url = format!("http://{}/api/v1", cluster.http("node-1").addr());
     let file = cluster.path("a.csv");
     std::fs::write(&file, format!("k,v\n{}", "x,1\n".repeat(500_000))).unwrap();
@@ -267,7 +253,7 @@ const BYTES: (&str, &str) = ("Content-Type", "application/offset+octet-stream");
 #[test]
 fn a_replaced_upload_can_not_touch_the_newer_file() {
     let cluster = Cluster::up(1);
-    let token = token(&cluster, "alice", "client");
+    let token = cluster.token("alice", "client");
     let alice = Client { http: cluster.http("node-1"), token: &token };
     let (plain, metadata) = ("/api/v1/datasets/d/a.csv", "filename YS5jc3Y=,kind Y3N2");
     let create = || {
@@ -317,7 +303,7 @@ fn a_replaced_upload_can_not_touch_the_newer_file() {
 #[test]
 fn refusals_name_the_version_of_tus() {
     let cluster = Cluster::up(1);
-    let token = token(&cluster, "alice", "client");
+    let token = cluster.token("alice", "client");
     let alice = Client { http: cluster.http("node-1"), token: &token };
     let (dataset, file) = ("/api/v1/datasets/d", "/api/v1/datasets/d/a.csv");
     let refusals = [
@@ -339,7 +325,7 @@ fn refusals_name_the_version_of_tus() {
 fn tuspy_resumes_its_own_upload_and_no_other() {
     let Some(python) = Python::with(&["tuspy==1.1.0"]) else { return };
     let cluster = Cluster::up(1);
-    let token = token(&cluster, "alice", "client");
+    let token = cluster.token("alice", "client");
     let address = cluster.http("node-1").addr();
     let printed = python.run(&format!(
         r"

@@ -40,6 +40,7 @@ mod security;
 mod sizes;
 mod slow_node;
 mod sql;
+mod sql_http;
 mod storm;
 mod terminal;
 mod traces;

@@ -18,6 +18,7 @@ use std::path::Path;
 use cortado_engine::sql::FileTable;
 use cortado_engine::{Format, TableSchema};
 use cortado_protocol::job::FileSpec;
+use serde::{Deserialize, Serialize};
 
 use self::columns::{Columns, Contents};
 use self::given::Given;
@@ -29,7 +30,7 @@ use crate::sniff::sample::Findings;
 use crate::source::Source;
 
 /// What the files of a pattern are.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Discovered {
     /// Their description for the planner.
     pub table: FileTable,

@@ -43,6 +43,10 @@ impl Refused {
         self.status
     }
 
+    pub(super) fn into_message(self) -> String {
+        self.message
+    }
+
     /// A node gave an answer of the wrong kind.
     pub(super) fn unexpected(response: &ClientResponse) -> Self {
         tracing::error!(?response, "an answer to something else");
@@ -65,14 +69,18 @@ impl From<ClientError> for Refused {
 
 impl IntoResponse for Refused {
     fn into_response(self) -> Response {
-        let problem = Problem { error: self.message };
-        let body = serde_json::to_vec(&problem).expect("a problem serializes to memory");
-        let mut response = (self.status, [(CONTENT_TYPE, JSON)], body).into_response();
-        if self.status == StatusCode::SERVICE_UNAVAILABLE {
-            response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
-        }
-        response
+        refusal(self.status, &Problem { error: self.message })
     }
+}
+
+/// The response with a [`Problem`], or with one that has more fields.
+pub(super) fn refusal(status: StatusCode, problem: &impl Serialize) -> Response {
+    let body = serde_json::to_vec(problem).expect("a problem serializes to memory");
+    let mut response = (status, [(CONTENT_TYPE, JSON)], body).into_response();
+    if status == StatusCode::SERVICE_UNAVAILABLE {
+        response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
+    }
+    response
 }
 
 /// A complete answer, which may be sent several times.

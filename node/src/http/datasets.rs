@@ -4,6 +4,7 @@
 //! ```text
 //! PUT, or POST and PATCH (tus) ──▶ folder: files on this node's disk
 //! POST /api/v1/jobs            ──▶ submission: the job ──▶ sending: its batches, until it has ended
+//! POST /api/v1/sql             ──▶ queried: the files that a statement names
 //! ```
 
 mod asked;
@@ -12,8 +13,9 @@ mod disk;
 pub(super) mod files;
 mod folder;
 mod locks;
+pub(super) mod queried;
 mod receiving;
-mod sending;
+pub(super) mod sending;
 pub(super) mod store;
 pub(super) mod submission;
 pub(super) mod tus;

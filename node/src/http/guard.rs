@@ -34,7 +34,7 @@ pub(super) async fn guard(
 ) -> Response {
     let origin = request.headers().get(ORIGIN).cloned();
     let is_member = match &origin {
-        Some(origin) => Some(is_page_of_a_member(&site, origin).await),
+        Some(origin) => Some(is_page_of_a_member(&site, origin, request.headers()).await),
         None => None,
     };
     let asks_before = request.method() == Method::OPTIONS
@@ -204,11 +204,15 @@ fn is_known(host: &str, names: &[String]) -> bool {
     address.parse::<IpAddr>().is_ok() || names.iter().any(|known| known.eq_ignore_ascii_case(name))
 }
 
-async fn is_page_of_a_member(site: &Site, origin: &HeaderValue) -> bool {
+async fn is_page_of_a_member(site: &Site, origin: &HeaderValue, headers: &HeaderMap) -> bool {
     let origin = origin.to_str().ok().and_then(|origin| origin.split_once("://"));
     let Some((_, host)) = origin.filter(|(scheme, _)| *scheme == site.scheme()) else {
         return false;
     };
+    // This node's own page, under one of its names or through a tunnel.
+    if headers.get(HOST).is_some_and(|asked| asked == host) && is_known(host, &site.hosts) {
+        return true;
+    }
     // A reader may have typed the name.
     let port = host.strip_prefix("localhost:");
     let address = port.map_or_else(|| host.to_owned(), |port| format!("127.0.0.1:{port}"));

@@ -9,6 +9,7 @@ use utoipa::{Modify, OpenApi};
 
 use super::answer::{Answer, JSON};
 use super::datasets::{files, submission, tus};
+use super::sql::statements;
 use super::{cluster, data, jobs, metrics, publish, streams};
 
 #[derive(OpenApi)]
@@ -29,6 +30,7 @@ use super::{cluster, data, jobs, metrics, publish, streams};
         jobs::delete,
         jobs::rejects,
         jobs::result,
+        statements::sql,
         files::all,
         files::one,
         files::delete,

@@ -13,6 +13,7 @@ use super::guard::guard;
 use super::names::again_if_replaced;
 use super::request_id::identify;
 use super::site::Site;
+use super::sql::statements;
 use super::{cluster, data, jobs, metrics, openapi, page, publish, streams};
 
 pub(super) fn router(site: Arc<Site>) -> Router {
@@ -32,6 +33,7 @@ pub(super) fn router(site: Arc<Site>) -> Router {
         .route("/api/v1/jobs/{id}/cancel", post(jobs::cancel))
         .route("/api/v1/jobs/{id}/rejects", get(jobs::rejects))
         .route("/api/v1/jobs/{id}/results/{file}", get(jobs::result))
+        .route("/api/v1/sql", post(statements::sql))
         .route("/api/v1/datasets", get(files::all))
         .route(
             "/api/v1/datasets/{name}",

@@ -1,7 +1,7 @@
 //! The state that all handlers share.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,6 +25,7 @@ use super::feeds::Feeds;
 use super::publishers::Publishers;
 use super::rollups::Rollups;
 use super::serve::Places;
+use super::sql::turns::Turns;
 use super::tls::Certificate;
 use crate::config::{Readers, Settings};
 use crate::driver::Snapshot;
@@ -130,6 +131,7 @@ pub(super) struct Site {
     pub(super) feeds: Feeds,
     pub(super) rollups: Rollups,
     pub(super) publishers: Publishers,
+    pub(super) turns: Turns,
     pub(super) places: Places,
     started: SetOnce<Start>,
 }
@@ -151,6 +153,7 @@ impl Site {
             feeds: Feeds::default(),
             rollups: Rollups::default(),
             publishers: Publishers::default(),
+            turns: Turns::default(),
             places,
             started: SetOnce::new(),
         }
@@ -190,6 +193,11 @@ impl Site {
     /// The datasets that were sent to this node.
     pub(super) fn datasets(&self) -> Result<Arc<Datasets>, Refused> {
         Ok(Arc::clone(&self.start()?.datasets))
+    }
+
+    /// The node's data folder.
+    pub(super) fn data(&self) -> Result<&Path, Refused> {
+        Ok(&self.start()?.parts.data)
     }
 
     /// Asks this node.
@@ -233,14 +241,14 @@ impl Site {
         access.scopes().get(&id).is_some_and(|streams| streams.iter().any(|name| name == stream))
     }
 
-    /// Ends when a token is revoked; never without one.
-    pub(super) async fn until_revoked(&self, Shown(token): Shown) {
+    /// Ends when a token is revoked; never without one. Returns false if the node stops first.
+    pub(super) async fn until_revoked(&self, Shown(token): Shown) -> bool {
         let (Some(id), Some(started)) = (token, self.parts()) else {
             return std::future::pending().await;
         };
         let mut access = started.access.clone();
         // The sender lives as long as the node.
-        let _ = access.wait_for(|access| access.token(id).is_none()).await;
+        access.wait_for(|access| access.token(id).is_none()).await.is_ok()
     }
 
     /// The answer to a question. Requests soon after each other share it.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::Cluster;
+use super::{Cluster, wait_for};
 
 /// Longest time for an answer, and for the next line of one that goes on.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -60,6 +60,21 @@ pub struct Http {
 }
 
 impl Cluster {
+    /// A token, as a header, that all nodes know.
+    #[must_use]
+    pub fn token(&self, name: &str, role: &str) -> String {
+        let made = self.cortado(&["init", "token", name, "--role", role]).run().ok();
+        let token = format!("Bearer {}", made.stdout.trim());
+        for node in self.nodes() {
+            let http = self.http(node.name().as_str());
+            wait_for("the token to be known", 20, || {
+                let answer = http.try_get("/api/v1/nodes", &[("Authorization", &token)])?;
+                (answer.status == 200).then_some(())
+            });
+        }
+        token
+    }
+
     /// Asks a node over HTTP.
     ///
     /// # Panics

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use cortado_protocol::JobId;
 use cortado_protocol::rights::{Caller, Role};
 
 use super::disk::on_disk;
@@ -17,14 +18,23 @@ use crate::network::clients::Inside;
 const LOOK_EVERY: Duration = Duration::from_secs(10 * 60);
 
 /// Continues the jobs that read datasets when the last process ended, and deletes old datasets, until the
-/// node ends.
-pub(in super::super) async fn clean_up(datasets: Arc<Datasets>, inside: Inside) {
+/// node ends. The `abandoned` jobs are not continued.
+pub(in super::super) async fn clean_up(
+    datasets: Arc<Datasets>,
+    inside: Inside,
+    abandoned: Vec<JobId>,
+) {
     let root = datasets.root.clone();
     let unfinished = on_disk(move || {
         let mut all = Vec::new();
         for (owner, dataset) in folder::all(&root)? {
-            let jobs = dataset.jobs()?;
-            all.extend(jobs.into_iter().map(|job| (owner.clone(), dataset.clone(), job)));
+            for job in dataset.jobs()? {
+                if abandoned.contains(&job) {
+                    dataset.end(job, None)?;
+                } else {
+                    all.push((owner.clone(), dataset.clone(), job));
+                }
+            }
         }
         Ok(all)
     });
@@ -33,7 +43,9 @@ pub(in super::super) async fn clean_up(datasets: Arc<Datasets>, inside: Inside) 
             for (owner, dataset, job) in all {
                 let inside = inside.of(Caller::new(owner, Role::Client));
                 let reads = Arc::clone(&datasets.reads);
-                tokio::spawn(Sending { inside, dataset, job, reads }.run());
+                tokio::spawn(
+                    Sending { inside, folder: dataset.path.clone(), job, reads }.run(dataset),
+                );
             }
         }
         Err(error) => tracing::error!(?error, "datasets can't be read"),

@@ -69,7 +69,7 @@ pub(super) struct FileReport {
 
 impl FileReport {
     /// Whether the file is incomplete.
-    pub(super) fn is_part(&self) -> bool {
+    fn is_part(&self) -> bool {
         self.received < self.bytes
     }
 }
@@ -133,9 +133,14 @@ pub(super) fn all(root: &Path) -> io::Result<Vec<(String, Dataset)>> {
     Ok(all)
 }
 
+/// The folder that holds the datasets of a client.
+pub(super) fn home(root: &Path, owner: &str) -> PathBuf {
+    root.join(folder_of(owner))
+}
+
 /// The datasets of a client.
 pub(super) fn of_owner(root: &Path, owner: &str) -> io::Result<Vec<Dataset>> {
-    let mut all: Vec<_> = entries(&root.join(folder_of(owner)))?
+    let mut all: Vec<_> = entries(&home(root, owner))?
         .into_iter()
         .filter_map(|entry| {
             Some(Dataset { name: entry.file_name().into_string().ok()?, path: entry.path() })
@@ -155,7 +160,7 @@ impl Dataset {
             );
             return Err(Refused::bad(message));
         }
-        Ok(Self { name: name.to_owned(), path: root.join(folder_of(owner)).join(name) })
+        Ok(Self { name: name.to_owned(), path: home(root, owner).join(name) })
     }
 
     /// Bytes that all datasets of its client take.
@@ -232,6 +237,12 @@ impl Dataset {
         let reading = self.readers()?.into_iter().filter(|reader| reader.error.is_none());
         let id = |reader: Reader| Some(JobId(reader.job.parse::<uuid::Uuid>().ok()?.as_u128()));
         Ok(reading.filter_map(id).collect())
+    }
+
+    /// A sentence about a file that has not arrived as a whole, if there is one.
+    pub(super) fn incomplete(&self) -> io::Result<Option<String>> {
+        let part = self.files()?.0.into_iter().find(FileReport::is_part);
+        Ok(part.map(|part| format!("{part}: send the rest first, or delete it")))
     }
 
     /// Its files, and the time of the last change.

@@ -2,6 +2,7 @@
 //! the node it continues: batches that have arrived are compared, and not sent again.
 
 use std::collections::HashMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -24,21 +25,24 @@ use crate::reading::{self, Question, Told};
 const WINDOW: usize = 4;
 /// Pause between two requests about the job, and before a batch is sent again.
 const PAUSE: Duration = Duration::from_millis(300);
+/// Pause between two requests that wait for news themselves.
+const SHORT_PAUSE: Duration = Duration::from_millis(10);
 /// Time after which a job that no node knows is considered missing.
 const UNKNOWN: Duration = Duration::from_secs(60);
 
 /// A job, and the dataset that it reads.
-pub(super) struct Sending {
+pub(in super::super) struct Sending {
     /// Sends requests to this node in the name of the job's client.
-    pub(super) inside: Inside,
-    pub(super) dataset: Dataset,
-    pub(super) job: JobId,
+    pub(in super::super) inside: Inside,
+    /// The folder from which the job names its files.
+    pub(in super::super) folder: PathBuf,
+    pub(in super::super) job: JobId,
     /// Limits the number of datasets that are read at the same time.
-    pub(super) reads: Arc<Semaphore>,
+    pub(in super::super) reads: Arc<Semaphore>,
 }
 
 /// Why no more batches are sent.
-enum End {
+pub(in super::super) enum End {
     /// The job has ended, or is gone.
     Over,
     /// The dataset can't be read, or not as the job says.
@@ -53,50 +57,67 @@ impl From<cortado_dataset::Error> for End {
 
 impl Sending {
     /// Sends the batches, and notes the outcome in the dataset.
-    pub(super) async fn run(self) {
+    pub(super) async fn run(self, dataset: Dataset) {
         let job = self.job;
-        let error = match self.send().await {
-            Ok(()) | Err(End::Over) => None,
+        let ended = async {
+            self.upload().await?;
+            self.follow(0).await
+        };
+        let error = match ended.await {
+            Ok(_) | Err(End::Over) => None,
             Err(End::Unreadable(error)) => {
-                tracing::warn!(%job, dataset = self.dataset.name, error, "a dataset can't be read: the job is cancelled");
+                tracing::warn!(%job, dataset = dataset.name, error, "a dataset can't be read: the job is cancelled");
                 // The job may have ended by itself. If its coordinator is away, it ends after its time to
                 // live.
                 let _ = self.inside.ask(ClientRequest::Cancel(job)).await;
                 Some(error)
             }
         };
-        let dataset = self.dataset;
         if let Err(error) = on_disk(move || dataset.end(job, error.as_deref())).await {
             tracing::error!(%job, ?error, "it can't be noted that a dataset is free again");
         }
     }
 
-    async fn send(&self) -> Result<(), End> {
-        let (spec, rules) = match self.ask_with_tail(&ClientRequest::Spec(self.job)).await? {
-            (ClientResponse::Spec(spec), tail) => (spec, Rules::of_tail(&tail)),
-            (other, _) => return Err(End::Unreadable(format!("the node answered {other:?}"))),
-        };
-        let mut begun = false;
+    /// Sends all batches that have not arrived, once the job has its turn.
+    pub(in super::super) async fn upload(&self) -> Result<(), End> {
         loop {
-            let status = self.status().await?;
+            match self.status(0).await?.state {
+                JobState::Queued { .. } => tokio::time::sleep(PAUSE).await,
+                state if state.is_final() => return Ok(()),
+                _ => break,
+            }
+        }
+        let (spec, rules) = self.spec().await?;
+        self.pass((&spec, rules), self.all_tables(&spec).await?).await
+    }
+
+    /// Sends the batches that the coordinator asks for again, until the job has ended. With `wait_ms` it sees the
+    /// end at once, but takes one of the places for requests all the time.
+    pub(in super::super) async fn follow(&self, wait_ms: u32) -> Result<JobStatus, End> {
+        loop {
+            let status = self.status(wait_ms).await?;
             if status.state.is_final() {
-                return Ok(());
+                return Ok(status);
             }
-            let work = match (&status.state, begun) {
-                (JobState::Queued { .. }, _) => Vec::new(),
-                (_, false) => self.all_tables(&spec).await?,
-                (_, true) => TableWork::missing(&status),
-            };
+            let work = TableWork::missing(&status);
+            let pause = if wait_ms > 0 && work.is_empty() { SHORT_PAUSE } else { PAUSE };
             if !work.is_empty() {
+                let (spec, rules) = self.spec().await?;
                 self.pass((&spec, rules), work).await?;
-                begun = true;
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(pause).await;
         }
     }
 
-    async fn status(&self) -> Result<JobStatus, End> {
-        match self.ask(&ClientRequest::Status { job: self.job, wait_ms: 0 }).await? {
+    async fn spec(&self) -> Result<(JobSpec, Rules), End> {
+        match self.ask_with_tail(&ClientRequest::Spec(self.job)).await? {
+            (ClientResponse::Spec(spec), tail) => Ok((spec, Rules::of_tail(&tail))),
+            (other, _) => Err(End::Unreadable(format!("the node answered {other:?}"))),
+        }
+    }
+
+    async fn status(&self, wait_ms: u32) -> Result<JobStatus, End> {
+        match self.ask(&ClientRequest::Status { job: self.job, wait_ms }).await? {
             ClientResponse::Status(status) => Ok(status),
             other => Err(End::Unreadable(format!("the node answered {other:?}"))),
         }
@@ -150,7 +171,7 @@ impl Sending {
     ) -> Result<(), End> {
         let _place = self.reads.acquire().await.map_err(|_| End::Over)?;
         let question = Question::Batches {
-            folder: self.dataset.path.clone(),
+            folder: self.folder.clone(),
             spec: Box::new(spec.clone()),
             rules,
             tables: work.iter().map(|work| work.table).collect(),
@@ -186,7 +207,7 @@ impl Sending {
                 }
                 Told::All => return Ok(()),
                 Told::Failed(error) => return Err(End::Unreadable(error)),
-                Told::Files => {}
+                Told::Found => {}
             }
         }
         Err(End::Unreadable("the files could not be read to their end".to_owned()))

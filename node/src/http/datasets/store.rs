@@ -21,7 +21,7 @@ pub(in super::super) struct Datasets {
     reserve: u64,
     pub(super) locks: FileLocks,
     /// Places for those that are read.
-    pub(super) reads: Arc<Semaphore>,
+    pub(in super::super) reads: Arc<Semaphore>,
 }
 
 impl Datasets {
@@ -32,7 +32,7 @@ impl Datasets {
 
     /// Refuses bytes that would leave too little space for batches. A client may also not use more than it
     /// leaves for the others; `used` are the bytes that it has already.
-    pub(super) fn check_space(&self, bytes: u64, used: u64) -> Result<(), Refused> {
+    pub(in super::super) fn check_space(&self, bytes: u64, used: u64) -> Result<(), Refused> {
         let free = self.disk()?.free;
         // The job that reads the dataset needs space, too.
         let kept = 2 * self.reserve;

@@ -10,7 +10,6 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::frame;
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::version::Versions;
 use serde::{Deserialize, Serialize};
@@ -18,13 +17,12 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::asked::Asked;
 use super::disk::on_disk;
-use super::folder::FileReport;
 use super::sending::Sending;
 use crate::http::answer::{Answer, Problem, Refused};
 use crate::http::guard::Holder;
 use crate::http::site::Site;
 use crate::http::{body, jobs};
-use crate::reading::{self, Files, Question, Told};
+use crate::reading::{self, Files, Question};
 
 /// What the job reads, and how.
 #[derive(Deserialize, IntoParams)]
@@ -117,10 +115,7 @@ async fn begin(
     };
     let Asked { datasets, dataset } = asked;
     let of = dataset.clone();
-    if let Some(part) =
-        on_disk(move || Ok(of.files()?.0.into_iter().find(FileReport::is_part))).await?
-    {
-        let message = format!("{part}: send the rest first, or delete it");
+    if let Some(message) = on_disk(move || of.incomplete()).await? {
         return Err(Refused::new(StatusCode::CONFLICT, message));
     }
     let inside = site.inside()?.of(caller);
@@ -130,7 +125,8 @@ async fn begin(
     };
     let files = {
         let _place = datasets.reads.acquire().await;
-        files(Question::Files { folder: dataset.path.clone(), plan: text, rules }).await?
+        let question = Question::Files { folder: dataset.path.clone(), plan: text, rules };
+        reading::find::<Files>(question).await?.map_err(Refused::bad)?
     };
     let spec = JobSpec {
         job,
@@ -153,20 +149,7 @@ async fn begin(
     site.cache.job_changed();
     if is_new {
         let reads = Arc::clone(&datasets.reads);
-        tokio::spawn(Sending { inside, dataset, job, reads }.run());
+        tokio::spawn(Sending { inside, folder: dataset.path.clone(), job, reads }.run(dataset));
     }
     Ok(Submitted { job: job.to_string(), note: files.note, warnings: files.warnings })
-}
-
-/// The files that the plan names.
-async fn files(question: Question) -> Result<Files, Refused> {
-    let mut told = reading::read(question)?;
-    match told.recv().await {
-        Some((Told::Files, files)) => {
-            let wrong = |error: frame::FrameError| Refused::bad(error.to_string());
-            frame::from_postcard(&files).map_err(wrong)
-        }
-        Some((Told::Failed(error), _)) => Err(Refused::bad(error)),
-        _ => Err(Refused::bad("the files can't be read")),
-    }
 }

@@ -1,0 +1,19 @@
+//! SQL over HTTP. The node runs the same session as `cortado sql`, in the caller's name.
+//!
+//! ```text
+//! statements (the handler) ──▶ turns ──▶ request ──▶ running, on a thread of its own ──▶ port ──▶ this node
+//!            ◀── the head, then the body through a pipe ── outcome ◀── the rows, in a temporary file
+//! ```
+
+pub(super) mod abandoned;
+mod failure;
+mod format;
+mod notes;
+mod outcome;
+mod patience;
+mod pipe;
+mod port;
+mod request;
+mod running;
+pub(super) mod statements;
+pub(super) mod turns;

@@ -1,0 +1,49 @@
+//! Keeps what a session reports, for the response.
+
+use std::sync::Mutex;
+
+use cortado_session::{Error, Event, Listener, Observer, Progress, check_accepted};
+
+use super::outcome::Remarks;
+use crate::system::lock::lock;
+
+/// See the module's description.
+#[derive(Default)]
+pub(super) struct Notes {
+    pub(super) remarks: Mutex<Remarks>,
+    /// Why the statement counts as failed although its job is done.
+    pub(super) failure: Mutex<Option<Error>>,
+}
+
+impl Notes {
+    /// Forgets the job of the statement before.
+    pub(super) fn begin_statement(&self) {
+        let mut remarks = lock(&self.remarks);
+        (remarks.job, remarks.receipt) = (None, None);
+    }
+}
+
+/// A response has no place for progress.
+impl Observer for Notes {
+    fn note(&self, _: Progress<'_>) {}
+}
+
+impl Listener for Notes {
+    fn tell(&self, event: Event<'_>) {
+        let mut remarks = lock(&self.remarks);
+        match event {
+            Event::Note(note) => remarks.notes.push(note.to_owned()),
+            Event::Warning(warning) => remarks.warnings.push(warning.to_owned()),
+            Event::Submitted(job) => remarks.job = Some(job.to_string()),
+            Event::Done { receipt, .. } => {
+                remarks.receipt = Some(receipt.sentence());
+                remarks.rejected_rows +=
+                    receipt.tables.iter().map(|of| of.rows_rejected).sum::<u64>();
+                if let Err(error) = check_accepted(receipt) {
+                    *lock(&self.failure) = Some(error);
+                }
+            }
+            Event::Read { .. } | Event::Left { .. } => {}
+        }
+    }
+}

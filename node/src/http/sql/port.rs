@@ -1,0 +1,101 @@
+//! Carries the jobs of a session to this node, with the rights of the caller.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::job::{JobSpec, JobStatus};
+use cortado_protocol::version::Versions;
+use cortado_protocol::{JobId, Rules};
+use cortado_session::{Error, Observer, Port, Reply, terms};
+
+use super::abandoned;
+use super::patience::{self, PATIENCE};
+use crate::http::datasets::queried::{Hold, Queried};
+use crate::http::datasets::sending::{End, Sending};
+use crate::http::datasets::store::Datasets;
+use crate::network::clients::Inside;
+use crate::system::lock::lock;
+
+/// How long a request for a job's state waits for news. It is below the time that an answer may take.
+const WAIT_MS: u32 = 1_000;
+
+/// See the module's description.
+pub(super) struct SessionPort {
+    pub(super) inside: Inside,
+    pub(super) datasets: Arc<Datasets>,
+    pub(super) queried: Arc<Queried>,
+    /// The request's temporary folder.
+    pub(super) folder: PathBuf,
+    /// The datasets of the last job that reads files.
+    pub(super) hold: Mutex<Option<Hold>>,
+}
+
+impl SessionPort {
+    fn sending(&self, job: JobId, root: &Path) -> Sending {
+        let (inside, reads) = (self.inside.clone(), Arc::clone(&self.datasets.reads));
+        Sending { inside, folder: root.to_owned(), job, reads }
+    }
+}
+
+impl Port for SessionPort {
+    fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
+        Box::pin(async {
+            Ok(patience::ask(&self.inside, request, &[ErrorKind::Unavailable]).await?)
+        })
+    }
+
+    fn terms(&self) -> Reply<'_, (u8, Rules)> {
+        let look = move || async move {
+            match self.ask(ClientRequest::Cluster).await? {
+                (ClientResponse::Cluster(view), tail) => Ok((view, Versions::decode(&tail))),
+                _ => Err(Error::unexpected()),
+            }
+        };
+        Box::pin(async move {
+            let (view, rules) = terms::for_new_work(look, PATIENCE, Error::Unreachable).await?;
+            Ok((view.slots, rules))
+        })
+    }
+
+    fn upload<'a>(
+        &'a self,
+        spec: &'a Arc<JobSpec>,
+        root: &'a Path,
+        _: &'a dyn Observer,
+    ) -> Reply<'a, ()> {
+        Box::pin(async move {
+            let hold =
+                abandoned::note(&self.folder, spec.job).and_then(|()| self.queried.hold(spec.job));
+            *lock(&self.hold) = Some(hold.map_err(|source| Error::io("write in", root, source))?);
+            match self.sending(spec.job, root).upload().await {
+                // The job's state says how it has ended.
+                Ok(()) | Err(End::Over) => Ok(()),
+                Err(End::Unreadable(why)) => Err(Error::BadInput(why)),
+            }
+        })
+    }
+
+    fn wait<'a>(
+        &'a self,
+        spec: &'a Arc<JobSpec>,
+        root: &'a Path,
+        _: &'a dyn Observer,
+    ) -> Reply<'a, JobStatus> {
+        Box::pin(async move {
+            match self.sending(spec.job, root).follow(WAIT_MS).await {
+                Ok(status) => Error::ended(&status).map_or(Ok(status), Err),
+                Err(End::Over) => {
+                    Err(Error::Ended(format!("job {} has ended without a result", spec.job)))
+                }
+                Err(End::Unreadable(why)) => Err(Error::BadInput(why)),
+            }
+        })
+    }
+
+    fn check_room(&self, bytes: u64) -> io::Result<()> {
+        self.datasets.check_space(bytes, 0).map_err(|_| io::ErrorKind::StorageFull.into())
+    }
+}

@@ -1,0 +1,93 @@
+//! What a request with SQL says: its statements, their parameters, and how its files are read.
+
+use std::collections::BTreeMap;
+
+use axum::http::StatusCode;
+use cortado_engine::sql::Parameter;
+use cortado_session::{Options, Reading};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use utoipa::{IntoParams, ToSchema};
+
+use crate::http::answer::Refused;
+
+/// Most bytes of all statements of a request. Their tokens take a hundred times as much memory.
+const SQL_BYTES: usize = 128 << 10;
+
+/// What the URL says.
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(in super::super) struct Choices {
+    /// The dataset in which the paths of files begin. Without it, each path begins with the name of its dataset.
+    pub(super) dataset: Option<String>,
+    /// Most rows of a response in JSON. Its `row_count` is still that of the whole result.
+    pub(super) max_rows: Option<u64>,
+}
+
+/// Statements with their parameters.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(in super::super) struct SqlRequest {
+    /// Statements, separated by semicolons.
+    #[serde(alias = "statement", alias = "query")]
+    #[schema(example = "SELECT 1 + 1 AS two")]
+    sql: String,
+    /// The values of `$1`, `$2` and so on: texts, numbers, booleans and nulls. Numbers keep all their digits.
+    #[serde(default, alias = "params")]
+    #[schema(value_type = Vec<serde_json::Value>)]
+    parameters: Vec<Box<RawValue>>,
+    /// Types of the files' columns instead of guessed ones, like `--types`.
+    #[serde(default)]
+    types: BTreeMap<String, String>,
+    /// How the files are written, like `--read`.
+    #[serde(default)]
+    #[schema(value_type = Object)]
+    read: toml::Table,
+}
+
+impl SqlRequest {
+    /// Reads a body: the statements, and the options for them. The content decides on its form, because `curl -d`
+    /// calls everything a form, and no statement begins with a brace.
+    pub(super) fn read(body: &[u8]) -> Result<(String, Options), Refused> {
+        let text = str::from_utf8(body).map_err(|_| Refused::bad("the body is no UTF-8 text"))?;
+        let text = text.trim_start_matches('\u{feff}');
+        let Self { sql, parameters, types, read } = if text.trim_start().starts_with('{') {
+            let expected = r#"expected {"sql": "…", "parameters": […]}"#;
+            serde_json::from_str(text)
+                .map_err(|error| Refused::bad(format!("{expected}: {error}")))?
+        } else {
+            Self { sql: text.to_owned(), ..Self::default() }
+        };
+        if sql.len() > SQL_BYTES {
+            let message = format!(
+                "a request has at most {} KiB of SQL; send long lists as files",
+                SQL_BYTES >> 10
+            );
+            return Err(Refused::new(StatusCode::PAYLOAD_TOO_LARGE, message));
+        }
+        let parameters = (1..).zip(parameters).map(|(number, json)| {
+            let wrong = || Refused::bad(format!("${number} is no text, number, boolean or null"));
+            parameter(json.get()).ok_or_else(wrong)
+        });
+        let reading = |(key, value)| Reading { pattern: None, key, value };
+        let options = Options {
+            parameters: parameters.collect::<Result<_, _>>()?,
+            types: types.into_iter().collect(),
+            read: read.into_iter().map(reading).collect(),
+            ..Options::default()
+        };
+        Ok((sql, options))
+    }
+}
+
+/// The value of valid JSON. A number stays as it is written.
+fn parameter(json: &str) -> Option<Parameter> {
+    Some(match json.as_bytes().first()? {
+        b'n' => Parameter::Null,
+        b't' | b'f' => Parameter::Bool(json == "true"),
+        b'"' => Parameter::Text(serde_json::from_str(json).ok()?),
+        b'[' | b'{' => return None,
+        _ => Parameter::Number(json.to_owned()),
+    })
+}
