@@ -1,5 +1,6 @@
 //! The live page in a real browser.
 
+use serde_json::json;
 use tests::browser::Browser;
 use tests::cluster::{Cluster, Coffee, Shape, case_line, job_id, short_windows, wait_for};
 use tests::packages::Python;
@@ -50,7 +51,7 @@ fn check_access(browser: &Browser, views: &[&str]) {
                      done(violations.map((found) => [found.id, where(found)]));
                  }}, (error) => done(String(error)));"
             ));
-            assert_eq!(found, serde_json::json!([]), "{view}, {theme}: {found:#}");
+            assert_eq!(found, json!([]), "{view}, {theme}: {found:#}");
         }
     }
 }
@@ -231,7 +232,7 @@ fn an_event_source_gets_the_end_of_a_stream_and_stops_reconnecting() {
          source.addEventListener('ended', () => seen.push('ended'));",
     );
     browser.wait_until("the source to close", 40, "source.readyState === EventSource.CLOSED");
-    assert_eq!(browser.run("return seen"), serde_json::json!([50, 50, "ended"]));
+    assert_eq!(browser.run("return seen"), json!([50, 50, "ended"]));
 }
 
 #[test]
@@ -243,4 +244,73 @@ fn the_page_says_why_a_stream_is_stalled() {
     browser.open(&format!("http://{}/#events", cluster.http("node-1").addr()));
     let says = "/stalled for .*stream_quota_mib/.test(document.getElementById('stream-waits').textContent)";
     browser.wait_until("the reason", 40, says);
+}
+
+/// Runs SQL in the query tab, and waits for a state.
+fn run_query(browser: &Browser, sql: &str, state: &str) {
+    let _ = browser.run(&format!(
+        "document.getElementById('query-text').value = {};
+         document.getElementById('query-run').click();",
+        json!(sql)
+    ));
+    browser.wait_until(state, 40, &format!("document.querySelector('[data-query={state}]')"));
+}
+
+#[test]
+fn a_query_shows_its_rows_as_text_with_a_chart_and_can_be_cancelled() {
+    let cluster = Cluster::up_with(1, "max_running_jobs = 1");
+    let Some(browser) = Browser::start(&cluster) else { return };
+    let all = |selector: &str, value: &str| {
+        browser.run(&format!(
+            "return [...document.querySelectorAll('{selector}')].map((of) => of.{value})"
+        ))
+    };
+    browser.open(&format!("http://{}/#query", cluster.http("node-1").addr()));
+    run_query(&browser, "SELECT 1", "failed");
+    assert_eq!(all("#token-form", "hidden"), json!([false]));
+    let _ = browser.run(&format!(
+        "document.getElementById('token').value = '{}';
+         document.getElementById('token-form').requestSubmit();",
+        cluster.token("alice", "client")
+    ));
+    let create = "CREATE TABLE sales (shop text, paid decimal(9, 2));
+                  INSERT INTO sales VALUES ('<img src=x>', 3), ('', -1), (NULL, 1.5)";
+    run_query(&browser, create, "done");
+    browser.wait_until(
+        "the table",
+        20,
+        "document.getElementById('catalog').textContent === 'sales3 rows'",
+    );
+
+    run_query(&browser, "SELECT\n '😀', payd FROM sales", "failed");
+    assert!(all("#query-error", "textContent").to_string().contains("line 2, column 7"));
+    assert_eq!(
+        all("#query-text", "value.slice(of.selectionStart, of.selectionEnd)"),
+        json!(["payd"])
+    );
+    let refusals = browser.console();
+    assert!(refusals.iter().all(|line| line.contains("status of 40")), "{refusals:?}");
+
+    run_query(&browser, "SELECT shop AS \"<b>\", paid FROM sales ORDER BY paid", "done");
+    assert_eq!(
+        all("#result td", "textContent"),
+        json!(["", "-1.00", "NULL", "1.50", "<img src=x>", "3.00"])
+    );
+    assert_eq!(all("#result img, #result b", "tagName"), json!([]));
+    assert_eq!(all("#plot div", "style.width"), json!(["25%", "37.5%", "75%"]));
+    check_access(&browser, &["query"]);
+    let _ = browser.run("document.getElementById('query-job').click()");
+    browser.wait_until(
+        "the receipt",
+        20,
+        "document.getElementById('job-receipt').textContent.includes('complete: 3 rows')",
+    );
+
+    let _upload = cluster.occupy();
+    let _ = browser.run("document.getElementById('tab-query').click()");
+    run_query(&browser, "SELECT * FROM sales", "running");
+    let job = cluster.await_queued();
+    let _ = browser.run("document.getElementById('query-cancel').click()");
+    cluster.await_state(&job, "cancelled");
+    check_console(&browser);
 }

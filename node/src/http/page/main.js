@@ -6,12 +6,13 @@ import { byId, set, soon, text } from './dom.js';
 import { events } from './events.js';
 import { list, number, time } from './format.js';
 import { jobs } from './jobs.js';
+import { query } from './query.js';
 import { startTabs } from './tabs.js';
 import { startTheme } from './theme.js';
 import { hasToken, startToken } from './token.js';
 
 const ROUND_MS = 1000;
-const views = { cluster, jobs, events };
+const views = { cluster, jobs, events, query };
 
 let open = 'cluster';
 let view = null;

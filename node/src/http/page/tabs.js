@@ -1,8 +1,8 @@
-// The three views. Which one is open stands in the address, so that a reload and a link keep it.
+// The views. Which one is open stands in the address, so that a reload and a link keep it.
 
 import { byId, hide, set } from './dom.js';
 
-const VIEWS = ['cluster', 'jobs', 'events'];
+const VIEWS = ['cluster', 'jobs', 'events', 'query'];
 
 /** The view of the address, and what stands behind it: a job or a stream. */
 export function place() {

@@ -4,6 +4,7 @@ import { byId, hide } from './dom.js';
 
 const KEPT = 'cortado-token';
 
+let isNeeded = false;
 let token = '';
 try {
   token = sessionStorage.getItem(KEPT) ?? '';
@@ -17,7 +18,13 @@ export const hasToken = () => token !== '';
 export const headersOf = (accept) => (token ? { Accept: accept, Authorization: `Bearer ${token}` } : { Accept: accept });
 
 /** Shows or hides the field for a token. */
-export const wantToken = (wanted) => hide(byId('token-form'), !wanted);
+export const wantToken = (wanted) => hide(byId('token-form'), !wanted && !isNeeded);
+
+/** Shows the field until another token is given. */
+export function needToken() {
+  isNeeded = true;
+  wantToken(true);
+}
 
 /** Calls `given` when the reader has given a token. */
 export function startToken(given) {
@@ -27,6 +34,7 @@ export function startToken(given) {
     // Whatever stands around it when it was copied is no part of it.
     token = field.value.trim().replace(/^Bearer\s+/i, '');
     field.value = '';
+    isNeeded = false;
     try {
       sessionStorage.setItem(KEPT, token);
     } catch {
