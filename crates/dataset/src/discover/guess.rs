@@ -204,18 +204,26 @@ impl Chooser<'_> {
 
     /// The reason, if only a few words or blanks keep a column from having numbers or times.
     fn stray_words(&self, column: &Column) -> Option<String> {
-        let has_digits = |value: &&[u8]| value.iter().any(u8::is_ascii_digit);
+        let spelling = [self.spelling.unwrap_or(SPELLINGS[0])];
+        // Words may have digits, as `#DIV/0!` and `about 12` do.
+        let is_value = |value: &&[u8]| {
+            let value = value.trim_ascii();
+            value.iter().any(u8::is_ascii_digit)
+                && (!value.iter().any(u8::is_ascii_alphabetic)
+                    || times::is_time(value)
+                    || Numbers::of(std::iter::once(value), self.reader, (None, &spelling))
+                        .is_some())
+        };
         let mut words = BTreeSet::new();
-        for word in column.values().filter(|value| !has_digits(value)) {
+        for word in column.values().filter(|value| !is_value(value)) {
             words.insert(String::from_utf8_lossy(word.trim_ascii()));
             if words.len() > STRAY_WORDS {
                 return None;
             }
         }
         words.remove("");
-        let others = column.values().filter(has_digits).map(<[u8]>::trim_ascii);
+        let others = column.values().filter(is_value).map(<[u8]>::trim_ascii);
         others.clone().next()?;
-        let spelling = [self.spelling.unwrap_or(SPELLINGS[0])];
         let what = match Numbers::of(others.clone(), self.reader, (None, &spelling)) {
             Some(numbers) if numbers.are_codes() || column.is_quoted => return None,
             Some(_) => "numbers",

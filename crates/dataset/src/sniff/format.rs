@@ -25,7 +25,9 @@ pub(super) fn of(source: &Source, table: &TableSchema) -> Result<Option<Format>,
     if whole && start.is_empty() {
         return Ok(None);
     }
-    match ndjson::guess(ndjson::behind_comments(text)) {
+    // A fence of Markdown is no header of CSV.
+    let fence = start.starts_with(b"```").then(|| memchr::memchr(b'\n', start)).flatten();
+    match ndjson::guess(ndjson::behind_comments(fence.map_or(text, |end| &start[end + 1..]))) {
         ndjson::Guess::Lines => Ok(Some(Format::Ndjson)),
         ndjson::Guess::Document => Err(
             "this is JSON, but not one object on each line: convert it, for example with jq -c '.[]' \

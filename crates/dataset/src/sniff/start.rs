@@ -53,6 +53,10 @@ fn absent(table: &TableSchema, samples: &[Sample]) -> Option<usize> {
 /// or with a quote, so other columns decide it if there are any.
 pub(super) fn has_blanks(schema: &TableSchema, samples: &[Sample]) -> bool {
     let mut values = 0;
+    // Without a plan nothing tells which columns are texts, but a value with a delimiter has begun with a quote.
+    let is_quoted = |value: &[u8]| {
+        schema.columns.is_empty() && value.contains(&schema.files.dialect().delimiter)
+    };
     for sample in samples {
         let Some((layout, records)) = sample.records(schema) else { continue };
         let is_text = |column: usize| schema.columns[column].ty.ty == Type::Text;
@@ -65,7 +69,7 @@ pub(super) fn has_blanks(schema: &TableSchema, samples: &[Sample]) -> bool {
         };
         for record in records.take(MOST_RECORDS) {
             let of_record = fields.iter().filter_map(|field| record.get(*field));
-            for value in of_record.filter(|value| !value.is_empty()) {
+            for value in of_record.filter(|value| !value.is_empty() && !is_quoted(value)) {
                 if value[0] != b' ' {
                     return false;
                 }

@@ -81,8 +81,11 @@ impl Reading {
         let is_filled = |field: &Cow<'_, [u8]>| !field.trim_ascii().is_empty();
         let reach = record.iter().rposition(is_filled).map_or(0, |last| last + 1);
         let is_comment = record.first().is_some_and(|field| field.starts_with(b"#"));
+        // The names of groups of columns, each in the first of its merged cells.
+        let has_groups =
+            (2..=self.fields / 2).contains(&record.iter().filter(|of| is_filled(of)).count());
         match record.len() == self.fields {
-            true => reach <= 2 && 2 * reach <= self.fields,
+            true => has_groups || (reach <= 2 && 2 * reach <= self.fields),
             false => is_comment || reach <= 1 || reach + 1 < self.fields,
         }
     }

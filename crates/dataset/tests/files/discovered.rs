@@ -50,11 +50,29 @@ fn a_column_in_doubt_stays_text_and_a_warning_names_the_option() {
     for (one, other, option) in [
         ("01/02/2024", "03/04/2024", "--types 'v=date(%d/%m/%Y)'"),
         ("1", "unknown", "--read 'null="),
+        ("1.5", "#DIV/0!", "--read 'null=[\"#DIV/0!\"]'"),
+        ("1.5", "about 12", "[\"about 12\"] among numbers"),
     ] {
         let found = of_csv(&format!("k,v\na,{one}\nb,{other}\n"));
         assert_eq!(columns(&found), "k text, v text");
         assert!(found.warnings.concat().contains(option), "{:?}", found.warnings);
     }
+}
+
+#[test]
+fn what_stands_around_the_header_and_the_values_does_not_hide_the_columns() {
+    for text in [
+        "Sale,,Details,\nid,paid,shop,note\n1,2.5,north,x\n2,3.5,south,y\n",
+        "id, paid, shop, note\n1, 2.5, north,\"x, y\"\n2, 3.5, south, z\n",
+        "```json\n{\"id\":1,\"paid\":2.5,\"shop\":\"north\",\"note\":\"x\"}\n```\n",
+    ] {
+        assert_eq!(
+            columns(&of_csv(text)),
+            "id int, paid decimal(1), shop text, note text",
+            "{text}"
+        );
+    }
+    assert_eq!(columns(&of_csv("a,,b,\n1,x,2,y\n")), "a int, column1 text, b int, column3 text");
 }
 
 #[test]
