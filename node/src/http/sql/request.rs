@@ -22,7 +22,8 @@ pub(in super::super) struct Choices {
     /// The dataset in which the paths of files begin. Without it, each path begins with the name of its dataset.
     pub(super) dataset: Option<String>,
     /// Most rows of a response in JSON. Its `row_count` is still that of the whole result.
-    pub(super) max_rows: Option<u64>,
+    #[param(maximum = 65535)]
+    pub(super) max_rows: Option<u16>,
 }
 
 /// Statements with their parameters.

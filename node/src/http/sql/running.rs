@@ -43,9 +43,10 @@ impl Running {
             Ok(done) => done,
             Err(problem) => return drop(self.respond.send(problem.into_response())),
         };
+        let most = self.choices.max_rows.map_or(u64::MAX, u64::from);
         let (mut pipe, body) = Pipe::open();
         if self.respond.send((outcome.headers(self.format), body).into_response()).is_ok() {
-            match outcome.write(self.format, self.choices.max_rows.unwrap_or(u64::MAX), &mut pipe) {
+            match outcome.write(self.format, most, &mut pipe) {
                 Ok(()) => pipe.finish(),
                 Err(error) => tracing::info!(%error, "the rows of a statement broke off"),
             }
