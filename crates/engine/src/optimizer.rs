@@ -8,6 +8,7 @@ mod decorrelate;
 mod domain;
 mod estimate;
 mod factor_disjunctions;
+mod guard_subqueries;
 mod join_keys;
 mod limit_ranks;
 mod order_joins;
@@ -32,6 +33,7 @@ pub(crate) fn optimize(plan: &mut Logical) -> Result<(), SqlError> {
         let needed: Columns = selected.chain(output.order.iter().map(|key| key.column)).collect();
         let relation = &mut output.relation;
         prune_columns::apply(relation, &needed, Pass::First, scalars);
+        guard_subqueries::apply(relation, scalars);
         push_filters::apply(relation, scalars);
         decorrelate::apply(relation, scalars, &mut room)?;
         push_filters::apply(relation, scalars);

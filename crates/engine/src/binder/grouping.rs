@@ -7,7 +7,7 @@ use sqlparser::tokenizer::Span;
 use super::error::{Binding, wrong};
 use super::scope::{Read, depends};
 use super::windowing::{Windows, result_type};
-use crate::expr::{Aggregate, AggregateKind, NodeId, RowOrder};
+use crate::expr::{Aggregate, AggregateKind, Comparison, NodeId, Op, RowOrder};
 use crate::logical::{ColumnId, Join, JoinKind, Relation, Scalars};
 use crate::types::{ColumnType, Type};
 
@@ -46,6 +46,18 @@ pub(super) struct Conditions {
 }
 
 impl Conditions {
+    /// Lets the subqueries guard the plain conditions, too. An equality that may be the key of a join stays.
+    pub(super) fn defer_errors(&mut self, scalars: &mut Scalars) {
+        for node in &mut self.plain {
+            let varies = |side| !scalars.columns_of([side]).is_empty();
+            let may_join = matches!(*scalars.op(*node), Op::Compare(Comparison::Equal, l, r) if varies(l) && varies(r));
+            if scalars.is_fallible(*node) && !may_join {
+                self.late.push(*node);
+                *node = scalars.program.may_hold(*node);
+            }
+        }
+    }
+
     pub(super) fn apply(self, relation: Relation) -> Relation {
         with_joins(relation.filter(self.plain), self.joins).filter(self.late)
     }
@@ -134,7 +146,12 @@ impl Groups<'_> {
     ) -> Binding<()> {
         for node in nodes {
             let key = |node| self.keys.iter().find(|(key, _)| *key == node).map(|(_, read)| *read);
-            *node = self.scalars.program.with_replaced(*node, key);
+            let program = &mut self.scalars.program;
+            let mut over_groups = program.with_replaced(*node, key);
+            for (part, _) in &self.keys {
+                over_groups = program.with_part(over_groups, *part);
+            }
+            *node = program.with_replaced(over_groups, key);
             for column in self.scalars.columns_of([*node]) {
                 self.check(column, self.reads)?;
             }

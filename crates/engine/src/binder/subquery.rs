@@ -79,6 +79,9 @@ impl Block<'_, '_> {
                 }
             }
         }
+        if !all.joins.is_empty() {
+            all.defer_errors(&mut self.binder.plan.scalars);
+        }
         Ok(all)
     }
 

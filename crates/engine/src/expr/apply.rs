@@ -36,6 +36,7 @@ impl<'a> Arguments<'a> {
             Function::Greatest => choices::extreme(true, self.take(), rows, texts),
             Function::Least => choices::extreme(false, self.take(), rows, texts),
             Function::Same => conditions::same(self.take(), rows, texts),
+            Function::MayHold => conditions::may_hold(one(), rows),
             Function::Sign => numbers::sign(one(), rows),
             Function::Quotient => numbers::quotient(self.take(), rows, ty),
             Function::Power => numbers::power(self.take(), rows),

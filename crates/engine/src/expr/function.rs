@@ -12,6 +12,8 @@ pub(crate) enum Function {
     Least,
     /// Whether two values are equal or both null; never null.
     Same,
+    /// Whether a condition is true or can't be computed; never null, and never an error.
+    MayHold,
     /// Whether the first operand is one of the others, which are literals.
     In,
     Absolute,

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use memchr::memmem;
 
 use super::aggregate::{Aggregate, AggregateKind};
+use super::function::Function;
 use super::program::{Node, NodeId, Op, Program};
 use crate::types::{ColumnType, Type};
 
@@ -45,10 +46,35 @@ impl Op {
 impl Program {
     /// Adds an operation that has no errors of its own.
     pub(crate) fn apply(&mut self, op: Op, ty: Type) -> NodeId {
-        let operands = op.operands();
         let nullable = !matches!(op, Op::Number(_) | Op::Text(..) | Op::IsNull(_));
-        let fallible = operands.iter().any(|node| self.nodes[*node].fallible);
+        let fallible = self.passes_errors(&op);
         self.add(op, ColumnType { ty, nullable }, fallible)
+    }
+
+    /// Whether an operand can make the operation fail.
+    fn passes_errors(&self, op: &Op) -> bool {
+        !matches!(op, Op::Call(Function::MayHold, _))
+            && op.operands().iter().any(|node| self.nodes[*node].fallible)
+    }
+
+    /// A condition that can't fail, and drops only rows that this one drops.
+    pub(crate) fn may_hold(&mut self, condition: NodeId) -> NodeId {
+        self.apply(Op::Call(Function::MayHold, [condition].into()), Type::Bool)
+    }
+
+    /// The expression with `part || c` in the place of each `a || b || c`, if `part` is `a || b`.
+    pub(crate) fn with_part(&mut self, root: NodeId, part: NodeId) -> NodeId {
+        let Op::Call(Function::Concat, start) = self.nodes[part].op.clone() else { return root };
+        let mut regrouped = BTreeMap::new();
+        for id in self.below([root]) {
+            if let Op::Call(Function::Concat, all) = &self.nodes[id].op
+                && let Some(rest @ [_, ..]) = all.strip_prefix(&*start)
+            {
+                let op = Op::Call(Function::Concat, [&[part], rest].concat().into());
+                regrouped.insert(id, self.apply(op, Type::Text));
+            }
+        }
+        self.with_replaced(root, |id| regrouped.get(&id).copied())
     }
 
     /// A text that stands in an expression. Equal ones are one node: each is at its first place in the literals, also
@@ -126,7 +152,7 @@ impl Program {
 
     fn add_copy(&mut self, node: &Node, copies: &BTreeMap<NodeId, NodeId>) -> NodeId {
         let op = node.op.with_operands(|operand| copies[&operand]);
-        let fallible = node.fallible || op.operands().iter().any(|of| self.nodes[*of].fallible);
+        let fallible = node.fallible || self.passes_errors(&op);
         self.add(op, node.ty, fallible)
     }
 }

@@ -71,6 +71,7 @@ impl Program {
             Op::DateOf(_) => call("date"),
             Op::TimeOf(_) => call("time"),
             Op::Coalesce(..) => call("coalesce"),
+            Op::Call(Function::MayHold, _) => call("may_hold"),
             Op::Call(Function::Cast { .. }, _) => {
                 ("cast(".to_owned(), String::new(), format!(" as {ty})"))
             }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::pull_conditions::zero_counts;
-use super::tree::{Columns, bottom_up, correlated, definitions, redirect, twin};
+use super::tree::{Columns, bottom_up, columns, correlated, definitions, redirect, twin};
 use crate::expr::Op;
 use crate::logical::{ColumnId, Join, JoinKey, JoinKind, Relation, Scalars};
 use crate::sql::SqlError;
@@ -31,12 +31,33 @@ pub(super) fn unnest(
     scalars: &mut Scalars,
     room: &mut usize,
 ) -> Result<(), SqlError> {
-    let mut domain = Domain { source: &join.left, outer, scalars, room };
+    let source = &source_of(&join.left, outer, scalars);
+    let mut domain = Domain { source, outer, scalars, room };
     let (right, carried) = domain.push(join.right.take())?;
     let keys = domain.keys(&Vec::from_iter(outer.iter().copied()), &carried);
     join.right = right;
     join.keys.extend(keys);
     Ok(())
+}
+
+/// The outer side without the topmost joins that keep all its rows and have no `needed` column. Otherwise each subquery
+/// would copy the earlier ones.
+fn source_of(relation: &Relation, needed: &Columns, scalars: &Scalars) -> Relation {
+    match relation {
+        Relation::Join(join)
+            if matches!(join.kind, JoinKind::Left | JoinKind::Single | JoinKind::Mark(_))
+                && (needed & &columns(relation)).is_subset(&columns(&join.left)) =>
+        {
+            source_of(&join.left, needed, scalars)
+        }
+        Relation::Project { input, columns } => {
+            let kept: Vec<_> =
+                columns.iter().copied().filter(|(id, _)| needed.contains(id)).collect();
+            source_of(input, &scalars.columns_of(kept.iter().map(|(_, node)| *node)), scalars)
+                .project(kept)
+        }
+        _ => relation.clone(),
+    }
 }
 
 impl Domain<'_> {

@@ -1,7 +1,7 @@
 //! Turns the equalities between the sides of a join into keys.
 
 use super::tree::{as_key, bottom_up, columns, reads_only};
-use crate::logical::{Join, Relation, Scalars};
+use crate::logical::{Join, JoinKind, Relation, Scalars};
 
 pub(super) fn apply(relation: &mut Relation, scalars: &Scalars) {
     bottom_up(relation, &mut |operator| {
@@ -22,9 +22,10 @@ fn find(join: &mut Join, scalars: &Scalars) {
         return;
     }
     // A key is computed for all rows of its side. So one that can fail is the last resort, and is not taken if a
-    // condition over that side may be its guard.
+    // condition over that side may be its guard. The guards of an inner join are below it.
     let is_safe = |node, side| {
         !scalars.is_fallible(node)
+            || join.kind == JoinKind::Inner
             || !join.conditions.iter().any(|of| reads_only(*of, side, scalars))
     };
     let found = join.conditions.iter().enumerate().find_map(|(at, node)| {

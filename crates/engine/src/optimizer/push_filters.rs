@@ -1,12 +1,12 @@
 //! Moves conditions toward the scans, and simplifies the joins that they pass.
 //!
 //! A condition that can fail moves only into the filter or inner join directly below it. There it sees the same rows,
-//! and its guards are beside it or further down.
+//! and its guards are beside it or further down. Only a copy that lets the failing rows pass goes below the join.
 
 use std::collections::BTreeMap;
 
 use super::factor_disjunctions::{conjuncts, implied};
-use super::tree::{Columns, columns, reads_only};
+use super::tree::{Columns, as_key, columns, reads_only};
 use crate::expr::{Function, NodeId, Op};
 use crate::logical::{ColumnId, Join, JoinKind, Relation, Scalars};
 use crate::types::Type;
@@ -31,6 +31,34 @@ fn take_over(conditions: &mut Vec<NodeId>, columns: &Columns, scalars: &Scalars)
     let moves =
         |node: &mut NodeId| !scalars.is_fallible(*node) && reads_only(*node, columns, scalars);
     conditions.extract_if(.., moves).collect()
+}
+
+/// The conditions for one side of a join: those that move there, and the copies of those that can fail.
+fn for_side(conditions: &mut Vec<NodeId>, side: &Columns, scalars: &mut Scalars) -> Vec<NodeId> {
+    let mut taken = take_over(conditions, side, scalars);
+    for node in conditions {
+        if reads_only(*node, side, scalars) {
+            taken.push(scalars.program.may_hold(*node));
+        }
+    }
+    taken
+}
+
+/// Whether one of the topmost inner joins has the equality as a key, and no key among `all` that can't fail.
+fn needs_key(relation: &Relation, equality: NodeId, all: &[NodeId], scalars: &Scalars) -> bool {
+    let Relation::Join(join) = relation else { return false };
+    if join.kind != JoinKind::Inner || join.is_dependent {
+        return false;
+    }
+    let (left, right) = (columns(&join.left), columns(&join.right));
+    let is_key = |node| as_key(node, &left, &right, scalars).is_some();
+    if is_key(equality) {
+        return !all
+            .iter()
+            .chain(&join.conditions)
+            .any(|node| !scalars.is_fallible(*node) && is_key(*node));
+    }
+    relation.inputs().into_iter().any(|input| needs_key(input, equality, all, scalars))
 }
 
 /// Takes out the conditions that can be written over the expressions of these columns.
@@ -117,12 +145,21 @@ fn push_join(mut join: Box<Join>, mut above: Vec<NodeId>, scalars: &mut Scalars)
         add(&mut own, std::mem::take(&mut above), scalars);
     }
     let (mut to_left, mut to_right) = (Vec::new(), Vec::new());
-    if join.kind != JoinKind::Full {
-        to_left = take_over(&mut above, &left, scalars);
-        if matches!(join.kind, JoinKind::Inner | JoinKind::Semi) {
-            to_left.extend(take_over(&mut own, &left, scalars));
+    if is_inner {
+        // Without its key, a join would make all pairs.
+        let all = own.clone();
+        for (side, to) in [(&join.left, &mut to_left), (&join.right, &mut to_right)] {
+            to.extend(own.extract_if(.., |node| {
+                scalars.is_fallible(*node) && needs_key(side, *node, &all, scalars)
+            }));
         }
-        to_right = take_over(&mut own, &right, scalars);
+    }
+    if join.kind != JoinKind::Full {
+        to_left.extend(for_side(&mut above, &left, scalars));
+        if matches!(join.kind, JoinKind::Inner | JoinKind::Semi) {
+            to_left.extend(for_side(&mut own, &left, scalars));
+        }
+        to_right.extend(for_side(&mut own, &right, scalars));
     }
     if is_inner && scalars.program.nodes.len() <= MOST_NODES {
         for node in &own {

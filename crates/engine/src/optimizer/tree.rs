@@ -166,6 +166,12 @@ pub(super) fn can_fail(join: &Join, scalars: &Scalars) -> bool {
     keys.chain(join.conditions.iter().copied()).any(|node| scalars.is_fallible(node))
 }
 
+/// Whether the topmost operator can fail for some rows.
+pub(super) fn is_fallible(relation: &mut Relation, scalars: &Scalars) -> bool {
+    matches!(relation, Relation::Join(join) if join.kind == JoinKind::Single && may_have_several_rows(&join.right))
+        || expressions(relation).iter().any(|node| scalars.is_fallible(**node))
+}
+
 /// Whether the relation always has exactly one row.
 pub(super) fn has_one_row(relation: &Relation) -> bool {
     match relation {
@@ -173,5 +179,15 @@ pub(super) fn has_one_row(relation: &Relation) -> bool {
         Relation::Aggregate { keys, .. } => keys.is_empty(),
         Relation::Project { input, .. } => has_one_row(input),
         _ => false,
+    }
+}
+
+fn may_have_several_rows(relation: &Relation) -> bool {
+    match relation {
+        Relation::Top { top, .. } => !top.per.is_empty() || top.n > 1 || top.all_ties,
+        Relation::Project { input, .. } | Relation::Filter { input, .. } => {
+            may_have_several_rows(input)
+        }
+        _ => !has_one_row(relation),
     }
 }

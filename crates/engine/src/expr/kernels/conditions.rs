@@ -117,6 +117,14 @@ pub(in crate::expr) fn logic(l: Operand<'_>, r: Operand<'_>, rows: usize, domina
     numbers(won.iter().map(|won| dominant ^ i64::from(!won)).collect(), states)
 }
 
+pub(in crate::expr) fn may_hold(condition: Operand<'_>, rows: usize) -> Column {
+    let mut values = condition.all_narrow(rows).into_owned();
+    for (value, state) in values.iter_mut().zip(condition.states()) {
+        *value = if *state == VALUE { *value } else { i64::from(*state == ERROR) };
+    }
+    numbers(values, Vec::new())
+}
+
 pub(in crate::expr) fn is_null(operand: Operand<'_>, rows: usize) -> Column {
     let states = operand.states();
     if states.is_empty() {
