@@ -30,23 +30,36 @@ pub(super) fn check(
     }
     let (nulls, spelling) = (files.null.as_deref().unwrap_or_default(), files.spelling());
     for (row, span) in spans.iter().enumerate() {
-        let text = texts.get(*span);
-        let is_usual = matches!(text, [] | [b'1'..=b'9', ..] | [b'0'] | [b'0', b'.', ..]);
-        if is_usual && text.len() < FLOAT_DIGITS && ty.is_number() {
+        if ty.is_number() && is_usual(*span, texts.payload) {
             continue;
         }
-        let text = dialect.trimmed(text);
+        let text = dialect.trimmed(texts.get(*span));
         if changes(ty, text, spelling) && !nulls.iter().any(|word| word.as_bytes() == text) {
             on_change(row);
         }
     }
 }
 
+/// Whether a number is empty, or short and without a zero before other digits. No branch depends on the values.
+#[inline]
+fn is_usual((start, end): Span, payload: &[u8]) -> bool {
+    let Some(&[first, second]) = payload.get(start as usize..start as usize + 2) else {
+        return false;
+    };
+    let len = (end - start) as usize;
+    (len < 2)
+        | (len < FLOAT_DIGITS)
+            & first.is_ascii_digit()
+            & ((first != b'0') | !second.is_ascii_digit())
+}
+
 fn changes(ty: Type, text: &[u8], spelling: Spelling) -> bool {
     match ty {
         _ if text.is_empty() => false,
         Type::Bool => !(text.eq_ignore_ascii_case(b"true") || text.eq_ignore_ascii_case(b"false")),
-        Type::Uuid => text.len() != UUID_BYTES || text.iter().any(u8::is_ascii_uppercase),
+        Type::Uuid => <&[u8; UUID_BYTES]>::try_from(text).ok().is_none_or(|text| {
+            text.iter().fold(false, |found, byte| found | byte.is_ascii_uppercase())
+        }),
         _ if is_code(text, spelling.decimal) => true,
         _ if text.len() < FLOAT_DIGITS => false,
         _ => match ty.scale() {
