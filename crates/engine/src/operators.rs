@@ -3,6 +3,7 @@
 //! Invariant: the rows that an operator emits depend neither on the order of its input nor on its memory.
 
 pub(crate) mod aggregate;
+pub(crate) mod bloom;
 pub(crate) mod expressions;
 pub(crate) mod filter;
 pub(crate) mod join;

@@ -1,8 +1,9 @@
 //! Rewrites a logical plan into one that has the same rows and costs less. Each rule has a file.
 //!
-//! Invariant: estimates choose only the order of joins and what is broadcast. They change neither the result nor
-//! the rows for which an expression that can fail is computed.
+//! Invariant: estimates choose only the order of joins, broadcasts and Bloom filters. They change neither the result
+//! nor the rows for which an expression that can fail is computed.
 
+mod bloom_filters;
 mod broadcast;
 mod decorrelate;
 mod domain;
@@ -27,7 +28,7 @@ use crate::sql::SqlError;
 pub(crate) fn optimize(plan: &mut Logical) -> Result<(), SqlError> {
     let Logical { scalars, files, stored, outputs } = plan;
     let statistics = Statistics { files, stored };
-    let mut room = domain::MOST_COPIED;
+    let (mut room, mut blooms) = (domain::MOST_COPIED, 0);
     for output in outputs {
         let selected = output.select.iter().map(|(_, column)| *column);
         let needed: Columns = selected.chain(output.order.iter().map(|key| key.column)).collect();
@@ -43,6 +44,7 @@ pub(crate) fn optimize(plan: &mut Logical) -> Result<(), SqlError> {
         limit_ranks::apply(relation, scalars);
         broadcast::apply(relation, scalars, statistics);
         prune_columns::apply(relation, &needed, Pass::Last, scalars);
+        bloom_filters::apply(relation, scalars, statistics, &mut blooms);
     }
     Ok(())
 }

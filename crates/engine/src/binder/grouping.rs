@@ -27,9 +27,8 @@ impl Joined {
 
     pub(super) fn onto(self, left: Relation) -> Relation {
         let Self { kind, right, conditions, reads } = self;
-        let (is_dependent, keys, broadcast) = (depends(&reads, &left), Vec::new(), None);
-        let join = Join { kind, left, right, keys, conditions, is_dependent, broadcast };
-        Relation::Join(Box::new(join))
+        let is_dependent = depends(&reads, &left);
+        Relation::Join(Box::new(Join { is_dependent, ..Join::new(kind, left, right, conditions) }))
     }
 }
 

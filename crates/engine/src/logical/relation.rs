@@ -50,6 +50,12 @@ pub(crate) enum Relation {
         aggregates: Vec<(ColumnId, Aggregate)>,
     },
     Join(Box<Join>),
+    /// The rows whose `keys` may be among those of the [`Join::bloom`] with this number, which is further up.
+    Bloom {
+        input: Box<Self>,
+        number: usize,
+        keys: Vec<ColumnId>,
+    },
     /// The input's columns, and one for each call.
     Window {
         input: Box<Self>,
@@ -103,6 +109,8 @@ pub(crate) struct Join {
     /// The side that is small enough to go to every task of the other side. It is a hint: a side whose rows the kind
     /// keeps without a match is never broadcast.
     pub(crate) broadcast: Option<Side>,
+    /// The side whose keys make a Bloom filter for the other side, and the filter's number.
+    pub(crate) bloom: Option<(Side, usize)>,
 }
 
 /// Which rows a join has.
@@ -138,6 +146,28 @@ pub(crate) struct JoinKey {
     pub(crate) right: NodeId,
     /// Whether null is equal to null.
     pub(crate) nulls_match: bool,
+}
+
+impl Join {
+    /// A join without keys whose sides are independent.
+    pub(crate) fn new(
+        kind: JoinKind,
+        left: Relation,
+        right: Relation,
+        conditions: Vec<NodeId>,
+    ) -> Self {
+        let (keys, is_dependent, broadcast, bloom) = Default::default();
+        Self { kind, left, right, keys, conditions, is_dependent, broadcast, bloom }
+    }
+}
+
+impl JoinKey {
+    pub(crate) const fn of(&self, side: Side) -> NodeId {
+        match side {
+            Side::Left => self.left,
+            Side::Right => self.right,
+        }
+    }
 }
 
 impl Side {
@@ -185,16 +215,7 @@ impl Relation {
 
     /// A join without keys whose sides are independent.
     pub(crate) fn join(self, kind: JoinKind, right: Self, conditions: Vec<NodeId>) -> Self {
-        let (keys, is_dependent, broadcast) = (Vec::new(), false, None);
-        Self::Join(Box::new(Join {
-            kind,
-            left: self,
-            right,
-            keys,
-            conditions,
-            is_dependent,
-            broadcast,
-        }))
+        Self::Join(Box::new(Join::new(kind, self, right, conditions)))
     }
 
     /// Its columns.
@@ -207,7 +228,9 @@ impl Relation {
             Self::Files { columns, .. }
             | Self::Stored { columns, .. }
             | Self::Upload { columns, .. } => ids(columns),
-            Self::Filter { input, .. } | Self::Top { input, .. } => input.columns(),
+            Self::Filter { input, .. } | Self::Bloom { input, .. } | Self::Top { input, .. } => {
+                input.columns()
+            }
             Self::Project { columns, .. } => ids(columns),
             Self::Aggregate { keys, aggregates, .. } => [ids(keys), ids(aggregates)].concat(),
             Self::Window { input, window } => {
@@ -232,6 +255,7 @@ impl Relation {
             | Self::Stored { .. }
             | Self::Upload { .. } => Vec::new(),
             Self::Filter { input, .. }
+            | Self::Bloom { input, .. }
             | Self::Project { input, .. }
             | Self::Aggregate { input, .. }
             | Self::Window { input, .. }
@@ -248,6 +272,7 @@ impl Relation {
             | Self::Stored { .. }
             | Self::Upload { .. } => Vec::new(),
             Self::Filter { input, .. }
+            | Self::Bloom { input, .. }
             | Self::Project { input, .. }
             | Self::Aggregate { input, .. }
             | Self::Window { input, .. }

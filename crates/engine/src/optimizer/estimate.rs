@@ -65,7 +65,7 @@ impl Statistics<'_> {
                     |(id, at): &(_, usize)| (*id, Origin::new(rows, table.columns[*at].range));
                 estimate = Estimate { rows, origins: columns.iter().map(origin).collect() };
             }
-            Relation::Upload { .. } | Relation::Window { .. } => {}
+            Relation::Upload { .. } | Relation::Bloom { .. } | Relation::Window { .. } => {}
             Relation::Filter { conditions, .. } => {
                 estimate.rows *= estimate.share(conditions, scalars)
             }

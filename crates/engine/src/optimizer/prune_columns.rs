@@ -95,7 +95,7 @@ fn drop_unread(relation: &mut Relation, needed: &Columns) {
                 drop_unread(relation, needed);
             }
         }
-        Relation::Filter { .. } | Relation::Top { .. } => {}
+        Relation::Filter { .. } | Relation::Bloom { .. } | Relation::Top { .. } => {}
     }
 }
 

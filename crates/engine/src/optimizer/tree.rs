@@ -37,6 +37,7 @@ pub(super) fn references(relation: &mut Relation) -> Vec<&mut ColumnId> {
         Relation::Top { top, .. } => {
             top.per.iter_mut().chain(top.by.iter_mut().map(|key| &mut key.column)).collect()
         }
+        Relation::Bloom { keys, .. } => keys.iter_mut().collect(),
         Relation::Union { inputs, .. } => inputs.iter_mut().flat_map(|(_, named)| named).collect(),
         Relation::Window { window, .. } => {
             let order = window.order.iter_mut().map(|key| &mut key.column);
@@ -86,7 +87,7 @@ pub(super) fn definitions(relation: &mut Relation) -> Vec<&mut ColumnId> {
             JoinKind::Mark(mark) => vec![mark],
             _ => Vec::new(),
         },
-        Relation::Filter { .. } | Relation::Top { .. } => Vec::new(),
+        Relation::Filter { .. } | Relation::Bloom { .. } | Relation::Top { .. } => Vec::new(),
     }
 }
 

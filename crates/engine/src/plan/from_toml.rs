@@ -71,6 +71,7 @@ fn output(query: &Query, scalars: &mut Scalars) -> Output {
             conditions: Vec::new(),
             is_dependent: false,
             broadcast: None,
+            bloom: None,
         }));
     }
     let others = (0..ids.len()).filter(|at| query.order.iter().all(|by| by.column != *at));

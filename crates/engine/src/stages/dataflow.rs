@@ -82,6 +82,8 @@ pub(crate) enum Sends {
     Hashed(Operator, Vec<usize>),
     /// All rows to every task.
     Broadcast(Operator),
+    /// For a Bloom filter in every task: these keys of the rows of the fragment before it, which does the work.
+    Keys(Vec<usize>),
     /// The groups of the rows, each to the partition of its key.
     Groups(Operator, Arc<Grouping>, Expressions),
     /// The same for the groups to which the batches of these scans were mapped.
@@ -129,6 +131,8 @@ pub(crate) enum Does {
     Pick(Box<Operator>, Vec<usize>),
     /// Some columns of the rows that pass.
     Filter(Box<Operator>, Vec<usize>, Expressions),
+    /// The rows whose values in these columns may be among the keys of an exchange.
+    Bloom(Box<Operator>, Vec<usize>, usize),
     /// Some columns, and then the expressions.
     Project(Box<Operator>, Vec<usize>, Expressions),
     /// A join of a broadcast side with the rows of this task.
@@ -153,6 +157,7 @@ impl Operator {
         match &self.does {
             Does::Pick(input, _)
             | Does::Filter(input, ..)
+            | Does::Bloom(input, ..)
             | Does::Project(input, ..)
             | Does::BroadcastJoin { probing: input, .. }
             | Does::Window(input, _)

@@ -47,6 +47,7 @@ fn sends<'s>(plan: &Plan, sends: &'s Sends) -> (String, Option<&'s Operator>) {
             (format!("hash by {}", names(&operator.fields, keys)), Some(operator))
         }
         Sends::Broadcast(operator) => ("broadcast".to_owned(), Some(operator)),
+        Sends::Keys(_) => ("broadcast the keys of these rows".to_owned(), None),
         Sends::Groups(operator, grouping, expressions) => {
             (groups(grouping, &expressions.roots, &|node| expressions.shown(node)), Some(operator))
         }
@@ -72,6 +73,9 @@ fn describe(plan: &Plan, operator: &Operator, depth: usize, lines: &mut Vec<Stri
         Does::Receive(exchange) => Some(format!("rows of #{}", exchange + 1)),
         Does::Complete { exchange, .. } => Some(format!("groups of #{}", exchange + 1)),
         Does::Filter(_, _, conditions) => Some(format!("filter {}", shown(conditions))),
+        Does::Bloom(_, keys, exchange) => {
+            Some(format!("Bloom filter of #{} on ({})", exchange + 1, names(fields, keys)))
+        }
         Does::Project(_, _, computed) => Some(format!("compute {}", shown(computed))),
         Does::BroadcastJoin { join, built: (_, exchange), .. } => {
             Some(joined(join, format!("with #{}", exchange + 1)))

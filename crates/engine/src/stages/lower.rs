@@ -1,6 +1,7 @@
 //! Lowers a logical plan to a dataflow: puts exchanges where an operator needs rows together, and cuts the trees there.
 
 mod flow;
+mod joins;
 mod leaves;
 mod lowering;
 
@@ -14,10 +15,8 @@ use crate::chunk::Field;
 use crate::expr::{Aggregate, NodeId};
 use crate::fold::Grouping;
 use crate::logical::{
-    Bound, ColumnId, Join, JoinKind, Logical, Output, Relation, Side, SortKey, Top, Window,
-    WindowFunction,
+    Bound, ColumnId, Logical, Output, Relation, SortKey, Top, Window, WindowFunction,
 };
-use crate::operators::join::{HashJoin, Input};
 use crate::operators::sort::Lines;
 use crate::types::{ColumnType, Type};
 
@@ -28,7 +27,8 @@ pub(crate) fn lower(
     marks_empty: bool,
 ) -> Result<Dataflow, String> {
     let Logical { scalars, stored, outputs, .. } = plan;
-    let mut lowering = Lowering { scalars, stored, uploads, dataflow: Dataflow::default() };
+    let (dataflow, blooms) = Default::default();
+    let mut lowering = Lowering { scalars, stored, uploads, dataflow, blooms };
     let lines = outputs.iter().map(|output| lowering.output(output, marks_empty));
     let lines = lines.collect::<Result<Vec<_>, _>>()?;
     lowering.dataflow.add_merge(lines.into_iter());
@@ -110,6 +110,7 @@ impl Lowering<'_> {
                 self.aggregate(input, keys, aggregates.collect())
             }
             Relation::Join(join) => self.join(join, needed),
+            Relation::Bloom { input, number, keys } => self.bloom(input, (*number, keys), needed),
             Relation::Window { input, window } => self.window(input, window),
             Relation::Top { input, top } => self.top(input, top),
             Relation::Union { columns, inputs } => {
@@ -157,101 +158,6 @@ impl Lowering<'_> {
         let exchange = self.dataflow.add_fragment(sends, flow.reads)?;
         let columns = keys.iter().map(|(id, _)| *id).chain(aggregates.iter().map(|(id, _)| *id));
         Ok(self.complete((exchange, grouping), (0..aggregates.len()).collect(), columns.collect()))
-    }
-
-    fn join(&mut self, join: &Join, needed: &Needed) -> Result<Flow, String> {
-        if join.is_dependent {
-            return Err(lost_column());
-        }
-        let tested = self.scalars.columns_of(join.conditions.iter().copied());
-        let (left_flow, left) = self.side(join, Side::Left, [needed, &tested])?;
-        let (right_flow, right) = self.side(join, Side::Right, [needed, &tested])?;
-        let both = |of: fn(&Input) -> &[usize]| -> Vec<_> {
-            let sides = [(&left_flow, &left), (&right_flow, &right)].into_iter();
-            sides.flat_map(|(flow, input)| of(input).iter().map(|at| flow.columns[*at])).collect()
-        };
-        let mut columns = both(|input| &input.kept);
-        if let JoinKind::Mark(mark) = join.kind {
-            columns.push(mark);
-        }
-        let conditions = self.expressions(&join.conditions, &both(|input| &input.tested))?;
-        let (kind, conditions) = (join.kind, Some(conditions).filter(|of| !of.roots.is_empty()));
-        let nulls_match = join.keys.iter().map(|key| key.nulls_match).collect();
-        let hash_join = Box::new(HashJoin { kind, left, right, nulls_match, conditions });
-        // Without keys, all rows would go to one partition.
-        let mut broadcast =
-            join.broadcast.into_iter().chain(join.keys.is_empty().then_some(Side::Right));
-        let Some(side) = broadcast.find(|side| !kind.tracks(*side)) else {
-            let [left, right] = [(left_flow, &hash_join.left), (right_flow, &hash_join.right)].map(
-                |(flow, input)| {
-                    self.dataflow
-                        .add_fragment(Sends::Hashed(flow.operator, input.keys.clone()), flow.reads)
-                },
-            );
-            let (left, right) = (left?, right?);
-            let reads = Reads::exchange(left, Kind::Join).and(Reads::exchange(right, Kind::Join));
-            return Ok(Flow::new(
-                self.scalars,
-                columns,
-                Does::PartitionedJoin { join: hash_join, left, right },
-                reads,
-            ));
-        };
-        let (built, probing) =
-            if side == Side::Left { (left_flow, right_flow) } else { (right_flow, left_flow) };
-        let exchange = self.dataflow.add_fragment(Sends::Broadcast(built.operator), built.reads)?;
-        let does = Does::BroadcastJoin {
-            join: hash_join,
-            built: (side, exchange),
-            probing: Box::new(probing.operator),
-        };
-        Ok(Flow::new(
-            self.scalars,
-            columns,
-            does,
-            probing.reads.and(Reads::exchange(exchange, Kind::Join)),
-        ))
-    }
-
-    /// A side of a join, with a column for each key, and those of its columns that are needed or tested.
-    fn side(
-        &mut self,
-        join: &Join,
-        side: Side,
-        [needed, tested]: [&Needed; 2],
-    ) -> Result<(Flow, Input), String> {
-        let relation = if side == Side::Left { &join.left } else { &join.right };
-        let own: Needed = relation.columns().into_iter().collect();
-        let kept =
-            if side == Side::Left || join.kind.has_pairs() { &own & needed } else { Needed::new() };
-        let tested = &own & tested;
-        let (mut columns, mut keys) = (self.scalars.passed(&kept | &tested), Vec::new());
-        for node in
-            join.keys.iter().map(|key| if side == Side::Left { key.left } else { key.right })
-        {
-            keys.push(
-                columns.iter().find(|(_, other)| *other == node).map(|(id, _)| *id).unwrap_or_else(
-                    || {
-                        let name =
-                            self.scalars.program.shown(node, &|column| self.scalars.name(column));
-                        let id = self.scalars.declare(name, self.scalars.ty(node));
-                        columns.push((id, node));
-                        id
-                    },
-                ),
-            );
-        }
-        let flow =
-            self.lower(relation, &self.scalars.columns_of(columns.iter().map(|(_, node)| *node)))?;
-        let flow = self.project(flow, &columns)?;
-        let places = |columns: Needed| flow.places(&Vec::from_iter(columns));
-        let input = Input {
-            fields: flow.operator.fields.clone(),
-            keys: flow.places(&keys)?,
-            tested: places(tested)?,
-            kept: places(kept)?,
-        };
-        Ok((flow, input))
     }
 
     /// All columns take part, since they break ties.

@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use cortado_protocol::{META_SLOT, Slot, SlotSet};
 
 use super::batches::Batches;
-use super::dataflow::{Does, Operator, Sends};
+use super::dataflow::{Does, Fragment, Operator, Sends};
 use super::graph::Stages;
 use super::piece::Input;
 use super::scan::Scanner;
@@ -14,6 +14,7 @@ use crate::chunk::{Builder, Chunk, Emit, Spooled};
 use crate::error::FinalError;
 use crate::logical::Side;
 use crate::operators::aggregate::{Combiner, complete, of_nothing};
+use crate::operators::bloom::Bloom;
 use crate::operators::filter::passing;
 use crate::operators::project::project;
 use crate::operators::top::top;
@@ -44,18 +45,20 @@ impl Task<'_> {
             self.join_memory.set(space.working() / 2 / operator.joins().max(1));
             self.run(operator, emit)
         };
+        let mut scatter = |operator: &Operator, keys: &[usize], to: SlotSet| {
+            let mut scatter = Scatter::new(&operator.fields, to.iter().map(address));
+            run(operator, &mut |chunk| {
+                self.send_keys(exchange + 1, &chunk, sink)?;
+                scatter.add(&chunk, keys, sink, space)
+            })?;
+            scatter.finish(sink, space)
+        };
         let (grouping, mut send) = match &fragment.sends {
             Sends::Hashed(operator, keys) => {
-                let mut scatter =
-                    Scatter::new(&operator.fields, (0..partitions as u8).map(Slot).map(address));
-                run(operator, &mut |chunk| scatter.add(&chunk, keys, sink, space))?;
-                return scatter.finish(sink, space);
+                return scatter(operator, keys, SlotSet::first(partitions));
             }
-            Sends::Broadcast(operator) => {
-                let mut scatter = Scatter::new(&operator.fields, [address(META_SLOT)]);
-                run(operator, &mut |chunk| scatter.add(&chunk, &[], sink, space))?;
-                return scatter.finish(sink, space);
-            }
+            Sends::Broadcast(operator) => return scatter(operator, &[], SlotSet::one(META_SLOT)),
+            Sends::Keys(_) => return Ok(()),
             Sends::Lines(operator, lines) => {
                 let (mut sorted, mut record) =
                     (lines.sort(&mut |emit| run(operator, emit), space)?, Vec::new());
@@ -86,6 +89,17 @@ impl Task<'_> {
                 .try_for_each(|scan| self.scan(*scan, |scanner| scanner.sections(&mut add)))?;
         }
         combiner.finish()
+    }
+
+    /// Sends the keys of these rows, if the exchange is one for a Bloom filter.
+    fn send_keys(&self, exchange: usize, chunk: &Chunk, sink: &mut Sink) -> Result<(), FinalError> {
+        if let Some(Fragment { sends: Sends::Keys(keys), to, .. }) =
+            self.stages.dataflow().fragments.get(exchange)
+        {
+            // They are no rows.
+            sink.put((*to, META_SLOT, exchange), 0, &Bloom::hashes(chunk, keys), self.space)?;
+        }
+        Ok(())
     }
 
     fn scan(
@@ -158,6 +172,14 @@ impl Task<'_> {
                 let rows = passing(conditions, &chunk)?;
                 if rows.is_empty() { Ok(()) } else { emit(chunk.pick(kept).select(&rows)) }
             }),
+            Does::Bloom(input, keys, exchange) => {
+                let sent = self.take(*exchange, META_SLOT).chunks.into_iter();
+                let bloom = Bloom::new(&sent.map(|(_, hashes)| hashes).collect::<Vec<_>>())?;
+                self.run(input, &mut |chunk| {
+                    let rows = bloom.passing(&chunk, keys);
+                    if rows.is_empty() { Ok(()) } else { emit(chunk.select(&rows)) }
+                })
+            }
             Does::Project(input, kept, computed) => {
                 self.run(input, &mut |chunk| project((kept, computed), &chunk, emit))
             }

@@ -99,6 +99,13 @@ impl Dataflow {
         Ok(self.fragments.len() - 1)
     }
 
+    /// Lets the fragment that was added last also send these keys, and returns their exchange.
+    pub(super) fn add_keys(&mut self, keys: Vec<usize>) -> usize {
+        let stage = self.fragments.last().map_or(0, |fragment| fragment.stage);
+        self.fragments.push(Fragment { stage, to: stage, sends: Sends::Keys(keys) });
+        self.fragments.len() - 1
+    }
+
     /// Adds the merge of these exchanges.
     pub(super) fn add_merge(&mut self, exchanges: impl Iterator<Item = usize>) {
         let exchanges = exchanges.map(|exchange| (exchange, Kind::Merge)).collect();

@@ -1,6 +1,6 @@
 //! The state while a plan is lowered, and the steps that all relations use.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::flow::{Flow, Reads, lost_column};
 use crate::expr::NodeId;
@@ -30,6 +30,8 @@ pub(super) struct Lowering<'l> {
     pub(super) stored: &'l [StoredTable],
     pub(super) uploads: Uploads<'l>,
     pub(super) dataflow: Dataflow,
+    /// The exchange of each Bloom filter.
+    pub(super) blooms: BTreeMap<usize, usize>,
 }
 
 impl Lowering<'_> {
