@@ -15,6 +15,7 @@ from pathlib import Path
 
 import duckdb
 from cluster import Cluster, Watched, measured
+from parameters import substituted
 from tpch import GENERATOR
 
 PLANS = Path(__file__).parent.parent / "plans"
@@ -82,11 +83,15 @@ def compare(cluster: Cluster, data: Path, arguments: argparse.Namespace) -> bool
     totals, equal = [0.0, 0.0], 0
     print(f"| query | Cortado, s | DuckDB, s | ratio | result |\n{'|---' * 5}|")
     for number in chosen:
-        command = cluster.command("sql", "-f", str(files[number]))
+        # The share of query 11 depends on the scale.
+        query = files[number].read_text().replace("0.0001", f"{Decimal('0.0001') / Decimal(arguments.scale):.10f}")
+        if arguments.seed:
+            query = substituted(number, query, arguments.seed, peer)
+        command = cluster.command("sql", f"\n{query}")
         ours, theirs, wrong, killed = [], [], None, ""
         for _ in range(arguments.runs):
             began = time.perf_counter()
-            expected = peer.execute(files[number].read_text()).fetchall()
+            expected = peer.execute(query).fetchall()
             theirs.append(time.perf_counter() - began)
             cost, text = measured(command, cluster.log)
             ours.append(cost.seconds)
@@ -133,7 +138,8 @@ def main() -> None:
     parser.add_argument("--tpch", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--scale", default="1", help="the scale factor")
     parser.add_argument("--runs", type=int, default=3, help="alternating runs of which the median counts")
-    parser.add_argument("--queries", help="only these, such as 1,9; this leaves out the comparisons with TOML plans")
+    parser.add_argument("--queries", help="only these, such as 1,9")
+    parser.add_argument("--seed", type=int, help="draws other legal parameters for the queries")
     parser.add_argument("--memory-mib", type=int, help="memory_mib of each node")
     parser.add_argument("--kill", action="store_true", help="run each query once more, and kill a node meanwhile")
     parser.add_argument("--keep", action="store_true", help="leave the cluster running, and use it again next time")
@@ -157,7 +163,7 @@ def main() -> None:
         print(f"load: {measured(cluster.command('sql', load, '--data', str(data)), cluster.log)[0].seconds:.1f} s")
         if not compare(cluster, data, arguments):
             raise SystemExit("some results differ")
-        if not arguments.queries:
+        if arguments.scale == "1" and not (arguments.queries or arguments.seed or arguments.kill):
             against_plans(cluster, work, arguments.runs)
     finally:
         if arguments.keep:

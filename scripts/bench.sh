@@ -7,7 +7,7 @@
 #   scripts/bench.sh --nodes 5 --runs 9
 #   scripts/bench.sh --curve | --small | --two-clients | --start | --catch-up | --storage | --formats | --h2o |
 #                    --events | --http | --scale | --profile
-#   scripts/bench.sh --tpch [--scale 10] [--memory-mib 512] [--kill] [--queries 1,9] [--keep]    SQL against DuckDB
+#   scripts/bench.sh --tpch [--scale 10] [--memory-mib 512] [--kill] [--seed 7] [--queries 1,9]    SQL against DuckDB
 #   BENCH_DIR=/elsewhere scripts/bench.sh          BENCH_BIN=DIR: programs built before
 #   BENCH_MEASURES='jobs start' scripts/bench.sh --storage    only these methods of bench/storage.py
 #   BENCH_MEASURES=against BENCH_AGAINST=DIR scripts/bench.sh --events    by turns with the programs in DIR
