@@ -39,6 +39,7 @@ mod rights;
 mod security;
 mod sizes;
 mod slow_node;
+mod slt;
 mod sql;
 mod sql_http;
 mod storm;
