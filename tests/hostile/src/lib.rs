@@ -13,6 +13,7 @@
 //! | [`log::check`] | a disk | segments, the synced mark, the log's id |
 //! | [`csv::check`] | a user's files | headers, batch boundaries, rows |
 //! | [`plan::check`] | a user, a client | plans |
+//! | [`sql::check`] | a user, a client | statements; the planner and the operators run them |
 //! | [`events::check`] | publishers, users, nodes | events, schemas and plans of streams, deltas, summaries, outputs |
 //! | [`ledger::check`] | a node, a disk | deltas, whole batches, summaries, pieces of stages, receipts |
 //! | [`certificate::check`] | any program | the name in a certificate |
@@ -29,6 +30,7 @@ pub mod log;
 mod pieces;
 pub mod plan;
 mod sample;
+pub mod sql;
 
 pub use pieces::Pieces;
 pub use sample::{messages, only_batch, replies, requests, responses};
@@ -55,4 +57,5 @@ pub const CHECKS: &[Check] = &[
     Check { name: "log", run: log::check, samples: log::samples },
     Check { name: "peer_frames", run: frames::peer, samples: frames::peer_samples },
     Check { name: "plan", run: plan::check, samples: plan::samples },
+    Check { name: "sql", run: sql::check, samples: sql::samples },
 ];
