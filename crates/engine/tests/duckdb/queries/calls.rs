@@ -41,7 +41,7 @@ impl Generator {
         let special: Vec<_> = ONLY_GROUPED.iter().filter(|(of, _)| *of == kind).collect();
         let template =
             if self.choices.chance(25) { self.choices.pick(&special).1 } else { self.usual(kind) };
-        self.filtered(template, kind, values)
+        narrowed(self.filtered(template, kind, values), kind)
     }
 
     fn usual(&mut self, kind: Kind) -> &'static str {
@@ -104,7 +104,7 @@ impl Generator {
                 clauses.push(self.frame(total, is_number));
             }
         }
-        format!("{call} over ({})", clauses.join(" "))
+        narrowed(format!("{call} over ({})", clauses.join(" ")), kind)
     }
 
     fn frame(&mut self, total: bool, by_one_number: bool) -> String {
@@ -129,5 +129,14 @@ impl Generator {
             " asc nulls last",
         ]);
         format!("{key}{direction}")
+    }
+}
+
+/// DuckDB's sums have 38 digits, so it rounds away the fraction of any decimal that has to get one type with them.
+fn narrowed(call: String, kind: Kind) -> String {
+    match kind {
+        Kind::Int if call.starts_with("sum") => format!("«cast(»{call}« as bigint)»"),
+        Kind::Decimal if call.starts_with("sum") => format!("«cast(»{call}« as decimal(20, 8))»"),
+        _ => call,
     }
 }

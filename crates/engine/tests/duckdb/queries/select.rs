@@ -135,7 +135,13 @@ impl Generator {
         while conditions.len() < 3
             && self.choices.chance(if conditions.is_empty() { 50 } else { 20 })
         {
-            conditions.push(self.expression(Kind::Truth, &scope, 55));
+            let condition = self.expression(Kind::Truth, &scope, 55);
+            // Most conditions hold for few rows, and an empty result proves little.
+            conditions.push(if self.choices.chance(35) {
+                format!("({condition} is not true)")
+            } else {
+                condition
+            });
         }
         let mut clauses = clause("where", &conditions, " and ");
         let is_grouped = one_row || self.choices.chance(30);
@@ -277,14 +283,18 @@ impl Generator {
         let outer = if self.choices.chance(30) { Vec::new() } else { scope.visible() };
         let subquery =
             if kind == Kind::Truth { self.test(scope, &outer) } else { self.single(kind, &outer) };
-        if !self.choices.chance(30) {
+        if !self.choices.chance(45) {
             return subquery;
         }
         let other = self.expression(kind, scope, percent);
-        match self.choices.below(if kind == Kind::Truth { 5 } else { 1 }) {
+        match self.choices.below(if kind == Kind::Truth { 7 } else { 3 }) {
             0 => format!("coalesce({subquery}, {other})"),
-            1 => format!("(not {subquery} and {other})"),
-            2 => format!("({subquery} is null)"),
+            1 | 2 => format!(
+                "case when {} then {subquery} else {other} end",
+                self.expression(Kind::Truth, scope, percent)
+            ),
+            3 => format!("(not {subquery} and {other})"),
+            4 => format!("({subquery} is null)"),
             _ => format!("({subquery} or {other})"),
         }
     }
