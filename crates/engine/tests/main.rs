@@ -16,6 +16,7 @@ mod expressions;
 mod functions;
 mod groups;
 mod hostile;
+mod planner;
 mod plans;
 mod receipt;
 mod stages;

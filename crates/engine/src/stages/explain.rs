@@ -10,13 +10,13 @@ use crate::operators::join::HashJoin;
 use crate::plan::Plan;
 
 impl Plan {
-    /// What each stage does. A line is an operator, and the lines of its inputs follow it, indented. `#1` is an
-    /// exchange.
+    /// What each stage does, below its name. A line is an operator, and the lines of its inputs follow it, indented.
+    /// `#1` is an exchange.
     #[must_use]
     pub fn explain(&self) -> Vec<String> {
         let (stages, dataflow) = (Stages::new(self, 1), self.dataflow());
         let of = |stage| {
-            let mut lines = Vec::new();
+            let mut lines = vec![format!("stage {}", stages.name(stage))];
             for (exchange, fragment) in dataflow.fragments.iter().enumerate() {
                 if fragment.stage == stage {
                     let (what, operator) = sends(self, &fragment.sends);
@@ -32,7 +32,7 @@ impl Plan {
                     lines.push(format!("merge #{} into {}", exchange + 1, file.name));
                 }
             }
-            lines.join("\n")
+            lines.join("\n  ")
         };
         (0..=stages.last()).map(of).collect()
     }

@@ -1,0 +1,116 @@
+//! The plans that the optimizer chooses, and the limits of statements.
+
+use cortado_engine::sql::{self, Catalog, FileTable, Load, Query, StoredColumn, StoredTable, Work};
+use cortado_engine::{Plan, Type};
+use cortado_protocol::JobId;
+
+/// Each table has the key `NAME_id` and the number `NAME_n`. Each line has a sale, and each sale has a shop.
+fn plan(query: &str) -> Result<Plan, String> {
+    let mut catalog = Catalog::default();
+    for (name, rows, parent) in
+        [("shop", 100, "town"), ("sale", 10_000_000, "shop"), ("line", 40_000_000, "sale")]
+    {
+        let parents = catalog.stored.get(parent).map_or(10, StoredTable::rows);
+        let column = |(of, most): (&str, u64)| StoredColumn {
+            name: format!("{name}_{of}"),
+            ty: Type::Int,
+            range: Some((1, most as i64)),
+        };
+        let columns = [("id", rows), ("n", 100), (parent, parents)].map(column).to_vec();
+        let loads = vec![Load {
+            job: JobId(rows.into()),
+            slots: 1,
+            batches: 1,
+            rows,
+            bytes: rows,
+            hash: 0,
+        }];
+        catalog.stored.insert(
+            name.to_owned(),
+            StoredTable { name: name.to_owned(), owner: String::new(), columns, loads },
+        );
+    }
+    let columns = ["a", "b", "c"].map(|name| (name.to_owned(), "int?".into())).to_vec();
+    catalog.files.insert(
+        "f.csv".to_owned(),
+        FileTable { pattern: "f.csv".to_owned(), columns, ..FileTable::default() },
+    );
+    sql::parse(query).map_err(|error| error.to_string())?;
+    let work = Work::Reports(vec![("result.csv".to_owned(), Query::new(query))]);
+    Ok(sql::prepare("sql", &work, &catalog).map_err(|error| error.to_string())?.plan)
+}
+
+/// Checks that the stages have some texts, and lack others. Lines are joined by ` / `.
+#[track_caller]
+fn check(query: &str, has: &[&str], lacks: &[&str]) {
+    let stages = plan(query).unwrap().explain().join("\n");
+    let flat = stages.lines().map(str::trim).collect::<Vec<_>>().join(" / ");
+    has.iter().for_each(|text| assert!(flat.contains(text), "no '{text}' in\n{stages}"));
+    lacks.iter().for_each(|text| assert!(!flat.contains(text), "'{text}' in\n{stages}"));
+}
+
+#[test]
+fn a_file_is_sent_once_with_the_needed_columns() {
+    let query = "SELECT sum(a) FROM 'f.csv' WHERE b > 1 UNION ALL SELECT count(*) FROM 'f.csv'";
+    check(query, &["where b > 1: aggregate (sum(a)) by ()"], &[]);
+    assert_eq!(
+        plan(query).unwrap().tables().iter().map(|table| table.columns.len()).collect::<Vec<_>>(),
+        [2]
+    );
+}
+
+#[test]
+fn joins_begin_with_the_smallest_result_and_broadcast_it() {
+    check(
+        "SELECT count(*) FROM line, shop, sale WHERE line_sale = sale_id AND sale_shop = shop_id AND shop_n = 1",
+        &["broadcast / filter shop_n = 1 / scan shop", "on (shop_id = sale_shop) / scan sale"],
+        &["hash by", "Bloom"],
+    );
+}
+
+#[test]
+fn a_bloom_filter_drops_rows_before_an_exchange_unless_they_are_kept() {
+    let sales = "(SELECT * FROM sale WHERE sale_n < 20) ON line_sale = sale_id";
+    check(&format!("SELECT count(*) FROM line JOIN {sales}"), &["on (line_sale) / scan line"], &[]);
+    check(&format!("SELECT count(*) FROM line LEFT JOIN {sales}"), &[], &["Bloom"]);
+    let query = "SELECT (SELECT sum(line_n) FROM line WHERE line_sale = sale_id) FROM sale WHERE sale_n = 1";
+    check(query, &["by (line_sale) / Bloom filter"], &[]);
+}
+
+#[test]
+fn conditions_that_can_fail_filter_scans_and_are_keys() {
+    let query = "SELECT count(*) FROM line, sale, shop WHERE line_sale + 1 = sale_id AND sale_shop = shop_id AND 9 // shop_n > 1";
+    check(query, &["on (line_sale + 1 = sale_id)", "> 1) / scan shop"], &["on ()"]);
+}
+
+#[test]
+fn a_bounded_rank_is_a_top() {
+    check(
+        "SELECT * FROM sale QUALIFY rank() OVER (PARTITION BY sale_shop ORDER BY sale_n) < 4",
+        &["top 3 per (sale_shop)"],
+        &[],
+    );
+}
+
+#[test]
+fn a_guarded_subquery_does_not_copy_the_earlier_ones() {
+    let item = "CASE WHEN shop_n <> 0 THEN (SELECT 1 // shop_n) END";
+    let stages = plan(&format!("SELECT {} FROM shop", [item; 20].join(", "))).unwrap().explain();
+    assert_eq!(stages.concat().matches("scan shop").count(), 21);
+}
+
+#[test]
+fn a_statement_beyond_a_limit_is_refused_with_that_limit() {
+    let doubling: Vec<_> =
+        (0..30).map(|at| format!("w{} AS (FROM w{at} UNION ALL FROM w{at})", at + 1)).collect();
+    for (query, told) in [
+        (format!("SELECT '{}'", "x".repeat(128 << 10)), "131072 bytes"),
+        (format!("SELECT 1{}", " + 1".repeat(5_000)), "4096"),
+        (format!("SELECT {}1{}", "(".repeat(100), ")".repeat(100)), "64 levels"),
+        (format!("SELECT 1{}", ", 1".repeat(1_024)), "1024 columns"),
+        (format!("WITH w0 AS (FROM shop), {} FROM w30", doubling.join(", ")), "128 uses"),
+    ] {
+        let error = plan(&query).unwrap_err();
+        assert!(error.contains(told), "{error}");
+    }
+}
