@@ -34,7 +34,9 @@ impl Compiler<'_> {
                  value, or pass it as a parameter"
             ));
         }
-        let args = &plain_arguments(call)?[..];
+        let is_known = || !self.is_query() || NAMES.split(' ').any(|known| known == name);
+        let args = &plain_arguments(call)
+            .map_err(|why| if is_known() { why } else { self.unknown(name) })?[..];
         match name {
             "coalesce" => self.coalesce(args),
             "nullif" => self.null_if(exactly(name, args)?),
