@@ -96,6 +96,10 @@ impl Records for LogRecords {
         work();
     }
 
+    fn is_stopping(&self) -> bool {
+        self.queue.lanes().closed
+    }
+
     fn between(&self) {
         let mut slice = self.slice.get();
         slice.ahead = slice.ahead.saturating_sub(slice.began.elapsed());

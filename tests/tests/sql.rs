@@ -139,3 +139,18 @@ fn a_killed_load_shows_no_rows_until_it_is_resumed() {
         .exits(0, &["resumed"]);
     assert_eq!(total().ok().stdout, "n\n400020000\n");
 }
+
+#[test]
+fn a_cancelled_query_frees_its_worker() {
+    let (data, cluster) = (numbers(), Cluster::up_with(1, "workers = 1"));
+    let run = |text: &str| sql(&data, text).env("CORTADO_CLUSTER", cluster.dir());
+    run("CREATE TABLE t AS SELECT n FROM 'numbers.csv'").run().ok();
+    let endless = "SELECT count(*) FROM t a, t b, t c WHERE a.n + b.n + c.n = 7";
+    let started = run(endless).args(&["--detach"]).run().ok().stdout;
+    let job = started.trim();
+    wait_for("the join", 60, || {
+        (cluster.status(job)["stages"][0]["complete"].as_u64()? > 0).then_some(())
+    });
+    cluster.cortado(&["cancel", job]).run().ok();
+    assert_eq!(run("SELECT max(n) AS n FROM t").run().ok().stdout, "n\n20000\n");
+}

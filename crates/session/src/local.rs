@@ -40,7 +40,7 @@ impl Local {
         Self { tables: BTreeMap::new(), batches: LocalTables::default(), memory, temporary }
     }
 
-    /// Computes a job. Dropping the future ends the work at its next batch or scratch file.
+    /// Computes a job. Dropping the future ends the work at its next chunk.
     pub(crate) async fn run(
         &mut self,
         job: Job,

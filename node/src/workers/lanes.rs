@@ -181,6 +181,7 @@ mod tests {
             pieces: Vec::new(),
             batches: vec![(cortado_engine::stages::Source::Upload(0), vec![record])],
             memory: 1 << 20,
+            demand: std::sync::Weak::new(),
             float_sums: false,
         }
     }

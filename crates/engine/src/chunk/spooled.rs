@@ -41,7 +41,7 @@ impl Spooled {
     ) -> Result<(), FinalError> {
         let mut small = Builder::new(fields);
         for at in 0..self.chunks.len() {
-            space.between();
+            space.between()?;
             let chunk = self.get(at, fields)?;
             if chunk.rows >= CHUNK_ROWS / 8 || self.chunks.len() == 1 {
                 small.emit_rest(emit)?;

@@ -95,12 +95,12 @@ impl<'c> Combiner<'c> {
     }
 
     /// Combines partition by partition: the state of one fits the processor's caches, that of all does not.
-    fn combine(&mut self) -> Result<(), DeltaError> {
+    fn combine(&mut self) -> Result<(), FinalError> {
         self.waiting_bytes = 0;
         for (fold, waiting) in self.groups.iter_mut().filter(|(_, waiting)| !waiting.is_empty()) {
             fold.merge(&std::mem::take(waiting))?;
         }
-        self.space.between();
+        self.space.between()?;
         Ok(())
     }
 
@@ -134,7 +134,7 @@ pub(crate) fn complete(
             if 4 * fold.bytes() > space.working() {
                 fold.spill(space)?;
             }
-            space.between();
+            space.between()?;
         }
         fold.finish(aggregates, space, |row| {
             rows.push_encoded(&types, &mut Reader(row))?;

@@ -55,7 +55,7 @@ impl HashJoin {
         if next == rows.chunks.len() {
             probing(&mut |chunk| {
                 let mut matches = vec![0; chunk.rows];
-                prober.probe(&chunk, &mut matches, emit)?;
+                prober.probe(&chunk, &mut matches, space, emit)?;
                 self.finish(other, chunk, &matches, emit)
             })?;
             return prober.finish(emit);
@@ -68,7 +68,7 @@ impl HashJoin {
             spooled.emit(&self.input(other).fields, space, &mut |chunk| {
                 let mut matches =
                     all.get_mut(at).map_or_else(|| vec![0; chunk.rows], std::mem::take);
-                prober.probe(&chunk, &mut matches, emit)?;
+                prober.probe(&chunk, &mut matches, space, emit)?;
                 if is_last {
                     self.finish(other, chunk, &matches, emit)?;
                 } else if self.kind.tracks(other) {
@@ -169,6 +169,7 @@ impl Prober<'_> {
         &mut self,
         chunk: &Chunk,
         of_chunk: &mut [u8],
+        space: &Space<'_>,
         emit: Emit<'_>,
     ) -> Result<(), FinalError> {
         let Self { join, built, table, matches: of_table } = self;
@@ -217,6 +218,8 @@ impl Prober<'_> {
             places[1].push(row);
             if places[0].len() >= 2 * CHUNK_ROWS {
                 flush(&mut places)?;
+                // One chunk may have pairs for hours.
+                space.between()?;
             }
             Ok::<_, FinalError>(Then::NextMatch)
         })?;

@@ -17,7 +17,12 @@ pub trait Scratch {
     fn create(&self) -> Result<Arc<dyn ScratchFile>, ScratchError>;
 
     /// An operator is between two blocks: the thread may do other work now.
-    fn between(&self) {}
+    ///
+    /// # Errors
+    /// If nobody wants the task's result any more. That ends the task.
+    fn between(&self) -> Result<(), ScratchError> {
+        Ok(())
+    }
 }
 
 /// A file without a name.

@@ -89,9 +89,9 @@ impl<'a> Space<'a> {
         (self.memory / 2).min(WORKING_BYTES)
     }
 
-    /// Lets the thread do other work.
-    pub(crate) fn between(&self) {
-        self.scratch.inspect(|scratch| scratch.between());
+    /// Lets the thread do other work, and ends a task that was given up.
+    pub(crate) fn between(&self) -> Result<(), ScratchError> {
+        self.scratch.map_or(Ok(()), Scratch::between)
     }
 
     /// Bytes after which a block ends.
@@ -101,7 +101,7 @@ impl<'a> Space<'a> {
 
     /// Keeps bytes in memory while there is room, and then in a file.
     pub(crate) fn keep(&self, bytes: &[u8]) -> Result<Block, ScratchError> {
-        self.between();
+        self.between()?;
         let place = match (self.resident.get().checked_sub(bytes.len()), self.scratch) {
             (None, Some(scratch)) => self.spool.write(scratch, bytes)?,
             (left, _) => {

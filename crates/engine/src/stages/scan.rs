@@ -37,7 +37,7 @@ impl Scanner<'_> {
         for source in &self.scan.sources {
             let Source::Upload(table) = *source else { continue };
             self.batches.for_each(*source, &mut |held| {
-                self.space.between();
+                self.space.between()?;
                 let deltas = match held {
                     Held::Partition(partition, delta) => vec![(partition, delta)],
                     Held::Whole(delta) => whole::unpack(&delta)?,
@@ -125,7 +125,7 @@ impl Scanner<'_> {
         let mut tally = Tally::default();
         for source in &self.scan.sources {
             self.batches.for_each(*source, &mut |held| {
-                self.space.between();
+                self.space.between()?;
                 let whole =
                     if let Held::Whole(delta) = &held { delta.clone() } else { Bytes::new() };
                 let in_memory =

@@ -42,6 +42,10 @@ impl TemporaryFiles {
 }
 
 impl Scratch for TemporaryFiles {
+    fn between(&self) -> Result<(), ScratchError> {
+        self.attempt(|| Ok(()))
+    }
+
     fn create(&self) -> Result<Arc<dyn ScratchFile>, ScratchError> {
         Ok(Arc::new(TemporaryFile { file: self.attempt(tempfile::tempfile)?, of: self.clone() }))
     }

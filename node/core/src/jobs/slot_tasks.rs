@@ -350,6 +350,10 @@ impl SlotTasks {
         losses: u64,
         output: TaskOutput,
     ) -> Option<(JobId, Merged)> {
+        // The coordinator may have asked again meanwhile, so the key may belong to another task.
+        if matches!(output, TaskOutput::Abandoned) {
+            return None;
+        }
         if let (TaskOutput::Unreadable(_), Some(work)) = (&output, self.all.get_mut(&key)) {
             work.running = false;
             work.sources = sources(facts, work.job, work.slots);

@@ -8,7 +8,7 @@ mod finish;
 #[cfg(test)]
 mod tests;
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 
 use bytes::{Bytes, BytesMut};
 use cortado_engine::stages::{Computed, Merged, Source, Stage, compute};
@@ -76,6 +76,8 @@ pub enum Task {
         batches: Vec<(Source, Vec<Located>)>,
         /// Bytes of memory it may take.
         memory: usize,
+        /// The task ends early once this is dropped.
+        demand: Weak<()>,
         /// A fault for the simulator to find: see [`crate::PlantedBug::FloatSums`].
         float_sums: bool,
     },
@@ -197,6 +199,8 @@ pub enum TaskOutput {
     Mapped(Result<Mapped, MapError>),
     /// Of [`Task::Stage`].
     Computed(Computed),
+    /// Of a [`Task::Stage`] that nobody wants any more.
+    Abandoned,
     /// Of [`Task::Evict`].
     Evicted,
     /// Of [`Task::Load`].
@@ -225,6 +229,7 @@ impl std::fmt::Debug for TaskOutput {
         f.write_str(match self {
             Self::Mapped(_) => "Mapped",
             Self::Computed(_) => "Computed",
+            Self::Abandoned => "Abandoned",
             Self::Evicted => "Evicted",
             Self::Loaded(_) => "Loaded",
             Self::Outputs(_) => "Outputs",
@@ -241,10 +246,11 @@ impl std::fmt::Debug for TaskOutput {
 
 /// Runs a task.
 pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
-    let scratch = ScratchOf(records);
+    let scratch = ScratchOf { records, demand: None };
     let done = match task {
         Task::Map { plan, header, payload } => Ok(map(&plan, &header, &payload, records)),
-        Task::Stage { plan, stage, partitions, pieces, batches, memory, float_sums } => {
+        Task::Stage { plan, stage, partitions, pieces, batches, memory, demand, float_sums } => {
+            let scratch = ScratchOf { demand: Some(demand), ..scratch };
             records.takes(memory.min(input_bytes(&pieces, &batches) as usize));
             let stages = if float_sums { plan.stages().with_float_sums() } else { plan.stages() };
             let (are_whole, unreadable) = (plan.plan.rules().stores_whole(), Default::default());
@@ -252,6 +258,7 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
             let space = Space::new(memory, &scratch);
             let computed = compute(&stages, (stage, partitions), (pieces, &batches), &space);
             match batches.unreadable.into_inner() {
+                _ if scratch.is_abandoned() => Ok(TaskOutput::Abandoned),
                 unreadable if unreadable.is_empty() => {
                     computed.map(TaskOutput::Computed).map_err(Stop::from)
                 }

@@ -1,6 +1,6 @@
 //! Reading entries from this node's log, for tasks.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use cortado_engine::{FinalError, Scratch, ScratchError, ScratchFile};
@@ -31,6 +31,11 @@ pub trait Records {
     /// A long task is between two slices: short tasks may run now.
     fn between(&self) {}
 
+    /// Whether the node stops, so that long tasks may end early.
+    fn is_stopping(&self) -> bool {
+        false
+    }
+
     /// Makes an empty scratch file, which vanishes when it is dropped.
     ///
     /// # Errors
@@ -41,15 +46,32 @@ pub trait Records {
 }
 
 /// The scratch space of the node whose log a task reads.
-pub(crate) struct ScratchOf<'a>(pub(crate) &'a dyn Records);
+pub(crate) struct ScratchOf<'a> {
+    pub(crate) records: &'a dyn Records,
+    /// That of a task of a stage.
+    pub(crate) demand: Option<Weak<()>>,
+}
+
+impl ScratchOf<'_> {
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.demand
+            .as_ref()
+            .is_some_and(|demand| demand.strong_count() == 0 || self.records.is_stopping())
+    }
+}
 
 impl Scratch for ScratchOf<'_> {
     fn create(&self) -> Result<Arc<dyn ScratchFile>, ScratchError> {
-        self.0.scratch_file()
+        self.records.scratch_file()
     }
 
-    fn between(&self) {
-        self.0.between();
+    fn between(&self) -> Result<(), ScratchError> {
+        self.records.between();
+        if self.is_abandoned() {
+            Err(ScratchError("the task was abandoned".to_owned()))
+        } else {
+            Ok(())
+        }
     }
 }
 

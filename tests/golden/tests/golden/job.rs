@@ -83,6 +83,7 @@ pub(crate) fn run(corpus: &Corpus) -> Run {
             .filter(|(key, ..)| key.edge.as_table().map(Read::Upload) == Some(*source));
         (*source, of_source.map(|(key, record, _)| (key, record, slots)).collect())
     };
+    let demand = Arc::new(());
     let next = |outputs: &[Output]| {
         let stage = outputs.len() as u8;
         let piece = |from: &u8| outputs[usize::from(*from)].piece(stage, slots);
@@ -93,6 +94,7 @@ pub(crate) fn run(corpus: &Corpus) -> Run {
             pieces: stages.inputs(stage).iter().map(piece).collect(),
             batches: stages.reads(stage).iter().map(records).collect(),
             memory: MEMORY,
+            demand: Arc::downgrade(&demand),
             float_sums: false,
         }
     };

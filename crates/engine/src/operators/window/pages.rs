@@ -80,7 +80,7 @@ impl<'p> Pages<'p> {
     }
 
     fn page_of(&self, row: usize) -> Result<Rc<Page>, FinalError> {
-        self.space.between();
+        self.space.between()?;
         let Some(at) = self.decoded.partition_point(|(start, _)| *start <= row).checked_sub(1)
         else {
             let at = self.resident.partition_point(|page| page.rows().end <= row);

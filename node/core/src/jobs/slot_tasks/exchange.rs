@@ -6,6 +6,7 @@
 //! for the parts on their way.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -27,7 +28,10 @@ const UNWANTED_AFTER: Duration = Duration::from_secs(10);
 
 enum State {
     Pulling(StageTask, Pulling),
-    Computing,
+    /// Dropping it ends the task.
+    Computing {
+        _demand: Arc<()>,
+    },
     Computed(Output),
 }
 
@@ -117,7 +121,7 @@ impl Exchange {
     /// A task has ended: drops its pieces. Returns its job, if the task is still wanted.
     pub(super) fn end(&mut self, key: WorkKey) -> Option<JobId> {
         let computes =
-            |_: &WorkKey, attempt: &mut Attempt| matches!(attempt.state, State::Computing);
+            |_: &WorkKey, attempt: &mut Attempt| matches!(attempt.state, State::Computing { .. });
         self.attempts.extract_if(key..=key, computes).next().map(|(_, attempt)| attempt.job)
     }
 
@@ -216,19 +220,20 @@ impl Exchange {
         }
         let open = self.attempts.values().map(|attempt| match &attempt.state {
             State::Pulling(_, pulling) => pulling.open(),
-            State::Computing | State::Computed(_) => 0,
+            State::Computing { .. } | State::Computed(_) => 0,
         });
         let all = if is_full { 0 } else { (memory.outputs / 2 / memory.output_part).max(2) };
         let mut credits = all.saturating_sub(open.sum());
         self.attempts.retain(|key, attempt| {
             let State::Pulling(task, pulling) = &mut attempt.state else { return true };
             if let Some(pieces) = pulling.take_whole() {
-                let Some(task) = task.with(facts, pieces) else {
+                let demand = Arc::new(());
+                let Some(task) = task.with(facts, pieces, &demand) else {
                     say_starved(out, *key, attempt.job, Starvation::Gone(key.1));
                     return false;
                 };
                 out.run(task, Purpose::Work(*key));
-                attempt.state = State::Computing;
+                attempt.state = State::Computing { _demand: demand };
                 return true;
             }
             let pulled = pulling.pull(facts, out, (attempt.job, *key), &mut credits);

@@ -59,7 +59,7 @@ impl StageTask {
     }
 
     /// The task, with the places that its records have now; `None` if some have gone since the gaps were closed.
-    pub(super) fn with(&self, facts: &Facts, pieces: Vec<Run>) -> Option<Task> {
+    pub(super) fn with(&self, facts: &Facts, pieces: Vec<Run>, demand: &Arc<()>) -> Option<Task> {
         if self.lack(facts).is_some() {
             return None;
         }
@@ -71,6 +71,7 @@ impl StageTask {
             pieces,
             batches: self.sources().into_iter().map(locate).collect(),
             memory: facts.config.memory.operators,
+            demand: Arc::downgrade(demand),
             float_sums: facts.config.planted == Some(PlantedBug::FloatSums),
         })
     }

@@ -83,6 +83,7 @@ fn between_the_slices_of_a_scan_short_tasks_run() {
         tape.records.push(Entry::new(key, source, all, &mapped.deltas).encode());
         entries.push((key, RecordRef { segment: 1, offset, len: 1 }, all.minus(SlotSet::META)));
     }
+    let demand = Arc::new(());
     let scan = |memory| {
         let task = Task::Stage {
             plan: Arc::clone(&plan),
@@ -91,6 +92,7 @@ fn between_the_slices_of_a_scan_short_tasks_run() {
             pieces: Vec::new(),
             batches: vec![(Source::Upload(0), entries.clone())],
             memory,
+            demand: Arc::downgrade(&demand),
             float_sums: false,
         };
         let TaskOutput::Computed(Computed::Output(output)) = execute(task, &tape) else {

@@ -1,7 +1,5 @@
 //! The exchange alone. Coordinator `c` has asked node `a` for a task whose only producer is on `b`.
 
-use std::sync::Arc;
-
 use cortado_protocol::Rules;
 
 use super::*;
