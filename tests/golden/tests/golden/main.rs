@@ -7,5 +7,6 @@ mod messages;
 mod names;
 mod payloads;
 mod rules;
+mod sql;
 mod tails;
 mod values;
