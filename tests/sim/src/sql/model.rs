@@ -33,6 +33,7 @@ pub(super) enum Shape {
     /// No side of it can be broadcast.
     FullJoin,
     Window,
+    /// It has a Bloom filter if its second table is said to be large.
     NotExists,
 }
 
@@ -59,7 +60,7 @@ impl Shape {
                  sum(v) OVER (PARTITION BY k ORDER BY v) AS s FROM {x}"
             ),
             Self::NotExists => format!(
-                "SELECT k, v FROM {x} x WHERE NOT EXISTS (SELECT 1 FROM {y} y WHERE y.k = x.v)"
+                "SELECT k, v FROM {x} x WHERE v BETWEEN 1 AND 12 AND NOT EXISTS (SELECT 1 FROM {y} y WHERE y.k = x.v)"
             ),
         }
     }
@@ -90,7 +91,9 @@ impl Shape {
                 x.iter().map(ranked).collect()
             }
             Self::NotExists => {
-                let alone = x.iter().filter(|(_, v)| y.iter().all(|other| other.0 != Some(*v)));
+                let alone = x.iter().filter(|(_, v)| {
+                    (1..=12).contains(v) && y.iter().all(|other| other.0 != Some(*v))
+                });
                 alone.map(|(k, v)| line([*k, Some(*v)])).collect()
             }
         };
