@@ -305,6 +305,7 @@ fi
 begin_extras
 step 'tests' tests
 end_extras
+extra 'TPC-H against DuckDB' scripts/tpch.sh
 step 'dependencies' dependencies
 step 'leftovers' no_leftovers
 summary
