@@ -122,7 +122,8 @@ impl Block<'_, '_> {
                 found
             } else {
                 let unmatched = self.summary(&test, &values)?;
-                self.binder.logic(Op::Or(found, unmatched))
+                // In the other order, the first copy of the subquery would be taken for a guard of the second.
+                self.binder.logic(Op::Or(unmatched, found))
             }
         } else {
             self.summary(&test, &values)?

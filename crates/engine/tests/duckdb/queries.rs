@@ -31,6 +31,8 @@ enum Verdict {
     EqualAndEmpty,
     /// DuckDB has two answers, and the one without its optimizer is ours.
     EqualWithoutOptimizer,
+    /// Its nested subqueries exceed a limit that docs/sql.md states.
+    TooLarge,
     DuckDbFails,
     Fails,
     Panics,
@@ -47,6 +49,11 @@ fn judge(query: &Relation, tables: &Tables, way: Way, duckdb: &mut DuckDb) -> (V
         Err(error) => return (Verdict::DuckDbFails, error),
     };
     let compute = |way| match catch_unwind(|| engine::result(&query.text, tables, way)) {
+        Ok(Err(error))
+            if error.contains("write some of them as joins") || error.contains("store a part") =>
+        {
+            Err((Verdict::TooLarge, error))
+        }
         Ok(result) => result.map_err(|error| (Verdict::Fails, format!("{error}\n{way:?}"))),
         Err(_) => Err((Verdict::Panics, format!("{way:?}"))),
     };
@@ -171,7 +178,9 @@ fn generated_queries_have_the_rows_of_duckdb() {
     }
     println!("{counts:?}");
     assert_eq!(differences, 0, "queries differ from DuckDB");
-    let unanswered = counts.get(&Verdict::DuckDbFails).copied().unwrap_or(0);
+    let count = |verdict| counts.get(&verdict).copied().unwrap_or(0);
+    let (unanswered, refused) = (count(Verdict::DuckDbFails), count(Verdict::TooLarge));
+    assert!(refused <= 2 + seeds.clone().count() / 1_000, "too many queries are refused");
     assert!(unanswered <= 5 + seeds.clone().count() / 20, "DuckDB answers too few queries");
-    println!("queries against DuckDB: {} seeds passed", seeds.count() - unanswered);
+    println!("queries against DuckDB: {} seeds passed", seeds.count() - unanswered - refused);
 }

@@ -26,7 +26,11 @@ pub(super) fn generate(choices: Choices, tables: &Tables) -> (Relation, Vec<u64>
 pub(super) fn spelled(text: &str, for_duckdb: bool, table: impl Fn(&str) -> String) -> String {
     let (dropped, kept) =
         if for_duckdb { (['‹', '›'], ['«', '»']) } else { (['«', '»'], ['‹', '›']) };
-    let text = text.split(dropped).step_by(2).collect::<String>().replace(kept, "");
+    let (mut text, mut depth) = (text.replace(kept, ""), 0);
+    text.retain(|c| {
+        depth += i32::from(c == dropped[0]) - i32::from(c == dropped[1]);
+        depth == 0 && c != dropped[1]
+    });
     NAMES.iter().fold(text, |text, name| text.replace(&format!("@{name}"), &table(name)))
 }
 

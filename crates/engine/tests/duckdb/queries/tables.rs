@@ -68,7 +68,7 @@ impl Tables {
     pub(super) fn of_seed(seed: u64) -> Self {
         let random = &mut Random(!seed);
         Self(NAMES.map(|_| {
-            let count = if random.chance(10) { 35 } else { random.below(18) as usize };
+            let count = if random.chance(7) { 35 } else { random.below(14) as usize };
             let nulls = COLUMNS.map(|_| [0, 0, 15, 15, 15, 30, 30, 80][random.below(8) as usize]);
             let mut rows: Vec<Row> = Vec::new();
             while rows.len() < count {
