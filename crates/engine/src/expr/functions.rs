@@ -23,6 +23,10 @@ const NAMES: &str = "abs ceil ceiling coalesce concat concat_ws contains date da
 const VOLATILE: &str = "now today current_date current_time current_timestamp localtime localtimestamp random uuid \
     gen_random_uuid";
 
+/// Aggregates of other databases. They are no slips of the pen, so they get no suggestion.
+const UNSUPPORTED: &str =
+    "array_agg corr covar_pop covar_samp group_concat json_agg list mode string_agg";
+
 impl Compiler<'_> {
     /// Compiles a call.
     pub(super) fn function(&mut self, call: &Call) -> Compiled {
@@ -114,6 +118,11 @@ impl Compiler<'_> {
     }
 
     fn unknown(&self, name: &str) -> String {
+        if UNSUPPORTED.split(' ').any(|known| known == name) {
+            return format!(
+                "the aggregate '{name}' is not supported; docs/sql.md lists all aggregates"
+            );
+        }
         let more = self.names.as_ref().map(|names| names.functions()).unwrap_or_default();
         match nearest(name, NAMES.split(' ').chain(more)) {
             Some(near) => format!("unknown function '{name}'; did you mean '{near}'?"),

@@ -211,6 +211,13 @@ impl Reader<'_> {
 
     fn unsupported(&self) -> Problem {
         let [first, second] = [0, 1].map(|at| self.parser.peek_nth_token(at));
+        if matches!(&second.token, Token::Word(word) if word.keyword == Keyword::OR)
+            && self.parser.peek_keyword(Keyword::CREATE)
+        {
+            let message =
+                "CREATE OR REPLACE is not supported; write DROP TABLE IF EXISTS name first";
+            return Problem::Other(message.to_owned(), first.span.start);
+        }
         let has_object = [Keyword::CREATE, Keyword::DROP, Keyword::SHOW, Keyword::ALTER];
         let what = match has_object.into_iter().any(|word| self.parser.peek_keyword(word)) {
             true => format!("{} {}", first.token, second.token),
