@@ -222,6 +222,9 @@ pub enum JobEntry {
     /// A coordinator is about to write the specification with this hash for the head of a stored table. It does so
     /// only if it then finds no other claim.
     Claim(u64),
+    /// Why a coordinator could not compute the result. The cause may be one node's disk, so another coordinator may
+    /// succeed, and then its manifest applies.
+    Failure(String),
 }
 
 impl JobEntry {
@@ -229,6 +232,8 @@ impl JobEntry {
     pub const SPEC: u64 = 0;
     /// Number of the manifest.
     pub const MANIFEST: u64 = 2;
+    /// Number of a failure.
+    pub const FAILURE: u64 = 4;
     /// First number of the table ends.
     const TABLE_END: u64 = 16;
     /// First number of the schema sets.
@@ -265,9 +270,11 @@ impl JobEntry {
     #[must_use]
     pub const fn since(&self) -> u32 {
         match self {
-            Self::SpecUnder(..) | Self::SchemasUnder { .. } | Self::Pardon(_) | Self::Claim(_) => {
-                23
-            }
+            Self::SpecUnder(..)
+            | Self::SchemasUnder { .. }
+            | Self::Pardon(_)
+            | Self::Claim(_)
+            | Self::Failure(_) => 23,
             _ => 22,
         }
     }
@@ -281,6 +288,12 @@ impl JobEntry {
     #[must_use]
     pub fn numbers_of(edge: Edge) -> [u64; 2] {
         [Self::PUBLISHERS + Self::hash_of(edge), Self::SEALS + Self::hash_of(edge)]
+    }
+
+    /// Whether a coordinator ends a job with the entry of this number.
+    #[must_use]
+    pub const fn is_outcome(number: u64) -> bool {
+        matches!(number, Self::MANIFEST | Self::FAILURE)
     }
 
     /// Whether the entry of this number is about one publisher, and goes with it.
@@ -298,6 +311,7 @@ impl JobEntry {
             Self::Manifest(_) => Self::MANIFEST,
             Self::TableEnd { table, .. } => Self::TABLE_END + u64::from(*table),
             Self::Stop => 3,
+            Self::Failure(_) => Self::FAILURE,
             Self::Schemas { set, .. } | Self::SchemasUnder { set, .. } => {
                 Self::SCHEMAS + u64::from(*set)
             }

@@ -164,6 +164,7 @@ fn log_entries() -> Vec<Entry> {
         JobEntry::Stop,
         JobEntry::Pardon(vec![4, 5]),
         JobEntry::Claim(6),
+        JobEntry::Failure("no".to_owned()),
         JobEntry::Schemas { set: 0, files: schemas() },
         JobEntry::SchemasUnder { rules: Rules::V2, set: 1, files: schemas() },
         JobEntry::SpecUnder(Rules::V2, spec()),

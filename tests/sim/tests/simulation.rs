@@ -190,6 +190,13 @@ fn jobs_whose_files_and_headers_fill_a_frame_survive_mixed_faults() {
 }
 
 #[test]
+fn a_result_counts_although_the_other_side_of_a_cut_fails_its_job() {
+    let seed = 5_803_645;
+    assert!(Scenario::drawn(seed).bad_scratch.is_some());
+    run(seed, Scenario::drawn(seed));
+}
+
+#[test]
 fn the_same_seed_is_the_same_run() {
     let scenario = |seed| Scenario::drawn(seed);
     assert_eq!(run(7, scenario(7)), run(7, scenario(7)));

@@ -177,7 +177,7 @@ impl Answers {
         key: EntryKey,
     ) {
         let Some(clients) = self.clients.get_mut(&key.job) else { return };
-        let waiting = clients.entries.remove(&key.number).unwrap_or_default();
+        let waiting = clients.take_waiting(key.number);
         let closing = progress(key.job).is_some_and(|progress| progress.step == Step::Close);
         if closing && key.number == JobEntry::Cancel.number() {
             // The manifest that is being written wins over a cancellation, so the client waits for
@@ -193,7 +193,7 @@ impl Answers {
         let Some(clients) = self.clients.get_mut(&key.job) else { return };
         let claim = clients.claim.take_if(|claim| claim.has_number(key.number));
         let claiming = claim.into_iter().flat_map(|claim| claim.parked).map(|(origin, _)| origin);
-        for origin in clients.entries.remove(&key.number).into_iter().flatten().chain(claiming) {
+        for origin in clients.take_waiting(key.number).into_iter().chain(claiming) {
             answer(out, origin, ClientResponse::Error(error.clone()));
         }
     }
@@ -281,6 +281,13 @@ impl Clients {
         if origins.peek().is_some() {
             self.entries.entry(number).or_default().extend(origins);
         }
+    }
+
+    /// Takes the clients that wait for an entry. A failure also ends the wait for the manifest.
+    fn take_waiting(&mut self, number: u64) -> Vec<Origin> {
+        let numbers =
+            [number].into_iter().chain(JobEntry::is_outcome(number).then_some(JobEntry::MANIFEST));
+        numbers.filter_map(|number| self.entries.remove(&number)).flatten().collect()
     }
 }
 

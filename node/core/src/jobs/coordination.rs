@@ -290,7 +290,7 @@ impl Coordination {
             TaskOutput::Unreadable(_) => self.start_over(facts.now, job),
             TaskOutput::Mismatch(message) => return self.mismatch(facts, job, message),
             TaskOutput::Failed(message) => {
-                return self.close(facts, job, Manifest::Failed { message });
+                return self.fail(facts, job, message);
             }
             other => tracing::error!(?other, "a coordinator's task gave something else"),
         }
@@ -305,7 +305,7 @@ impl Coordination {
         tracing::error!(%job, %message, times = round.mismatches, "the result is not that of the batches");
         if round.mismatches >= MISMATCHES {
             let message = format!("the result could not be proved complete: {message}");
-            return self.close(facts, job, Manifest::Failed { message });
+            return self.fail(facts, job, message);
         }
         self.start_over(facts.now, job);
         Next::Nothing
@@ -318,8 +318,8 @@ impl Coordination {
             return Next::Nothing;
         };
         if waiting.is_empty() && in_flight.is_empty() {
-            let manifest = manifest.clone();
-            return self.close(facts, job, manifest);
+            let manifest = JobEntry::Manifest(manifest.clone());
+            return self.close(facts, job, &manifest);
         }
         let room = chunks_in_flight(facts).saturating_sub(in_flight.len()).min(waiting.len());
         let mut entries = Vec::new();
@@ -347,17 +347,23 @@ impl Coordination {
             TaskOutput::Loaded(bytes) if is_wanted => {
                 Next::Replicate(vec![chunk(job, number, bytes)])
             }
-            TaskOutput::Failed(message) if is_wanted => {
-                self.close(facts, job, Manifest::Failed { message })
-            }
+            TaskOutput::Failed(message) if is_wanted => self.fail(facts, job, message),
             _ => Next::Nothing,
         }
     }
 
-    /// Writes the job's manifest.
-    fn close(&mut self, facts: &Facts, job: JobId, manifest: Manifest) -> Next {
+    /// Writes the entry that ends the job.
+    fn close(&mut self, facts: &Facts, job: JobId, outcome: &JobEntry) -> Next {
         self.open(facts.now, job).phase = Phase::Close;
-        Next::Replicate(vec![job_log_entry(job, &JobEntry::Manifest(manifest))])
+        Next::Replicate(vec![job_log_entry(job, outcome)])
+    }
+
+    fn fail(&mut self, facts: &Facts, job: JobId, message: String) -> Next {
+        let outcome = match facts.has_protocol_23() {
+            true => JobEntry::Failure(message),
+            false => JobEntry::Manifest(Manifest::Failed { message }),
+        };
+        self.close(facts, job, &outcome)
     }
 
     /// An entry this node wrote as a coordinator is durable on W nodes.
@@ -368,7 +374,7 @@ impl Coordination {
                 in_flight.remove(&key.number);
                 return self.write_chunks(facts, out, key.job);
             }
-            Phase::Close if key.edge == Edge::JOB && key.number == JobEntry::MANIFEST => {
+            Phase::Close if key.edge == Edge::JOB && JobEntry::is_outcome(key.number) => {
                 round.phase = Phase::Collect { gather: None };
             }
             _ => {}
@@ -385,18 +391,18 @@ impl Coordination {
     ) -> Next {
         let job = key.job;
         let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
-        if key.edge == Edge::JOB && key.number != JobEntry::MANIFEST {
+        if key.edge == Edge::JOB && !JobEntry::is_outcome(key.number) {
             return Next::Nothing;
         }
-        let manifest = facts.jobs.get(job).and_then(JobLog::manifest);
-        match (&round.phase, manifest) {
+        let outcome = facts.jobs.get(job).and_then(JobLog::outcome);
+        match (&round.phase, outcome) {
             // Another coordinator has ended the job, for example with a failure that names its own limit of
-            // memory. No node replaces a manifest, so writing this one again would never end.
+            // memory. No node replaces an entry, so writing this one again would never end.
             (Phase::Close, Some(_)) if error.kind == ErrorKind::Conflict => {
                 tracing::warn!(%job, "another coordinator has ended the job with another manifest");
                 round.phase = Phase::Collect { gather: None };
             }
-            (Phase::Close, Some(manifest)) => return self.close(facts, job, manifest.clone()),
+            (Phase::Close, Some(outcome)) => return self.close(facts, job, &outcome),
             (Phase::Write { .. } | Phase::Close, _) => {
                 tracing::warn!(%job, %error, "could not write the result; trying again");
                 self.start_over(facts.now, job);

@@ -52,7 +52,7 @@ impl Crashes {
     pub(crate) fn retire(&mut self, facts: &Facts) -> bool {
         let before = self.open.len();
         // A verdict needs its evidence on W disks.
-        let over = |log: &JobLog| log.has_manifest() || log.cancelled;
+        let over = |log: &JobLog| log.manifest().is_some() || log.cancelled;
         self.open.retain(|key, _| !facts.jobs.get(key.job).is_some_and(over));
         self.open.len() < before
     }

@@ -305,6 +305,8 @@ pub(crate) struct JobLog {
     pub(crate) ends: Ends,
     pub(crate) cancelled: bool,
     manifest: Option<Manifest>,
+    /// Whether `manifest` only stands for a [`JobEntry::Failure`].
+    is_provisional: bool,
     /// Whether this process has seen W nodes confirm the manifest.
     pub(crate) is_manifest_confirmed: bool,
     /// The claims on the head of a stored table.
@@ -380,8 +382,12 @@ impl JobLog {
             JobEntry::Seal { edge, seal } => {
                 self.stream_mut().seals.entry(edge).or_insert(seal);
             }
+            JobEntry::Failure(_) if self.manifest.is_some() => {}
+            JobEntry::Failure(message) => {
+                (self.manifest, self.is_provisional) = (Some(Manifest::Failed { message }), true)
+            }
             JobEntry::Manifest(manifest) => {
-                self.manifest = Some(manifest);
+                (self.manifest, self.is_provisional) = (Some(manifest), false);
                 if self.is_done() {
                     (self.plan, self.uncompiled) = (None, None);
                 }
@@ -435,12 +441,20 @@ impl JobLog {
         self.claims != Claims::None && !has_more
     }
 
-    /// Whether there is a manifest.
+    /// Whether it has the entry with the manifest, after which no other entry matters.
     pub(crate) fn has_manifest(&self) -> bool {
-        self.manifest.is_some()
+        self.manifest.is_some() && !self.is_provisional
     }
 
-    /// Its manifest, if there is one.
+    /// The entry with which a coordinator has ended it.
+    pub(crate) fn outcome(&self) -> Option<JobEntry> {
+        self.manifest.clone().map(|manifest| match manifest {
+            Manifest::Failed { message } if self.is_provisional => JobEntry::Failure(message),
+            manifest => JobEntry::Manifest(manifest),
+        })
+    }
+
+    /// Its manifest, or else its failure as one.
     pub(crate) fn manifest(&self) -> Option<&Manifest> {
         self.manifest.as_ref()
     }

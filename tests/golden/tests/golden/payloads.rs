@@ -68,6 +68,7 @@ fn job_entries() -> [JobEntry; 15] {
         JobEntry::SchemasUnder { rules: Rules::V2, set: 3, files: schemas() },
         JobEntry::Pardon(vec![4, 5]),
         JobEntry::Claim(6),
+        JobEntry::Failure("no".to_owned()),
     ]
 }
 

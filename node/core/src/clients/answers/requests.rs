@@ -178,7 +178,7 @@ impl Answers {
                 }
                 // With a manifest it is too late to cancel. The client then gets the job's outcome
                 // when the manifest is durable.
-                let ended = facts.jobs[job].manifest().cloned().map(JobEntry::Manifest);
+                let ended = facts.jobs[job].outcome();
                 return self.record(origin, job, ended.unwrap_or(JobEntry::Cancel));
             }
             // While views differ, another coordinator may have just ended the job.

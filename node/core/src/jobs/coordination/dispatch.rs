@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use cortado_engine::stages::Merged;
 use cortado_protocol::client::ErrorKind;
-use cortado_protocol::job::Manifest;
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
 use cortado_protocol::stage::{Exchanged, StageMessage, Starvation};
 use cortado_protocol::{JobId, META_SLOT, NodeId, SlotSet};
@@ -187,7 +186,7 @@ impl Coordination {
     ) -> Next {
         if self.schedule(job).is_some_and(|schedule| schedule.has(attempt)) {
             tracing::error!(%job, %message, kind = ?ErrorKind::Ended, "slot work failed");
-            return self.close(facts, job, Manifest::Failed { message });
+            return self.fail(facts, job, message);
         }
         Next::Nothing
     }

@@ -30,6 +30,7 @@ impl Bench {
     fn with(batches: u64) -> Self {
         let mut facts = facts_of(&["a", "b", "c"]);
         facts.now = Duration::from_secs(10);
+        facts.config.protocols.oldest = 23;
         let job = own_jobs(&facts).next().unwrap();
         let end = JobEntry::TableEnd { table: 0, batches: 2 };
         for entry in [JobEntry::Spec(spec_of(job)), end] {
@@ -172,9 +173,7 @@ fn a_result_that_does_not_match_its_batches_is_computed_again_and_the_third_one_
         assert!(matches!(bench.drive(), Next::Nothing));
     }
     let written = replicated(bench.compute(wrong()));
-    let Some(JobEntry::Manifest(Manifest::Failed { message })) = job_entry(&written[0]) else {
-        panic!("it fails")
-    };
+    let Some(JobEntry::Failure(message)) = job_entry(&written[0]) else { panic!("it fails") };
     assert!(message.contains("a row is missing"), "{message}");
 }
 
@@ -265,7 +264,7 @@ fn a_job_ends_although_other_nodes_have_another_failure_of_it() {
     let written = replicated(bench.compute(TaskOutput::Failed("more than 64 MiB".to_owned())));
     bench.facts.jobs.apply(bench.job, bench.facts.now, 0, job_entry(&written[0]).unwrap());
     let error = ClientError::new(ErrorKind::Conflict, "another entry has this number");
-    let next = bench.coordination.entry_failed(&bench.facts, bench.manifest_key(), &error);
+    let next = bench.coordination.entry_failed(&bench.facts, written[0].head.key, &error);
     assert!(matches!(next, Next::Nothing), "it is not written again");
     let _ = bench.drive();
     assert_eq!(bench.progress().step, Step::Ended);
@@ -294,4 +293,22 @@ fn a_mapper_is_answered_once_the_job_has_a_place_and_a_running_job_keeps_its_own
     bench.admit(5);
     ask(&mut bench);
     assert_eq!(answers(&mut bench), [(node("b"), Admission::Running)]);
+}
+
+#[test]
+fn the_result_of_one_coordinator_wins_over_the_failure_of_another() {
+    let written =
+        replicated(Bench::scanning().compute(TaskOutput::Failed("the disk is full".to_owned())));
+    let (failure, result) = (job_entry(&written[0]).unwrap(), JobEntry::Manifest(done(0)));
+    assert_ne!(failure.number(), result.number(), "a log holds both");
+    for [first, second] in [[&failure, &result], [&result, &failure]] {
+        let mut log = JobLog::default();
+        log.apply(first.clone(), 0);
+        assert_eq!(
+            (log.outcome().as_ref(), log.may_end_otherwise()),
+            (Some(first), *first == failure)
+        );
+        log.apply(second.clone(), 0);
+        assert!(log.is_done() && !log.may_end_otherwise());
+    }
 }
