@@ -73,7 +73,8 @@ const DECIMAL: &[&str] = &[
     "({d} + {d})",
     "({d} - {i})",
     "({d} * 1.5)",
-    "({i} * {d})",
+    // Like a sum, it may have 38 digits in DuckDB.
+    "«cast»({i} * {d}« as decimal(20, 8)»)",
     "round({d}, 1)",
     "floor({d})",
     "trunc({d})",
