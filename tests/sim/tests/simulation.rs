@@ -197,6 +197,13 @@ fn a_result_counts_although_the_other_side_of_a_cut_fails_its_job() {
 }
 
 #[test]
+fn a_retirement_that_began_before_an_upgrade_ends_without_all_members() {
+    let seed = 5_809_563;
+    assert!(Scenario::drawn(seed).upgrade.is_some());
+    run(seed, Scenario::drawn(seed));
+}
+
+#[test]
 fn the_same_seed_is_the_same_run() {
     let scenario = |seed| Scenario::drawn(seed);
     assert_eq!(run(7, scenario(7)), run(7, scenario(7)));

@@ -66,14 +66,20 @@ impl Stream {
     /// completed first, even if another coordinator began it.
     fn choose_retirement(&mut self, facts: &Facts, (job, log): (JobId, &JobLog)) {
         let (gone, mut promised) = (self.state.gone_before(), facts.retention.promised(job));
+        let is_ballot = facts.has_protocol_23();
         if let Some(retiring) = self.retiring.as_ref().filter(|of| Some(of.before_ms) > gone) {
             let is_beaten = retiring.beaten_ms.is_some() || promised > Some(retiring.before_ms);
-            if !is_beaten || retiring.is_ballot && !retiring.asked.may_outbid(facts) {
+            let goes_on = if retiring.is_ballot {
+                !is_beaten || !retiring.asked.may_outbid(facts)
+            } else {
+                // This attempt needs all members, so a ballot replaces it once the cluster is upgraded.
+                !is_beaten && !is_ballot
+            };
+            if goes_on {
                 return;
             }
-            promised = promised.max(retiring.beaten_ms);
+            promised = promised.max(Some(retiring.before_ms)).max(retiring.beaten_ms);
         }
-        let is_ballot = facts.has_protocol_23();
         let due = match promised.filter(|_| promised > gone) {
             Some(promised) => Some(promised.saturating_add(is_ballot.into())),
             None if log.stream().stopping => None,

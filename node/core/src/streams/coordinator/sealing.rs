@@ -65,7 +65,11 @@ impl Stream {
         let edge = before.as_ref().map(|sealing| sealing.edge);
         let edge = edge.or_else(|| log.stream().publishers.keys().copied().find(due))?;
         let beaten = before.as_ref().and_then(|sealing| sealing.beaten);
-        let is_lost = |sealing: &Sealing| beaten.is_some() && sealing.asked.may_outbid(facts);
+        let is_lost = |sealing: &Sealing| match sealing.ballot {
+            Some(_) => beaten.is_some() && sealing.asked.may_outbid(facts),
+            // This attempt waits for all members, so a ballot replaces it once the cluster is upgraded.
+            None => sealing.whole.is_none() && facts.has_protocol_23(),
+        };
         let mut sealing = before.filter(|sealing| !is_lost(sealing)).unwrap_or_else(|| {
             let promised = facts.retention.vote(job, edge).map(|vote| vote.promised).max(beaten);
             let number = promised.map_or(0, |ballot| ballot.number.saturating_add(1));
