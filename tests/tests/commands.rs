@@ -42,6 +42,17 @@ fn a_local_cluster_lives_and_dies_by_its_commands() {
 }
 
 #[test]
+fn new_nodes_that_outnumber_the_cluster_wait_for_one_of_its_members() {
+    let cluster = Cluster::empty();
+    cluster.local("up").args(&["--nodes", "1"]).run().ok();
+    cluster.local("add").args(&["--count", "2"]).run().ok();
+    for node in ["node-2", "node-3"] {
+        let config = std::fs::read_to_string(cluster.dir().join(node).join("node.toml")).unwrap();
+        assert!(config.contains("expected_nodes = 3"), "{config}");
+    }
+}
+
+#[test]
 fn two_that_start_a_new_cluster_at_once_start_one() {
     let cluster = Cluster::empty();
     let up = || cluster.local("up").args(&["--nodes", "2", "--json"]).spawn();

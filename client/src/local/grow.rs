@@ -25,10 +25,10 @@ pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error>
             (all.replicas, all.min_copies)
         }
     };
-    // A node that is added waits for the others. Alone it would begin another cluster.
+    // New nodes expect more members than they are, or they could begin another cluster among themselves.
     let expected_nodes = match existing {
         0 => folder.wanted.expected_nodes,
-        _ => u16::try_from(existing + 1).unwrap_or(u16::MAX),
+        _ => u16::try_from(existing.max(count.into()) + 1).unwrap_or(u16::MAX),
     };
     let mut taken: BTreeSet<u16> = nodes.iter().flat_map(NodeFolder::ports).collect();
     taken.extend(nodes.iter().filter_map(|node| node.config.http_port));

@@ -131,7 +131,7 @@ impl SimNode {
     pub(crate) fn start(
         &mut self,
         config: &Config,
-        count: usize,
+        first_nodes: usize,
         now: Duration,
         unix_ms: u64,
         reserve_bytes: u64,
@@ -170,7 +170,7 @@ impl SimNode {
             client_port: 7002,
             http_addr: None,
         };
-        let seeds = (0..count.min(2)).map(gossip_addr).collect();
+        let seeds = (0..first_nodes.min(2)).map(gossip_addr).collect();
         let detector_config = DetectorConfig { profile: Profile::Lan, seed: rng.random(), seeds };
         let detector = Membership::new(detector_config, me, self.known.clone(), now, unix_ms);
         let reader = log.reader();

@@ -399,12 +399,13 @@ impl World {
         if self.nodes[node].process.is_some() {
             return;
         }
-        let (count, now, unix_ms) = (self.nodes.len(), self.now, self.unix_ms(node));
-        // A node that joins later expects one member more: itself.
+        let (now, unix_ms) = (self.now, self.unix_ms(node));
+        // As with `init node`, a node that joins later has only first nodes as seeds, and expects one member more.
         let first = self.config.expected_nodes;
         let expected_nodes = first + u16::from(node >= usize::from(first));
         let (config, rng) = (Config { expected_nodes, ..self.config.clone() }, &mut self.rng);
-        let copies = self.nodes[node].start(&config, count, now, unix_ms, RESERVE_BYTES, rng);
+        let copies =
+            self.nodes[node].start(&config, first.into(), now, unix_ms, RESERVE_BYTES, rng);
         let Some(copies) = copies else {
             let delay = self.delay(100_000, 2_000_000);
             return self.plan(delay, Event::Start(node));
