@@ -129,7 +129,7 @@ impl Copies {
         keys.iter().find(|key| !retired(key)).copied()
     }
 
-    fn is_retired(&self, key: &EntryKey) -> bool {
+    pub(crate) fn is_retired(&self, key: &EntryKey) -> bool {
         self.floors.get(&kept_with(key)).is_some_and(|floor| key.number < *floor)
     }
 

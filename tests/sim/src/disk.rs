@@ -233,7 +233,8 @@ impl World {
     pub(crate) fn promise(&mut self, node: usize, key: EntryKey) {
         let core = self.nodes[node].process.as_ref().map(|process| &process.core);
         let retired = core.is_some_and(|core| key.number < core.floor(key.job, key.edge));
-        if retired || self.copies.completed.contains_key(&key.job) {
+        // Peers may retire a repeated batch while its acknowledgement is under way.
+        if retired || self.copies.is_retired(&key) || self.copies.completed.contains_key(&key.job) {
             return;
         }
         if let Some(message) = self.false_acknowledgement(node, key) {
