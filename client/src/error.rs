@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use cortado_protocol::JobId;
-use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::client::ClientError;
 
 /// Why a command failed. Each variant stands for one exit code.
 // Programs match all variants, so a new one would break them.
@@ -71,25 +71,13 @@ impl Error {
 
 impl From<cortado_dataset::Error> for Error {
     fn from(error: cortado_dataset::Error) -> Self {
-        match error {
-            cortado_dataset::Error::BadInput(message) => Self::BadInput(message),
-            cortado_dataset::Error::Io { action, path, source } => {
-                Self::Io { action, path, source }
-            }
-        }
+        cortado_session::Error::from(error).into()
     }
 }
 
 impl From<ClientError> for Error {
     fn from(error: ClientError) -> Self {
-        match error.kind {
-            ErrorKind::BadInput | ErrorKind::Conflict | ErrorKind::Forbidden => {
-                Self::BadInput(error.message)
-            }
-            ErrorKind::NotFound => Self::NotFound(error.message),
-            ErrorKind::Unavailable => Self::Unreachable(error.message),
-            ErrorKind::Ended => Self::Ended(error.message),
-        }
+        cortado_session::Error::from(error).into()
     }
 }
 
