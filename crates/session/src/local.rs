@@ -9,11 +9,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use cortado_engine::sql::StoredTable;
-use cortado_engine::{Durability, FinalError, LocalTables, Outcome, Recompute};
+use cortado_engine::{Durability, LocalTables, Outcome, Recompute};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::table::LoadId;
 use tokio::sync::watch;
 
+use self::compute::failed;
 use self::scratch::{GiveUp, TemporaryFiles};
 use crate::blocking::blocking;
 use crate::files::Options;
@@ -63,7 +64,7 @@ impl Local {
             let plan = &job.prepared.plan;
             let computed = Recompute::new(plan, &spec).map_err(failed)?;
             let mut computed = computed.within(memory, Arc::new(scratch.clone())).reading(&batches);
-            compute::add_files(&mut computed, (&job.root, &spec, plan), failed, |bytes| {
+            compute::add_files(&mut computed, (&job.root, &spec, plan), |bytes| {
                 read.send_modify(|all| *all += bytes);
                 if scratch.is_given_up() {
                     Err(Error::Ended("the query was cancelled".to_owned()))
@@ -101,10 +102,6 @@ impl Local {
         }
         true
     }
-}
-
-fn failed(error: FinalError) -> Error {
-    Error::Ended(format!("the query failed: {error}"))
 }
 
 fn done(Outcome { reports, rows_by_stage, .. }: Outcome, folder: &Path) -> Result<Done, Error> {

@@ -12,14 +12,13 @@ use crate::Error;
 /// A batch that was mapped, and its length in bytes.
 type Made = (BatchHeader, Result<Mapped, FinalError>, u64);
 
-/// Adds all batches of a job's files. `added` gets the length of each, and `failed` words the engine's errors.
+/// Adds all batches of a job's files. `added` gets the length of each.
 ///
 /// # Errors
 /// If the files can't be read or computed, or the first error of `added`.
 pub(super) fn add_files(
     computed: &mut Recompute,
     (root, spec, plan): (&Path, &JobSpec, &Plan),
-    failed: impl Fn(FinalError) -> Error,
     mut added: impl FnMut(u64) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -55,10 +54,14 @@ pub(super) fn add_files(
             }
             made.into_iter().try_for_each(|made| {
                 let (header, mapped, bytes) = made?;
-                mapped.and_then(|mapped| computed.add_mapped(&header, mapped)).map_err(&failed)?;
+                mapped.and_then(|mapped| computed.add_mapped(&header, mapped)).map_err(failed)?;
                 added(bytes)
             })
         })?;
     }
     Ok(())
+}
+
+pub(super) fn failed(error: FinalError) -> Error {
+    Error::Ended(format!("the query failed: {error}"))
 }
