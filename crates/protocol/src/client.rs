@@ -165,7 +165,8 @@ impl ClientRequest {
                 _,
                 StreamRequest::PutSchemasUnder { .. }
                 | StreamRequest::SchemaSet(_)
-                | StreamRequest::Resume,
+                | StreamRequest::Resume
+                | StreamRequest::View(_),
             ) => 23,
             _ => 22,
         }

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::crash::Crash;
 use crate::stream::{Publisher, SchemaFile, Seal, StreamHeader};
+use crate::view::{ViewId, ViewSpec};
 use crate::{Coverage, Edge, JobId, NodeId, Rules};
 
 /// What a client submits. To submit the same specification again is harmless; a different one under
@@ -225,6 +226,10 @@ pub enum JobEntry {
     /// Why a coordinator could not compute the result. The cause may be one node's disk, so another coordinator may
     /// succeed, and then its manifest applies.
     Failure(String),
+    /// A view of the stream. It replaces the views of its name that have smaller ids.
+    View(ViewId, ViewSpec),
+    /// The view is dropped.
+    DropView(ViewId),
 }
 
 impl JobEntry {
@@ -246,6 +251,7 @@ impl JobEntry {
     const CRASHES: u64 = 1 << 43;
     const PARDONS: u64 = Self::CRASHES + (1 << 40);
     const CLAIMS: u64 = Self::PARDONS + (1 << 40);
+    const VIEWS: u64 = Self::CLAIMS + (1 << 40);
     /// All numbers are below this one.
     pub const NUMBERS: u64 = 1 << 44;
     /// The numbers of the entries that open publishers.
@@ -274,7 +280,9 @@ impl JobEntry {
             | Self::SchemasUnder { .. }
             | Self::Pardon(_)
             | Self::Claim(_)
-            | Self::Failure(_) => 23,
+            | Self::Failure(_)
+            | Self::View(..)
+            | Self::DropView(_) => 23,
             _ => 22,
         }
     }
@@ -288,6 +296,12 @@ impl JobEntry {
     #[must_use]
     pub fn numbers_of(edge: Edge) -> [u64; 2] {
         [Self::PUBLISHERS + Self::hash_of(edge), Self::SEALS + Self::hash_of(edge)]
+    }
+
+    /// The number of the entry that creates a view. The next number drops it.
+    #[must_use]
+    pub const fn number_of_view(view: ViewId) -> u64 {
+        Self::VIEWS + 2 * (view.0 & ((1 << 40) - 1))
     }
 
     /// Whether a coordinator ends a job with the entry of this number.
@@ -312,6 +326,8 @@ impl JobEntry {
             Self::TableEnd { table, .. } => Self::TABLE_END + u64::from(*table),
             Self::Stop => 3,
             Self::Failure(_) => Self::FAILURE,
+            Self::View(view, _) => Self::number_of_view(*view),
+            Self::DropView(view) => Self::number_of_view(*view) + 1,
             Self::Schemas { set, .. } | Self::SchemasUnder { set, .. } => {
                 Self::SCHEMAS + u64::from(*set)
             }

@@ -45,6 +45,7 @@ pub mod stage;
 pub mod stream;
 pub mod table;
 pub mod version;
+pub mod view;
 
 pub use coverage::Coverage;
 pub use entry::{Edge, EntryKey};

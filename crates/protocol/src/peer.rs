@@ -457,6 +457,24 @@ pub enum PeerMessage {
     Unknown,
     /// A message about the stages of a job. Every node with terms reads it, and [`Work::Stage`] too.
     Stage(JobId, StageMessage),
+    /// From a stream's coordinator, before a query: which batches may have been acknowledged?
+    AskHeld {
+        /// The stream.
+        job: JobId,
+        /// The number of the question.
+        round: u64,
+    },
+    /// Answer to [`PeerMessage::AskHeld`].
+    Held {
+        /// The stream.
+        job: JobId,
+        /// From the question.
+        round: u64,
+        /// For each publisher, the number behind the last batch whose summary the sender has on disk.
+        ends: Vec<(Edge, u64)>,
+        /// Windows that end by this time are retired at the sender.
+        retired_ms: Option<i64>,
+    },
 }
 
 impl PeerMessage {
@@ -468,6 +486,7 @@ impl PeerMessage {
             Self::JobIs {
                 admission: Admission::RunningUnder(_) | Admission::Stream(_), ..
             } => 23,
+            Self::Work { work: Work::Views, .. } | Self::AskHeld { .. } | Self::Held { .. } => 23,
             Self::Access(access) => access.since(),
             Self::Keep { fact, .. } => match &**fact {
                 Fact::Access(access) => access.since(),
@@ -555,6 +574,8 @@ pub enum Work {
     /// Compute the stage with this number, for the partitions that the slots name. The tail lists the
     /// [producers](crate::stage::Producer) of its input. The job's rules and specification may follow.
     Stage(u8),
+    /// Fold some batches of a stream into its views; the tail names both.
+    Views,
 }
 
 /// Whether a job's batches are accepted.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::client::{ClientError, ClientRequest, ErrorKind};
 use crate::stream::StreamRequest;
+use crate::view::ViewRequest;
 
 pub use crate::role::{NoRole, Role};
 
@@ -138,12 +139,19 @@ impl ClientRequest {
                 | StreamRequest::Dead(_)
                 | StreamRequest::Events { .. }
                 | StreamRequest::Cut { .. }
+                | StreamRequest::View(
+                    ViewRequest::List
+                    | ViewRequest::Definition(_)
+                    | ViewRequest::Snapshot(_)
+                    | ViewRequest::Page(_),
+                )
                 | StreamRequest::Latest { .. } => Right::Look,
                 StreamRequest::PutSchemas { .. }
                 | StreamRequest::PutSchemasUnder { .. }
                 | StreamRequest::Open(_)
                 | StreamRequest::Stop
                 | StreamRequest::Resume
+                | StreamRequest::View(ViewRequest::Create(_) | ViewRequest::Drop(_))
                 | StreamRequest::Deliver(_) => Right::Change,
             },
         }

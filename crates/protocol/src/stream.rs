@@ -7,6 +7,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::view::{ViewRequest, ViewResponse};
 use crate::{Coverage, Edge, NodeId, Rules, frame};
 
 mod rows;
@@ -155,6 +156,8 @@ pub enum StreamRequest {
     SchemaSet(u32),
     /// Lets a suspended stream go on. Answered by the job's status once that is durable.
     Resume,
+    /// A request about views, for a stream that has columns.
+    View(ViewRequest),
 }
 
 impl StreamRequest {
@@ -252,6 +255,8 @@ pub enum StreamResponse {
     },
     /// To [`StreamRequest::Deliver`]: the row is being sent.
     Sending,
+    /// To [`StreamRequest::View`].
+    View(ViewResponse),
 }
 
 /// A valid event, as an owner of its slot keeps it.

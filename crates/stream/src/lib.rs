@@ -39,6 +39,7 @@ mod text_list;
 mod texts;
 mod time;
 mod totals;
+pub mod views;
 
 pub use alerts::{Recent, group_key};
 pub use counting::Counting;

@@ -4,4 +4,5 @@ pub(crate) mod coordinator;
 pub(crate) mod log;
 pub(crate) mod retention;
 pub(crate) mod task;
+pub(crate) mod view_log;
 pub(crate) mod vote;

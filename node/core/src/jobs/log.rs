@@ -368,6 +368,8 @@ impl JobLog {
             JobEntry::Spec(spec) => self.specify(spec, Rules::V1, wall_ms),
             JobEntry::SpecUnder(rules, spec) => self.specify(spec, rules, wall_ms),
             JobEntry::Cancel => self.cancelled = true,
+            JobEntry::View(id, spec) => self.stream_mut().views.add(id, spec),
+            JobEntry::DropView(id) => self.stream_mut().views.drop(id),
             JobEntry::Claim(hash) => self.claims.add(hash),
             JobEntry::Crash(crash) => self.blame.get_or_insert_default().add(crash),
             JobEntry::Pardon(crashes) => self.blame.get_or_insert_default().pardon(crashes),

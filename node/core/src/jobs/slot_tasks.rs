@@ -510,7 +510,7 @@ pub(crate) fn wanted_of(
                 (Kind::Stage(Box::new(request)), Vec::new())
             })
         }
-        Work::Fold | Work::Lookup { .. } => Err(FrameError::Unknown),
+        Work::Fold | Work::Lookup { .. } | Work::Views => Err(FrameError::Unknown),
         Work::Windows => frame::from_postcard::<cortado_stream::Wanted>(tail).map(|wanted| {
             let needs = wanted.all_batches().into_iter().collect();
             (Kind::Windows(Arc::new(wanted)), needs)

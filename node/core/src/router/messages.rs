@@ -120,7 +120,7 @@ impl Core {
             PeerMessage::InForce(version) => self.on_in_force(from, version),
             PeerMessage::Unknown => self.on_unknown(from, &tail),
             // The acknowledgement is the answer.
-            PeerMessage::Ping => {}
+            PeerMessage::Ping | PeerMessage::AskHeld { .. } | PeerMessage::Held { .. } => {}
         }
     }
 }

@@ -7,6 +7,8 @@ use cortado_protocol::stream::{Floors, Publisher, SchemaFile, Seal};
 use cortado_protocol::{Edge, Rules};
 use cortado_stream::SchemaSet;
 
+use super::view_log::ViewLog;
+
 /// The schema sets of a stream, by number.
 pub type StoredSets = BTreeMap<u32, Arc<StoredSet>>;
 
@@ -42,6 +44,8 @@ pub(crate) struct StreamLog {
     pub(crate) seals: BTreeMap<Edge, Seal>,
     /// The schema sets.
     pub(crate) schemas: StoredSets,
+    /// The views.
+    pub(crate) views: ViewLog,
 }
 
 impl StreamLog {

@@ -72,6 +72,9 @@ impl Streams {
             StreamRequest::SchemaSet(set) => {
                 return schemas(log.stream().schemas.get_key_value(&set));
             }
+            StreamRequest::View(_) => {
+                Err(ClientError::new(ErrorKind::BadInput, "the stream has no columns"))
+            }
             StreamRequest::Resume => pardon(facts, log),
             StreamRequest::Rows { output, after } => {
                 let known = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());

@@ -1,0 +1,142 @@
+//! Materialized views of streams, and the snapshots that queries read.
+//!
+//! A query asks a stream's coordinator for a [`Snapshot`], which includes every batch that was acknowledged before.
+//! It then reads views page by page from the coordinator, or names the snapshot's batches in the plan of a job.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::{Coverage, Edge};
+
+/// Most views of one stream.
+pub const VIEWS: usize = 32;
+/// Most bytes of [`ViewSpec::definition`].
+pub const DEFINITION_BYTES: usize = 3 << 19;
+
+/// Some batches of each edge.
+pub type BatchSet = BTreeMap<Edge, Coverage>;
+
+/// Tells the views of a stream apart. Of the views that had one name, the last one has the greatest id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ViewId(pub u64);
+
+/// What `CREATE MATERIALIZED VIEW` says.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewSpec {
+    /// Its name, which is also the name of its output.
+    pub name: String,
+    /// Its query with everything that the query names, as the engine encodes it.
+    pub definition: Bytes,
+    /// How long its windows are kept. `None`, or less than the stream's retention, stands for that retention.
+    pub retention_ms: Option<i64>,
+    /// The least time between two publications of its changed rows.
+    pub refresh_ms: u64,
+    /// The keys of a `[[webhooks]]` table without `output`, as TOML. No node returns them.
+    pub webhook: Option<String>,
+}
+
+/// A client's request about the views of a stream.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ViewRequest {
+    /// Adds a view. Answered by the job's status once that is durable, or by a conflict if a different view has the
+    /// name.
+    Create(ViewSpec),
+    /// Drops a view. Answered by the job's status once that is durable.
+    Drop(ViewId),
+    /// Answered by [`ViewResponse::Views`].
+    List,
+    /// Answered by [`ViewResponse::Definition`].
+    Definition(ViewId),
+    /// Asks for a snapshot in which these views can be read. Answered by [`ViewResponse::Snapshot`], or after some
+    /// seconds by "unavailable" with the reason.
+    Snapshot(Vec<ViewId>),
+    /// Answered by [`ViewResponse::Page`] or [`ViewResponse::Expired`].
+    Page(PageRequest),
+}
+
+/// Asks for the next rows of a view.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PageRequest {
+    /// See [`Snapshot::id`].
+    pub snapshot: u64,
+    /// The view.
+    pub view: ViewId,
+    /// Which rows are wanted.
+    pub range: KeyRange,
+    /// From the page before; empty for the first one.
+    pub from: Vec<u8>,
+}
+
+/// Some rows of a view.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyRange {
+    /// Their encoded keys begin with these bytes.
+    pub prefix: Vec<u8>,
+    /// Their least and their greatest window.
+    pub windows: (i64, i64),
+}
+
+impl KeyRange {
+    /// All rows.
+    pub const ALL: Self = Self { prefix: Vec::new(), windows: (i64::MIN, i64::MAX) };
+}
+
+/// A node's answer about views.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ViewResponse {
+    /// The views of the stream, ordered by id.
+    Views(Vec<ViewStatus>),
+    /// The tail is [`ViewSpec::definition`].
+    Definition,
+    /// A snapshot.
+    Snapshot(Box<Snapshot>),
+    /// The tail has rows, as the engine encodes a page. A page may be empty although another one follows.
+    Page {
+        /// Where the next page begins, unless this is the last one.
+        next: Option<Vec<u8>>,
+    },
+    /// The coordinator does not have the snapshot any more. The query begins again with a new one.
+    Expired,
+}
+
+/// The state of a view.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewStatus {
+    /// Its id.
+    pub id: ViewId,
+    /// Its name.
+    pub name: String,
+    /// Number of batches from which it still has to be filled; `None` if it is filled.
+    pub filling: Option<u64>,
+    /// It lacks the events before this time, which were retired when it was created.
+    pub from_ms: Option<i64>,
+    /// It has dropped the windows that end by this time.
+    pub expired_ms: Option<i64>,
+    /// Events that it leaves out, because one of its expressions can't be computed for them.
+    pub failed: u64,
+    /// Why that is so for one of them.
+    pub error: Option<String>,
+}
+
+/// A stream as of one cut.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Snapshot {
+    /// Names it in requests for pages.
+    pub id: u64,
+    /// The hash of the cut, as published rows have it.
+    pub cut: String,
+    /// The number of batches in the cut.
+    pub batches: u64,
+    /// The batches of the cut that decide which events count from `from_ms` on.
+    pub kept: BatchSet,
+    /// Earlier events are retired, in milliseconds since the Unix epoch.
+    pub from_ms: Option<i64>,
+    /// The number of events that count from then on.
+    pub counted: u64,
+    /// The newest schema set, which may change the stream's columns.
+    pub schema_set: u32,
+    /// All views of the stream.
+    pub views: Vec<ViewStatus>,
+}

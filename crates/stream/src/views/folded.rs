@@ -1,0 +1,84 @@
+//! What a coordinator asks of each slot for its views, and what a slot answers.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use cortado_protocol::view::{BatchSet, ViewId};
+use serde::{Deserialize, Serialize};
+
+use crate::cut::Cut;
+use crate::totals::Conflict;
+
+/// The request for a fold. Its answer depends on the request and the batches alone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FoldRequest {
+    /// Which events count is decided as of this cut.
+    pub cut: Cut,
+    /// The batches whose events are folded.
+    pub batches: BatchSet,
+    /// All batches of the cut that may have an event within the horizon of one that is folded, with `batches`.
+    pub near: BatchSet,
+    /// Which of their events are folded.
+    pub scope: Scope,
+    /// The views.
+    pub views: Vec<ViewId>,
+}
+
+/// Which events of some batches are folded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Scope {
+    /// The batches are new, and the rest of the cut is folded: the answer is what they change.
+    New {
+        /// Earlier events are retired or came too late. They change no count, but may precede other events.
+        from_ms: i64,
+    },
+    /// The events that count in the panes with these starts. The answer has only views.
+    Panes(BTreeSet<i64>),
+}
+
+/// The answer of one slot.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Folded {
+    /// The changes of the counts, by the start of the pane.
+    pub counts: BTreeMap<i64, Counts>,
+    /// The events that have become conflicts.
+    pub(crate) conflicts: Vec<Conflict>,
+    /// The panes in which a counted event was displaced. Their views have to be folded again.
+    pub displaced: BTreeSet<i64>,
+    /// In the order of the request.
+    pub views: Vec<FoldedView>,
+}
+
+/// The valid events of a pane by their outcome, or a change of these numbers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Counts {
+    /// Events that count.
+    pub counted: i64,
+    /// Copies of them.
+    pub duplicates: i64,
+    /// Events that contradict one of them.
+    pub conflicts: i64,
+}
+
+/// What the events of a slot add to one view.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FoldedView {
+    /// [`Partial`]s, one behind the other (postcard), ordered by key and pane. Both may repeat.
+    pub partials: Bytes,
+    /// The events that the view leaves out because an expression fails, by the start of the pane.
+    pub failed: BTreeMap<i64, u64>,
+    /// Why it fails for one of them.
+    pub error: Option<String>,
+}
+
+/// The partial state of one row of a view, over some events of one pane.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Partial<'p> {
+    /// The row's key, as the engine encodes it.
+    pub key: &'p [u8],
+    /// The start of the pane, in milliseconds since the Unix epoch.
+    pub pane: i64,
+    /// The states of the aggregates. No bytes stand for an event that does not count, but did in some other cut:
+    /// another coordinator may have published its row, so the row is published again.
+    pub state: &'p [u8],
+}
