@@ -20,6 +20,8 @@ pub struct FoldRequest {
     pub near: BatchSet,
     /// Which of their events are folded.
     pub scope: Scope,
+    /// The schema set whose columns the events are read with.
+    pub schema_set: u32,
     /// The views.
     pub views: Vec<ViewId>,
 }
