@@ -20,6 +20,7 @@ pub mod job;
 #[cfg(target_os = "linux")]
 pub mod local;
 pub mod publish;
+mod requests;
 pub mod result;
 pub mod rules;
 pub mod sql;

@@ -7,30 +7,24 @@ mod head;
 mod parquet;
 mod sink;
 
-use std::collections::VecDeque;
 use std::fs::{self, File};
 use std::hash::Hasher as _;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use bytes::Bytes;
 use cortado_engine::Plan;
-use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobState, JobStatus, Manifest, ResultFile};
 use cortado_protocol::{ContentHasher, JobId};
-use tokio::task::JoinHandle;
+use cortado_session::Chunks;
 
 pub use self::format::ResultFormat;
 pub(crate) use self::format::write_report;
 pub(crate) use self::formulas::Formulas;
 pub use self::head::{Head, Heads};
 pub use self::sink::{RECEIPT, Sink};
-use crate::cluster::unexpected;
+use crate::requests::Through;
 use crate::{Cluster, Error, files, job};
-
-/// Number of chunks requested at once.
-const PIPELINE: usize = 8;
 
 /// The result of a finished job.
 #[derive(Clone, Debug)]
@@ -80,34 +74,11 @@ pub async fn fetch(
     sink: &mut (dyn Sink + Send),
 ) -> Result<Vec<u8>, Error> {
     let mut splitter = Splitter::new(&finished.files, sink);
-    let mut pending: VecDeque<JoinHandle<Result<Bytes, Error>>> = VecDeque::new();
-    let mut next = 0;
-    let result = async {
-        while next < finished.chunks || !pending.is_empty() {
-            while next < finished.chunks && pending.len() < PIPELINE {
-                let cluster = Arc::clone(cluster);
-                pending.push_back(tokio::spawn(async move { chunk(&cluster, job, next).await }));
-                next += 1;
-            }
-            let Some(first) = pending.pop_front() else { break };
-            let bytes = first.await.map_err(|error| Error::Unreachable(error.to_string()))??;
-            splitter.take(&bytes)?;
-        }
-        splitter.finish(finished.hash)
+    let mut chunks = Chunks::new(Arc::new(Through(Arc::clone(cluster))), job, finished.chunks);
+    while let Some(bytes) = chunks.next().await? {
+        splitter.take(&bytes)?;
     }
-    .await;
-    for task in pending {
-        task.abort();
-    }
-    result
-}
-
-/// One chunk of a result.
-async fn chunk(cluster: &Cluster, job: JobId, chunk: u64) -> Result<Bytes, Error> {
-    match cluster.request(&ClientRequest::Result { job, chunk }).await? {
-        (ClientResponse::Chunk, bytes) => Ok(bytes),
-        (other, _) => Err(unexpected(&other)),
-    }
+    splitter.finish(finished.hash)
 }
 
 /// Splits a stream of bytes into files and hashes it.

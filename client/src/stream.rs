@@ -3,26 +3,26 @@
 pub(crate) mod end;
 
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::Plan;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::job::{JobSpec, JobState, ListedJob};
 use cortado_protocol::stream::{
     Cursor, Place, Publisher, Row, RowPages, SchemaFile, StoredEvent, StreamRequest,
     StreamResponse, StreamStatus,
 };
 use cortado_protocol::{Edge, JobId, Rules, frame};
 use cortado_report::{newest, object_of};
+use cortado_session::streams::{self, NewStream, Started};
 use cortado_stream::{Cut, EVENTS, EVENTS_SCHEMAS, SchemaSet, StreamPlan};
 use serde_json::Value;
 
 use crate::cluster::unexpected;
 use crate::dataset::Known;
-use crate::job::{self, new_job_id};
+use crate::requests::Through;
 use crate::status::status_after;
-use crate::{Cluster, Error, rules};
+use crate::{Cluster, Error, job, rules};
 
 /// Most bytes of a schema file.
 const SCHEMA_BYTES: u64 = 1 << 20;
@@ -172,83 +172,15 @@ pub async fn start(
     name: &str,
     source: &StreamSource,
 ) -> Result<(JobId, bool), Error> {
-    let running = |jobs: &[ListedJob]| {
-        let found = newest(jobs, name, &cluster.caller().name)?;
-        (found.state == JobState::Running).then_some(found.job)
-    };
-    let before = running(&job::list(cluster).await?);
-    if let Some(job) = before
-        && !has_ended(cluster, name, job).await?
-    {
-        let spec = job::spec(cluster, job).await?;
-        if spec.plan_toml != source.text {
-            let message = format!(
-                "stream '{name}' runs with another plan: end it with `cortado events stop`, or choose \
-                 another name with --stream"
-            );
-            return Err(Error::BadInput(message));
-        }
-        put_first_set(cluster, job, source).await?;
-        return Ok((job, false));
+    let new = NewStream { name, text: &source.text, schemas: &source.schemas };
+    match streams::start(&Through(cluster), new).await? {
+        Started::New(job) => Ok((job, true)),
+        Started::Running(job) => Ok((job, false)),
+        Started::OtherPlan => Err(Error::BadInput(format!(
+            "stream '{name}' runs with another plan: end it with `cortado events stop`, or choose \
+             another name with --stream"
+        ))),
     }
-    let (view, rules) = rules::for_new_work(cluster).await?;
-    let slots = view.slots;
-    let (job, plan_name, plan_toml) = (new_job_id(), name.to_owned(), source.text.clone());
-    let spec =
-        JobSpec { job, owner: String::new(), plan_name, plan_toml, slots, tables: Vec::new() };
-    status_after(cluster, &ClientRequest::submit(rules, spec)).await?;
-    // Another client may have started one at the same time: all use the oldest.
-    let other = running(&job::list(cluster).await?);
-    if let Some(other) = other.filter(|other| *other != job && Some(*other) != before) {
-        job::cancel(cluster, job).await?;
-        put_first_set(cluster, other, source).await?;
-        return Ok((other, false));
-    }
-    put_first_set(cluster, job, source).await?;
-    Ok((job, true))
-}
-
-/// Time limit for the end of a stopped stream's publishers. Those of nodes end by themselves.
-const PUBLISHERS_END: Duration = Duration::from_secs(4);
-
-/// Whether a stream has ended. A stopped stream ends when its last windows are published. Waits for that, but
-/// not for publishers that may never return.
-async fn has_ended(cluster: &Cluster, name: &str, job: JobId) -> Result<bool, Error> {
-    let began = Instant::now();
-    loop {
-        let status = status(cluster, job).await?;
-        if status.ended || !status.stopping {
-            return Ok(status.ended);
-        }
-        let open: Vec<_> = open_publishers(&status).collect();
-        if !open.is_empty() && began.elapsed() >= PUBLISHERS_END {
-            let message = format!(
-                "stream '{name}' was stopped and ends when these publishers have ended, or are silent for a \
-                 while: {}. Try again then, or choose another name with --stream",
-                open.join(", ")
-            );
-            return Err(Error::BadInput(message));
-        }
-        if began.elapsed() >= cluster.patience() {
-            let what = format!("stream '{name}' was stopped and has not ended yet");
-            return Err(cluster.unreachable(&what));
-        }
-        tokio::time::sleep(POLL_EVERY).await;
-    }
-}
-
-/// The publishers that have not ended, by name.
-pub(crate) fn open_publishers(status: &StreamStatus) -> impl Iterator<Item = &str> {
-    let open = status.publishers.iter().filter(|publisher| !publisher.ended);
-    open.map(|publisher| publisher.publisher.name.as_str())
-}
-
-/// Puts the schemas in force if there are none yet: the client that made the stream may have died.
-async fn put_first_set(cluster: &Cluster, job: JobId, source: &StreamSource) -> Result<(), Error> {
-    if status(cluster, job).await?.schema_set.is_none() {
-        put_schemas(cluster, job, 0, source.schemas.clone()).await?;
-    }
-    Ok(())
 }
 
 /// Puts a schema set in force, with the newest rules that all members have.
@@ -262,8 +194,7 @@ pub async fn put_schemas(
     set: u32,
     files: Vec<SchemaFile>,
 ) -> Result<(), Error> {
-    let (_, rules) = rules::for_new_work(cluster).await?;
-    record(cluster, job, StreamRequest::put_schemas(rules, set, files)).await
+    Ok(streams::put_schemas(&Through(cluster), job, set, files).await?)
 }
 
 /// Gives a stream the newest rules that all members have: puts its schemas in force again, as the next set.
@@ -287,10 +218,7 @@ pub async fn upgrade(cluster: &Cluster, job: JobId) -> Result<(Rules, Option<u32
 /// # Errors
 /// [`Error::NotFound`] if there is none; otherwise like [`Cluster::request`].
 pub async fn schemas(cluster: &Cluster, job: JobId) -> Result<(u32, Vec<SchemaFile>), Error> {
-    match cluster.request(&ClientRequest::Stream(job, StreamRequest::Schemas)).await? {
-        (ClientResponse::Stream(StreamResponse::Schemas { set, files }), _) => Ok((set, files)),
-        (other, _) => Err(unexpected(&other)),
-    }
+    Ok(streams::schemas(&Through(cluster), job).await?)
 }
 
 /// Opens the edge of a publisher.
@@ -326,12 +254,7 @@ async fn record(cluster: &Cluster, job: JobId, request: StreamRequest) -> Result
 /// # Errors
 /// Like [`Cluster::request`].
 pub async fn status(cluster: &Cluster, job: JobId) -> Result<StreamStatus, Error> {
-    match cluster.request(&ClientRequest::Stream(job, StreamRequest::Status)).await? {
-        (ClientResponse::Stream(StreamResponse::Status(status)), tail) => {
-            Ok(status.with_tail(&tail))
-        }
-        (other, _) => Err(unexpected(&other)),
-    }
+    Ok(streams::status(&Through(cluster), job).await?)
 }
 
 /// The batches of a publisher that have arrived, with the hashes of their content, and the number below which

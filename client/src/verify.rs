@@ -61,8 +61,7 @@ pub async fn verify(
 /// # Errors
 /// [`Error::Incomplete`] if it is not a receipt.
 pub fn parse_receipt(bytes: &[u8]) -> Result<Receipt, Error> {
-    Receipt::parse(bytes)
-        .map_err(|error| Error::Incomplete(format!("{} can't be read: {error}", result::RECEIPT)))
+    Ok(cortado_session::parse_receipt(bytes)?)
 }
 
 /// Recomputes a job's files in this process, one batch at a time.

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use cortado_protocol::JobId;
 use cortado_protocol::stream::Cursor;
 use cortado_report::{MetricFilter, News, Stream, latest_metrics, text_of};
+use cortado_session::streams::open_publishers;
 use serde_json::{Value, json};
 
 use super::args::{DeadCommand, EventsCommand};
@@ -143,7 +144,7 @@ async fn stop(cluster: &Cluster, name: &str, wait: bool, output: Output) -> Resu
     let job = stream::find(cluster, name).await?;
     stream::stop(cluster, job).await?;
     let status = stream::end::wait(cluster, (name, job), wait).await?;
-    let open: Vec<_> = stream::open_publishers(&status).collect();
+    let open: Vec<_> = open_publishers(&status).collect();
     let value = json!({ "stream": name, "job": job, "waits_for": open, "ended": status.ended });
     output.show(&value, |_| match (status.ended, open.is_empty()) {
         (true, _) => "the stream has ended: its last rows are published".to_owned(),

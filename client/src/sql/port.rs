@@ -5,33 +5,22 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::JobId;
 use cortado_protocol::job::{JobSpec, JobStatus};
-use cortado_protocol::{JobId, Rules};
 use cortado_session::{Observer, Options, OwnFiles, Port, Progress, Reply, Session};
 
-use crate::{Cluster, Error, job, rules};
+use crate::requests::{Through, reply};
+use crate::{Cluster, job};
 
 /// Time between two looks at the stages of a long query.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// A session that sends the files of this machine to a cluster.
 pub(crate) fn session_on(cluster: Arc<Cluster>, options: Options) -> Session {
-    Session::new(Arc::new(ClusterPort(cluster)), Arc::new(OwnFiles), options)
+    Session::new(Arc::new(Through(cluster)), Arc::new(OwnFiles), options)
 }
 
-struct ClusterPort(Arc<Cluster>);
-
-impl Port for ClusterPort {
-    fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
-        reply(async move { self.0.request(&request).await })
-    }
-
-    fn terms(&self) -> Reply<'_, (u8, Rules)> {
-        reply(async { rules::for_new_work(&self.0).await.map(|(view, rules)| (view.slots, rules)) })
-    }
-
+impl Port for Through<Arc<Cluster>> {
     fn upload<'a>(
         &'a self,
         spec: &'a Arc<JobSpec>,
@@ -64,18 +53,4 @@ async fn watch(cluster: &Cluster, job: JobId, observer: &dyn Observer) -> Infall
             observer.note(Progress::Status(&status));
         }
     }
-}
-
-fn reply<'a, T>(call: impl Future<Output = Result<T, Error>> + Send + 'a) -> Reply<'a, T> {
-    use cortado_session::Error as To;
-    Box::pin(async {
-        call.await.map_err(|error| match error {
-            Error::BadInput(why) => To::BadInput(why),
-            Error::NotFound(why) => To::NotFound(why),
-            Error::Ended(why) => To::Ended(why),
-            Error::Unreachable(why) => To::Unreachable(why),
-            Error::Io { action, path, source } => To::Io { action, path, source },
-            other => To::Incomplete(other.to_string()),
-        })
-    })
 }

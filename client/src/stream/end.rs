@@ -4,8 +4,9 @@ use std::time::{Duration, Instant};
 
 use cortado_protocol::JobId;
 use cortado_protocol::stream::{PublisherStatus, StallCause, StreamStatus};
+use cortado_session::streams::PUBLISHERS_END;
 
-use super::{PUBLISHERS_END, status};
+use super::status;
 use crate::{Cluster, Error};
 
 /// A publisher still sends if batches arrive so long after the stop. Earlier ones may have been under way.

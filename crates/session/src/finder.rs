@@ -8,7 +8,7 @@ use cortado_protocol::job::TableFiles;
 
 use crate::Error;
 use crate::blocking::blocking;
-use crate::port::Reply;
+use crate::requests::Reply;
 
 /// Looks at files. A session on a cluster opens none of the user's files itself.
 pub trait Finder: Send + Sync {

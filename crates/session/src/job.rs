@@ -89,7 +89,11 @@ pub(crate) fn stored_table(result: &[u8]) -> Result<StoredTable, Error> {
     })
 }
 
-pub(crate) fn parse_receipt(bytes: &[u8]) -> Result<Receipt, Error> {
+/// Reads the receipt of a job.
+///
+/// # Errors
+/// [`Error::Incomplete`] if the bytes are no receipt.
+pub fn parse_receipt(bytes: &[u8]) -> Result<Receipt, Error> {
     Receipt::parse(bytes)
         .map_err(|error| Error::Incomplete(format!("the receipt can't be read: {error}")))
 }

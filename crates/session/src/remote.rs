@@ -17,6 +17,7 @@ use self::tables::Descriptions;
 use crate::job::{Done, Job, Purpose};
 use crate::listener::{Event, Listener};
 use crate::port::Port;
+use crate::requests::{self, status_after};
 use crate::{Error, terms};
 
 /// A cluster, and what the present statement knows of it.
@@ -58,7 +59,7 @@ impl Remote {
     async fn states(&mut self) -> Result<&[TableState], Error> {
         if self.states.is_none() {
             self.terms().await?;
-            self.states = Some(tables::list(&self.port).await?);
+            self.states = Some(tables::list(&*self.port).await?);
         }
         Ok(self.states.as_deref().unwrap_or_default())
     }
@@ -74,7 +75,7 @@ impl Remote {
 
     pub(crate) async fn table(&mut self, name: &str) -> Result<Option<StoredTable>, Error> {
         let Some(state) = self.state(name).await? else { return Ok(None) };
-        self.descriptions.of(&self.port, &state).await
+        self.descriptions.of(&*self.port, &state).await
     }
 
     /// The load that has begun to create a table, and has not ended.
@@ -91,8 +92,8 @@ impl Remote {
     ) -> Result<bool, Error> {
         let Some(state) = self.state(name).await? else { return Ok(false) };
         let has_ended = state.head.state.is_final();
-        tables::delete(&self.port, state.head.job, has_ended).await?;
-        if let Err(error) = tables::delete_rest(&self.port, &state).await {
+        requests::delete(&*self.port, state.head.job, has_ended).await?;
+        if let Err(error) = tables::delete_rest(&*self.port, &state).await {
             let warning = format!("some space of the table is freed only later: {error}");
             listener.tell(Event::Warning(&warning));
         }
@@ -124,7 +125,7 @@ impl Remote {
         let spec = job.spec(id, slots);
         let request = ClientRequest::submit(rules, spec.clone());
         let port = Arc::clone(&self.port);
-        let submission = tokio::spawn(async move { port.status_after(request).await });
+        let submission = tokio::spawn(async move { status_after(&*port, request).await });
         let submitted = self.submission.insert(submission).await;
         self.submission = None;
         submitted.map_err(|error| Error::Unreachable(error.to_string()))??;
@@ -139,7 +140,7 @@ impl Remote {
         if let Some(failed) = &begun
             && matches!(failed.state, JobState::Failed { .. } | JobState::Cancelled)
         {
-            tables::delete(&self.port, failed.job, true).await?;
+            requests::delete(&*self.port, failed.job, true).await?;
         }
         let first = begun.and_then(|head| LoadId::of(head.job)).map_or(0, |id| id.generation);
         for generation in first..=u16::MAX {
@@ -159,7 +160,7 @@ impl Remote {
 
     /// Explains why the head of a table was refused.
     async fn why_taken(&self, name: &str, head: JobId, refusal: String) -> Error {
-        let status = self.port.status_after(ClientRequest::Status { job: head, wait_ms: 0 });
+        let status = status_after(&*self.port, ClientRequest::Status { job: head, wait_ms: 0 });
         Error::Conflict(match status.await {
             Ok(status) if status.state == JobState::Done => format!("the table '{name}' exists"),
             Ok(_) => format!(
@@ -220,7 +221,7 @@ impl Remote {
             self.running = Some(status.job);
         }
         let Some(job) = self.running.take() else { return Ok(None) };
-        self.port.status_after(ClientRequest::Cancel(job)).await.map(Some)
+        status_after(&*self.port, ClientRequest::Cancel(job)).await.map(Some)
     }
 
     pub(crate) async fn profile(&self, job: JobId) -> Result<Vec<StageProfile>, Error> {

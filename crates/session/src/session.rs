@@ -88,7 +88,7 @@ impl Session {
     ///
     /// # Errors
     /// [`Error::Mistake`] for the statement, [`Error::BadInput`] for its files, [`Error::Ended`] if its job fails; otherwise
-    /// like [`Port::ask`].
+    /// like [`Requests::ask`](crate::Requests::ask).
     pub async fn execute(
         &mut self,
         script: &Script,
@@ -123,7 +123,7 @@ impl Session {
     /// Cancels the job of a statement that was given up. Returns its state, if a cluster has it: it may be done.
     ///
     /// # Errors
-    /// Like [`Port::ask`].
+    /// Like [`Requests::ask`](crate::Requests::ask).
     pub async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
         match &mut self.backend {
             Backend::Local(_) => Ok(None),
@@ -174,7 +174,7 @@ impl Session {
     /// The names of the stored tables, and of the columns that statements have met.
     ///
     /// # Errors
-    /// Like [`Port::ask`].
+    /// Like [`Requests::ask`](crate::Requests::ask).
     pub async fn names(&mut self) -> Result<BTreeSet<String>, Error> {
         self.begin_statement();
         let columns = self.seen.columns.iter().chain(&self.stored_columns).cloned();

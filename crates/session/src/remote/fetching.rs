@@ -7,14 +7,11 @@ use std::sync::Arc;
 
 use cortado_protocol::ContentHasher;
 use cortado_protocol::job::{JobStatus, Manifest};
-use futures_util::{StreamExt, TryStreamExt, stream};
 
+use crate::chunks::Chunks;
 use crate::job::{Done, parse_receipt};
 use crate::port::Port;
 use crate::{Error, temporary};
-
-/// Chunks that are requested at the same time.
-const AT_ONCE: usize = 4;
 
 /// Writes the result into a file in `folder`, and compares it with the manifest.
 pub(super) async fn fetch(
@@ -31,8 +28,8 @@ pub(super) async fn fetch(
     let [report, _receipt] = &files[..] else { return Err(mismatch()) };
     let (mut file, failed) = (temporary::file(folder)?, temporary::failed(folder));
     let (mut left, mut receipt, mut hasher) = (report.bytes, Vec::new(), ContentHasher::new());
-    let mut chunks = stream::iter(0..*chunks).map(|at| port.chunk(job, at)).buffered(AT_ONCE);
-    while let Some(bytes) = chunks.try_next().await? {
+    let mut chunks = Chunks::new(Arc::<dyn Port>::clone(port), job, *chunks);
+    while let Some(bytes) = chunks.next().await? {
         // Other sessions may fill the same disk meanwhile.
         port.check_room(left).map_err(failed)?;
         hasher.write(&bytes);

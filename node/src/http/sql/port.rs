@@ -3,13 +3,15 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::job::{JobSpec, JobStatus};
+use cortado_protocol::rights::Caller;
 use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, Rules};
-use cortado_session::{Error, Observer, Port, Reply, terms};
+use cortado_session::{Error, Observer, Port, Reply, Requests, terms};
 
 use super::abandoned;
 use super::patience::{self, PATIENCE};
@@ -40,7 +42,7 @@ impl SessionPort {
     }
 }
 
-impl Port for SessionPort {
+impl Requests for SessionPort {
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
         Box::pin(async {
             Ok(patience::ask(&self.inside, request, &[ErrorKind::Unavailable]).await?)
@@ -60,6 +62,16 @@ impl Port for SessionPort {
         })
     }
 
+    fn caller(&self) -> &Caller {
+        self.inside.caller()
+    }
+
+    fn patience(&self) -> Duration {
+        PATIENCE
+    }
+}
+
+impl Port for SessionPort {
     fn upload<'a>(
         &'a self,
         spec: &'a Arc<JobSpec>,

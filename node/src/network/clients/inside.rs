@@ -43,6 +43,12 @@ impl Inside {
         Self { caller, ..self.clone() }
     }
 
+    /// In whose name it asks.
+    #[must_use]
+    pub fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
     /// Requests under way, and how many may be.
     #[must_use]
     pub fn load(&self) -> (usize, usize) {

@@ -1,0 +1,100 @@
+//! Requests to a cluster, from a client or from inside a node.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::job::{JobSpec, JobStatus, ListedJob};
+use cortado_protocol::limits::JOBS_PER_ANSWER;
+use cortado_protocol::rights::Caller;
+use cortado_protocol::{JobId, Rules};
+use futures_util::future::BoxFuture;
+
+use crate::Error;
+
+/// The outcome of a call, later. It may be dropped at any time.
+pub type Reply<'a, T> = BoxFuture<'a, Result<T, Error>>;
+
+/// Sends requests in the name of one caller.
+pub trait Requests: Send + Sync {
+    /// Sends a request, again if the cluster is not available for a while. Returns the answer and its tail.
+    fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)>;
+
+    /// The slots and the rules of a new job.
+    fn terms(&self) -> Reply<'_, (u8, Rules)>;
+
+    /// Who asks.
+    fn caller(&self) -> &Caller;
+
+    /// How long the caller waits for a cluster that makes no progress.
+    fn patience(&self) -> Duration;
+}
+
+/// The state of a job once a request is carried out.
+pub(crate) async fn status_after(
+    cluster: &dyn Requests,
+    request: ClientRequest,
+) -> Result<JobStatus, Error> {
+    match cluster.ask(request).await? {
+        (ClientResponse::Status(status), _) => Ok(status),
+        _ => Err(Error::unexpected()),
+    }
+}
+
+/// The specification of a job.
+pub(crate) async fn spec(cluster: &dyn Requests, job: JobId) -> Result<JobSpec, Error> {
+    match cluster.ask(ClientRequest::Spec(job)).await? {
+        (ClientResponse::Spec(spec), _) => Ok(spec),
+        _ => Err(Error::unexpected()),
+    }
+}
+
+/// One chunk of a result.
+pub(crate) async fn chunk(cluster: &dyn Requests, job: JobId, chunk: u64) -> Result<Bytes, Error> {
+    match cluster.ask(ClientRequest::Result { job, chunk }).await? {
+        (ClientResponse::Chunk, bytes) => Ok(bytes),
+        _ => Err(Error::unexpected()),
+    }
+}
+
+/// All jobs of a list, in the order of their ids. `page_after` makes the request for the jobs after an id.
+pub(crate) async fn list(
+    cluster: &dyn Requests,
+    page_after: fn(Option<JobId>) -> ClientRequest,
+) -> Result<Vec<ListedJob>, Error> {
+    let mut jobs: Vec<ListedJob> = Vec::new();
+    loop {
+        let (before, after) = (jobs.len(), jobs.last().map(|listed| listed.job));
+        match cluster.ask(page_after(after)).await? {
+            // Only larger ids are accepted, so the loop ends whatever the node answers.
+            (ClientResponse::JobStates(page), _) => {
+                jobs.extend(page.into_iter().filter(|listed| Some(listed.job) > after));
+            }
+            _ => return Err(Error::unexpected()),
+        }
+        if jobs.len() - before < JOBS_PER_ANSWER {
+            return Ok(jobs);
+        }
+    }
+}
+
+/// Deletes a job, and cancels it first unless it `has_ended`. A job that is gone already is no error.
+pub(crate) async fn delete(
+    cluster: &dyn Requests,
+    job: JobId,
+    has_ended: bool,
+) -> Result<(), Error> {
+    let deleted = async {
+        if !has_ended {
+            status_after(cluster, ClientRequest::Cancel(job)).await?;
+        }
+        match cluster.ask(ClientRequest::Delete(job)).await? {
+            (ClientResponse::Accepted, _) => Ok(()),
+            _ => Err(Error::unexpected()),
+        }
+    };
+    match deleted.await {
+        Err(Error::NotFound(_)) => Ok(()),
+        other => other,
+    }
+}

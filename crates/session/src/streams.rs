@@ -1,0 +1,181 @@
+//! Starts streams and changes their schemas, for `cortado events` and for SQL.
+
+use std::time::Duration;
+
+use cortado_protocol::JobId;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::job::{JobSpec, JobState, ListedJob};
+use cortado_protocol::stream::{SchemaFile, StreamRequest, StreamResponse, StreamStatus};
+use cortado_report::newest;
+use tokio::time::Instant;
+
+use crate::requests::{self, Requests, status_after};
+use crate::{Error, terms};
+
+/// Time limit for the end of a stopped stream's publishers. Those of nodes end by themselves.
+pub const PUBLISHERS_END: Duration = Duration::from_secs(4);
+/// Pause between two looks at a stream that was stopped.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+
+/// A stream that is to run.
+#[derive(Clone, Copy, Debug)]
+pub struct NewStream<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// The text of its plan.
+    pub text: &'a str,
+    /// Its first schema set.
+    pub schemas: &'a [SchemaFile],
+}
+
+/// The stream that runs under a name after [`start`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Started {
+    /// It is new.
+    New(JobId),
+    /// It ran already, with the same plan.
+    Running(JobId),
+    /// It ran already, with another plan.
+    OtherPlan,
+}
+
+/// Makes a stream, unless a stream with its name runs. Waits for the end of a stopped one.
+///
+/// # Errors
+/// [`Error::BadInput`] if one of this name was stopped and waits for publishers; otherwise like [`Requests::ask`].
+pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started, Error> {
+    let before = running(cluster, new.name).await?;
+    if let Some(job) = before
+        && !has_ended(cluster, new.name, job).await?
+    {
+        return adopt(cluster, job, new).await;
+    }
+    let (slots, rules) = cluster.terms().await?;
+    let job = terms::new_job_id();
+    let spec = JobSpec {
+        job,
+        owner: String::new(),
+        plan_name: new.name.to_owned(),
+        plan_toml: new.text.to_owned(),
+        slots,
+        tables: Vec::new(),
+    };
+    status_after(cluster, ClientRequest::submit(rules, spec)).await?;
+    // Another client may have started one at the same time: all use the oldest.
+    let oldest = running(cluster, new.name).await?;
+    if let Some(other) = oldest.filter(|other| *other != job && Some(*other) != before) {
+        status_after(cluster, ClientRequest::Cancel(job)).await?;
+        return adopt(cluster, other, new).await;
+    }
+    put_first_set(cluster, job, new.schemas).await?;
+    Ok(Started::New(job))
+}
+
+/// The jobs of all streams that the caller may see, in the order of their ids.
+pub(crate) async fn list(cluster: &dyn Requests) -> Result<Vec<ListedJob>, Error> {
+    let mut jobs = requests::list(cluster, |after| ClientRequest::JobStates { after }).await?;
+    jobs.retain(|job| job.is_stream);
+    Ok(jobs)
+}
+
+async fn running(cluster: &dyn Requests, name: &str) -> Result<Option<JobId>, Error> {
+    let streams = list(cluster).await?;
+    let found = newest(&streams, name, &cluster.caller().name);
+    Ok(found.filter(|found| found.state == JobState::Running).map(|found| found.job))
+}
+
+/// Takes a running stream for the new one, if it has the same plan.
+pub(crate) async fn adopt(
+    cluster: &dyn Requests,
+    job: JobId,
+    new: NewStream<'_>,
+) -> Result<Started, Error> {
+    if requests::spec(cluster, job).await?.plan_toml != new.text {
+        return Ok(Started::OtherPlan);
+    }
+    put_first_set(cluster, job, new.schemas).await?;
+    Ok(Started::Running(job))
+}
+
+/// Whether a stream has ended. A stopped stream ends when its last windows are published. Waits for that, but
+/// not for publishers that may never return.
+async fn has_ended(cluster: &dyn Requests, name: &str, job: JobId) -> Result<bool, Error> {
+    let began = Instant::now();
+    loop {
+        let status = status(cluster, job).await?;
+        if status.ended || !status.stopping {
+            return Ok(status.ended);
+        }
+        let open: Vec<_> = open_publishers(&status).collect();
+        if !open.is_empty() && began.elapsed() >= PUBLISHERS_END {
+            return Err(Error::BadInput(format!(
+                "stream '{name}' was stopped and ends when these publishers have ended, or are silent for a \
+                 while: {}. Try again then, or choose another name with --stream",
+                open.join(", ")
+            )));
+        }
+        if began.elapsed() >= cluster.patience() {
+            return Err(Error::Unreachable(format!(
+                "stream '{name}' was stopped and has not ended yet. It is safe to try again"
+            )));
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+/// The publishers that have not ended, by name.
+pub fn open_publishers(status: &StreamStatus) -> impl Iterator<Item = &str> {
+    let open = status.publishers.iter().filter(|publisher| !publisher.ended);
+    open.map(|publisher| publisher.publisher.name.as_str())
+}
+
+/// Puts the schemas in force if there are none yet: the client that made the stream may have died.
+async fn put_first_set(
+    cluster: &dyn Requests,
+    job: JobId,
+    files: &[SchemaFile],
+) -> Result<(), Error> {
+    if status(cluster, job).await?.schema_set.is_none() {
+        put_schemas(cluster, job, 0, files.to_vec()).await?;
+    }
+    Ok(())
+}
+
+/// Puts a schema set in force, with the newest rules that all members have.
+///
+/// # Errors
+/// If a schema has a mistake, or another set has this number; otherwise like [`Requests::ask`].
+pub async fn put_schemas(
+    cluster: &dyn Requests,
+    job: JobId,
+    set: u32,
+    files: Vec<SchemaFile>,
+) -> Result<(), Error> {
+    let (_, rules) = cluster.terms().await?;
+    let request = ClientRequest::Stream(job, StreamRequest::put_schemas(rules, set, files));
+    status_after(cluster, request).await.map(drop)
+}
+
+/// The number and the files of the newest schema set.
+///
+/// # Errors
+/// [`Error::NotFound`] if there is none; otherwise like [`Requests::ask`].
+pub async fn schemas(cluster: &dyn Requests, job: JobId) -> Result<(u32, Vec<SchemaFile>), Error> {
+    match cluster.ask(ClientRequest::Stream(job, StreamRequest::Schemas)).await? {
+        (ClientResponse::Stream(StreamResponse::Schemas { set, files }), _) => Ok((set, files)),
+        _ => Err(Error::unexpected()),
+    }
+}
+
+/// The status of a stream.
+///
+/// # Errors
+/// Like [`Requests::ask`].
+pub async fn status(cluster: &dyn Requests, job: JobId) -> Result<StreamStatus, Error> {
+    match cluster.ask(ClientRequest::Stream(job, StreamRequest::Status)).await? {
+        (ClientResponse::Stream(StreamResponse::Status(status)), tail) => {
+            Ok(status.with_tail(&tail))
+        }
+        _ => Err(Error::unexpected()),
+    }
+}
