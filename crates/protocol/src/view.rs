@@ -49,8 +49,8 @@ pub enum ViewRequest {
     List,
     /// Answered by [`ViewResponse::Definition`].
     Definition(ViewId),
-    /// Asks for a snapshot in which these views can be read. Answered by [`ViewResponse::Snapshot`], or after some
-    /// seconds by "unavailable" with the reason.
+    /// Asks for a snapshot in which these views can be read, unless they are dropped or still filling. Answered by
+    /// [`ViewResponse::Snapshot`], or after some seconds by "unavailable" with the reason.
     Snapshot(Vec<ViewId>),
     /// Answered by [`ViewResponse::Page`] or [`ViewResponse::Expired`].
     Page(PageRequest),
@@ -90,7 +90,7 @@ pub enum ViewResponse {
     Views(Vec<ViewStatus>),
     /// The tail is [`ViewSpec::definition`].
     Definition,
-    /// A snapshot.
+    /// A snapshot. The tail is its whole cut (postcard).
     Snapshot(Box<Snapshot>),
     /// The tail has rows, as the engine encodes a page. A page may be empty although another one follows.
     Page {
@@ -114,6 +114,8 @@ pub struct ViewStatus {
     pub from_ms: Option<i64>,
     /// It has dropped the windows that end by this time.
     pub expired_ms: Option<i64>,
+    /// All rows that had changed as of this cut are published (postcard). Rows of a later cut may be under way.
+    pub published: Bytes,
     /// Events that it leaves out, because one of its expressions can't be computed for them.
     pub failed: u64,
     /// Why that is so for one of them.
@@ -137,6 +139,8 @@ pub struct Snapshot {
     pub counted: u64,
     /// The newest schema set, which may change the stream's columns.
     pub schema_set: u32,
+    /// Whether the stream has ended.
+    pub ended: bool,
     /// All views of the stream.
     pub views: Vec<ViewStatus>,
 }

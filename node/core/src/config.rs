@@ -96,6 +96,10 @@ pub enum PlantedBug {
     LosePiece,
     /// Give a task one of its pieces twice.
     RepeatPiece,
+    /// Keep a displaced event in the views.
+    IgnoreDisplaced,
+    /// Answer a query without asking the members which batches they hold.
+    SkipBarrier,
 }
 
 impl PlantedBug {
