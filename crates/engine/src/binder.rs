@@ -10,6 +10,7 @@ mod expression;
 mod frame;
 mod from;
 mod grouping;
+mod hop;
 mod items;
 mod load;
 mod nodes;

@@ -3,6 +3,7 @@
 
 mod builder;
 mod encoding;
+mod events;
 mod keys;
 mod rows;
 mod spooled;
@@ -10,6 +11,8 @@ mod vector;
 
 pub(crate) use self::builder::Builder;
 pub(crate) use self::encoding::Coding;
-pub(crate) use self::rows::{CHUNK_ROWS, COPY_BYTES, Chunk, Emit, Feed, Field, rows_where};
+pub use self::events::{EventChunk, EventRows, Value, VisitEvents};
+pub use self::rows::Field;
+pub(crate) use self::rows::{CHUNK_ROWS, COPY_BYTES, Chunk, Emit, Feed, rows_where};
 pub(crate) use self::spooled::Spooled;
 pub(crate) use self::vector::Vector;

@@ -36,6 +36,18 @@ pub enum FinalError {
         /// Sections of deltas that the slots folded.
         folded: u64,
     },
+    /// A scan of a stream has not read exactly the events that count.
+    #[error(
+        "{counted} events of the stream '{stream}' count as of the query's cut, and {scanned} were read"
+    )]
+    Events {
+        /// The stream.
+        stream: String,
+        /// What its coordinator has counted.
+        counted: u64,
+        /// What the scan has read.
+        scanned: u64,
+    },
     /// The pieces that a task has got are not exactly its input.
     #[error("between the stages '{from}' and '{to}', {problem}")]
     Exchange {

@@ -30,8 +30,8 @@ mod unit;
 pub(crate) use aggregate::{
     Aggregate, AggregateKind, Outcome, RowOrder, Spread, State, parse_aggregate,
 };
-pub(crate) use compile::{Compiled, Compiler, Names, parse_sql};
+pub(crate) use compile::{BIN_ORIGIN, Compiled, Compiler, Names, parse_sql, spelling_of};
 pub(crate) use eval::Evaluation;
-pub(crate) use function::Function;
+pub(crate) use function::{Function, Unit};
 pub(crate) use parse::{is_operator, on_large_stack};
-pub(crate) use program::{Arithmetic, Comparison, NodeId, Op, Program};
+pub(crate) use program::{Arithmetic, Comparison, DatePart, NodeId, Op, Program};

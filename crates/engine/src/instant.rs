@@ -65,6 +65,11 @@ pub(crate) fn from_nanos(nanos: i128) -> Option<i64> {
     from_parts(day, nanos.rem_euclid(per_day) as i64)
 }
 
+/// The number of a time in milliseconds since 1970-01-01.
+pub(crate) const fn from_unix_ms(unix_ms: i64) -> Option<i64> {
+    from_parts(unix_ms.div_euclid(86_400_000), unix_ms.rem_euclid(86_400_000) * 1_000_000)
+}
+
 /// Appends a time as `2024-01-01 10:06:50`, with a fraction if it has one.
 pub(crate) fn write(instant: i64, out: &mut Vec<u8>) {
     let (day, nanos) = parts(instant);

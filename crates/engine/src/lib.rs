@@ -57,6 +57,7 @@ mod time_format;
 mod time_reader;
 mod types;
 pub mod unit;
+pub mod view;
 pub mod whole;
 mod wire;
 
@@ -71,8 +72,8 @@ pub use plan::{
     PlanError, TableSchema,
 };
 pub use receipt::{
-    Durability, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt, ResultReceipt, TableReceipt,
-    thousands,
+    CutReceipt, Durability, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt, ResultReceipt,
+    TableReceipt, thousands,
 };
 pub use recompute::{LocalTables, Outcome, Recompute};
 pub use report::{Report, ReportFile, hash_of};

@@ -7,13 +7,14 @@
 mod order;
 mod relation;
 mod scalars;
+mod table;
 mod window;
 
 pub(crate) use self::order::SortKey;
 pub(crate) use self::relation::{Join, JoinKey, JoinKind, Relation, Side, Top, Upload};
 pub(crate) use self::scalars::{ColumnId, Scalars};
+pub(crate) use self::table::Table;
 pub(crate) use self::window::{Bound, Frame, FrameUnit, Window, WindowCall, WindowFunction};
-use crate::sql::StoredTable;
 
 /// See the module's description.
 #[derive(Clone, Debug, Default)]
@@ -22,7 +23,7 @@ pub(crate) struct Logical {
     /// The file patterns that [`Relation::Files`] names.
     pub(crate) files: Vec<Files>,
     /// The tables that [`Relation::Stored`] names.
-    pub(crate) stored: Vec<StoredTable>,
+    pub(crate) tables: Vec<Table>,
     pub(crate) outputs: Vec<Output>,
 }
 

@@ -21,24 +21,19 @@ mod tree;
 use self::estimate::Statistics;
 use self::prune_columns::Pass;
 use self::tree::Columns;
-use crate::logical::Logical;
+use crate::logical::{Logical, Relation, Scalars};
 use crate::sql::SqlError;
 
 /// Applies all rules. It recurses as deep as the plan is.
 pub(crate) fn optimize(plan: &mut Logical) -> Result<(), SqlError> {
-    let Logical { scalars, files, stored, outputs } = plan;
-    let statistics = Statistics { files, stored };
+    let Logical { scalars, files, tables, outputs } = plan;
+    let statistics = Statistics { files, tables };
     let (mut room, mut blooms) = (domain::MOST_COPIED, 0);
     for output in outputs {
         let selected = output.select.iter().map(|(_, column)| *column);
         let needed: Columns = selected.chain(output.order.iter().map(|key| key.column)).collect();
         let relation = &mut output.relation;
-        prune_columns::apply(relation, &needed, Pass::First, scalars);
-        guard_subqueries::apply(relation, scalars);
-        push_filters::apply(relation, scalars);
-        decorrelate::apply(relation, scalars, &mut room)?;
-        push_filters::apply(relation, scalars);
-        prune_columns::apply(relation, &needed, Pass::Between, scalars);
+        simplify(relation, &needed, scalars, &mut room)?;
         order_joins::apply(relation, scalars, statistics);
         join_keys::apply(relation, scalars);
         limit_ranks::apply(relation, scalars);
@@ -46,5 +41,32 @@ pub(crate) fn optimize(plan: &mut Logical) -> Result<(), SqlError> {
         prune_columns::apply(relation, &needed, Pass::Last, scalars);
         bloom_filters::apply(relation, scalars, statistics, &mut blooms);
     }
+    Ok(())
+}
+
+/// Applies only rules that use no estimates: the joins keep their order.
+pub(crate) fn optimize_as_written(
+    relation: &mut Relation,
+    scalars: &mut Scalars,
+) -> Result<(), SqlError> {
+    let (needed, mut room) = (tree::columns(relation), domain::MOST_COPIED);
+    simplify(relation, &needed, scalars, &mut room)?;
+    join_keys::apply(relation, scalars);
+    Ok(())
+}
+
+/// Removes dependent joins and unread columns, and moves conditions down. `room` bounds the operators that are copied.
+fn simplify(
+    relation: &mut Relation,
+    needed: &Columns,
+    scalars: &mut Scalars,
+    room: &mut usize,
+) -> Result<(), SqlError> {
+    prune_columns::apply(relation, needed, Pass::First, scalars);
+    guard_subqueries::apply(relation, scalars);
+    push_filters::apply(relation, scalars);
+    decorrelate::apply(relation, scalars, room)?;
+    push_filters::apply(relation, scalars);
+    prune_columns::apply(relation, needed, Pass::Between, scalars);
     Ok(())
 }

@@ -5,7 +5,7 @@
 
 use crate::accumulate::Accumulator;
 use crate::batch::{Column, Texts, Values};
-use crate::expr::{Aggregate, State};
+use crate::expr::{Aggregate, Evaluation, State};
 use crate::types::Type;
 use crate::wire::{put_int64, put_uint};
 
@@ -33,6 +33,20 @@ impl<'g> Grouped<'g> {
         let mut counts = vec![0; groups];
         of_row.iter().for_each(|group| counts[*group as usize] += 1);
         Self { rows, of_row, counts }
+    }
+
+    /// Aggregates the evaluated arguments.
+    pub(crate) fn aggregates(
+        &self,
+        aggregates: &[Aggregate],
+        evaluation: &Evaluation<'_>,
+    ) -> Vec<Partial> {
+        let partial = |aggregate: &Aggregate| {
+            let column = aggregate.arg.map(|node| evaluation.column(node));
+            let order = aggregate.order.map(|order| evaluation.column(order.node));
+            self.aggregate(aggregate, column, order, evaluation.texts())
+        };
+        aggregates.iter().map(partial).collect()
     }
 
     /// Aggregates a column; the arguments are those of [`Accumulator::update`]. No column means `count(*)`.

@@ -25,6 +25,7 @@ mod types;
 
 use std::sync::Arc;
 
+use cortado_protocol::view::KeyRange;
 use cortado_protocol::{Rules, Slot, content_hash};
 pub use document::PlanError;
 pub use files::{Compression, FileOptions, Format};
@@ -40,7 +41,7 @@ use self::parser::QueryParser;
 use self::types::LIST_LIMIT;
 use crate::expr::{Program, on_large_stack};
 use crate::sections::slot_of;
-use crate::sql::StoredTable;
+use crate::sql::{StoredTable, StreamTable, ViewTable};
 use crate::stages::dataflow::Dataflow;
 use crate::types::ColumnType;
 
@@ -195,6 +196,24 @@ impl Plan {
     #[must_use]
     pub fn stored(&self) -> &[StoredTable] {
         &self.compiled.stored
+    }
+
+    /// The streams that it reads.
+    #[must_use]
+    pub fn streams(&self) -> &[StreamTable] {
+        &self.compiled.streams
+    }
+
+    /// The views that it names.
+    #[must_use]
+    pub fn views(&self) -> &[ViewTable] {
+        &self.compiled.views
+    }
+
+    /// The rows that it needs of the view with this name; `None` if it reads no pages of it.
+    #[must_use]
+    pub fn key_range(&self, view: &str) -> Option<KeyRange> {
+        self.compiled.key_ranges.get(view).cloned()
     }
 
     /// The table that it loads.

@@ -41,6 +41,9 @@ pub struct Receipt {
     pub batches_twice: u64,
     /// The input, in the plan's order.
     pub tables: Vec<TableReceipt>,
+    /// The streams and views that were read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cuts: Vec<CutReceipt>,
     /// The queries and their input, in the plan's order: one entry for each table of a query.
     pub queries: Vec<QueryReceipt>,
     /// The result files, without the receipt itself.
@@ -94,6 +97,19 @@ pub struct TableReceipt {
     pub left_out: Vec<ReasonReceipt>,
 }
 
+/// A stream or a view in a receipt.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CutReceipt {
+    /// Its name.
+    pub name: String,
+    /// The hash of the cut as of which it was read.
+    pub cut: String,
+    /// Of a stream: the events that count. Each scan has read exactly so many.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub events: Option<u64>,
+}
+
 /// A query in a receipt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -139,11 +155,12 @@ impl Receipt {
     pub fn sentence(&self) -> String {
         let sum =
             |of: fn(&TableReceipt) -> u64| self.tables.iter().map(of).fold(0, u64::saturating_add);
+        let events = self.cuts.iter().filter_map(|cut| cut.events);
         let complete = self.batches_lost == 0 && self.batches_twice == 0;
         format!(
             "{}: {} rows, {} rejected, {} lost, {} twice, acknowledged by fsync on {} of {}",
             if complete { "complete" } else { "incomplete" },
-            thousands(sum(|table| table.rows_in)),
+            thousands(events.fold(sum(|table| table.rows_in), u64::saturating_add)),
             thousands(sum(|table| table.rows_rejected)),
             thousands(self.batches_lost),
             thousands(self.batches_twice),

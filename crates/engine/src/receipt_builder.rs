@@ -5,8 +5,8 @@ use cortado_protocol::job::JobSpec;
 
 use crate::error::FinalError;
 use crate::receipt::{
-    Durability, FORMAT, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt, ResultReceipt,
-    TableReceipt, hex,
+    CutReceipt, Durability, FORMAT, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt,
+    ResultReceipt, TableReceipt, hex,
 };
 use crate::report::{Report, hash_of};
 use crate::sql::{Load, StoredTable};
@@ -66,11 +66,26 @@ impl SummaryFold {
             batches_lost: lost + missing,
             batches_twice: twice,
             tables,
+            cuts: self.cuts(),
             queries: queries.collect(),
             results: results.iter().map(result).collect::<Result<_, FinalError>>()?,
         };
         receipt.summary = receipt.sentence();
         Ok(receipt)
+    }
+
+    fn cuts(&self) -> Vec<CutReceipt> {
+        let streams =
+            self.plan.streams().iter().map(|of| (&of.name, &of.cut, Some(of.cut.counted)));
+        let views = self.plan.views().iter().map(|of| (&of.name, &of.cut, None));
+        streams
+            .chain(views)
+            .map(|(name, cut, events)| CutReceipt {
+                name: name.clone(),
+                cut: cut.hash.clone(),
+                events,
+            })
+            .collect()
     }
 
     /// Compares what the slots folded with what was made of the batches; returns how many sections

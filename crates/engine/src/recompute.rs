@@ -8,6 +8,7 @@ use bytes::Bytes;
 use cortado_protocol::job::{BatchHeader, JobSpec};
 use cortado_protocol::{JobId, META_SLOT, Slot, client_key};
 
+use crate::chunk::{Field, VisitEvents};
 use crate::error::FinalError;
 use crate::map::{Mapped, map_batch};
 use crate::plan::{Layout, Plan};
@@ -16,6 +17,7 @@ use crate::report::{Report, ReportFile};
 use crate::spill::{Block, Scratch, Space, Spool};
 use crate::stages::{Batches, Held, Source, Stages, compute_watched};
 use crate::summary::SummaryFold;
+use crate::view::page;
 
 /// The batches of the stored tables of one process. Cloning is cheap.
 #[derive(Clone, Debug, Default)]
@@ -52,6 +54,8 @@ pub struct Recompute {
     summaries: SummaryFold,
     /// By table.
     batches: Vec<Vec<Block>>,
+    /// By the name of their view.
+    pages: BTreeMap<String, Vec<Block>>,
     bytes: usize,
     stored: LocalTables,
     within: Option<(usize, Arc<dyn Scratch + Send + Sync>, Spool)>,
@@ -84,6 +88,7 @@ impl Recompute {
             layouts,
             summaries: SummaryFold::new(plan),
             batches: vec![Vec::new(); spec.tables.len()],
+            pages: BTreeMap::new(),
             bytes: 0,
             stored: LocalTables::default(),
             within: None,
@@ -130,16 +135,31 @@ impl Recompute {
                 self.summaries.add(usize::from(header.table), header.number, &delta)?;
                 continue;
             }
-            let block = Block::from(delta);
-            self.bytes += block.len();
-            if let Some((memory, scratch, spool)) = &self.within
-                && self.bytes > memory / 4
-            {
-                spool.evict(&**scratch, &block)?;
-            }
+            let block = self.keep(delta)?;
             self.batches[usize::from(header.table)].push(block);
         }
         Ok(())
+    }
+
+    /// Adds a [page](crate::view::View::page) of the view with this name. A view that the plan reads has at least one.
+    ///
+    /// # Errors
+    /// If a scratch file can't be written.
+    pub fn add_page(&mut self, view: &str, page: Bytes) -> Result<(), FinalError> {
+        let block = self.keep(page)?;
+        self.pages.entry(view.to_owned()).or_default().push(block);
+        Ok(())
+    }
+
+    fn keep(&mut self, bytes: Bytes) -> Result<Block, FinalError> {
+        let block = Block::from(bytes);
+        self.bytes += block.len();
+        if let Some((memory, scratch, spool)) = &self.within
+            && self.bytes > memory / 4
+        {
+            spool.evict(&**scratch, &block)?;
+        }
+        Ok(block)
     }
 
     /// Computes the stages. The files have the same bytes as those of a cluster with this durability.
@@ -203,6 +223,17 @@ impl Batches for Recompute {
                     self.stored.0.get(&load.job).into_iter().flat_map(|batches| batches.iter());
                 batches.try_for_each(|batch| visit(Held::Whole(batch.clone())))
             }
+            Source::Stream(_) | Source::View(_) => Ok(()),
         }
+    }
+
+    fn rows(&self, source: Source, _: &[Field], visit: VisitEvents<'_>) -> Result<(), FinalError> {
+        let Source::View(at) = source else {
+            return Err(FinalError::Spec("only a cluster can read a stream".to_owned()));
+        };
+        let view = &self.plan.views()[at];
+        let missing =
+            || FinalError::Spec(format!("the rows of the view '{}' are missing", view.name));
+        page::read(self.pages.get(&view.name).ok_or_else(missing)?, &view.columns, visit)
     }
 }

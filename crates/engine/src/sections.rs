@@ -123,12 +123,7 @@ pub(crate) fn put_groups(
     let texts = evaluation.texts();
     let groups = group_rows(rows, keys, texts);
     let grouped = Grouped::new(rows, &groups.of_row, groups.first_row.len());
-    let partial = |aggregate: &Aggregate| {
-        let column = aggregate.arg.map(|node| evaluation.column(node));
-        let order = aggregate.order.map(|order| evaluation.column(order.node));
-        grouped.aggregate(aggregate, column, order, texts)
-    };
-    let states: Vec<_> = aggregates.iter().map(partial).collect();
+    let states = grouped.aggregates(aggregates, evaluation);
     let mut entries = vec![Vec::new(); RUN.min(groups.first_row.len())];
     let mut slots = Vec::new();
     for (run, rows) in groups.first_row.chunks(RUN).enumerate() {

@@ -5,17 +5,23 @@
 //! catalog, so every node plans them again with the same outcome.
 
 mod catalog;
+mod definitions;
 mod error;
 mod prepare;
+mod query;
 mod spec;
 mod statement;
+mod streams;
 pub(crate) mod syntax;
 
 pub use self::catalog::{
     Catalog, FileTable, Load, Parameter, StoredColumn, StoredTable, TABLE_FILE,
 };
+pub use self::definitions::{ColumnChange, NewStream, NewView, Setting, StreamColumn};
 pub use self::error::{Place, SqlError, Unprepared};
 pub use self::prepare::{Prepared, prepare};
+pub use self::query::Query;
 pub use self::spec::{Target, Work};
-pub use self::statement::{Query, Statement, parse};
+pub use self::statement::{Statement, parse};
+pub use self::streams::{StreamCut, StreamTable, ViewTable};
 pub use crate::suggestion::nearest;

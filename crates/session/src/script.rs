@@ -69,7 +69,7 @@ impl Script {
             | Statement::Explain { query, .. }
             | Statement::CreateTable { query, .. }
             | Statement::Insert { query, .. } => query.text.contains('\''),
-            Statement::DropTable { .. } | Statement::ShowTables => false,
+            _ => false,
         })
     }
 

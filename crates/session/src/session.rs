@@ -117,6 +117,7 @@ impl Session {
             Some(Statement::DropTable { name, if_exists }) => {
                 self.drop_table(turn, name, *if_exists).await
             }
+            Some(_) => Err(Error::BadInput("streams and views need a newer client".to_owned())),
         }
     }
 

@@ -87,7 +87,7 @@ impl Block<'_, '_> {
         let (kind, value) = match form {
             Form::Plain(AggregateKind::Count) if call.args.is_empty() && !call.is_distinct => {
                 let one = self.binder.constant(1, Type::Int);
-                let counted = filter.map(|filter| self.binder.only_if(filter, one));
+                let counted = filter.map(|filter| self.binder.plan.scalars.only_if(filter, one));
                 return Ok(self.reduce(AggregateKind::Count, counted, over));
             }
             Form::Plain(kind) | Form::By(kind) if kind.is_ordered() => {
@@ -101,7 +101,7 @@ impl Block<'_, '_> {
             Form::Truth(kind) => (kind, self.condition(call.exactly::<1>()?[0])?),
             Form::CountIf => {
                 let holds = self.condition(call.exactly::<1>()?[0])?;
-                (AggregateKind::Count, self.binder.only_if(holds, holds))
+                (AggregateKind::Count, self.binder.plan.scalars.only_if(holds, holds))
             }
         };
         let mut value = self.filtered(value, filter, call, kind.rule().numbers_only)?;
@@ -130,7 +130,7 @@ impl Block<'_, '_> {
             let message = format!("'{name}' can't be applied to {ty}; expected a number");
             return Err(wrong(message, call.at));
         }
-        Ok(filter.map_or(value, |filter| self.binder.only_if(filter, value)))
+        Ok(filter.map_or(value, |filter| self.binder.plan.scalars.only_if(filter, value)))
     }
 
     fn reduce(&mut self, kind: AggregateKind, arg: Option<NodeId>, over: Option<&Over>) -> NodeId {
@@ -155,8 +155,8 @@ impl Block<'_, '_> {
         let equals = Over { partition: vec![value], order: Vec::new(), frame: Frame::WHOLE };
         let number = self.below(WindowFunction::RowNumber, equals, over);
         let one = self.binder.constant(1, Type::Int);
-        let is_first = self.binder.logic(Op::Compare(Comparison::Equal, number, one));
-        self.binder.only_if(is_first, value)
+        let is_first = self.binder.plan.scalars.logic(Op::Compare(Comparison::Equal, number, one));
+        self.binder.plan.scalars.only_if(is_first, value)
     }
 
     /// `first(x ORDER BY y)`, `arg_min(x, y)` and their opposites.
@@ -240,7 +240,7 @@ impl Block<'_, '_> {
         };
         let pick = |block: &mut Self, kind, op, place| -> Compiled {
             let is_inside = block.binder.compiler().compare(op, number, place)?;
-            let inside = block.binder.only_if(is_inside, value);
+            let inside = block.binder.plan.scalars.only_if(is_inside, value);
             Ok(block.reduce(kind, Some(inside), over))
         };
         let calculate = |block: &mut Self, op, l, r| block.binder.compiler().arithmetic(op, l, r);

@@ -11,10 +11,11 @@ use super::call::simple_name;
 use super::error::{Binding, refuse, unknown, unsupported, wrong};
 use super::expression::Block;
 use super::grouping::Joined;
+use super::hop::Hop;
 use super::scope::{Entry, Env, Read, Rows, Scope, depends, matching};
 use crate::expr::{Comparison, NodeId, Op};
-use crate::logical::{ColumnId, Files, JoinKind, Relation};
-use crate::sql::Unprepared;
+use crate::logical::{ColumnId, Files, JoinKind, Relation, Table};
+use crate::sql::{Catalog, Unprepared, ViewTable};
 use crate::types::{ColumnType, Type};
 
 /// A `FROM` clause, or a part of one.
@@ -90,7 +91,7 @@ impl Binder<'_> {
             TableFactor::Table {
                 name,
                 alias,
-                args: None,
+                args,
                 with_hints,
                 version,
                 with_ordinality,
@@ -98,7 +99,7 @@ impl Binder<'_> {
                 json_path,
                 sample,
                 index_hints,
-            } => {
+            } if args.is_none() || name.to_string().eq_ignore_ascii_case("hop") => {
                 let extras = [
                     (!with_hints.is_empty() || !index_hints.is_empty(), "a hint for a table"),
                     (version.is_some(), "a version of a table"),
@@ -112,7 +113,16 @@ impl Binder<'_> {
                     let message = format!("{name} is no table; write files in quotes: '{name}'");
                     return Err(wrong(message, name.span()));
                 };
-                return self.table(name, env)?.aliased(alias.as_ref());
+                let Some(args) = args else {
+                    return self.table(name, env)?.aliased(alias.as_ref());
+                };
+                let hop = Hop::of(args, name.span)?;
+                if self.parameters.contains(&hop.table.span) {
+                    return Err(wrong("a parameter can't name the files of hop", hop.table.span));
+                }
+                let Source { relation, mut scope } = self.table(&hop.table, env)?;
+                return Source { relation: self.hop(&hop, relation, &mut scope)?, scope }
+                    .aliased(alias.as_ref());
             }
             TableFactor::Derived { lateral, subquery, alias, sample: None } => {
                 let rows = self.query(subquery, if *lateral { beside } else { env })?;
@@ -153,21 +163,47 @@ impl Binder<'_> {
         if is_pattern {
             return self.files(name);
         }
-        let Some(stored) = self.catalog.stored.get(&key) else {
+        let Catalog { stored, streams, views, .. } = self.catalog;
+        let found = stored.get(&key).cloned().map(Table::Stored);
+        let found = found.or_else(|| streams.get(&key).cloned().map(Table::Stream));
+        let Some(found) = found.or_else(|| views.get(&key).cloned().map(Table::View)) else {
             let queries = env.queries().map(|(query, _)| &query.alias.name.value);
-            let known: Vec<_> = queries.chain(self.catalog.stored.keys()).map(|of| &**of).collect();
+            let known: Vec<_> = queries
+                .chain(stored.keys())
+                .chain(streams.keys())
+                .chain(views.keys())
+                .map(|of| &**of)
+                .collect();
             return Err(match unknown("table", &name.value, &known, name.span) {
                 Unprepared::Wrong(error) => Unprepared::NeedsTable(key, error),
                 other => other,
             });
         };
-        let tables = &mut self.plan.stored;
-        let table = tables.iter().position(|of| of.name == stored.name).unwrap_or_else(|| {
-            tables.push(stored.clone());
+        let tables = &mut self.plan.tables;
+        let table = tables.iter().position(|of| *of == found).unwrap_or_else(|| {
+            tables.push(found.clone());
             tables.len() - 1
         });
-        let (scope, columns) = self.scan(stored.columns.iter().map(|of| (&of.name, of.ty)));
+        if let Table::View(view @ ViewTable { file: Some(file), .. }) = &found {
+            return Ok(self
+                .view_in_file(view, &Ident::with_span(name.span, file))?
+                .named(&name.value));
+        }
+        let (scope, columns) = self.scan(found.fields().iter().map(|of| (&of.name, of.ty)));
         Ok(Source { relation: Relation::Stored { table, columns }, scope }.named(&name.value))
+    }
+
+    /// The rows of a file, with the names and types of a view's columns.
+    fn view_in_file(&mut self, view: &ViewTable, file: &Ident) -> Binding<Source> {
+        let (Source { relation, scope }, mut values) = (self.files(file)?, Vec::new());
+        for (entry, column) in scope.0.iter().zip(&view.columns) {
+            let node = self.read(entry.id);
+            values.push((
+                column.name.clone(),
+                self.converted(node, column.ty).map_err(|why| wrong(why, file.span))?,
+            ));
+        }
+        Ok(Source::of(self.projected(Rows::new(relation, Vec::new()), values)))
     }
 
     fn files(&mut self, pattern: &Ident) -> Binding<Source> {

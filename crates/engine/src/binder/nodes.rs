@@ -24,20 +24,8 @@ impl Binder<'_> {
         self.plan.scalars.program.apply(Op::Number(value), ty)
     }
 
-    /// Adds a condition.
-    pub(super) fn logic(&mut self, op: Op) -> NodeId {
-        self.plan.scalars.program.apply(op, Type::Bool)
-    }
-
     pub(super) fn negated_if(&mut self, negated: bool, node: NodeId) -> NodeId {
-        if negated { self.logic(Op::Not(node)) } else { node }
-    }
-
-    /// The value where the condition holds, and null elsewhere.
-    pub(super) fn only_if(&mut self, condition: NodeId, value: NodeId) -> NodeId {
-        let ty = self.ty(value);
-        let null = self.compiler().null(ty);
-        self.compiler().choose(condition, value, null)
+        if negated { self.plan.scalars.logic(Op::Not(node)) } else { node }
     }
 
     /// Whether it is a `NULL` or a text, which takes the type of what it meets.

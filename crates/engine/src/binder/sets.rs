@@ -163,9 +163,9 @@ impl Binder<'_> {
         let has_right = grouping.add(scalars, AggregateKind::Max, Some(marker), None);
         let conditions = if in_both {
             let lacks_left = grouping.add(scalars, AggregateKind::Min, Some(marker), None);
-            vec![has_right, self.logic(Op::Not(lacks_left))]
+            vec![has_right, self.plan.scalars.logic(Op::Not(lacks_left))]
         } else {
-            vec![self.logic(Op::Not(has_right))]
+            vec![self.plan.scalars.logic(Op::Not(has_right))]
         };
         grouping.over(union, self.plan.scalars.passed(keys)).filter(conditions)
     }

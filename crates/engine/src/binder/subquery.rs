@@ -102,7 +102,7 @@ impl Block<'_, '_> {
             return Ok(None);
         }
         let unmatched = self.summary(&test, &values)?;
-        Ok(Some(self.binder.logic(Op::Not(unmatched))))
+        Ok(Some(self.binder.plan.scalars.logic(Op::Not(unmatched))))
     }
 
     /// The value of an expression that is a subquery, or tests one.
@@ -123,7 +123,7 @@ impl Block<'_, '_> {
             } else {
                 let unmatched = self.summary(&test, &values)?;
                 // In the other order, the first copy of the subquery would be taken for a guard of the second.
-                self.binder.logic(Op::Or(unmatched, found))
+                self.binder.plan.scalars.logic(Op::Or(unmatched, found))
             }
         } else {
             self.summary(&test, &values)?
@@ -193,18 +193,21 @@ impl Block<'_, '_> {
 
         let binder = &mut *self.binder;
         let (is_null, has_null) = (
-            binder.logic(Op::IsNull(value)),
-            binder.logic(Op::Compare(Comparison::Less, known, rows)),
+            binder.plan.scalars.logic(Op::IsNull(value)),
+            binder.plan.scalars.logic(Op::Compare(Comparison::Less, known, rows)),
         );
-        let (unsure, null) = (binder.logic(Op::Or(is_null, has_null)), binder.logic(Op::Null));
-        let mut outcome = binder.logic(Op::And(unsure, null));
+        let (unsure, null) = (
+            binder.plan.scalars.logic(Op::Or(is_null, has_null)),
+            binder.plan.scalars.logic(Op::Null),
+        );
+        let mut outcome = binder.plan.scalars.logic(Op::And(unsure, null));
         for extreme in extremes {
             let holds = self.compare(test, value, extreme)?;
-            outcome = self.binder.logic(Op::Or(holds, outcome));
+            outcome = self.binder.plan.scalars.logic(Op::Or(holds, outcome));
         }
         let zero = self.binder.constant(0, Type::Int);
-        let has_rows = self.binder.logic(Op::Compare(Comparison::Greater, rows, zero));
-        Ok(self.binder.logic(Op::And(has_rows, outcome)))
+        let has_rows = self.binder.plan.scalars.logic(Op::Compare(Comparison::Greater, rows, zero));
+        Ok(self.binder.plan.scalars.logic(Op::And(has_rows, outcome)))
     }
 
     /// Null if the comparison of several values with a row of the subquery is null, and otherwise false.
@@ -212,10 +215,11 @@ impl Block<'_, '_> {
         let mark = self.binder.plan.scalars.declare("subquery", Type::Bool);
         self.matches(test, values, JoinKind::Mark(mark))?;
         if let Some(Joined { conditions, .. }) = self.joins.last_mut() {
-            let all = conditions.drain(..).reduce(|l, r| self.binder.logic(Op::And(l, r)));
-            conditions.extend(all.map(|all| self.binder.logic(Op::IsNull(all))));
+            let all =
+                conditions.drain(..).reduce(|l, r| self.binder.plan.scalars.logic(Op::And(l, r)));
+            conditions.extend(all.map(|all| self.binder.plan.scalars.logic(Op::IsNull(all))));
         }
-        let (unsure, null) = (self.binder.read(mark), self.binder.logic(Op::Null));
-        Ok(self.binder.logic(Op::And(unsure, null)))
+        let (unsure, null) = (self.binder.read(mark), self.binder.plan.scalars.logic(Op::Null));
+        Ok(self.binder.plan.scalars.logic(Op::And(unsure, null)))
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::expr::{Aggregate, AggregateKind, NodeId};
 use crate::logical::{
-    Bound, ColumnId, Frame, Relation, Scalars, SortKey, Window, WindowCall, WindowFunction,
+    ColumnId, Frame, Relation, Scalars, SortKey, Window, WindowCall, WindowFunction,
 };
 use crate::types::{ColumnType, Type};
 
@@ -35,19 +35,9 @@ struct Pending {
 
 impl Pending {
     fn nodes(&mut self) -> impl Iterator<Item = &mut NodeId> {
-        let own = match &mut self.function {
-            WindowFunction::Shift { value, default, .. } => [Some(value), default.as_mut()],
-            WindowFunction::Nth(value, _) | WindowFunction::Last(value) => [Some(value), None],
-            WindowFunction::Aggregate(_, value) => [value.as_mut(), None],
-            _ => [None, None],
-        };
         let Over { partition, order, frame } = &mut self.over;
-        let bounds = [&mut frame.start, &mut frame.end].map(|bound| match bound {
-            Bound::Value(node) => Some(node),
-            Bound::Unbounded | Bound::Offset(_) => None,
-        });
         let keys = partition.iter_mut().chain(order.iter_mut().map(|key| &mut key.column));
-        own.into_iter().chain(bounds).flatten().chain(keys)
+        self.function.arguments(frame).chain(keys)
     }
 }
 

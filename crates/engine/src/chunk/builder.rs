@@ -117,14 +117,16 @@ impl Builder {
         Chunk { rows, vectors: self.columns.iter_mut().map(take).collect() }
     }
 
+    /// Whether its rows fill a chunk.
+    #[inline]
+    pub(crate) fn is_full(&self) -> bool {
+        self.rows >= CHUNK_ROWS || self.bytes() >= CHUNK_BYTES
+    }
+
     /// Emits its rows if they fill a chunk.
     #[inline]
     pub(crate) fn emit_full(&mut self, emit: Emit<'_>) -> Result<(), FinalError> {
-        if self.rows >= CHUNK_ROWS || self.bytes() >= CHUNK_BYTES {
-            emit(self.take())
-        } else {
-            Ok(())
-        }
+        if self.is_full() { emit(self.take()) } else { Ok(()) }
     }
 
     /// Emits its rows if it has any.

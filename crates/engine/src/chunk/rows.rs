@@ -19,12 +19,13 @@ pub(crate) type Emit<'e> = &'e mut dyn FnMut(Chunk) -> Result<(), FinalError>;
 /// Makes the chunks of an operator's input, once.
 pub(crate) type Feed<'f> = &'f mut dyn FnMut(Emit<'_>) -> Result<(), FinalError>;
 
-/// A column of an operator's rows. Any column may have nulls.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Field {
-    /// For messages.
-    pub(crate) name: String,
-    pub(crate) ty: Type,
+/// A column of some rows. Any column may have nulls.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Field {
+    /// Its name.
+    pub name: String,
+    /// Its type.
+    pub ty: Type,
 }
 
 /// Some rows. Cloning is cheap.

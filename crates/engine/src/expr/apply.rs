@@ -84,6 +84,7 @@ impl<'a> Arguments<'a> {
             Function::Epoch => times::epoch(one(), rows, ty),
             Function::Midnight => times::midnight(one(), rows),
             Function::Truncate(unit) => times::truncate(unit, one(), rows),
+            Function::TruncateIn(unit) => times::truncate_in(unit, self.take(), rows, texts),
             Function::Shift(interval) => times::shift(interval, one(), rows),
             Function::InZone => times::in_zone(self.take(), rows, texts),
             Function::AddDays => dates::add_days(self.take(), rows),

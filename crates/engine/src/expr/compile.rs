@@ -12,6 +12,8 @@ mod times;
 
 use sqlparser::ast::{BinaryOperator, Expr, UnaryOperator, Value};
 
+pub(crate) use self::casts::spelling_of;
+pub(crate) use self::times::BIN_ORIGIN;
 use super::constant::Constant;
 use super::function::Function;
 pub(crate) use super::parse::parse_sql;

@@ -77,6 +77,8 @@ pub(crate) enum Function {
     Midnight,
     /// The start of the unit in which a time lies.
     Truncate(Unit),
+    /// The same by the clocks of the zone that the second operand names. Both times are in UTC.
+    TruncateIn(Unit),
     /// A time, and what is added to it.
     Shift(Interval),
     /// What the clocks show at a time in UTC, in the zone that the second operand names.

@@ -60,7 +60,7 @@ impl Compiler<'_> {
             "ltrim" => self.trim_call(name, Side::Start, args),
             "rtrim" => self.trim_call(name, Side::End, args),
             "concat" => self.concat(args),
-            "date_trunc" => self.truncate(exactly(name, args)?),
+            "date_trunc" => self.truncate(args),
             "date_diff" => self.difference(exactly(name, args)?),
             "date_part" => self.named_part(exactly(name, args)?),
             "year_month" | "year_half" | "date" | "time" => self.part(name, exactly(name, args)?),

@@ -91,6 +91,30 @@ pub(super) fn interval(text: &str, after: Option<Unit>) -> Option<Interval> {
     Some(interval)
 }
 
+impl Unit {
+    /// Its length. Months have 30 days here.
+    pub(crate) fn nanos(self) -> i128 {
+        let day = crate::calendar::NANOS_PER_DAY;
+        i128::from(match self {
+            Self::Year => 360 * day,
+            Self::Quarter => 90 * day,
+            Self::Month => 30 * day,
+            Self::Week => 7 * day,
+            Self::Day => day,
+            Self::Hour => 3_600 * NANOS_PER_SECOND,
+            Self::Minute => 60 * NANOS_PER_SECOND,
+            Self::Second => NANOS_PER_SECOND,
+            Self::Millisecond => 1_000_000,
+            Self::Microsecond => 1_000,
+        })
+    }
+
+    /// Whether it is shorter than a day.
+    pub(super) fn is_of_clock(self) -> bool {
+        self.nanos() < Self::Day.nanos()
+    }
+}
+
 impl Interval {
     /// The interval backwards.
     pub(super) fn negated(self) -> Self {
@@ -101,28 +125,21 @@ impl Interval {
     fn add(&mut self, count: &str, unit: Unit) -> Option<()> {
         /// Far beyond all years, and far from an overflow.
         const MOST: i64 = 1_000_000_000;
-        let nanos = match unit {
-            Unit::Hour => 3_600 * NANOS_PER_SECOND,
-            Unit::Minute => 60 * NANOS_PER_SECOND,
-            Unit::Second => NANOS_PER_SECOND,
-            Unit::Millisecond => 1_000_000,
-            Unit::Microsecond => 1_000,
-            _ => {
-                let count: i64 = count.trim().parse().ok()?;
-                let count = (-MOST..=MOST).contains(&count).then_some(count)?;
-                match unit {
-                    Unit::Year => self.months += 12 * count,
-                    Unit::Quarter => self.months += 3 * count,
-                    Unit::Month => self.months += count,
-                    Unit::Week => self.days += 7 * count,
-                    _ => self.days += count,
-                }
-                return Some(());
+        if !unit.is_of_clock() {
+            let count: i64 = count.trim().parse().ok()?;
+            let count = (-MOST..=MOST).contains(&count).then_some(count)?;
+            match unit {
+                Unit::Year => self.months += 12 * count,
+                Unit::Quarter => self.months += 3 * count,
+                Unit::Month => self.months += count,
+                Unit::Week => self.days += 7 * count,
+                _ => self.days += count,
             }
-        };
+            return Some(());
+        }
         let spelling = Spelling::PLAIN;
         let count = decimal::parse(count.trim().as_bytes(), 9, MAX_DIGITS, spelling).ok()?;
-        let scaled = count.checked_mul(i128::from(nanos))?;
+        let scaled = count.checked_mul(unit.nanos())?;
         let billion = i128::from(NANOS_PER_SECOND);
         let limit = i128::from(MOST) * i128::from(crate::calendar::NANOS_PER_DAY);
         let nanos = scaled / billion;

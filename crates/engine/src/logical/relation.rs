@@ -21,7 +21,7 @@ pub(crate) enum Relation {
         table: usize,
         columns: Vec<(ColumnId, usize)>,
     },
-    /// The rows of a stored table. Each column has its place among those of the table.
+    /// The rows of a stored table, a stream or a view. Each column has its place among those of the table.
     Stored {
         table: usize,
         columns: Vec<(ColumnId, usize)>,

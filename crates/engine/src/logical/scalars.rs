@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::expr::{NodeId, Op, Program};
+use crate::expr::{Comparison, Function, NodeId, Op, Program};
 use crate::types::{ColumnType, Type};
 
 /// A column of a logical plan.
@@ -66,6 +66,38 @@ impl Scalars {
     /// The columns that these expressions read.
     pub(crate) fn columns_of(&self, nodes: impl IntoIterator<Item = NodeId>) -> BTreeSet<ColumnId> {
         self.program.below(nodes).into_iter().filter_map(|node| self.as_column(node)).collect()
+    }
+
+    /// Adds a condition.
+    pub(crate) fn logic(&mut self, op: Op) -> NodeId {
+        self.program.apply(op, Type::Bool)
+    }
+
+    /// The value where the condition holds, and null elsewhere.
+    pub(crate) fn only_if(&mut self, condition: NodeId, value: NodeId) -> NodeId {
+        let ty = self.ty(value);
+        let null = self.program.apply(Op::Null, ty);
+        self.program.apply(Op::Call(Function::If, [condition, value, null].into()), ty)
+    }
+
+    /// A range with all numbers of a column for which a condition holds, cut to 64 bits.
+    pub(crate) fn range(&self, condition: NodeId) -> Option<(ColumnId, (i64, i64))> {
+        let Op::Compare(comparison, left, right) = *self.op(condition) else { return None };
+        let (column, number, is_left) = match (self.op(left), self.op(right)) {
+            (Op::Column(column), Op::Number(number)) => (*column, *number, true),
+            (Op::Number(number), Op::Column(column)) => (*column, *number, false),
+            _ => return None,
+        };
+        let moved =
+            |by: i128| number.saturating_add(by).clamp(i64::MIN.into(), i64::MAX.into()) as i64;
+        let gap = i128::from(matches!(comparison, Comparison::Less | Comparison::Greater));
+        let is_below = matches!(comparison, Comparison::Less | Comparison::LessEqual) == is_left;
+        match comparison {
+            Comparison::NotEqual => None,
+            Comparison::Equal => Some((column, (moved(0), moved(0)))),
+            _ if is_below => Some((column, (i64::MIN, moved(-gap)))),
+            _ => Some((column, (moved(gap), i64::MAX))),
+        }
     }
 
     /// The conditions that `and` combines to this one.

@@ -81,3 +81,23 @@ impl Frame {
     pub(crate) const WHOLE: Self =
         Self { unit: FrameUnit::Rows, start: Bound::Unbounded, end: Bound::Unbounded };
 }
+
+impl WindowFunction {
+    /// The columns that it reads, and those of its frame's bounds.
+    pub(crate) fn arguments<'c>(
+        &'c mut self,
+        frame: &'c mut Frame,
+    ) -> impl Iterator<Item = &'c mut ColumnId> {
+        let own = match self {
+            Self::Shift { value, default, .. } => [Some(value), default.as_mut()],
+            Self::Nth(value, _) | Self::Last(value) => [Some(value), None],
+            Self::Aggregate(_, value) => [value.as_mut(), None],
+            _ => [None, None],
+        };
+        let bounds = [&mut frame.start, &mut frame.end].map(|bound| match bound {
+            Bound::Value(column) => Some(column),
+            Bound::Unbounded | Bound::Offset(_) => None,
+        });
+        own.into_iter().chain(bounds).flatten()
+    }
+}

@@ -53,11 +53,7 @@ impl HashJoin {
         let (other, mut next) = (built.other(), 0);
         let mut prober = self.next_table((built, rows), &mut next, memory)?;
         if next == rows.chunks.len() {
-            probing(&mut |chunk| {
-                let mut matches = vec![0; chunk.rows];
-                prober.probe(&chunk, &mut matches, space, emit)?;
-                self.finish(other, chunk, &matches, emit)
-            })?;
+            probing(&mut |chunk| prober.join(chunk, space, emit))?;
             return prober.finish(emit);
         }
         let mut spooled = Spooled::default();
@@ -93,19 +89,24 @@ impl HashJoin {
         next: &mut usize,
         memory: usize,
     ) -> Result<Prober<'_>, FinalError> {
-        let Input { fields, keys, .. } = self.input(built);
+        let fields = &self.input(built).fields;
         let mut all = Builder::new(fields);
         while *next < rows.chunks.len() && all.bytes() + ROW_BYTES * all.rows() <= memory {
             all.append(&rows.get(*next, fields)?);
             *next += 1;
         }
-        let matches = vec![0; if self.kind.tracks(built) { all.rows() } else { 0 }];
-        Ok(Prober {
+        Ok(self.prober(built, all.take()))
+    }
+
+    /// The table of these rows of a side.
+    pub(crate) fn prober(&self, built: Side, rows: Chunk) -> Prober<'_> {
+        let matches = vec![0; if self.kind.tracks(built) { rows.rows } else { 0 }];
+        Prober {
             join: self,
             built,
-            table: Table::new(all.take(), keys, &self.nulls_match),
+            table: Table::new(rows, &self.input(built).keys, &self.nulls_match),
             matches,
-        })
+        }
     }
 
     /// Emits what the kind makes of the rows of a side, once all their matches are known.
@@ -155,7 +156,7 @@ fn side_by_side(side: Side, own: Chunk, other: Chunk) -> Chunk {
 }
 
 /// One table of a join.
-struct Prober<'j> {
+pub(crate) struct Prober<'j> {
     join: &'j HashJoin,
     built: Side,
     table: Table,
@@ -164,6 +165,18 @@ struct Prober<'j> {
 }
 
 impl Prober<'_> {
+    /// Emits what the join makes of some rows of the other side, if this is its only table.
+    pub(crate) fn join(
+        &mut self,
+        chunk: Chunk,
+        space: &Space<'_>,
+        emit: Emit<'_>,
+    ) -> Result<(), FinalError> {
+        let mut matches = vec![0; chunk.rows];
+        self.probe(&chunk, &mut matches, space, emit)?;
+        self.join.finish(self.built.other(), chunk, &matches, emit)
+    }
+
     /// Emits the pairs that match, and counts them.
     fn probe(
         &mut self,

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use super::expressions::Expressions;
 use crate::batch::VALUE;
-use crate::chunk::{Chunk, Emit, Vector};
+use crate::chunk::{Builder, Chunk, Emit, Field, Vector};
 use crate::error::FinalError;
 
 /// Emits the rows of a chunk with these of its columns, and then a column for each expression.
@@ -25,4 +25,20 @@ pub(crate) fn project(
         }
         emit(projected).map(|()| true)
     })
+}
+
+/// Emits a row for each list of expressions that read no column.
+pub(crate) fn values(
+    rows: &[Expressions],
+    fields: &[Field],
+    emit: Emit<'_>,
+) -> Result<(), FinalError> {
+    let (mut all, unit) = (Builder::new(fields), Chunk { rows: 1, vectors: Vec::new() });
+    for row in rows {
+        project((&[], row), &unit, &mut |row| {
+            all.append(&row);
+            all.emit_full(emit)
+        })?;
+    }
+    all.emit_rest(emit)
 }

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 
 use super::tree::as_key;
 use crate::expr::{Comparison, Function, NodeId, Op};
-use crate::logical::{ColumnId, Files, JoinKey, JoinKind, Relation, Scalars};
-use crate::sql::StoredTable;
+use crate::logical::{ColumnId, Files, JoinKey, JoinKind, Relation, Scalars, Table};
 
 /// The share of rows that pass an equality with a column of unknown values.
 const EQUAL: f64 = 0.05;
@@ -19,7 +18,7 @@ const MOST_ROWS: f64 = 1e30;
 #[derive(Clone, Copy)]
 pub(super) struct Statistics<'a> {
     pub(super) files: &'a [Files],
-    pub(super) stored: &'a [StoredTable],
+    pub(super) tables: &'a [Table],
 }
 
 /// The size of a relation.
@@ -59,10 +58,9 @@ impl Statistics<'_> {
             Relation::Values { rows, .. } => estimate.rows = rows.len() as f64,
             Relation::Files { table, .. } => estimate.rows = self.files[*table].rows as f64,
             Relation::Stored { table, columns } => {
-                let table = &self.stored[*table];
+                let table = &self.tables[*table];
                 let rows = table.rows() as f64;
-                let origin =
-                    |(id, at): &(_, usize)| (*id, Origin::new(rows, table.columns[*at].range));
+                let origin = |(id, at): &(_, usize)| (*id, Origin::new(rows, table.range(*at)));
                 estimate = Estimate { rows, origins: columns.iter().map(origin).collect() };
             }
             Relation::Upload { .. } | Relation::Bloom { .. } | Relation::Window { .. } => {}

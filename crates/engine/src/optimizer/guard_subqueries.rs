@@ -26,7 +26,7 @@ pub(super) fn apply(relation: &mut Relation, scalars: &mut Scalars) {
         if is_filter {
             let all = readers.into_iter().reduce(|before, next| {
                 let before = scalars.program.may_hold(before);
-                logic(Op::And(before, next), scalars)
+                scalars.logic(Op::And(before, next))
             });
             readers = Vec::from_iter(all);
         }
@@ -74,7 +74,7 @@ fn need(
                 (None, need) => need,
                 (Some(comes), Need::Always) => Need::Where(comes),
                 (Some(comes), Need::Where(inner)) => {
-                    Need::Where(logic(Op::And(comes, inner), scalars))
+                    Need::Where(scalars.logic(Op::And(comes, inner)))
                 }
             });
         }
@@ -87,26 +87,22 @@ fn need(
 fn comes_to(op: &Op, operand: usize, scalars: &mut Scalars) -> Option<NodeId> {
     let (first, ends_at) = match *op {
         Op::Call(Function::If, ref operands) if operand == 1 => return Some(operands[0]),
-        Op::Coalesce(first, _) => return Some(logic(Op::IsNull(first), scalars)),
+        Op::Coalesce(first, _) => return Some(scalars.logic(Op::IsNull(first))),
         Op::Call(Function::If, ref operands) => (operands[0], true),
         Op::Or(first, _) => (first, true),
         Op::And(first, _) => (first, false),
         _ => return None,
     };
-    let ends_at = logic(Op::Number(ends_at.into()), scalars);
-    let ends = logic(Op::Call(Function::Same, [first, ends_at].into()), scalars);
-    Some(logic(Op::Not(ends), scalars))
+    let ends_at = scalars.logic(Op::Number(ends_at.into()));
+    let ends = scalars.logic(Op::Call(Function::Same, [first, ends_at].into()));
+    Some(scalars.logic(Op::Not(ends)))
 }
 
 fn any(needs: impl IntoIterator<Item = Need>, scalars: &mut Scalars) -> Option<Need> {
     needs.into_iter().reduce(|one, other| match (one, other) {
-        (Need::Where(one), Need::Where(other)) => Need::Where(logic(Op::Or(one, other), scalars)),
+        (Need::Where(one), Need::Where(other)) => Need::Where(scalars.logic(Op::Or(one, other))),
         _ => Need::Always,
     })
-}
-
-fn logic(op: Op, scalars: &mut Scalars) -> NodeId {
-    scalars.program.apply(op, Type::Bool)
 }
 
 fn guard(join: &mut Join, condition: NodeId, scalars: &mut Scalars) {
@@ -115,18 +111,14 @@ fn guard(join: &mut Join, condition: NodeId, scalars: &mut Scalars) {
     projected.push((column, scalars.program.may_hold(condition)));
     join.left = join.left.take().project(projected);
     let guard = scalars.read(column);
-    let only_if = |node: NodeId, scalars: &mut Scalars| {
-        let ty = scalars.ty(node);
-        let null = scalars.program.apply(Op::Null, ty);
-        scalars.program.apply(Op::Call(Function::If, [guard, node, null].into()), ty)
-    };
+
     bottom_up(&mut join.right, &mut |operator| {
         if !is_fallible(operator, scalars) {
             return;
         }
         join.is_dependent = true;
         if let Relation::Values { rows, .. } = operator {
-            rows.iter_mut().flatten().for_each(|node| *node = only_if(*node, scalars));
+            rows.iter_mut().flatten().for_each(|node| *node = scalars.only_if(guard, *node));
         }
         for input in operator.inputs_mut() {
             *input = input.take().filter(vec![guard]);

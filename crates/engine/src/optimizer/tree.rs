@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::expr::{Comparison, Function, NodeId, Op};
-use crate::logical::{Bound, ColumnId, Join, JoinKey, JoinKind, Relation, Scalars, WindowFunction};
+use crate::logical::{ColumnId, Join, JoinKey, JoinKind, Relation, Scalars};
 
 pub(super) type Columns = BTreeSet<ColumnId>;
 
@@ -43,22 +43,7 @@ pub(super) fn references(relation: &mut Relation) -> Vec<&mut ColumnId> {
             let order = window.order.iter_mut().map(|key| &mut key.column);
             let mut found: Vec<_> = window.partition.iter_mut().chain(order).collect();
             for call in &mut window.calls {
-                match &mut call.function {
-                    WindowFunction::Shift { value, default, .. } => {
-                        found.push(value);
-                        found.extend(default);
-                    }
-                    WindowFunction::Nth(value, _) | WindowFunction::Last(value) => {
-                        found.push(value)
-                    }
-                    WindowFunction::Aggregate(_, value) => found.extend(value),
-                    _ => {}
-                }
-                for bound in [&mut call.frame.start, &mut call.frame.end] {
-                    if let Bound::Value(column) = bound {
-                        found.push(column);
-                    }
-                }
+                found.extend(call.function.arguments(&mut call.frame));
             }
             found
         }

@@ -1,17 +1,20 @@
 //! What both front ends make: the pipelines that batches are mapped by, and the dataflow behind them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+use cortado_protocol::view::KeyRange;
 
 use super::tables::TableSchema;
 use super::types::{Keying, Pipeline, Shape};
 use crate::expr::Program;
 use crate::fold::Grouping;
-use crate::logical::{Logical, Relation, Upload};
+use crate::logical::{Logical, Relation, Table, Upload};
 use crate::names::RECEIPT_FILE;
-use crate::sql::{StoredTable, Target};
+use crate::sql::{StoredTable, StreamTable, Target, ViewTable};
 use crate::stages::dataflow::{Dataflow, Scan, Source};
 use crate::stages::lower::{Mapped, lower};
 use crate::types::{ColumnType, Type};
+use crate::view::ranges::key_ranges;
 
 /// See the module's description.
 #[derive(Debug, Default)]
@@ -26,6 +29,10 @@ pub(crate) struct Compiled {
     pub(super) pipelines: Vec<Pipeline>,
     pub(super) keyings: Vec<Keying>,
     pub(super) stored: Vec<StoredTable>,
+    pub(super) streams: Vec<StreamTable>,
+    pub(super) views: Vec<ViewTable>,
+    /// By a view's name, the rows that it needs.
+    pub(super) key_ranges: BTreeMap<String, KeyRange>,
     /// The table that it loads, with all its columns.
     pub(crate) target: Option<Target>,
     pub(crate) results: Vec<ResultFile>,
@@ -83,7 +90,15 @@ impl Compiled {
             self.results.push(ResultFile { name: output.name.clone(), columns, pipelines });
         }
         let dataflow = lower(&mut plan, &|upload| self.scans(tables, upload), self.is_sql)?;
-        Ok(Self { dataflow, stored: plan.stored, ..self })
+        let key_ranges = key_ranges(&plan);
+        for table in plan.tables {
+            match table {
+                Table::Stored(table) => self.stored.push(table),
+                Table::Stream(stream) => self.streams.push(stream),
+                Table::View(view) => self.views.push(view),
+            }
+        }
+        Ok(Self { key_ranges, dataflow, ..self })
     }
 
     fn going_into(&self, into: usize) -> impl Iterator<Item = usize> {

@@ -56,23 +56,18 @@ fn output(query: &Query, scalars: &mut Scalars) -> Output {
         let left = ids[join.left];
         let right = scalars.declare("key", scalars.column_type(left));
         let picked = join.picks.iter().zip(&mut added).map(|(pick, id)| (id, 2 + pick));
-        relation = Relation::Join(Box::new(Join {
-            kind: if join.inner { JoinKind::Inner } else { JoinKind::Left },
-            left: relation,
-            right: Relation::Upload {
-                upload: Upload::Keying(join.keying),
-                columns: picked.chain([(right, 1)]).collect(),
-            },
-            keys: vec![JoinKey {
-                left: scalars.read(left),
-                right: scalars.read(right),
-                nulls_match: false,
-            }],
-            conditions: Vec::new(),
-            is_dependent: false,
-            broadcast: None,
-            bloom: None,
-        }));
+        let kind = if join.inner { JoinKind::Inner } else { JoinKind::Left };
+        let table = Relation::Upload {
+            upload: Upload::Keying(join.keying),
+            columns: picked.chain([(right, 1)]).collect(),
+        };
+        let keys = vec![JoinKey {
+            left: scalars.read(left),
+            right: scalars.read(right),
+            nulls_match: false,
+        }];
+        relation =
+            Relation::Join(Box::new(Join { keys, ..Join::new(kind, relation, table, Vec::new()) }));
     }
     let others = (0..ids.len()).filter(|at| query.order.iter().all(|by| by.column != *at));
     let order =

@@ -8,7 +8,7 @@ use super::tables::TableSchema;
 use super::types::{LIST_LIMIT, Shape};
 use crate::binder::bind;
 use crate::expr::{Aggregate, AggregateKind, on_large_stack};
-use crate::logical::{Logical, Output, Relation, SortKey, Upload};
+use crate::logical::{Logical, Output, Relation, SortKey, Table, Upload};
 use crate::optimizer::optimize;
 use crate::sql::{Catalog, SqlError, StoredColumn, Target, Unprepared, Work};
 use crate::types::Type;
@@ -79,7 +79,11 @@ fn plan(name: &str, work: &Work, catalog: &Catalog) -> Result<(Planned, Catalog)
     let (mut logical, mut named, mut uploads) =
         (bind(work, catalog)?, catalog.clone(), Uploads::default());
     named.files.retain(|name, _| logical.files.iter().any(|files| files.name == *name));
-    named.stored.retain(|_, table| logical.stored.contains(table));
+    named.stored.retain(|_, table| logical.tables.contains(&Table::Stored(table.clone())));
+    named.streams.retain(|_, stream| logical.tables.contains(&Table::Stream(stream.clone())));
+    named.views.retain(|_, view| logical.tables.contains(&Table::View(view.clone())));
+    // Only the scan of a stream reads batches.
+    named.views.values_mut().for_each(|view| view.cut.kept.clear());
     optimize(&mut logical)?;
     let target = match work {
         Work::Load(target, _) => Some(load(&target.name, &mut logical, &mut uploads)?),

@@ -1,10 +1,11 @@
-//! What a query can name: file patterns, stored tables and parameters.
+//! What a query can name: file patterns, stored tables, streams, views and parameters.
 
 use std::collections::BTreeMap;
 
 use cortado_protocol::JobId;
 use serde::{Deserialize, Serialize};
 
+use super::streams::{StreamTable, ViewTable};
 use crate::tally::Tally;
 use crate::types::Type;
 
@@ -18,6 +19,12 @@ pub struct Catalog {
     pub files: BTreeMap<String, FileTable>,
     /// By name.
     pub stored: BTreeMap<String, StoredTable>,
+    /// By name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub streams: BTreeMap<String, StreamTable>,
+    /// By name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub views: BTreeMap<String, ViewTable>,
     /// The values of `$1`, `$2` and so on.
     pub parameters: Vec<Parameter>,
 }

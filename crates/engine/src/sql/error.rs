@@ -69,7 +69,7 @@ pub enum Unprepared {
     /// The catalog lacks the files of this pattern. Add them, and call again.
     #[error("the files '{0}' are not known")]
     NeedsFiles(String),
-    /// The catalog lacks this stored table. Add it and call again, or report the error.
+    /// The catalog lacks this stored table, stream or view. Add it and call again, or report the error.
     #[error("{1}")]
     NeedsTable(String, SqlError),
     /// The query of a load does more than filter and compute the rows of one file pattern. Run it by itself, and

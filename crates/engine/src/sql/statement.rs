@@ -1,39 +1,20 @@
 //! Cuts a script into statements, and finds the query of each.
 
-use serde::{Deserialize, Serialize};
+mod streams;
+
 use sqlparser::ast::{ColumnOption, Ident};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{IsOptional, Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 
+use super::definitions::{ColumnChange, NewStream, NewView};
 use super::error::{Place, SqlError};
+use super::query::Query;
 use super::syntax::{self, STATEMENT_BYTES};
 use crate::expr::on_large_stack;
 
 /// Longest name of a table, in bytes.
 const NAME_BYTES: usize = cortado_protocol::limits::NAME_BYTES;
-
-/// The text of a query whose syntax is checked.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Query {
-    /// The text.
-    pub text: String,
-    /// Where it begins in its script, so that errors point there; `None` if no user wrote it.
-    #[serde(skip)]
-    pub place: Option<Place>,
-}
-
-impl Query {
-    /// A query that is a script of its own.
-    pub fn new(text: impl Into<String>) -> Self {
-        Self { text: text.into(), place: Some(Place::START) }
-    }
-
-    /// An error in its text, as one in its script.
-    pub(crate) fn placed(&self, error: SqlError) -> SqlError {
-        SqlError { place: error.place.zip(self.place).map(|(at, start)| at.behind(start)), ..error }
-    }
-}
 
 /// A statement. Names of tables are in lower case.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,6 +64,37 @@ pub enum Statement {
     },
     /// `SHOW TABLES`.
     ShowTables,
+    /// `CREATE STREAM`.
+    CreateStream(NewStream),
+    /// `ALTER STREAM name …`.
+    AlterStream {
+        /// The stream.
+        name: String,
+        /// What changes.
+        change: ColumnChange,
+    },
+    /// `DROP STREAM name`.
+    DropStream {
+        /// The stream.
+        name: String,
+        /// Whether it may be missing.
+        if_exists: bool,
+        /// Whether it may have views, which are dropped with it.
+        cascade: bool,
+    },
+    /// `SHOW STREAMS`.
+    ShowStreams,
+    /// `CREATE MATERIALIZED VIEW`.
+    CreateView(NewView),
+    /// `DROP MATERIALIZED VIEW name`.
+    DropView {
+        /// The view.
+        name: String,
+        /// Whether it may be missing.
+        if_exists: bool,
+    },
+    /// `SHOW [MATERIALIZED] VIEWS`.
+    ShowViews,
 }
 
 /// The statements of a script. Semicolons separate them.
@@ -179,12 +191,12 @@ impl Reader<'_> {
         } else if self.takes(&[Keyword::COPY]) {
             self.copy()?
         } else if self.takes(&[CREATE, TABLE]) {
-            let (if_not_exists, name) = (self.takes(&[IF, NOT, EXISTS]), self.table_name()?);
+            let (if_not_exists, name) = (self.takes(&[IF, NOT, EXISTS]), self.name("table")?);
             let query =
                 if self.takes(&[Keyword::AS]) { self.query()? } else { self.without_rows()? };
             Statement::CreateTable { name, if_not_exists, query }
         } else if self.takes(&[INSERT, INTO]) {
-            let name = self.table_name()?;
+            let name = self.name("table")?;
             let list = |parser: &mut Parser<'_>| {
                 parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)
             };
@@ -195,11 +207,11 @@ impl Reader<'_> {
                 query: self.query()?,
             }
         } else if self.takes(&[DROP, TABLE]) {
-            Statement::DropTable { if_exists: self.takes(&[IF, EXISTS]), name: self.table_name()? }
+            Statement::DropTable { if_exists: self.takes(&[IF, EXISTS]), name: self.name("table")? }
         } else if self.takes(&[SHOW, TABLES]) {
             Statement::ShowTables
         } else {
-            return Err(self.unsupported());
+            self.about_streams()?.ok_or_else(|| self.unsupported())?
         })
     }
 
@@ -225,7 +237,8 @@ impl Reader<'_> {
         };
         let message = format!(
             "{what} is not supported; expected SELECT, WITH, VALUES, COPY, EXPLAIN, DESCRIBE, CREATE TABLE, \
-             INSERT INTO, DROP TABLE or SHOW TABLES"
+             INSERT INTO, CREATE STREAM, ALTER STREAM, CREATE MATERIALIZED VIEW, DROP TABLE, DROP STREAM, \
+             DROP MATERIALIZED VIEW, SHOW TABLES, SHOW STREAMS or SHOW VIEWS"
         );
         Problem::Other(message, first.span.start)
     }
@@ -284,7 +297,7 @@ impl Reader<'_> {
         }
     }
 
-    fn table_name(&mut self) -> Result<String, Problem> {
+    fn name(&mut self, kind: &str) -> Result<String, Problem> {
         let Ident { value, quote_style, span } = self.parser.parse_identifier()?;
         let is_plain =
             value.chars().all(|c| c.is_alphanumeric() || c == '_') && quote_style != Some('\'');
@@ -292,7 +305,7 @@ impl Reader<'_> {
             return Ok(value.to_lowercase());
         }
         let message = format!(
-            "'{value}' is no name for a table; expected at most {NAME_BYTES} letters, digits and '_'"
+            "'{value}' is no name for a {kind}; expected at most {NAME_BYTES} letters, digits and '_'"
         );
         Err(Problem::Other(message, span.start))
     }

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cortado_protocol::Slot;
 
 use super::dataflow::Source;
+use crate::chunk::{Field, VisitEvents};
 use crate::error::FinalError;
 
 /// The batches in a task's slots.
@@ -19,6 +20,19 @@ pub trait Batches {
         source: Source,
         visit: &mut dyn FnMut(Held<'_>) -> Result<(), FinalError>,
     ) -> Result<(), FinalError>;
+
+    /// Visits each row of a stream or a view once, in any order, with at least these columns.
+    ///
+    /// # Errors
+    /// Those of `visit`, or why the rows can't be read.
+    fn rows(
+        &self,
+        _source: Source,
+        _columns: &[Field],
+        _visit: VisitEvents<'_>,
+    ) -> Result<(), FinalError> {
+        Err(FinalError::Spec("streams and views can't be read here".to_owned()))
+    }
 }
 
 /// A stored batch.

@@ -117,8 +117,8 @@ fn merge(stages: &Stages, mut input: Input, space: &Space<'_>) -> Result<Merged,
     Ok(Merged { reports, scanned })
 }
 
-/// Checks that each scan of a stored table has read exactly its loads, and that all scans of one pipeline have read the
-/// same. Returns what they have read of each pipeline.
+/// Checks that each scan of a stored table has read exactly its loads, each scan of a stream the events of its cut, and
+/// all scans of one pipeline the same. Returns what they have read of each pipeline.
 fn scanned(stages: &Stages, by_scan: &[Option<Tally>]) -> Result<Vec<Tally>, FinalError> {
     let mut by_pipeline = vec![None; stages.plan.pipelines().len()];
     for (scan, read) in stages.dataflow().scans.iter().zip(by_scan) {
@@ -126,6 +126,17 @@ fn scanned(stages: &Stages, by_scan: &[Option<Tally>]) -> Result<Vec<Tally>, Fin
         for source in &scan.sources {
             match (source, by_pipeline.get_mut(scan.section)) {
                 (Source::Load { load, .. }, _) => stored.merge(load.tally()),
+                (Source::Stream(at), _) => {
+                    stored.entries = stages.plan.streams()[*at].cut.counted;
+                    if read != stored {
+                        return Err(FinalError::Events {
+                            stream: scan.table.clone(),
+                            counted: stored.entries,
+                            scanned: read.entries,
+                        });
+                    }
+                }
+                (Source::View(_), _) => stored = read,
                 (Source::Upload(_), first) => {
                     stored = first.map_or(read, |first| *first.get_or_insert(read))
                 }

@@ -53,6 +53,10 @@ pub enum Source {
         /// The key of the table's owner.
         owner: u64,
     },
+    /// The events of this one of [`Plan::streams`](crate::Plan::streams).
+    Stream(usize),
+    /// The pages of this one of [`Plan::views`](crate::Plan::views).
+    View(usize),
 }
 
 /// One pass over some batches. What it has read is counted, and compared at the end with what was stored.
@@ -109,6 +113,10 @@ pub(crate) enum Does {
         scan: usize,
         columns: Vec<usize>,
         ranges: Vec<(usize, (i64, i64))>,
+    },
+    /// The columns of a stream or a view that have the names of its fields.
+    Rows {
+        scan: usize,
     },
     /// The rows to which batches were mapped.
     Mapped {

@@ -64,7 +64,7 @@ fn describe(plan: &Plan, operator: &Operator, depth: usize, lines: &mut Vec<Stri
         Does::Pick(..) => None,
         Does::Union(inputs) => (inputs.len() > 1).then(|| "union".to_owned()),
         Does::Values(rows) => Some(format!("values: {} rows", rows.len())),
-        Does::Stored { scan, .. } => Some(format!(
+        Does::Stored { scan, .. } | Does::Rows { scan } => Some(format!(
             "scan {}: {}",
             scans[*scan].table,
             list(fields.iter().map(|field| field.name.clone()))

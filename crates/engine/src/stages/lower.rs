@@ -7,16 +7,15 @@ mod lowering;
 
 use std::sync::Arc;
 
-use self::flow::{Flow, Reads, lost_column};
+pub(crate) use self::flow::lost_column;
+use self::flow::{Flow, Reads};
 use self::lowering::{Lowering, Needed};
 pub(crate) use self::lowering::{Mapped, Uploads};
-use super::dataflow::{Dataflow, Does, Kind, Sends};
+use super::dataflow::{Dataflow, Does, Kind, Operator, Sends};
 use crate::chunk::Field;
 use crate::expr::{Aggregate, NodeId};
 use crate::fold::Grouping;
-use crate::logical::{
-    Bound, ColumnId, Logical, Output, Relation, SortKey, Top, Window, WindowFunction,
-};
+use crate::logical::{ColumnId, Logical, Output, Relation, Scalars, SortKey, Table, Top, Window};
 use crate::operators::sort::Lines;
 use crate::types::{ColumnType, Type};
 
@@ -26,13 +25,30 @@ pub(crate) fn lower(
     uploads: Uploads<'_>,
     marks_empty: bool,
 ) -> Result<Dataflow, String> {
-    let Logical { scalars, stored, outputs, .. } = plan;
+    let Logical { scalars, tables, outputs, .. } = plan;
     let (dataflow, blooms) = Default::default();
-    let mut lowering = Lowering { scalars, stored, uploads, dataflow, blooms };
+    let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms };
     let lines = outputs.iter().map(|output| lowering.output(output, marks_empty));
     let lines = lines.collect::<Result<Vec<_>, _>>()?;
     lowering.dataflow.add_merge(lines.into_iter());
     Ok(lowering.dataflow)
+}
+
+/// The last fragment of a relation without uploads, with exactly these columns, and the fragments that it reads.
+pub(crate) fn lower_fragment(
+    relation: &Relation,
+    columns: Vec<ColumnId>,
+    scalars: &mut Scalars,
+    tables: &[Table],
+) -> Result<(Operator, Dataflow), String> {
+    let (dataflow, blooms) = Default::default();
+    let uploads = &|_| (Vec::new(), Mapped::Rows(Vec::new()));
+    let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms };
+    let flow = lowering
+        .lower(relation, &columns.iter().copied().collect())?
+        .pick(lowering.scalars, columns)?;
+    flow.reads.check(0)?;
+    Ok((flow.operator, lowering.dataflow))
 }
 
 impl Lowering<'_> {
@@ -167,15 +183,7 @@ impl Lowering<'_> {
         let (mut columns, mut calls) = (flow.columns.clone(), window.calls.clone());
         for call in &mut calls {
             columns.push(std::mem::replace(&mut call.column, columns.len()));
-            let arguments = match &mut call.function {
-                WindowFunction::Shift { value, default, .. } => [Some(value), default.as_mut()],
-                WindowFunction::Nth(value, _) | WindowFunction::Last(value) => [Some(value), None],
-                WindowFunction::Aggregate(_, value) => [value.as_mut(), None],
-                _ => [None, None],
-            };
-            let bounds = [&mut call.frame.start, &mut call.frame.end]
-                .map(|bound| if let Bound::Value(column) = bound { Some(column) } else { None });
-            for column in arguments.into_iter().chain(bounds).flatten() {
+            for column in call.function.arguments(&mut call.frame) {
                 *column = flow.place(*column)?;
             }
         }

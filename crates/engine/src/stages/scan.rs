@@ -78,6 +78,19 @@ impl Scanner<'_> {
         rows.emit_rest(emit).map(|()| tally)
     }
 
+    /// Emits some columns of a stream or a view. It counts only the rows, since their chunks depend on the task.
+    pub(super) fn named(&self, fields: &[Field], emit: Emit<'_>) -> Result<Tally, FinalError> {
+        let mut tally = Tally::default();
+        for source in &self.scan.sources {
+            self.batches.rows(*source, fields, &mut |rows| {
+                self.space.between()?;
+                tally.entries += rows.len() as u64;
+                rows.pick(fields)?.emit_by(4 * CHUNK_ROWS, emit)
+            })?;
+        }
+        Ok(tally)
+    }
+
     /// Emits some columns of a stored table, but no batch that lacks a value in one of the ranges.
     pub(super) fn columns(
         &self,

@@ -10,13 +10,13 @@ use super::graph::Stages;
 use super::piece::Input;
 use super::scan::Scanner;
 use super::sink::{Scatter, Sink};
-use crate::chunk::{Builder, Chunk, Emit, Spooled};
+use crate::chunk::{Chunk, Emit, Spooled};
 use crate::error::FinalError;
 use crate::logical::Side;
 use crate::operators::aggregate::{Combiner, complete, of_nothing};
 use crate::operators::bloom::Bloom;
 use crate::operators::filter::passing;
-use crate::operators::project::project;
+use crate::operators::project::{project, values};
 use crate::operators::top::top;
 use crate::operators::window::window;
 use crate::sections::slot_of;
@@ -130,17 +130,9 @@ impl Task<'_> {
         let (Operator { fields, does }, space) = (operator, self.space);
         let memory = (self.join_memory.get(), space);
         match does {
-            Does::Values(rows) => {
-                let (mut all, unit) =
-                    (Builder::new(fields), Chunk { rows: 1, vectors: Vec::new() });
-                for row in rows.iter().filter(|_| self.partitions.contains(Slot(0))) {
-                    project((&[], row), &unit, &mut |row| {
-                        all.append(&row);
-                        all.emit_full(emit)
-                    })?;
-                }
-                all.emit_rest(emit)
-            }
+            Does::Values(rows) if self.partitions.contains(Slot(0)) => values(rows, fields, emit),
+            Does::Values(_) => Ok(()),
+            Does::Rows { scan } => self.scan(*scan, |of| of.named(fields, emit)),
             Does::Stored { scan, columns, ranges } => {
                 self.scan(*scan, |of| of.columns((columns, fields), ranges, emit))
             }

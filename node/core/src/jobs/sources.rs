@@ -30,6 +30,7 @@ impl TableBatches {
                 (plan.spec.job, table, ends.get(table).copied().unwrap_or(0), plan.spec.slots)
             }
             Source::Load { load, .. } => (load.job, 0, load.batches, load.slots),
+            Source::Stream(_) | Source::View(_) => (plan.spec.job, 0, 0, plan.spec.slots),
         };
         let is_whole = plan.plan.rules().stores_whole();
         Self { job, table, end: end.min(BATCHES), slots, is_whole }

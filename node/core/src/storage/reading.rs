@@ -97,7 +97,7 @@ impl From<ScratchError> for Stop {
 impl From<FinalError> for Stop {
     fn from(error: FinalError) -> Self {
         match error {
-            FinalError::Tally { .. } | FinalError::Exchange { .. } => {
+            FinalError::Tally { .. } | FinalError::Events { .. } | FinalError::Exchange { .. } => {
                 Self::Mismatch(error.to_string())
             }
             error => Self::Failed(error.to_string()),

@@ -148,6 +148,22 @@ impl Compiler<'_> {
     }
 }
 
+/// A type of SQL as plans spell it.
+pub(crate) fn spelling_of(ty: &DataType) -> Result<String, String> {
+    match first_target(ty).map(|(ty, digits)| Target::Type(ty, digits)).or_else(|| newer_target(ty))
+    {
+        Some(Target::Type(Type::Decimal(scale), digits)) => {
+            Ok(format!("decimal({digits}, {scale})"))
+        }
+        Some(Target::Type(ty, _)) => Ok(ty.to_string()),
+        Some(Target::Numeric) => {
+            Err(format!("{ty} needs its digits and its scale, as in decimal(18, 6)"))
+        }
+        Some(Target::Varchar(_)) => Err(format!("the length in {ty} is not supported; write text")),
+        None => Ok(ty.to_string().to_lowercase()),
+    }
+}
+
 /// The types that all rules know, and the digits of a decimal.
 fn first_target(ty: &DataType) -> Option<(Type, u8)> {
     let ty = match ty {

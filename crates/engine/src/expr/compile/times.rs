@@ -12,12 +12,13 @@ use crate::expr::function::{ClockPart, Function, Interval, Unit};
 use crate::expr::program::{Arithmetic, DatePart, NodeId, Op};
 use crate::expr::time_pattern;
 use crate::expr::unit::{self, PARTS, Part, UNITS};
-use crate::instant;
 use crate::time_format::TimeFormat;
 use crate::types::Type;
 
 /// Fractional digits of seconds since 1970.
 const EPOCH_SCALE: u8 = 9;
+/// A bin without an origin starts at this Monday, in nanoseconds since 1970.
+pub(crate) const BIN_ORIGIN: i128 = (calendar::days_from_civil(2000, 1, 3) * NANOS_PER_DAY) as i128;
 
 impl Compiler<'_> {
     /// Compiles `extract(part from x)`, `date_part('part', x)` and `part(x)`.
@@ -77,10 +78,25 @@ impl Compiler<'_> {
         }
     }
 
-    /// Compiles `date_trunc('unit', x)`.
-    pub(in crate::expr) fn truncate(&mut self, [name, value]: [&Expr; 2]) -> Compiled {
+    /// Compiles `date_trunc('unit', x)` and `date_trunc('unit', x, 'zone')`.
+    pub(in crate::expr) fn truncate(&mut self, args: &[&Expr]) -> Compiled {
+        let ([name, value], [zone]) = optional("date_trunc", args)?;
         let Some(unit) = self.known_unit(name)? else { return Ok(self.null(Type::Timestamp)) };
         let node = self.moment("date_trunc", value)?;
+        if let Some(zone) = zone {
+            self.newer("date_trunc with a time zone");
+            let Some(name) = self.known_text(zone, "time zone")? else {
+                return Ok(self.null(Type::Timestamp));
+            };
+            TimeFormat::Iso.zone(&name)?;
+            if matches!(self.program.nodes[node].op, Op::Call(Function::InZone, _)) {
+                return Err(
+                    "'date_trunc' with a zone takes a time in UTC; name the zone once".to_owned()
+                );
+            }
+            let operands = [node, self.text_literal(&name)];
+            return Ok(self.call(Function::TruncateIn(unit), Type::Timestamp, &operands, true));
+        }
         let op = Op::Call(Function::Truncate(unit), [node].into());
         // A week can begin before the first year.
         Ok(self.node(op, Type::Timestamp, &[node], unit == Unit::Week))
@@ -181,22 +197,33 @@ impl Compiler<'_> {
     /// Compiles `date_bin(width, x, origin)`. Without an origin, weeks begin on Monday.
     pub(in crate::expr) fn bin(&mut self, name: &str, args: &[&Expr]) -> Compiled {
         let ([width, time], [origin]) = optional(name, args)?;
-        let Some(interval) = self.interval(width)? else { return Ok(self.null(Type::Timestamp)) };
+        let Some(nanos) = self.width(name, width)? else { return Ok(self.null(Type::Timestamp)) };
+        let time = self.moment(name, time)?;
+        let origin = match origin {
+            Some(origin) => self.moment(name, origin)?,
+            None => self.program.apply(Op::Number(BIN_ORIGIN), Type::Timestamp),
+        };
+        Ok(self.call(Function::Bin(nanos), Type::Timestamp, &[time, origin], true))
+    }
+
+    /// The nanoseconds of the width of a bin; `None` for a null.
+    pub(crate) fn width(&mut self, name: &str, width: &Expr) -> Result<Option<i128>, String> {
+        let Some(interval) = self.interval(width)? else { return Ok(None) };
         let nanos = i128::from(interval.days) * i128::from(NANOS_PER_DAY) + interval.nanos;
         if interval.months != 0 || nanos <= 0 {
             return Err(format!(
                 "'{name}' needs a width above 0 without months or years, not {width}; for months use date_trunc"
             ));
         }
-        let time = self.moment(name, time)?;
-        let origin = match origin {
-            Some(origin) => self.moment(name, origin)?,
-            None => {
-                let monday = instant::from_parts(calendar::days_from_civil(2000, 1, 3), 0);
-                self.program.apply(Op::Number(monday.unwrap_or_default().into()), Type::Timestamp)
-            }
-        };
-        Ok(self.call(Function::Bin(nanos), Type::Timestamp, &[time, origin], true))
+        Ok(Some(nanos))
+    }
+
+    /// The start and the end of the bin of so many nanoseconds in which a time or a date lies.
+    pub(crate) fn bin_ends(&mut self, nanos: i128, time: NodeId, origin: NodeId) -> [NodeId; 2] {
+        let operands = [self.as_timestamp(time), origin];
+        let start = self.call(Function::Bin(nanos), Type::Timestamp, &operands, true);
+        let shift = Function::Shift(Interval { nanos, ..Interval::default() });
+        [start, self.call(shift, Type::Timestamp, &[start], true)]
     }
 
     pub(in crate::expr) fn make_date(&mut self, parts: [&Expr; 3]) -> Compiled {

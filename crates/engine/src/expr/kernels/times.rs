@@ -10,7 +10,7 @@ use crate::batch::{Column, ERROR, Texts, VALUE, Values};
 use crate::calendar::{self, NANOS_PER_DAY, NANOS_PER_SECOND};
 use crate::expr::arena::{Full, StringArena};
 use crate::expr::function::{ClockPart, Interval, Unit};
-use crate::instant::{self, Days};
+use crate::instant::{self, Clock, Days};
 use crate::time_format::TimeFormat;
 use crate::types::Type;
 
@@ -71,22 +71,43 @@ pub(in crate::expr) fn midnight(operand: Operand<'_>, rows: usize) -> Column {
 }
 
 pub(in crate::expr) fn truncate(unit: Unit, operand: Operand<'_>, rows: usize) -> Column {
-    moved(operand, rows, |day, nanos| {
-        let (year, month, _) = calendar::civil_from_days(day);
-        let first_of = |month: i64| calendar::days_from_civil(year as u32, month as u32, 1);
-        Some(match unit {
-            Unit::Year => (first_of(1), 0),
-            Unit::Quarter => (first_of((month - 1) / 3 * 3 + 1), 0),
-            Unit::Month => (first_of(month), 0),
-            Unit::Week => (day - day_from_monday(day), 0),
-            Unit::Day => (day, 0),
-            Unit::Hour => (day, nanos - nanos % HOUR),
-            Unit::Minute => (day, nanos - nanos % MINUTE),
-            Unit::Second => (day, nanos - nanos % NANOS_PER_SECOND),
-            Unit::Millisecond => (day, nanos - nanos % 1_000_000),
-            Unit::Microsecond => (day, nanos - nanos % 1_000),
-        })
+    moved(operand, rows, |day, nanos| Some(start_of(unit, day, nanos)))
+}
+
+/// The start of the unit by the clocks of a zone, in UTC. An hour that the clocks show twice is two hours.
+pub(in crate::expr) fn truncate_in(
+    unit: Unit,
+    [time, zone]: [Operand<'_>; 2],
+    rows: usize,
+    texts: Texts<'_>,
+) -> Column {
+    let zone = zone_of(zone, rows, texts);
+    moved(time, rows, |day, nanos| {
+        let offset = offset_at(zone.as_ref()?, day, nanos)?;
+        let (day, nanos) = carried(day, nanos + offset);
+        match instant::is_day(day).then(|| start_of(unit, day, nanos))? {
+            (day, nanos) if unit.is_of_clock() => Some(carried(day, nanos - offset)),
+            (day, _) => Clock::MIDNIGHT.on(day, zone.as_ref()).map(instant::parts),
+        }
     })
+}
+
+#[inline]
+fn start_of(unit: Unit, day: i64, nanos: i64) -> (i64, i64) {
+    let (year, month, _) = calendar::civil_from_days(day);
+    let first_of = |month: i64| calendar::days_from_civil(year as u32, month as u32, 1);
+    match unit {
+        Unit::Year => (first_of(1), 0),
+        Unit::Quarter => (first_of((month - 1) / 3 * 3 + 1), 0),
+        Unit::Month => (first_of(month), 0),
+        Unit::Week => (day - day_from_monday(day), 0),
+        Unit::Day => (day, 0),
+        Unit::Hour => (day, nanos - nanos % HOUR),
+        Unit::Minute => (day, nanos - nanos % MINUTE),
+        Unit::Second => (day, nanos - nanos % NANOS_PER_SECOND),
+        Unit::Millisecond => (day, nanos - nanos % 1_000_000),
+        Unit::Microsecond => (day, nanos - nanos % 1_000),
+    }
 }
 
 /// Adds months, then days, then nanoseconds.
@@ -106,15 +127,30 @@ pub(in crate::expr) fn in_zone(
     rows: usize,
     texts: Texts<'_>,
 ) -> Column {
-    let name = (rows > 0).then(|| std::str::from_utf8(texts.get(zone.span(0))).ok()).flatten();
-    let zone = name.and_then(|name| TimeZone::get(name).ok());
+    let zone = zone_of(zone, rows, texts);
     moved(time, rows, |day, nanos| {
-        // The library's times end a day before ours.
-        let second = (day * 86_400 + nanos / NANOS_PER_SECOND).min(Timestamp::MAX.as_second());
-        let offset = zone.as_ref()?.to_offset(Timestamp::from_second(second).ok()?);
-        let nanos = nanos + i64::from(offset.seconds()) * NANOS_PER_SECOND;
-        Some((day + nanos.div_euclid(NANOS_PER_DAY), nanos.rem_euclid(NANOS_PER_DAY)))
+        Some(carried(day, nanos + offset_at(zone.as_ref()?, day, nanos)?))
     })
+}
+
+fn zone_of(name: Operand<'_>, rows: usize, texts: Texts<'_>) -> Option<TimeZone> {
+    let name = (rows > 0).then(|| texts.get(name.span(0)))?;
+    TimeZone::get(str::from_utf8(name).ok()?).ok()
+}
+
+/// The nanoseconds by which a zone's clocks are ahead at a time in UTC.
+fn offset_at(zone: &TimeZone, day: i64, nanos: i64) -> Option<i64> {
+    // The library's times end a day before ours.
+    let second = (day * 86_400 + nanos / NANOS_PER_SECOND).min(Timestamp::MAX.as_second());
+    Some(
+        i64::from(zone.to_offset(Timestamp::from_second(second).ok()?).seconds())
+            * NANOS_PER_SECOND,
+    )
+}
+
+/// The same time with a nanosecond within its day.
+const fn carried(day: i64, nanos: i64) -> (i64, i64) {
+    (day + nanos.div_euclid(NANOS_PER_DAY), nanos.rem_euclid(NANOS_PER_DAY))
 }
 
 /// How many starts of the unit lie between two timestamps.

@@ -34,6 +34,16 @@ impl Reads {
         Self { exchanges: vec![(exchange, kind)], ..Self::default() }
     }
 
+    /// Checks the limits for a fragment of this stage.
+    pub(super) fn check(&self, stage: u8) -> Result<(), String> {
+        if stage >= STAGES || self.depth > DEPTH {
+            return Err(format!(
+                "a query has at most {STAGES} stages of {DEPTH} steps each: store a part of it as a table first"
+            ));
+        }
+        Ok(())
+    }
+
     pub(super) fn and(mut self, other: Self) -> Self {
         self.scans.extend(other.scans);
         self.exchanges.extend(other.exchanges);
@@ -75,7 +85,7 @@ impl Flow {
     }
 }
 
-pub(super) fn lost_column() -> String {
+pub(crate) fn lost_column() -> String {
     "the planner has lost a column of this query: please report the query as a fault".to_owned()
 }
 
@@ -89,11 +99,7 @@ impl Dataflow {
     pub(super) fn add_fragment(&mut self, sends: Sends, reads: Reads) -> Result<usize, String> {
         let after = reads.exchanges.iter().map(|(exchange, _)| self.fragments[*exchange].stage + 1);
         let stage = after.max().unwrap_or(0);
-        if stage >= STAGES || reads.depth > DEPTH {
-            return Err(format!(
-                "a query has at most {STAGES} stages of {DEPTH} steps each: store a part of it as a table first"
-            ));
-        }
+        reads.check(stage)?;
         self.add_to_stage(stage, reads);
         self.fragments.push(Fragment { stage, to: stage, sends });
         Ok(self.fragments.len() - 1)

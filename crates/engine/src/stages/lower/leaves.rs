@@ -1,18 +1,19 @@
 //! Lowers the relations that read batches.
 
+use std::mem::discriminant;
 use std::sync::Arc;
 
 use cortado_protocol::client_key;
 
 use super::flow::{Flow, Reads};
 use super::lowering::{Lowering, Mapped, Needed};
-use crate::expr::{Comparison, NodeId, Op};
+use crate::expr::NodeId;
 use crate::fold::Grouping;
-use crate::logical::{ColumnId, Upload};
+use crate::logical::{ColumnId, Table, Upload};
 use crate::stages::dataflow::{Does, Kind, Scan, Sends, Source};
 
 impl Lowering<'_> {
-    /// A stored table below these conditions.
+    /// A table below these conditions.
     pub(super) fn stored(
         &mut self,
         table: usize,
@@ -20,45 +21,34 @@ impl Lowering<'_> {
         conditions: &[NodeId],
         needed: &Needed,
     ) -> Flow {
-        let table = &self.stored[table];
-        let owner = client_key(&table.owner);
-        let sources = table.loads.iter().map(|load| Source::Load { load: *load, owner }).collect();
+        let (earlier, table) = (&self.tables[..table], &self.tables[table]);
+        let place =
+            earlier.iter().filter(|other| discriminant(*other) == discriminant(table)).count();
+        let sources = match table {
+            Table::Stored(table) => {
+                let owner = client_key(&table.owner);
+                table.loads.iter().map(|load| Source::Load { load: *load, owner }).collect()
+            }
+            Table::Stream(_) => vec![Source::Stream(place)],
+            Table::View(_) => vec![Source::View(place)],
+        };
         let scan = self.dataflow.add_scan(Scan {
             stage: 0,
-            table: table.name.clone(),
+            table: table.name().to_owned(),
             sources,
             section: 0,
         });
         let range = |condition: &NodeId| {
-            let (column, range) = self.range(*condition)?;
+            let (column, range) = self.scalars.range(*condition)?;
             Some((all.iter().find(|(id, _)| *id == column)?.1, range))
         };
         let ranges = conditions.iter().filter_map(range).collect();
         let (ids, columns) = all.iter().copied().filter(|(id, _)| needed.contains(id)).unzip();
-        Flow::new(
-            self.scalars,
-            ids,
-            Does::Stored { scan, columns, ranges },
-            Reads::scans(vec![scan]),
-        )
-    }
-
-    /// A range with all numbers of a column for which a condition holds.
-    fn range(&self, condition: NodeId) -> Option<(ColumnId, (i64, i64))> {
-        let Op::Compare(comparison, left, right) = *self.scalars.op(condition) else { return None };
-        let (column, number, is_left) = match (self.scalars.op(left), self.scalars.op(right)) {
-            (Op::Column(column), Op::Number(number)) => (*column, *number, true),
-            (Op::Number(number), Op::Column(column)) => (*column, *number, false),
-            _ => return None,
+        let does = match table {
+            Table::Stored(_) => Does::Stored { scan, columns, ranges },
+            Table::Stream(_) | Table::View(_) => Does::Rows { scan },
         };
-        let number = number.clamp(i64::MIN.into(), i64::MAX.into()) as i64;
-        let is_below = matches!(comparison, Comparison::Less | Comparison::LessEqual) == is_left;
-        match comparison {
-            Comparison::NotEqual => None,
-            Comparison::Equal => Some((column, (number, number))),
-            _ if is_below => Some((column, (i64::MIN, number))),
-            _ => Some((column, (number, i64::MAX))),
-        }
+        Flow::new(self.scalars, ids, does, Reads::scans(vec![scan]))
     }
 
     pub(super) fn upload(

@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::flow::{Flow, Reads, lost_column};
 use crate::expr::NodeId;
 use crate::fold::Grouping;
-use crate::logical::{ColumnId, Scalars, Upload};
+use crate::logical::{ColumnId, Scalars, Table, Upload};
 use crate::operators::expressions::Expressions;
-use crate::sql::StoredTable;
 use crate::stages::dataflow::{Dataflow, Does, Kind, Scan, Sends};
 use crate::types::ColumnType;
 
@@ -27,7 +26,7 @@ pub(super) type Needed = BTreeSet<ColumnId>;
 
 pub(super) struct Lowering<'l> {
     pub(super) scalars: &'l mut Scalars,
-    pub(super) stored: &'l [StoredTable],
+    pub(super) tables: &'l [Table],
     pub(super) uploads: Uploads<'l>,
     pub(super) dataflow: Dataflow,
     /// The exchange of each Bloom filter.

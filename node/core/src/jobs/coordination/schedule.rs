@@ -93,7 +93,7 @@ impl Schedule {
     /// A job whose owners hold the batches that a stage reads; `None` if it reads none.
     fn holder(&self, stage: u8) -> Option<JobId> {
         self.stages.reads(stage).first().map(|source| match source {
-            Source::Upload(_) => self.job,
+            Source::Upload(_) | Source::Stream(_) | Source::View(_) => self.job,
             Source::Load { load, .. } => load.job,
         })
     }

@@ -1,0 +1,34 @@
+//! Materialized views: a query over a stream, cut in two at its aggregation.
+//!
+//! A [`Draft`] checks the query and writes its definition, which [`View::open`] plans again on every node. A [`Folder`]
+//! turns events into partial states, a [`Merger`] combines the states of one key, and the view finishes them as rows.
+//! All of them use the operators and the states of ordinary queries.
+//!
+//! Invariant: a row depends on the set of its events only, not on their chunks or on the order of the merges.
+//! Definitions, keys and states are stored, so their bytes must not change between releases.
+
+mod attempt;
+mod compiled;
+mod definition;
+mod draft;
+mod folder;
+mod json;
+mod key;
+mod merger;
+pub(crate) mod page;
+mod planner;
+pub(crate) mod ranges;
+mod recount;
+mod rows;
+mod rules;
+mod value_reader;
+mod window;
+
+pub use self::compiled::View;
+pub use self::draft::Draft;
+pub use self::folder::{EmitState, Folder};
+pub use self::json::{EmitRow, is_text_in_json};
+pub use self::merger::Merger;
+pub use self::recount::Events;
+pub use self::value_reader::ValueReader;
+pub use crate::chunk::{EventChunk, EventRows, Field as EventColumn, Value, VisitEvents};

@@ -1,0 +1,105 @@
+//! The stored form of a view: its query with all that the query names.
+//!
+//! The bytes are the version, the length of the body in four bytes, and the body (postcard) as a block of LZ4.
+
+use bytes::Bytes;
+use cortado_protocol::frame;
+use serde::{Deserialize, Serialize};
+
+use super::page::Encoded;
+use crate::chunk::{EventChunk, Field};
+use crate::error::FinalError;
+use crate::sql::{Catalog, StoredColumn, StoredTable, StreamTable};
+use crate::types::MAX_SCALE;
+
+/// It also stands for the encoding of keys and states.
+const VERSION: u8 = 1;
+/// Most bytes of a body.
+pub(super) const BODY_BYTES: usize = 16 << 20;
+
+/// See the module's description.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Definition {
+    pub(super) query: String,
+    /// The stream's name in the query.
+    pub(super) stream: String,
+    /// All columns that the stream had.
+    pub(super) columns: Vec<Field>,
+    /// The column with the time of an event.
+    pub(super) time: Option<String>,
+    pub(super) tables: Vec<Frozen>,
+}
+
+/// A stored table as it was when the view was created.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Frozen {
+    pub(super) name: String,
+    pub(super) columns: Vec<Field>,
+    /// The columns that the view reads.
+    pub(super) kept: Vec<Field>,
+    /// Their values.
+    pub(super) rows: Encoded,
+}
+
+impl Definition {
+    /// `None` if the body is too long.
+    pub(super) fn encode(&self) -> Option<Bytes> {
+        let body = frame::to_postcard(self);
+        (body.len() <= BODY_BYTES).then(|| {
+            [&[VERSION][..], &lz4_flex::block::compress_prepend_size(&body)].concat().into()
+        })
+    }
+
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
+        if let Some(version) = bytes.first().filter(|version| **version != VERSION) {
+            return Err(format!(
+                "the view's definition has version {version}, and this release reads version {VERSION}: use one release for all"
+            ));
+        }
+        let read = || {
+            let (len, block) = bytes.get(1..)?.split_first_chunk()?;
+            let body = lz4_flex::block::decompress(
+                block,
+                BODY_BYTES.min(u32::from_le_bytes(*len) as usize),
+            );
+            frame::from_postcard(&body.ok()?).ok().filter(Self::has_known_types)
+        };
+        read().ok_or_else(|| "the view's definition is damaged".to_owned())
+    }
+
+    fn has_known_types(&self) -> bool {
+        let mut columns =
+            self.columns.iter().chain(self.tables.iter().flat_map(|table| &table.columns));
+        columns.all(|column| column.ty.scale() <= Some(MAX_SCALE))
+    }
+
+    /// What its query can name.
+    pub(super) fn catalog(&self) -> Catalog {
+        let stream = StreamTable::unplaced(&self.stream, self.columns.clone(), self.time.clone());
+        let stored = |Frozen { name, columns, .. }: &Frozen| {
+            let column = |Field { name, ty }| StoredColumn { name, ty, range: None };
+            let columns = columns.iter().cloned().map(column).collect();
+            (
+                name.clone(),
+                StoredTable {
+                    name: name.clone(),
+                    owner: String::new(),
+                    columns,
+                    loads: Vec::new(),
+                },
+            )
+        };
+        Catalog {
+            streams: [(self.stream.clone(), stream)].into(),
+            stored: self.tables.iter().map(stored).collect(),
+            ..Catalog::default()
+        }
+    }
+
+    /// The rows of the table with this name.
+    pub(super) fn rows_of(&self, name: &str) -> Result<EventChunk, FinalError> {
+        let table =
+            self.tables.iter().find(|table| table.name == name).ok_or(FinalError::Damaged)?;
+        table.rows.decode(&table.kept)
+    }
+}

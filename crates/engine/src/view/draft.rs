@@ -1,0 +1,124 @@
+//! Makes the definition of a view.
+
+use std::io::BufRead;
+
+use bytes::Bytes;
+use cortado_protocol::view::DEFINITION_BYTES;
+
+use super::compiled::View;
+use super::definition::{BODY_BYTES, Definition, Frozen};
+use super::page::Encoded;
+use super::planner::ViewPlan;
+use super::rules::TABLE_ROWS;
+use super::value_reader::ValueReader;
+use crate::chunk::{Builder, Value};
+use crate::csv::ResultRows;
+use crate::logical::Table;
+use crate::receipt::thousands;
+use crate::sql::{Catalog, Query, SqlError, Unprepared};
+
+/// A query that a view can maintain. Its definition still lacks the rows of the tables that it joins.
+#[derive(Debug)]
+pub struct Draft(Definition);
+
+impl Draft {
+    /// Checks the query of a view.
+    ///
+    /// # Errors
+    /// [`Unprepared::NeedsTable`] for a name that the catalog lacks, or what a view can't maintain and why.
+    pub fn new(query: &Query, catalog: &Catalog) -> Result<Self, Unprepared> {
+        // A definition knows each table by its name in the query.
+        let mut catalog = Catalog { files: Default::default(), ..catalog.clone() };
+        catalog.stored.iter_mut().for_each(|(name, table)| table.name.clone_from(name));
+        catalog.streams.iter_mut().for_each(|(name, stream)| stream.name.clone_from(name));
+        let ViewPlan { stream, tables, .. } = ViewPlan::new(query, &catalog)?;
+        let frozen = |(table, kept): (Table, _)| Frozen {
+            name: table.name().to_owned(),
+            columns: table.fields(),
+            kept,
+            rows: Encoded::default(),
+        };
+        Ok(Self(Definition {
+            query: query.text.clone(),
+            stream: stream.name,
+            columns: stream.columns,
+            time: stream.time,
+            tables: tables.into_iter().map(frozen).collect(),
+        }))
+    }
+
+    /// The key of its stream in the catalog.
+    #[must_use]
+    pub fn stream(&self) -> &str {
+        &self.0.stream
+    }
+
+    /// For each stored table, the query that fetches what the view needs of it.
+    #[must_use]
+    pub fn queries(&self) -> Vec<Query> {
+        let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
+        let query = |Frozen { name, kept, .. }: &Frozen| {
+            let columns: Vec<_> = kept.iter().map(|column| quoted(&column.name)).collect();
+            let columns = if columns.is_empty() { "1".to_owned() } else { columns.join(", ") };
+            Query {
+                text: format!("SELECT {columns} FROM {} LIMIT {}", quoted(name), TABLE_ROWS + 1),
+                place: None,
+            }
+        };
+        self.0.tables.iter().map(query).collect()
+    }
+
+    /// The definition, given the result file of each of the [`Draft::queries`].
+    ///
+    /// # Errors
+    /// If the tables are too large, an expression fails for one of their rows, or the files are not these results.
+    pub fn define(self, results: Vec<impl BufRead>) -> Result<Bytes, SqlError> {
+        self.encode(results).map_err(|message| SqlError::new(message, None))
+    }
+
+    fn encode(mut self, results: Vec<impl BufRead>) -> Result<Bytes, String> {
+        if results.len() != self.0.tables.len() {
+            return Err(format!("the view needs the rows of {} tables", self.0.tables.len()));
+        }
+        for (table, result) in self.0.tables.iter_mut().zip(results) {
+            table.rows = freeze(table, result)
+                .map_err(|why| format!("the table '{}': {why}", table.name))?;
+        }
+        let bytes = self
+            .0
+            .encode()
+            .filter(|bytes| bytes.len() <= DEFINITION_BYTES)
+            .ok_or_else(too_large)?;
+        View::open(&bytes).map(|_| bytes)
+    }
+}
+
+fn freeze(table: &Frozen, mut result: impl BufRead) -> Result<Encoded, String> {
+    let (mut rows, mut lines) = (Builder::new(&table.kept), ResultRows::default());
+    let _header = lines.read(&mut result).map_err(|error| error.to_string())?;
+    while let Some(line) = lines.read(&mut result).map_err(|error| error.to_string())? {
+        let cells = table.kept.iter().enumerate().map(|(at, column)| {
+            let value = line
+                .get(at)
+                .map_or(Some(Value::Null), |text| ValueReader::of_results(column.ty).read(text));
+            value
+                .map(Value::cell)
+                .ok_or_else(|| format!("a value of '{}' is no {}", column.name, column.ty))
+        });
+        rows.push(cells.collect::<Result<Vec<_>, _>>()?);
+        if rows.rows() > TABLE_ROWS || rows.bytes() > BODY_BYTES {
+            return Err(too_large());
+        }
+    }
+    Ok(Encoded::of(&rows.take()))
+}
+
+fn too_large() -> String {
+    format!(
+        "a view keeps a copy of the columns that it reads of its tables: at most {} rows of each, and in all {} MiB, or {} \
+         KiB after compression. Join a smaller table, or group by the key and join when you query the view",
+        thousands(TABLE_ROWS as u64),
+        BODY_BYTES >> 20,
+        DEFINITION_BYTES >> 10
+    )
+}

@@ -1,0 +1,158 @@
+//! Writes the rows of a view as JSON.
+
+use serde_json::json;
+
+use super::compiled::View;
+use super::rows::Group;
+use crate::chunk::{Chunk, Vector};
+use crate::error::FinalError;
+use crate::types::Type;
+use crate::wire::DeltaError;
+
+/// Most digits that every program keeps of a number: those that a double holds.
+const SAFE_DIGITS: usize = 15;
+/// Rows that are finished together. If one fails, each of them is finished alone.
+const RUN: usize = 256;
+
+/// Takes the place of a row among those that were given, the values of its keys, and its members without braces.
+pub type EmitRow<'e> = &'e mut dyn FnMut(usize, &[String], &str);
+
+/// Whether JSON has a value, as a result file writes it, in quotes. An exact number is a text if it has more digits
+/// than a double holds: most programs would round it unseen.
+#[must_use]
+pub fn is_text_in_json(ty: Type, value: &[u8]) -> bool {
+    let digits = || {
+        value.iter().filter(|byte| byte.is_ascii_digit()).skip_while(|byte| **byte == b'0').count()
+    };
+    match ty {
+        Type::Int | Type::Decimal(_) => value.len() > SAFE_DIGITS && digits() > SAFE_DIGITS,
+        _ => !matches!(ty, Type::Float | Type::Bool),
+    }
+}
+
+impl View {
+    /// Emits the row of each key and state, in their order. A row with an empty state has only its keys and
+    /// `"deleted":true`; one whose expressions fail has its keys and `"error"`.
+    ///
+    /// The values of the keys come in the order of the columns. Null is `\N`, and a text that begins with a backslash
+    /// gets another one.
+    ///
+    /// # Errors
+    /// If the bytes are not of this view.
+    pub fn json_rows(
+        &self,
+        groups: &[(&[u8], &[u8])],
+        emit: EmitRow<'_>,
+    ) -> Result<(), FinalError> {
+        let keys = self.key_columns();
+        let members = self.columns().iter().enumerate().map(|(at, column)| Member {
+            start: format!(",{}:", json!(column.name)),
+            ty: column.ty,
+            key: keys.iter().position(|key| *key == at),
+        });
+        let (members, keys) = (members.collect(), vec![String::new(); keys.len()]);
+        let mut writer = Writer {
+            view: self,
+            members,
+            keys,
+            value: Vec::new(),
+            line: String::new(),
+            written: 0,
+            emit,
+        };
+        groups.chunks(RUN).try_for_each(|groups| writer.rows(groups))
+    }
+}
+
+/// How a column is written.
+struct Member {
+    /// A comma, its name and a colon.
+    start: String,
+    ty: Type,
+    /// Its place among the values of the keys.
+    key: Option<usize>,
+}
+
+struct Writer<'w> {
+    view: &'w View,
+    members: Vec<Member>,
+    keys: Vec<String>,
+    value: Vec<u8>,
+    line: String,
+    written: usize,
+    emit: EmitRow<'w>,
+}
+
+impl Writer<'_> {
+    fn rows(&mut self, groups: &[Group<'_>]) -> Result<(), FinalError> {
+        let mut chunks: Vec<Chunk> = Vec::new();
+        let finished = self.view.finish(groups, &mut |chunk| {
+            chunks.push(chunk);
+            Ok(())
+        });
+        match (finished, groups) {
+            (Err(FinalError::Query(why)), [(key, _)]) => {
+                return self.only_keys(key, &format!(",\"error\":{}", json!(why)));
+            }
+            (Err(FinalError::Query(_)), _) => {
+                return groups.chunks(1).try_for_each(|group| self.rows(group));
+            }
+            (finished, _) => finished?,
+        }
+        let mut rows = chunks.iter().flat_map(|chunk| (0..chunk.rows).map(move |row| (chunk, row)));
+        for (key, state) in groups {
+            if state.is_empty() {
+                self.only_keys(key, ",\"deleted\":true")?;
+            } else if let Some((chunk, row)) = rows.next() {
+                chunk
+                    .vectors
+                    .iter()
+                    .enumerate()
+                    .try_for_each(|(at, vector)| self.member(at, vector, row))?;
+                self.end_row();
+            }
+        }
+        Ok(())
+    }
+
+    fn only_keys(&mut self, key: &[u8], last: &str) -> Result<(), FinalError> {
+        let mut values: Vec<_> =
+            self.view.plan.keys.iter().zip(self.view.key_values(key)?.vectors).collect();
+        values.sort_by_key(|(column, _)| **column);
+        values.iter().try_for_each(|(column, vector)| self.member(**column, vector, 0))?;
+        self.line.push_str(last);
+        self.end_row();
+        Ok(())
+    }
+
+    fn member(&mut self, column: usize, vector: &Vector, row: usize) -> Result<(), DeltaError> {
+        let (Member { start, ty, key }, is_null) =
+            (&self.members[column], vector.cell(row).is_none());
+        self.value.clear();
+        vector.write(row, *ty, &mut self.value);
+        let value =
+            str::from_utf8(&self.value).map_err(|_| DeltaError::Malformed("text is not UTF-8"))?;
+        self.line.push_str(start);
+        if is_null {
+            self.line.push_str("null");
+        } else if !is_text_in_json(*ty, &self.value) {
+            self.line.push_str(value);
+        } else if ty.is_text() && value.bytes().any(|byte| matches!(byte, ..b' ' | b'"' | b'\\')) {
+            self.line.push_str(&json!(value).to_string());
+        } else {
+            self.line.extend(["\"", value, "\""]);
+        }
+        if let Some(key) = key.map(|at| &mut self.keys[at]) {
+            key.clear();
+            key.extend((is_null || value.starts_with('\\')).then_some('\\'));
+            key.push_str(if is_null { "N" } else { value });
+        }
+        Ok(())
+    }
+
+    fn end_row(&mut self) {
+        (self.emit)(self.written, &self.keys, &self.line[1..]);
+        self.written += 1;
+        self.line.clear();
+    }
+}

@@ -1,0 +1,28 @@
+//! The key of a view's row: its keys but the window in the encoding of deltas, and then eight bytes that sort as the
+//! windows do. No key begins with another one.
+
+use crate::wire::{Cell, DeltaError};
+
+/// The window of a row that has none.
+pub(super) const NO_WINDOW: i64 = i64::MAX;
+
+/// Appends the value of a key; `None` is null.
+#[inline]
+pub(super) fn put_value(out: &mut Vec<u8>, value: Option<Cell<'_>>) {
+    out.push(u8::from(value.is_some()));
+    value.inspect(|value| value.put(out));
+}
+
+/// Ends a key.
+#[inline]
+pub(super) fn put_window(out: &mut Vec<u8>, window: Option<Cell<'_>>) {
+    let window = if let Some(Cell::Number(window)) = window { window as i64 } else { NO_WINDOW };
+    out.extend_from_slice(&(window ^ i64::MIN).to_be_bytes());
+}
+
+/// The encoded values of a key, and its window.
+#[inline]
+pub(super) fn split(key: &[u8]) -> Result<(&[u8], i64), DeltaError> {
+    let (values, window) = key.split_last_chunk().ok_or(DeltaError::Truncated)?;
+    Ok((values, i64::from_be_bytes(*window) ^ i64::MIN))
+}
