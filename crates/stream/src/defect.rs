@@ -87,4 +87,20 @@ pub enum Defect {
         /// The format, if the plan names one.
         format: Option<String>,
     },
+    /// A required column has no value.
+    NoValue {
+        /// The column's name.
+        column: String,
+        /// Its path.
+        path: Vec<String>,
+    },
+    /// A value does not fit its column.
+    Value {
+        /// The column's name.
+        column: String,
+        /// Its path.
+        path: Vec<String>,
+        /// Its type.
+        ty: String,
+    },
 }

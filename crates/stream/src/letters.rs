@@ -126,6 +126,13 @@ pub(crate) fn explain(defect: &Defect, line: &[u8], schemas: &SchemaSet) -> Inva
         Defect::IdField { path, limit } => {
             at(&pointer(path), format!("{ID} 1 to {limit} bytes, and no integer of 64 bits"))
         }
+        Defect::NoValue { column, path } => at(
+            &pointer(path),
+            format!("the value is missing or null, and the column '{column}' requires one"),
+        ),
+        Defect::Value { column, path, ty } => {
+            at(&pointer(path), format!("the value does not fit the column '{column}' of type {ty}"))
+        }
         Defect::NoTime { path } => at(
             &pointer(path),
             "the time is missing: send it, or say time = { arrival = true } in the plan".to_owned(),

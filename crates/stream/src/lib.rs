@@ -12,6 +12,8 @@
 mod alerts;
 mod counting;
 mod cut;
+mod ddl;
+mod decoder;
 mod defect;
 mod delivery;
 mod destinations;
@@ -44,6 +46,8 @@ pub mod views;
 pub use alerts::{Recent, group_key};
 pub use counting::Counting;
 pub use cut::Cut;
+pub use ddl::{alter, plan_of, slots_of_stream};
+pub use decoder::Decoder;
 pub use defect::Defect;
 pub use delivery::{failed_row, for_readers, key_of};
 pub use destinations::{Destination, Destinations};
@@ -57,7 +61,10 @@ pub use letters::{CodedLetter, DeadLetter, DeadLetters, Kind};
 pub use map::{dead_letters, is_valid, map_events};
 pub use outputs::{OutputBatch, OutputRow, PublishedWindow};
 pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
-pub use plan::{Field, Json, PlanError, Retry, StreamPlan, Webhook, WindowKey, without_secrets};
+pub use plan::{
+    Column, Columns, Field, Json, PlanError, Retry, StreamPlan, Webhook, WindowKey, parse_span,
+    without_secrets,
+};
 pub use publish::{Fresh, Known, Made, Mismatch, Touch, publish};
 pub use reason::Reason;
 pub use recount::{Comparison, Difference, NotValid, Recount, Recounted, RowAt, metric_ids};

@@ -151,8 +151,9 @@ struct Reader<'b> {
 
 impl<'b> Reader<'b> {
     fn new(plan: &'b StreamPlan, schemas: &'b SchemaSet, sent: Sent) -> Self {
-        let (counting, event, text) =
-            (Counting::new(plan, schemas.rules()), Document::default(), Vec::new());
+        let (counting, text) = (Counting::new(plan, schemas.rules()), Vec::new());
+        // Events with equal content must have equal values in every column, also in one that is added later.
+        let event = if plan.has_columns() { Document::exact() } else { Document::default() };
         Self { plan, schemas, sent, counting, event, text, ids: String::new() }
     }
 
@@ -229,6 +230,7 @@ impl<'b> Reader<'b> {
             };
             return Err(Defect::Future { field, sent_at_ms });
         }
+        schemas.columns(plan).check(event, text)?;
         let counted = counting.of(event)?;
         text.clear();
         event.write(text);

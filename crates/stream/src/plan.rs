@@ -1,11 +1,14 @@
 //! The plan of a stream: the meaning of an event's fields, the validation of events, and the
-//! windows. A plan is data (TOML); no code here or below knows any particular events.
+//! windows or columns. A plan is data (TOML); no code here or below knows any particular events.
 
 mod check;
+mod columns;
 mod document;
 mod field;
 mod identity;
+mod panes;
 mod parts;
+mod retention;
 mod span;
 mod webhook;
 
@@ -16,9 +19,10 @@ use std::sync::Arc;
 use cortado_protocol::Rules;
 
 use check::{
-    Outputs, WINDOWS, check_alert, check_columns, check_horizon, check_retention, check_rollup,
-    check_webhook, check_window, least_retention, pieces,
+    Outputs, WINDOWS, check_alert, check_columns, check_rollup, check_webhook, check_window, pieces,
 };
+pub(crate) use columns::ColumnTable;
+pub use columns::{Column, Columns};
 use document::{AuditTable, Document, SchemasTable};
 use field::Reading;
 pub use field::{Field, Json};
@@ -26,17 +30,14 @@ pub(crate) use identity::{EventId, EventTime};
 pub(crate) use parts::{
     AlertRule, DEAD_PROCESSING, DEAD_VALIDATION, Payload, Piece, Rollup, Window, start_of,
 };
+use retention::Retention;
+pub use span::parse_span;
 use span::span_ms;
 pub(crate) use webhook::without_path;
 pub use webhook::{Retry, Webhook, without_secrets};
 
 /// Longest plan in bytes.
 const PLAN_BYTES: usize = 256 << 10;
-
-/// Number of steps in which a time of retention advances.
-const RETENTION_STEPS: i64 = 8;
-/// The same for a limit of bytes: the last step decides how much is retired at once.
-const FINE_RETENTION_STEPS: i64 = 512;
 
 /// Number of spans of ids in a horizon.
 const ID_SPANS: i64 = 6;
@@ -81,6 +82,10 @@ struct Checked {
     horizon_ms: i64,
     retention_ms: Option<i64>,
     retention_bytes: Option<u64>,
+    /// The share of the retention that is retired at once, before it is rounded to windows.
+    step_ms: Option<i64>,
+    quota_bytes: Option<u64>,
+    columns: Columns,
     /// The shortest time for which windows must be kept.
     shortest_ms: i64,
     envelope: Option<String>,
@@ -125,14 +130,25 @@ impl StreamPlan {
         let document: Document = toml::from_str(text).map_err(|error| {
             at(error.span().map_or(0, |span| span.start), error.message().to_owned())
         })?;
-        let Document { name, stream, schemas, windows, rollups, alerts, audit, webhooks } =
+        let Document { name, stream, schemas, columns, windows, rollups, alerts, audit, webhooks } =
             document;
         let place = |span: Range<usize>| move |message: String| at(span.start, message);
         let here = place(stream.span());
         let stream = stream.into_inner();
-        let id = EventId::new(stream.id.get_ref(), rules).map_err(place(stream.id.span()))?;
-        let time =
-            EventTime::new(stream.time.get_ref(), rules).map_err(place(stream.time.span()))?;
+        let has_columns = !columns.is_empty();
+        if rules == Rules::V1 && (has_columns || stream.quota_bytes.is_some()) {
+            return Err(here(identity::needs_upgrade("a stream with columns or a quota")));
+        }
+        let column = |table: toml::Spanned<ColumnTable>| {
+            let here = place(table.span());
+            Column::new(table.into_inner()).map_err(here)
+        };
+        let mut columns = columns.into_iter().map(column).collect::<Result<Vec<_>, _>>()?;
+        let id =
+            EventId::new(stream.id.get_ref(), &columns, rules).map_err(place(stream.id.span()))?;
+        let (time, time_column) = EventTime::new(stream.time.get_ref(), &mut columns, rules)
+            .map_err(place(stream.time.span()))?;
+        let columns = Columns::new(columns, time_column).map_err(here)?;
         let events_at = stream.events_at.as_deref().map(|name| match rules {
             Rules::V1 => Err(identity::needs_upgrade("'events_at'")),
             _ => Field::parse(name),
@@ -154,8 +170,16 @@ impl StreamPlan {
                 (envelope, payload.transpose()?)
             }
         };
-        if windows.is_empty() || windows.len() > WINDOWS {
-            return Err(at(0, format!("a plan of a stream has 1 to {WINDOWS} [[windows]]")));
+        if has_columns && windows.len() + rollups.len() + alerts.len() > 0 {
+            let message = "a stream with [[columns]] has no [[windows]], [[rollups]] or [[alerts]]: \
+                           use CREATE MATERIALIZED VIEW";
+            return Err(at(0, message.to_owned()));
+        }
+        if !has_columns && !(1..=WINDOWS).contains(&windows.len()) {
+            return Err(at(
+                0,
+                format!("a plan of a stream has 1 to {WINDOWS} [[windows]], or [[columns]]"),
+            ));
         }
         let mut outputs = Outputs::new();
         let mut checked: Vec<Window> = Vec::with_capacity(windows.len());
@@ -203,24 +227,8 @@ impl StreamPlan {
                 (columns, payload.transpose().map_err(here)?)
             }
         };
-        let lateness_ms = span(&stream.lateness, 0)?;
-        let least_ms = least_retention(lateness_ms, (&checked, &alarms));
-        let retention_ms = match &stream.retention {
-            None => None,
-            Some(_) => {
-                let retention_ms = span(&stream.retention, 0)?;
-                check_retention(retention_ms, least_ms).map_err(&here)?;
-                Some(retention_ms)
-            }
-        };
-        if stream.retention_bytes.is_some() && retention_ms.is_none() {
-            let message = "'retention_bytes' says when less is kept than 'retention': name both";
-            return Err(here(message.to_owned()));
-        }
-        let asked_ms = stream.horizon.as_deref().map(|text| span_ms(text, 0)).transpose();
-        let asked_ms = asked_ms.map_err(&here)?;
-        let kept_ms = retention_ms.map(|retention| retention - lateness_ms);
-        let horizon_ms = check_horizon(asked_ms, kept_ms, &checked).map_err(&here)?;
+        let Retention { lateness_ms, horizon_ms, retention_ms, step_ms, shortest_ms } =
+            Retention::new(&stream, &mut checked, &alarms).map_err(here)?;
         Ok(Self(Arc::new(Checked {
             name,
             id,
@@ -230,7 +238,10 @@ impl StreamPlan {
             horizon_ms,
             retention_ms,
             retention_bytes: stream.retention_bytes,
-            shortest_ms: least_ms.max(lateness_ms.saturating_add(horizon_ms)),
+            step_ms,
+            quota_bytes: stream.quota_bytes,
+            columns,
+            shortest_ms,
             seal_ms: span(&stream.seal, 600_000)?,
             idle_ms: span(&stream.idle, 10_000)?,
             skew_ms: span(&stream.skew, 60_000)?,
@@ -250,6 +261,46 @@ impl StreamPlan {
     #[must_use]
     pub fn name(&self) -> &str {
         &self.0.name
+    }
+
+    /// Whether the stream has columns and views, instead of windows.
+    #[must_use]
+    pub fn has_columns(&self) -> bool {
+        self.0.columns.iter().len() > 0
+    }
+
+    /// The columns with which the stream began. See also [`StreamPlan::columns_in`].
+    #[must_use]
+    pub fn columns(&self) -> &Columns {
+        &self.0.columns
+    }
+
+    /// The length of a pane, which is a window of the plan's first kind, in milliseconds.
+    #[must_use]
+    pub fn pane_ms(&self) -> i64 {
+        self.0.windows[0].every_ms
+    }
+
+    /// The length of the panes into which views merge old ones, in milliseconds: a multiple of a pane's length.
+    #[must_use]
+    pub fn coarse_pane_ms(&self) -> i64 {
+        if self.has_columns() {
+            panes::coarse_ms(self.pane_ms(), self.0.step_ms)
+        } else {
+            self.pane_ms()
+        }
+    }
+
+    /// How long windows stay open after the watermark has passed their end, in milliseconds.
+    #[must_use]
+    pub fn lateness_ms(&self) -> i64 {
+        self.0.lateness_ms
+    }
+
+    /// The bytes beyond which the stream refuses events, if the plan says that.
+    #[must_use]
+    pub fn quota_bytes(&self) -> Option<u64> {
+        self.0.quota_bytes
     }
 
     /// The field with an event's id: the last one of several, and nothing if events have no id.
@@ -368,15 +419,11 @@ impl StreamPlan {
         Some(wanted.min(latest))
     }
 
-    /// The step, in milliseconds: a multiple of the length of windows of the plan's first kind.
+    /// The step, in milliseconds: a multiple of [`StreamPlan::coarse_pane_ms`].
     #[must_use]
     pub fn retention_step_ms(&self) -> Option<i64> {
-        let every = self.0.windows[0].every_ms;
-        let steps = match self.0.retention_bytes {
-            Some(_) => FINE_RETENTION_STEPS,
-            None => RETENTION_STEPS,
-        };
-        Some((self.0.retention_ms? / steps / every).max(1).saturating_mul(every))
+        let every = self.coarse_pane_ms();
+        Some((self.0.step_ms? / every).max(1).saturating_mul(every))
     }
 
     /// When a window ends, in milliseconds since the Unix epoch.
@@ -494,7 +541,7 @@ impl StreamPlan {
     /// Whether an output contains the rows of a window.
     #[must_use]
     pub fn is_window(&self, output: &str) -> bool {
-        self.0.windows.iter().any(|window| window.output == output)
+        self.window_outputs().any(|of| of == output)
     }
 
     /// Whether an output contains the rows of a roll-up.
@@ -505,15 +552,15 @@ impl StreamPlan {
 
     /// The names of all outputs.
     pub fn outputs(&self) -> impl Iterator<Item = &str> {
-        let windows = self.0.windows.iter().map(|window| window.output.as_str());
+        let windows = self.window_outputs();
         let rollups = self.0.rollups.iter().map(|rollup| rollup.output.as_str());
         let alerts = self.0.alerts.iter().map(|rule| rule.output.as_str());
         windows.chain(rollups).chain(alerts).chain([DEAD_VALIDATION, DEAD_PROCESSING])
     }
 
-    /// The outputs of windows.
+    /// The outputs of windows. Panes have none.
     pub fn window_outputs(&self) -> impl Iterator<Item = &str> {
-        self.0.windows.iter().map(|window| window.output.as_str())
+        self.0.windows.iter().filter(|_| !self.has_columns()).map(|window| window.output.as_str())
     }
 
     /// The outputs of roll-ups.
@@ -529,185 +576,4 @@ impl StreamPlan {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const WINDOW: &str = "output = 'w'\nevery = '5s'\ngroup_by = ['a']";
-
-    /// A plan with these lines for the stream, and from line 7 on these for its window and what follows.
-    fn plan(stream: &str, window: &str) -> String {
-        format!("name = 'x'\n[stream]\nid = 'i'\ntime = 't'\n{stream}\n[[windows]]\n{window}")
-    }
-
-    #[test]
-    fn the_plan_that_is_built_in_is_right() {
-        let plan = StreamPlan::parse(crate::EVENTS).unwrap();
-        assert!(StreamPlan::is_stream(crate::EVENTS));
-        assert!(plan.outputs().any(|output| output == "analytics.window"));
-        assert!(!StreamPlan::is_stream("name = 'coffee'\n[tables]"));
-    }
-
-    #[test]
-    fn a_time_of_retention_passes_in_steps_of_whole_windows() {
-        let plan = |retention: &str| StreamPlan::parse(&plan(retention, WINDOW)).unwrap();
-        let (none, short, long) = (plan(""), plan("retention = '12s'"), plan("retention = '2m'"));
-        assert_eq!((none.retention_step_ms(), none.retires_before(100_000)), (None, None));
-        assert_eq!(
-            (short.retention_step_ms(), short.retires_before(100_000)),
-            (Some(5_000), Some(85_000))
-        );
-        assert_eq!(
-            (long.retention_step_ms(), long.retires_before(149_999)),
-            (Some(15_000), Some(15_000))
-        );
-        assert_eq!(long.retires_before(150_000), Some(30_000));
-        let small = plan("retention = '1h'\nretention_bytes = 1_000\nhorizon = '10s'");
-        assert_eq!(
-            (small.retention_bytes(), small.retention_step_ms()),
-            (Some(1_000), Some(5_000))
-        );
-        // Batches whose events end by 12 s go when windows are retired that are 10 s and a window later.
-        assert_eq!(small.retires_for_size(12_000, 100_000), Some(30_000));
-        assert_eq!(small.retires_for_size(12_000, 37_000), Some(25_000), "ids are compared");
-    }
-
-    #[test]
-    fn pauses_between_attempts_grow_as_the_plan_says_up_to_the_longest() {
-        let seconds = |retry: &str, failed: &[u32]| {
-            let webhook = format!(
-                "{WINDOW}\n[[webhooks]]\noutput = 'w'\nwebhook = 'http://h'\n{retry}\n\
-                 first = '2s'\nlongest = '15s'"
-            );
-            let plan = StreamPlan::parse(&plan("", &webhook)).unwrap();
-            let pause = |failed: &u32| plan.webhooks()[0].pause_ms(*failed) / 1_000;
-            failed.iter().map(pause).collect::<Vec<_>>()
-        };
-        let failed = [1, 2, 3, 4, 5, 64, 100];
-        let exponential = [2, 4, 8, 15, 15, 15, 15];
-        assert_eq!(seconds("retry = 'exponential'", &failed), exponential);
-        assert_eq!(seconds("", &failed), exponential);
-        assert_eq!(seconds("retry = 'linear'", &failed), [2, 4, 6, 8, 10, 15, 15]);
-        assert_eq!(seconds("retry = 'fixed'", &failed), [2; 7]);
-    }
-
-    #[test]
-    fn a_mistake_is_reported_with_its_line() {
-        assert!(StreamPlan::parse(&plan("", WINDOW)).is_ok());
-        for (text, line, part) in [
-            (plan("lateness = '5 parsecs'", WINDOW), 2, "is not a span"),
-            (plan("idle = '-1s'", WINDOW), 2, "is not a span"),
-            (plan("seal = 'soon'", WINDOW), 2, "is not a span"),
-            (plan("retention = '9s'", WINDOW), 2, "it is at least 10 s"),
-            (plan("retention_bytes = 1000", WINDOW), 2, "name both"),
-            (
-                plan(
-                    "retention = '5m'",
-                    &format!("{WINDOW}\n[[alerts]]\noutput = 'a'\nwindow = 'w'"),
-                ),
-                2,
-                "it is at least 310 s",
-            ),
-            (plan("", "output = 'w'\nevery = '0s'\ngroup_by = ['a']"), 6, "is not a span"),
-            (plan("", "output = 'w'\nevery = '5s'\ngroup_by = []"), 6, "names 1 to"),
-            (plan("", &WINDOW.replace('w', "deadletter.validation")), 6, "taken"),
-            (plan("", &format!("{WINDOW}\nstats = 'total'")), 6, "have already"),
-            (
-                plan(
-                    "",
-                    &format!(
-                        "{WINDOW}\n[[rollups]]\noutput = 'r'\nevery = '1d'\nper = ['cut']\nby = 'b'"
-                    ),
-                ),
-                10,
-                "have already",
-            ),
-            (
-                plan(
-                    "",
-                    &format!(
-                        "{WINDOW}\n[[rollups]]\noutput = 'r'\nevery = '7s'\nper = ['x']\nby = 'b'"
-                    ),
-                ),
-                10,
-                "multiple",
-            ),
-            (plan("colour = 1", WINDOW), 5, "colour"),
-            (
-                plan("", &format!("{WINDOW}\n[[alerts]]\noutput = 'a'\nwindow = 'v'")),
-                10,
-                "one of the [[windows]]",
-            ),
-            (
-                plan("", &format!("{WINDOW}\n[[alerts]]\noutput = 'a'\nwindow = 'w'\nhistory = 0")),
-                10,
-                "'history' is",
-            ),
-            (
-                plan(
-                    "",
-                    &format!("{WINDOW}\n[[alerts]]\noutput = 'a'\nwindow = 'w'\nprobability = 1.5"),
-                ),
-                10,
-                "'probability'",
-            ),
-            (plan("", &format!("{WINDOW}\n[[alerts]]\noutput = 'w'\nwindow = 'w'")), 10, "taken"),
-            (plan("", &format!("{WINDOW}\n[audit]\ncolumns = ['A b']")), 10, "is no column"),
-            (
-                plan("", &format!("{WINDOW}\n[[webhooks]]\noutput = 'x'\nwebhook = 'http://h'")),
-                10,
-                "one of the outputs",
-            ),
-            (
-                plan("", &format!("{WINDOW}\n[[webhooks]]\noutput = 'w'\nwebhook = 'ftp://h'")),
-                10,
-                "expected http://",
-            ),
-            (
-                plan(
-                    "",
-                    &format!(
-                        "{WINDOW}\n[[webhooks]]\noutput = 'w'\nwebhook = 'http://h'\nattempts = 0"
-                    ),
-                ),
-                10,
-                "'attempts'",
-            ),
-            (
-                plan(
-                    "",
-                    &format!(
-                        "{WINDOW}\n[[webhooks]]\noutput = 'w'\nwebhook = 'http://h'\nretry = 'x'"
-                    ),
-                ),
-                13,
-                "unknown variant",
-            ),
-            (
-                plan(
-                    "",
-                    &format!(
-                        "{WINDOW}\n[[webhooks]]\noutput = 'w'\nwebhook = 'http://h'\n\
-                         [[webhooks]]\noutput = 'w'\nwebhook = 'http://g'"
-                    ),
-                ),
-                13,
-                "has a webhook already",
-            ),
-            (plan("horizon = '1s'", &WINDOW.replace("5s", "9s")), 2, "shorter than a window"),
-            (plan("horizon = '1m'\nretention = '50s'", WINDOW), 2, "longer than 'retention'"),
-            (plan("", &format!("{WINDOW}\n[audit]\ncolumns = ['batch']")), 10, "there already"),
-            ("name = 'x'\nwindows = []\n[stream]\nid = 'i'\ntime = 't'".into(), 1, "has 1 to"),
-        ] {
-            let error = StreamPlan::parse(&text).unwrap_err();
-            assert!(error.message.contains(part), "{text}: {error}");
-            assert_eq!(error.line, line, "{text}: {error}");
-        }
-    }
-
-    #[test]
-    fn windows_start_at_multiples_of_their_length_before_the_epoch_too() {
-        assert_eq!(start_of(12_345, 5_000), 10_000);
-        assert_eq!(start_of(-1, 5_000), -5_000);
-        assert_eq!(start_of(-5_000, 5_000), -5_000);
-    }
-}
+mod tests;

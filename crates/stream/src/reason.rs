@@ -21,7 +21,7 @@ pub enum Reason {
     Time,
     /// Its time is later than the plan allows.
     Future,
-    /// A field by which the plan counts has no usable value.
+    /// A column, or a field by which the plan counts, has no usable value.
     Field,
 }
 
@@ -59,7 +59,7 @@ impl Reason {
             Defect::Id { .. } | Defect::IdField { .. } => Self::Id,
             Defect::Time { .. } | Defect::NoTime { .. } | Defect::TimeFormat { .. } => Self::Time,
             Defect::Future { .. } => Self::Future,
-            Defect::Field { .. } => Self::Field,
+            Defect::Field { .. } | Defect::NoValue { .. } | Defect::Value { .. } => Self::Field,
         }
     }
 

@@ -7,7 +7,7 @@ use cortado_protocol::Rules;
 use cortado_protocol::stream::SchemaFile;
 
 use crate::defect::Defect;
-use crate::plan::{Field, Payload, Piece, StreamPlan};
+use crate::plan::{Columns, Field, Payload, Piece, StreamPlan};
 
 /// Most bytes of all files of a set.
 const SET_BYTES: usize = 1 << 20;
@@ -26,17 +26,33 @@ pub struct SchemaError {
 #[derive(Debug)]
 pub struct SchemaSet {
     schemas: BTreeMap<String, Schema>,
+    /// The columns that replace those of the plan.
+    columns: Option<Columns>,
     rules: Rules,
 }
 
 impl Default for SchemaSet {
     /// A set without schemas, with the newest rules.
     fn default() -> Self {
-        Self { schemas: BTreeMap::new(), rules: Rules::NEWEST }
+        Self { schemas: BTreeMap::new(), columns: None, rules: Rules::NEWEST }
+    }
+}
+
+impl StreamPlan {
+    /// The columns that are in force with the files of a schema set.
+    ///
+    /// # Errors
+    /// If the set has a [`SchemaSet::COLUMNS_FILE`] that can't be read.
+    pub fn columns_in(&self, files: &[SchemaFile]) -> Result<Columns, String> {
+        let file = files.iter().find(|file| file.name == SchemaSet::COLUMNS_FILE);
+        file.map_or_else(|| Ok(self.columns().clone()), |file| Columns::parse(&file.text))
     }
 }
 
 impl SchemaSet {
+    /// The name of the file that is no schema, but replaces the plan's columns. `ALTER STREAM` writes it.
+    pub const COLUMNS_FILE: &str = "columns.toml";
+
     /// Compiles a schema set with these rules for a plan.
     ///
     /// # Errors
@@ -47,6 +63,14 @@ impl SchemaSet {
         rules: Rules,
     ) -> Result<Self, SchemaError> {
         let set = Self::of(files, rules)?;
+        let fits =
+            |columns: &Columns| plan.has_columns() && columns.time() == plan.columns().time();
+        if !set.columns.as_ref().is_none_or(fits) {
+            return Err(error(
+                Self::COLUMNS_FILE,
+                "these are the columns of another stream".into(),
+            ));
+        }
         match plan.envelope().filter(|name| !set.schemas.contains_key(*name)) {
             Some(name) => {
                 Err(error(name, "the plan names it as the envelope: it is missing".into()))
@@ -65,8 +89,12 @@ impl SchemaSet {
             return Err(error("schemas", message));
         }
         let all = SchemaFiles::new(files.iter().map(|file| (&*file.name, &*file.text)));
-        let mut set = Self { schemas: BTreeMap::new(), rules };
+        let mut set = Self { schemas: BTreeMap::new(), columns: None, rules };
         for SchemaFile { name, text } in files {
+            if name == Self::COLUMNS_FILE && rules > Rules::V1 && set.columns.is_none() {
+                set.columns = Some(Columns::parse(text).map_err(|message| error(name, message))?);
+                continue;
+            }
             let schema = match rules {
                 Rules::V1 => Schema::compile(text),
                 _ => Schema::compile_among(text, &all),
@@ -85,7 +113,12 @@ impl SchemaSet {
         self.rules
     }
 
-    /// Checks an event.
+    /// The columns of the batches that name the set.
+    pub(crate) fn columns<'c>(&'c self, plan: &'c StreamPlan) -> &'c Columns {
+        self.columns.as_ref().unwrap_or(plan.columns())
+    }
+
+    /// Checks an event against the schemas.
     pub(crate) fn check(&self, plan: &StreamPlan, event: Node<'_>) -> Result<(), Defect> {
         if let Some(name) = plan.envelope() {
             self.validate(name, None, event)?;

@@ -12,13 +12,16 @@ use jsonschema::types::JsonType;
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::{Number, Value};
 
+use crate::numbers::numbers_in;
+
 /// A value. Its elements or members are in the document's lists.
 #[derive(Debug, Default)]
 enum Item<'a> {
     #[default]
     Null,
     Bool(bool),
-    Number(Number),
+    /// With the count of the numbers that precede it in the text.
+    Number(Number, u32),
     Text(Cow<'a, str>),
     Array(Range<usize>),
     Object(Range<usize>),
@@ -35,6 +38,10 @@ pub struct Document<'a> {
     /// Those of arrays and objects that are still being read.
     open_elements: Vec<Item<'a>>,
     open_members: Vec<Member<'a>>,
+    /// How many numbers have been read.
+    numbers: u32,
+    /// The numbers as they stand in the text, if the document keeps them.
+    spellings: Option<Vec<&'a [u8]>>,
 }
 
 /// A value of a document.
@@ -69,6 +76,12 @@ impl<'a> Plain<'a> {
 }
 
 impl<'a> Document<'a> {
+    /// A document that keeps the spelling of numbers, and so loses no digit of them.
+    #[must_use]
+    pub fn exact() -> Self {
+        Self { spellings: Some(Vec::new()), ..Self::default() }
+    }
+
     /// Reads a text, and drops the previous one.
     ///
     /// # Errors
@@ -79,13 +92,40 @@ impl<'a> Document<'a> {
         self.members.clear();
         self.open_elements.clear();
         self.open_members.clear();
+        self.numbers = 0;
         self.root = match std::str::from_utf8(text) {
             // Valid UTF-8: no text in it has to be checked again.
             Ok(text) => self.read_from(serde_json::Deserializer::from_str(text))?,
             // Finds the position of the error.
             Err(_) => self.read_from(serde_json::Deserializer::from_slice(text))?,
         };
+        if let Some(spellings) = &mut self.spellings {
+            spellings.clear();
+            spellings.extend(numbers_in(text).take(self.numbers as usize));
+        }
         Ok(Node { document: self, item: &self.root })
+    }
+
+    /// An empty document with the memory of this one, for texts of another lifetime.
+    #[must_use]
+    pub fn recycle<'b>(self) -> Document<'b> {
+        /// Collecting reuses the allocation, because both types have one layout.
+        fn emptied<T, U>(list: Vec<T>) -> Vec<U> {
+            list.into_iter().map_while(|_| None).collect()
+        }
+        Document {
+            elements: emptied(self.elements),
+            members: emptied(self.members),
+            open_elements: emptied(self.open_elements),
+            open_members: emptied(self.open_members),
+            spellings: self.spellings.map(emptied),
+            ..Document::default()
+        }
+    }
+
+    fn number(&mut self, number: Number) -> Item<'a> {
+        self.numbers += 1;
+        Item::Number(number, self.numbers - 1)
     }
 
     fn read_from<R: serde_json::de::Read<'a>>(
@@ -153,15 +193,15 @@ impl<'de> Visitor<'de> for Reading<'_, 'de> {
     }
 
     fn visit_i64<E: Error>(self, value: i64) -> Result<Item<'de>, E> {
-        Ok(Item::Number(value.into()))
+        Ok(self.0.number(value.into()))
     }
 
     fn visit_u64<E: Error>(self, value: u64) -> Result<Item<'de>, E> {
-        Ok(Item::Number(value.into()))
+        Ok(self.0.number(value.into()))
     }
 
     fn visit_f64<E: Error>(self, value: f64) -> Result<Item<'de>, E> {
-        Ok(Number::from_f64(value).map_or(Item::Null, Item::Number))
+        Ok(Number::from_f64(value).map_or(Item::Null, |number| self.0.number(number)))
     }
 
     fn visit_borrowed_str<E: Error>(self, value: &'de str) -> Result<Item<'de>, E> {
@@ -234,12 +274,19 @@ impl<'a> Node<'a> {
         if let Item::Text(text) = self.item { Some(text) } else { None }
     }
 
+    /// The number as it stands in the text, if it is one of an [exact](Document::exact) document.
+    #[must_use]
+    pub fn spelling(self) -> Option<&'a [u8]> {
+        let Item::Number(_, ordinal) = self.item else { return None };
+        self.document.spellings.as_ref()?.get(*ordinal as usize).copied()
+    }
+
     /// The value, if events can be counted by it.
     #[must_use]
     pub fn plain(self) -> Option<Plain<'a>> {
         match self.item {
             Item::Text(text) => Some(Plain::Text(text)),
-            Item::Number(number) => Some(Plain::Number(number)),
+            Item::Number(number, _) => Some(Plain::Number(number)),
             Item::Bool(bool) => Some(Plain::Bool(*bool)),
             Item::Null | Item::Array(_) | Item::Object(_) => None,
         }
@@ -264,7 +311,7 @@ impl<'a> Node<'a> {
         match self.item {
             Item::Null => Value::Null,
             Item::Bool(value) => Value::Bool(*value),
-            Item::Number(number) => Value::Number(number.clone()),
+            Item::Number(number, _) => Value::Number(number.clone()),
             Item::Text(text) => Value::String(text.clone().into_owned()),
             Item::Array(range) => self.document.elements[range.clone()].iter().map(of).collect(),
             Item::Object(range) => {
@@ -275,12 +322,15 @@ impl<'a> Node<'a> {
     }
 
     /// Appends the value as `serde_json::Value` writes it, so that equal documents have equal
-    /// bytes.
+    /// bytes. An [exact](Document::exact) document writes numbers as they are spelled.
     pub fn write(self, out: &mut Vec<u8>) {
         match self.item {
             Item::Null => out.extend_from_slice(b"null"),
             Item::Bool(value) => out.extend_from_slice(if *value { b"true" } else { b"false" }),
-            Item::Number(number) => write_escaped(number, out),
+            Item::Number(number, _) => match self.spelling() {
+                Some(spelling) => out.extend_from_slice(spelling),
+                None => write_escaped(number, out),
+            },
             Item::Text(text) => write_text(text, out),
             Item::Array(range) => {
                 out.push(b'[');
@@ -367,7 +417,7 @@ impl<'a> JsonNode<'a, Documents> for Node<'a> {
     }
 
     fn as_number(&self) -> Option<&'a Number> {
-        if let Item::Number(number) = self.item { Some(number) } else { None }
+        if let Item::Number(number, _) = self.item { Some(number) } else { None }
     }
 
     fn as_boolean(&self) -> Option<bool> {
@@ -382,7 +432,7 @@ impl<'a> JsonNode<'a, Documents> for Node<'a> {
         match self.item {
             Item::Null => JsonType::Null,
             Item::Bool(_) => JsonType::Boolean,
-            Item::Number(_) => JsonType::Number,
+            Item::Number(..) => JsonType::Number,
             Item::Text(_) => JsonType::String,
             Item::Array(_) => JsonType::Array,
             Item::Object(_) => JsonType::Object,
@@ -528,6 +578,14 @@ mod tests {
                 node.write(&mut written);
                 prop_assert_eq!(String::from_utf8(written).unwrap(), value.to_string());
             }
+        }
+
+        #[test]
+        fn an_exact_document_has_each_number_at_its_place(text in texts()) {
+            let mut written = Vec::new();
+            Document::exact().read(text.as_bytes()).unwrap().write(&mut written);
+            let value = |text: &[u8]| serde_json::from_slice::<Value>(text).unwrap();
+            prop_assert_eq!(value(&written), value(text.as_bytes()));
         }
 
         #[test]

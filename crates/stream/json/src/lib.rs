@@ -4,6 +4,7 @@
 //! own that happens once, and not again with each change of `cortado-stream` and in its tests.
 
 mod document;
+mod numbers;
 mod schema;
 
 pub use document::{Document, Node, Plain};

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
+use super::columns::ColumnTable;
 use super::webhook::WebhookTable;
 
 #[derive(Deserialize)]
@@ -12,6 +13,9 @@ pub(super) struct Document {
     pub(super) name: String,
     pub(super) stream: toml::Spanned<StreamTable>,
     pub(super) schemas: Option<toml::Spanned<SchemasTable>>,
+    #[serde(default)]
+    pub(super) columns: Vec<toml::Spanned<ColumnTable>>,
+    #[serde(default)]
     pub(super) windows: Vec<toml::Spanned<WindowTable>>,
     #[serde(default)]
     pub(super) rollups: Vec<toml::Spanned<RollupTable>>,
@@ -46,7 +50,9 @@ pub(super) struct StreamTable {
     pub(super) horizon: Option<String>,
     pub(super) retention: Option<String>,
     pub(super) retention_bytes: Option<u64>,
+    pub(super) quota_bytes: Option<u64>,
     pub(super) seal: Option<String>,
+    pub(super) pane: Option<String>,
 }
 
 #[derive(Deserialize)]

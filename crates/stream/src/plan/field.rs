@@ -95,6 +95,12 @@ impl Field {
         Ok(Self { name: name.to_owned(), path, first: Reading::Key, began: Rules::V2 })
     }
 
+    /// The top-level key with this name, whatever characters it has.
+    pub(super) fn of_key(key: &str) -> Self {
+        let name = key.to_owned();
+        Self { path: vec![name.clone()], name, first: Reading::Key, began: Rules::V2 }
+    }
+
     /// The field of a plan with these rules. A stream that began with rules 1 keeps the reading that it had:
     /// `of_rules_1`.
     pub(super) fn under(name: &str, rules: Rules, of_rules_1: Reading) -> Result<Self, String> {

@@ -3,12 +3,13 @@
 use std::borrow::Cow;
 use std::fmt::Write;
 
-use cortado_engine::TimeReader;
+use cortado_engine::{TimeReader, Type};
 use cortado_json::Plain;
 use cortado_protocol::Rules;
 use serde::Deserialize;
 use toml::Value;
 
+use super::columns::{Column, ColumnTable, named};
 use super::field::{Field, Json, Reading};
 use crate::defect::Defect;
 use crate::rows::push_segment;
@@ -29,8 +30,8 @@ pub(super) fn needs_upgrade(what: &str) -> String {
 pub(crate) struct EventId(Vec<Field>);
 
 impl EventId {
-    /// Reads the key `id`.
-    pub(super) fn new(id: &Value, rules: Rules) -> Result<Self, String> {
+    /// Reads the key `id`. A column stands for its path.
+    pub(super) fn new(id: &Value, columns: &[Column], rules: Rules) -> Result<Self, String> {
         let expected = || {
             format!(
                 "'id' names a field, or a list of 1 to {ID_FIELDS} fields; id = false says that events have none"
@@ -38,7 +39,17 @@ impl EventId {
         };
         let field = |name: &Value| {
             let name = name.as_str().filter(|name| !name.is_empty()).ok_or_else(expected)?;
-            Field::under(name, rules, Reading::Key)
+            match named(columns, name).map(|at| &columns[at]) {
+                Some(column)
+                    if matches!(column.ty(), Type::Float | Type::Bool | Type::Decimal(1..)) =>
+                {
+                    Err(format!(
+                        "the column '{name}' can't be part of an id: ids are texts or integers"
+                    ))
+                }
+                Some(column) => Ok(column.field.clone()),
+                None => Field::under(name, rules, Reading::Key),
+            }
         };
         match id {
             Value::String(_) => Ok(Self(vec![field(id)?])),
@@ -116,26 +127,55 @@ struct TimeTable {
     arrival: bool,
 }
 
-impl EventTime {
-    /// Reads the key `time`.
-    pub(super) fn new(time: &Value, rules: Rules) -> Result<Self, String> {
-        let expected = "'time' names a field, or is { field = \"…\", format = \"…\", zone = \"…\" }, or \
-                        { arrival = true }";
-        let table = match time {
+/// The forms of the key `time`.
+const TIME_FORMS: &str = "'time' names a field, or is { field = \"…\", format = \"…\", zone = \"…\" }, or \
+                          { arrival = true }";
+
+impl TimeTable {
+    fn new(time: &Value, rules: Rules) -> Result<Self, String> {
+        match time {
             Value::String(name) => {
-                TimeTable { field: Some(name.clone()), format: None, zone: None, arrival: false }
+                Ok(Self { field: Some(name.clone()), format: None, zone: None, arrival: false })
             }
-            _ if rules == Rules::V1 => return Err(needs_upgrade("this form of 'time'")),
-            table => table.clone().try_into().map_err(|_| expected)?,
-        };
-        match table {
-            TimeTable { field: None, format: None, zone: None, arrival: true } => Ok(Self::Arrival),
-            TimeTable { field: Some(name), format, zone, arrival: false } if !name.is_empty() => {
-                let reader = TimeReader::new(format.as_deref(), zone.as_deref())?;
-                Ok(Self::Field { field: Field::under(&name, rules, Reading::Key)?, format, reader })
-            }
-            _ => Err(expected.to_owned()),
+            _ if rules == Rules::V1 => Err(needs_upgrade("this form of 'time'")),
+            table => table.clone().try_into().map_err(|_| TIME_FORMS.to_owned()),
         }
+    }
+}
+
+impl EventTime {
+    /// Reads the key `time`, and finds the column that it names. That column gets the key's format and zone.
+    pub(super) fn new(
+        time: &Value,
+        columns: &mut [Column],
+        rules: Rules,
+    ) -> Result<(Self, Option<usize>), String> {
+        match TimeTable::new(time, rules)? {
+            TimeTable { field: None, format: None, zone: None, arrival: true } => {
+                Ok((Self::Arrival, None))
+            }
+            TimeTable { field: Some(name), format, zone, arrival } if !columns.is_empty() => {
+                let at = named(columns, &name).ok_or_else(|| {
+                    format!("'time' is '{name}': expected the name of a timestamp column")
+                })?;
+                let table = columns[at].table.clone();
+                let (format, zone) = (agreed(format, table.format)?, agreed(zone, table.zone)?);
+                let time =
+                    Self::in_field(columns[at].field.clone(), format.clone(), zone.as_deref())?;
+                columns[at] = Column::new(ColumnTable { format, zone, ..table })?;
+                Ok((if arrival { Self::Arrival } else { time }, Some(at)))
+            }
+            TimeTable { field: Some(name), format, zone, arrival: false } if !name.is_empty() => {
+                let field = Field::under(&name, rules, Reading::Key)?;
+                Ok((Self::in_field(field, format, zone.as_deref())?, None))
+            }
+            _ => Err(TIME_FORMS.to_owned()),
+        }
+    }
+
+    fn in_field(field: Field, format: Option<String>, zone: Option<&str>) -> Result<Self, String> {
+        let reader = TimeReader::new(format.as_deref(), zone)?;
+        Ok(Self::Field { field, format, reader })
     }
 
     pub(crate) fn field(&self) -> Option<&Field> {
@@ -173,5 +213,15 @@ impl EventTime {
                 Defect::TimeFormat { path: field.path().to_vec(), format: format.clone() }
             }
         })
+    }
+}
+
+/// The format or the zone of times, which `time` or its column may name.
+fn agreed(of_time: Option<String>, of_column: Option<String>) -> Result<Option<String>, String> {
+    match (of_time, of_column) {
+        (Some(one), Some(other)) if one != other => {
+            Err(format!("'time' says '{one}', and its column says '{other}': keep one of them"))
+        }
+        (of_time, of_column) => Ok(of_time.or(of_column)),
     }
 }

@@ -81,6 +81,19 @@ pub struct Webhook {
 }
 
 impl Webhook {
+    /// The webhook of a view. `keys` are those of a `[[webhooks]]` table without `output`, as TOML.
+    ///
+    /// # Errors
+    /// A sentence that says which key is wrong.
+    pub fn of_view(name: &str, keys: &str) -> Result<Self, String> {
+        let sentence = |error: toml::de::Error| error.message().to_owned();
+        let mut table: toml::Table = toml::from_str(keys).map_err(sentence)?;
+        if table.insert("output".to_owned(), name.into()).is_some() {
+            return Err("the webhook of a view has no 'output': it gets the view's rows".to_owned());
+        }
+        Self::new(table.try_into().map_err(sentence)?, Rules::V2)
+    }
+
     /// Checks a webhook of a plan with these rules.
     pub(super) fn new(table: WebhookTable, rules: Rules) -> Result<Self, String> {
         let WebhookTable { output, webhook: url, secret, headers, retry, first, longest, attempts } =

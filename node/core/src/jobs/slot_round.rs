@@ -16,6 +16,9 @@ use crate::facts::Facts;
 use crate::jobs::slow::{self, ASK_AGAIN_AFTER};
 use crate::outbox::Outbox;
 
+/// The least time before a fold for views is slow. Another owner has to read the ids of a whole horizon first.
+const VIEWS_PATIENCE: Duration = Duration::from_secs(2);
+
 /// A request to one worker.
 pub(crate) struct Asked {
     pub(crate) node: NodeId,
@@ -53,6 +56,11 @@ impl SlotRound {
         Self { wanted, ..Self::new(Work::Windows, slots) }
     }
 
+    /// A fold for the views of a stream; `request` goes to each worker.
+    pub(crate) fn views(slots: SlotSet, request: Bytes) -> Self {
+        Self { wanted: request, ..Self::new(Work::Views, slots) }
+    }
+
     /// A read of the events of some batches of a stream.
     pub(crate) fn events(slots: SlotSet, edge: Edge, batches: &Coverage) -> Self {
         let wanted = frame::to_postcard(&(edge, batches));
@@ -83,7 +91,8 @@ impl SlotRound {
     fn watch(&mut self, now: Duration) {
         let began = *self.began.get_or_insert(now);
         let patience = slow::patience(self.done.len() as u64, self.total.into(), now - began);
-        self.slow_at = self.slow_at.or(patience.map(|patience| began + patience));
+        let least = if matches!(self.work, Work::Views) { VIEWS_PATIENCE } else { Duration::ZERO };
+        self.slow_at = self.slow_at.or(patience.map(|patience| began + patience.max(least)));
     }
 
     /// Each slow worker without a backup, and its open slots.

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use cortado_protocol::stream::{Floors, Publisher, SchemaFile, Seal};
 use cortado_protocol::{Edge, Rules};
-use cortado_stream::SchemaSet;
+use cortado_stream::{Columns, SchemaSet, StreamPlan};
 
 use super::view_log::ViewLog;
 
@@ -18,12 +18,18 @@ pub struct StoredSet {
     pub(crate) files: Vec<SchemaFile>,
     pub(crate) rules: Rules,
     compiled: OnceLock<SchemaSet>,
+    columns: OnceLock<Result<Columns, String>>,
 }
 
 impl StoredSet {
     /// Bytes of its files.
     pub(crate) fn bytes(&self) -> usize {
         self.files.iter().map(|file| file.name.len() + file.text.len()).sum()
+    }
+
+    /// The columns that are in force with it, in the stream with this plan.
+    pub(crate) fn columns(&self, plan: &StreamPlan) -> Result<&Columns, String> {
+        self.columns.get_or_init(|| plan.columns_in(&self.files)).as_ref().map_err(String::clone)
     }
 
     /// The set that explains dead letters. The first task that needs it compiles it.
@@ -51,7 +57,14 @@ pub(crate) struct StreamLog {
 impl StreamLog {
     /// Adds a schema set, unless its number is taken.
     pub(crate) fn add_set(&mut self, set: u32, files: Vec<SchemaFile>, rules: Rules) {
-        let stored = || Arc::new(StoredSet { files, rules, compiled: OnceLock::new() });
+        let stored = || {
+            Arc::new(StoredSet {
+                files,
+                rules,
+                compiled: OnceLock::new(),
+                columns: OnceLock::new(),
+            })
+        };
         self.schemas.entry(set).or_insert_with(stored);
     }
 

@@ -1,0 +1,157 @@
+//! What `CREATE STREAM` and `ALTER STREAM` make: a plan, and the files of a schema set.
+
+use cortado_engine::sql::{ColumnChange, NewStream, Parameter, Setting, StreamColumn};
+use cortado_engine::view::EventColumn;
+use cortado_protocol::stream::SchemaFile;
+use serde::Serialize;
+use toml::{Table, Value};
+
+use crate::plan::{ColumnTable, Columns, StreamPlan};
+use crate::schema::SchemaSet;
+
+/// The options whose values are texts, and those whose values are numbers of bytes. Both are keys of `[stream]`.
+const TEXTS: [&str; 9] =
+    ["retention", "horizon", "lateness", "idle", "skew", "future", "seal", "pane", "events_at"];
+const SIZES: [&str; 2] = ["retention_bytes", "quota_bytes"];
+
+/// The slots of a new stream in a cluster of so many nodes, where a job gets `usual`.
+///
+/// A batch is cut into one delta for each slot, and small deltas compress badly. So a stream gets only the slots
+/// that keep all nodes busy.
+#[must_use]
+pub fn slots_of_stream(nodes: usize, usual: u8) -> u8 {
+    const LEAST: usize = 8;
+    u8::try_from(nodes.saturating_mul(2).max(LEAST)).map_or(usual, |slots| slots.min(usual))
+}
+
+#[derive(Serialize)]
+struct Written<'w> {
+    name: &'w str,
+    stream: Table,
+    columns: Vec<ColumnTable>,
+}
+
+/// The plan of a new stream.
+///
+/// # Errors
+/// A sentence that says what is wrong with the statement.
+pub fn plan_of(new: &NewStream) -> Result<String, String> {
+    let (mut stream, mut time) = (Table::new(), Table::new());
+    for Setting { key, value, .. } in &new.options {
+        let (table, name, value) = match key.as_str() {
+            "time" | "time.field" => (&mut time, "field", text(key, value)?),
+            "time.format" | "format" => (&mut time, "format", text(key, value)?),
+            "time.zone" | "zone" => (&mut time, "zone", text(key, value)?),
+            "time.arrival" | "arrival" => match value {
+                Parameter::Bool(arrival) => (&mut time, "arrival", Value::Boolean(*arrival)),
+                _ => return Err(format!("the option '{key}' is true or false")),
+            },
+            "id" if new.primary_key.is_empty() && *value == Parameter::Bool(false) => continue,
+            "id" => return Err("name the columns of the id in PRIMARY KEY (…)".to_owned()),
+            key if TEXTS.contains(&key) => (&mut stream, key, text(key, value)?),
+            key if SIZES.contains(&key) => (&mut stream, key, size(key, value)?),
+            _ => {
+                let known = [&TEXTS[..], &SIZES].concat().join(", ");
+                return Err(format!(
+                    "a stream has no option '{key}': expected time, arrival, {known}"
+                ));
+            }
+        };
+        if table.insert(name.to_owned(), value).is_some() {
+            return Err(format!("the option '{key}' is given twice"));
+        }
+    }
+    let columns: Vec<_> = new.columns.iter().map(table_of).collect();
+    if let Some(Value::String(name)) = time.get_mut("field") {
+        name.clone_from(&columns[place_of(&columns, name)?].name);
+    } else if time.get("arrival") != Some(&Value::Boolean(true)) {
+        return Err("the stream needs the time of its events: add WITH (time = 'COLUMN') for a timestamp column, \
+                    and arrival = true if that column is to get the time of arrival".to_owned());
+    }
+    let id = if new.primary_key.is_empty() { false.into() } else { new.primary_key.clone().into() };
+    stream.extend([("id".to_owned(), id), ("time".to_owned(), Value::Table(time))]);
+    let text = toml::to_string(&Written { name: &new.name, stream, columns });
+    let text = text.map_err(|error| error.to_string())?;
+    StreamPlan::parse(&text).map_err(|error| error.message)?;
+    Ok(text)
+}
+
+/// The files of the schema set that follows `files` with a change of the columns. `views` has the name and the
+/// inputs of each view of the stream.
+///
+/// # Errors
+/// If stored events may not fit the new columns, or a view needs the old ones.
+pub fn alter(
+    plan: &StreamPlan,
+    files: &[SchemaFile],
+    change: &ColumnChange,
+    views: &[(&str, &[EventColumn])],
+) -> Result<Vec<SchemaFile>, String> {
+    if !plan.has_columns() {
+        return Err("the stream has no columns: its plan counts in [[windows]]".to_owned());
+    }
+    let old = plan.columns_in(files)?;
+    let mut file = old.to_file();
+    let tables = &mut file.columns;
+    match change {
+        ColumnChange::Add(column) => tables.push(table_of(column)),
+        ColumnChange::Drop(name) => {
+            let dropped = tables.remove(place_of(tables, name)?);
+            let path = dropped.path.unwrap_or(dropped.name);
+            if plan.id_fields().iter().any(|field| field.name() == path) {
+                return Err(format!("the column '{name}' is in the primary key, and must stay"));
+            }
+        }
+        ColumnChange::Retype { column, ty, format, zone } => {
+            let at = place_of(tables, column)?;
+            let (ty, format, zone) = (ty.clone(), format.clone(), zone.clone());
+            tables[at] = ColumnTable { ty, format, zone, ..tables[at].clone() };
+        }
+        ColumnChange::AllowNull(name) => {
+            let at = place_of(tables, name)?;
+            tables[at].required = false;
+        }
+    }
+    let new = Columns::of_file(file)?;
+    old.check_change(&new)?;
+    for (view, inputs) in views {
+        if let Some(lost) = inputs.iter().find(|input| new.input(input).is_err()) {
+            return Err(format!(
+                "the view '{view}' reads the column '{}': drop the view, change the column, and create the view \
+                 again",
+                lost.name
+            ));
+        }
+    }
+    let schemas = files.iter().filter(|file| file.name != SchemaSet::COLUMNS_FILE).cloned();
+    let columns = SchemaFile { name: SchemaSet::COLUMNS_FILE.to_owned(), text: new.to_text() };
+    Ok(schemas.chain([columns]).collect())
+}
+
+fn table_of(column: &StreamColumn) -> ColumnTable {
+    let StreamColumn { name, ty, path, not_null, format, zone } = column.clone();
+    ColumnTable { name, ty, path, required: not_null, format, zone }
+}
+
+fn place_of(columns: &[ColumnTable], name: &str) -> Result<usize, String> {
+    columns.iter().position(|column| column.name.eq_ignore_ascii_case(name)).ok_or_else(|| {
+        let names: Vec<_> = columns.iter().map(|column| column.name.as_str()).collect();
+        format!("the stream has no column '{name}': it has {}", names.join(", "))
+    })
+}
+
+fn text(key: &str, value: &Parameter) -> Result<Value, String> {
+    match value {
+        Parameter::Text(text) => Ok(text.as_str().into()),
+        _ => Err(format!("the option '{key}' is a text in single quotes")),
+    }
+}
+
+fn size(key: &str, value: &Parameter) -> Result<Value, String> {
+    let bytes = match value {
+        Parameter::Number(digits) | Parameter::Text(digits) => digits.replace('_', "").parse().ok(),
+        Parameter::Null | Parameter::Bool(_) => None,
+    };
+    let bytes = bytes.filter(|bytes| *bytes > 0).map(Value::Integer);
+    bytes.ok_or_else(|| format!("the option '{key}' is a number of bytes, such as 1000000000"))
+}

@@ -1,0 +1,277 @@
+//! The columns of a stream: where their values are in an event, and their types.
+
+use std::sync::Arc;
+
+use cortado_engine::Type;
+use cortado_engine::view::{EventColumn, Value, ValueReader};
+use cortado_json::Node;
+use cortado_protocol::Rules;
+use serde::{Deserialize, Serialize};
+
+use super::field::Field;
+use crate::defect::Defect;
+
+/// Most columns of a stream.
+const COLUMNS: usize = 256;
+/// Longest name of a column, in bytes.
+const NAME_BYTES: usize = 256;
+/// Most digits of an integer, and of a decimal that does not name them.
+const INT_DIGITS: u8 = 19;
+const DECIMAL_DIGITS: u8 = 38;
+
+/// A column as it is written.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ColumnTable {
+    pub(crate) name: String,
+    #[serde(rename = "type")]
+    pub(crate) ty: String,
+    pub(crate) path: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) required: bool,
+    pub(crate) format: Option<String>,
+    pub(crate) zone: Option<String>,
+}
+
+/// Columns as they are written outside of a plan.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ColumnsFile {
+    pub(crate) time: Option<String>,
+    pub(crate) columns: Vec<ColumnTable>,
+}
+
+/// A column of a stream.
+#[derive(Debug)]
+pub struct Column {
+    pub(super) table: ColumnTable,
+    pub(super) field: Field,
+    reader: ValueReader,
+}
+
+impl Column {
+    pub(super) fn new(table: ColumnTable) -> Result<Self, String> {
+        let ColumnTable { name, ty, path, format, zone, .. } = &table;
+        if !(1..=NAME_BYTES).contains(&name.len()) {
+            return Err(format!("the name of a column has 1 to {NAME_BYTES} bytes"));
+        }
+        let of_column = |message| format!("column '{name}': {message}");
+        let field = path.as_deref().map_or_else(|| Ok(Field::of_key(name)), Field::parse);
+        let field = field.map_err(of_column)?;
+        let reader = ValueReader::new(ty, format.as_deref(), zone.as_deref()).map_err(of_column)?;
+        Ok(Self { table, field, reader })
+    }
+
+    /// Its name.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.table.name
+    }
+
+    /// Its type, as the plan spells it.
+    #[must_use]
+    pub fn spelling(&self) -> &str {
+        &self.table.ty
+    }
+
+    /// Where events have its value.
+    #[must_use]
+    pub fn path(&self) -> &str {
+        self.field.name()
+    }
+
+    /// Whether an event without a value is a dead letter.
+    #[must_use]
+    pub fn is_required(&self) -> bool {
+        self.table.required
+    }
+
+    pub(crate) fn ty(&self) -> Type {
+        self.reader.ty()
+    }
+
+    /// Its value in an event of an exact document; `None` if that does not fit. A list, an object or a truth value
+    /// is read as its JSON, which goes into `buffer`.
+    pub(crate) fn read<'v>(&self, event: Node<'v>, buffer: &'v mut Vec<u8>) -> Option<Value<'v>> {
+        let Some(value) = self.field.find(event, Rules::V2).filter(|value| !value.is_null()) else {
+            return Some(Value::Null);
+        };
+        if let Some(text) = value.text().map(str::as_bytes).or_else(|| value.spelling()) {
+            return self.reader.read(text);
+        }
+        buffer.clear();
+        value.write(buffer);
+        self.reader.read(buffer)
+    }
+
+    /// Most digits before and behind the point, if it has exact numbers.
+    fn digits(&self) -> Option<(u8, u8)> {
+        match self.ty() {
+            Type::Int => Some((INT_DIGITS, 0)),
+            Type::Decimal(scale) => {
+                let named =
+                    self.spelling().split_once(',').and_then(|(head, _)| head.split_once('('));
+                let all = named.and_then(|(_, digits)| digits.trim().parse().ok());
+                Some((all.unwrap_or(DECIMAL_DIGITS).saturating_sub(scale), scale))
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether another column reads all the values that this one does.
+    fn widens_to(&self, new: &Self) -> bool {
+        match (self.digits(), new.ty(), new.digits()) {
+            (_, Type::Text, _) | (Some(_), Type::Float, _) => true,
+            (Some(old), Type::Decimal(_), Some(new)) => old.0 <= new.0 && old.1 <= new.1,
+            (_, ty, _) => {
+                let (old, new) = (&self.table, &new.table);
+                ty == self.ty() && old.format == new.format && old.zone == new.zone
+            }
+        }
+    }
+}
+
+/// The columns of a stream. Cloning is cheap.
+#[derive(Clone, Debug, Default)]
+pub struct Columns {
+    all: Arc<[Column]>,
+    /// The place of the one with the event's time.
+    time: Option<usize>,
+}
+
+impl Columns {
+    pub(super) fn new(all: Vec<Column>, time: Option<usize>) -> Result<Self, String> {
+        if all.len() > COLUMNS {
+            return Err(format!("a stream has at most {COLUMNS} columns"));
+        }
+        for (at, column) in all.iter().enumerate() {
+            let name = column.name();
+            if all[..at].iter().any(|other| other.name().eq_ignore_ascii_case(name)) {
+                return Err(format!("the column '{name}' is there already"));
+            }
+            if time == Some(at) && column.ty() != Type::Timestamp {
+                return Err(format!(
+                    "the column '{name}' has the time of events: make it a timestamp"
+                ));
+            }
+        }
+        Ok(Self { all: all.into(), time })
+    }
+
+    /// Reads what [`Columns::to_text`] wrote.
+    ///
+    /// # Errors
+    /// A sentence that says what is wrong.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        Self::of_file(toml::from_str(text).map_err(|error| error.message().to_owned())?)
+    }
+
+    /// The columns as TOML, with all that is needed to decode events.
+    #[must_use]
+    pub fn to_text(&self) -> String {
+        toml::to_string(&self.to_file()).expect("TOML has all types of a column")
+    }
+
+    pub(crate) fn of_file(ColumnsFile { time, columns }: ColumnsFile) -> Result<Self, String> {
+        if columns.is_empty() {
+            return Err("a stream needs at least one column".to_owned());
+        }
+        let time = time.map(|name| {
+            let place = columns.iter().position(|column| column.name == name);
+            place
+                .ok_or_else(|| format!("the column '{name}' has the time of events, and must stay"))
+        });
+        Self::new(
+            columns.into_iter().map(Column::new).collect::<Result<_, _>>()?,
+            time.transpose()?,
+        )
+    }
+
+    pub(crate) fn to_file(&self) -> ColumnsFile {
+        let columns = self.iter().map(|column| column.table.clone()).collect();
+        ColumnsFile { time: self.time().map(str::to_owned), columns }
+    }
+
+    /// The columns, in order.
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = &Column> {
+        self.all.iter()
+    }
+
+    /// Their names and types.
+    #[must_use]
+    pub fn typed(&self) -> Vec<EventColumn> {
+        self.iter().map(|of| EventColumn { name: of.name().to_owned(), ty: of.ty() }).collect()
+    }
+
+    /// The name of the column with the event's time, if there is one.
+    #[must_use]
+    pub fn time(&self) -> Option<&str> {
+        self.time.map(|at| self.all[at].name())
+    }
+
+    pub(crate) fn get(&self, name: &str) -> Option<&Column> {
+        self.iter().find(|column| column.name() == name)
+    }
+
+    /// The column that a view or a query was compiled for.
+    pub(crate) fn input(&self, EventColumn { name, ty }: &EventColumn) -> Result<&Column, String> {
+        let found = self.get(name).filter(|column| column.ty() == *ty);
+        found.ok_or_else(|| format!("the stream has no column '{name}' of type {ty} any more"))
+    }
+
+    /// Checks that other columns may replace these: stored events are read with the newest ones.
+    ///
+    /// # Errors
+    /// If stored events would lose a value, or get another one.
+    pub fn check_change(&self, new: &Self) -> Result<(), String> {
+        if self.time() != new.time() {
+            return Err("the time of events can't move to another column".to_owned());
+        }
+        for (old, new) in self.iter().filter_map(|old| Some((old, new.get(old.name())?))) {
+            let (name, from, to) = (old.name(), old.spelling(), new.spelling());
+            if old.field.path() != new.field.path() {
+                return Err(format!("the path of the column '{name}' can't change: add a column"));
+            }
+            if !old.widens_to(new) {
+                let wider = old.digits().map(|(whole, scale)| {
+                    format!("a decimal with at least {whole} digits before the point and {scale} behind it, double or ")
+                });
+                let format =
+                    if old.ty() == new.ty() && wider.is_none() { " of another format" } else { "" };
+                return Err(format!(
+                    "the column '{name}' can't change from {from} to {to}{format}, because stored values may not \
+                     fit: choose {}text, or add another column",
+                    wider.unwrap_or_default()
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the values of an event, except its time.
+    pub(crate) fn check(&self, event: Node<'_>, buffer: &mut Vec<u8>) -> Result<(), Defect> {
+        for (at, of) in self.iter().enumerate() {
+            if self.time == Some(at) {
+                continue;
+            }
+            let (column, path) = (|| of.name().to_owned(), || of.field.path().to_vec());
+            match of.read(event, buffer) {
+                Some(Value::Null) if of.is_required() => {
+                    return Err(Defect::NoValue { column: column(), path: path() });
+                }
+                Some(_) => {}
+                None => {
+                    let ty = of.spelling().to_owned();
+                    return Err(Defect::Value { column: column(), path: path(), ty });
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The place of the column that `id` or `time` names: by its name, or else by its path.
+pub(super) fn named(columns: &[Column], name: &str) -> Option<usize> {
+    let by_name = columns.iter().position(|column| column.name() == name);
+    by_name.or_else(|| columns.iter().position(|column| column.path() == name))
+}
