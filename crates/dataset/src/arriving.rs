@@ -64,7 +64,10 @@ pub fn unpack(
 }
 
 /// Unpacks zstd. A frame whose window has more than `window_bytes` is an error.
-pub fn unpack_zstd(raw: impl BufRead, window_bytes: u64) -> impl Read {
+///
+/// # Errors
+/// If zstd has no window of that size.
+pub fn unpack_zstd(raw: impl BufRead, window_bytes: u64) -> io::Result<impl Read> {
     Frames::with_window(raw, window_bytes)
 }
 

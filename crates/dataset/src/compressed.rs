@@ -6,8 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use cortado_engine::Compression;
 use flate2::bufread::GzDecoder;
-use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
-use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
+use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode::ZSTD_error_frameParameter_windowTooLarge;
 
 use crate::error::invalid;
 
@@ -73,7 +72,7 @@ pub(super) fn open(
             let memory = (WINDOW_BYTES >> 10) as u32 + XZ_KIB;
             Box::new(lzma_rust2::XzReader::new_mem_limit(raw, true, memory))
         }
-        Compression::Zstd => Box::new(Frames::new(raw)),
+        Compression::Zstd => Box::new(Frames::new(raw)?),
     };
     Ok(limited(unpacked, compression.name(), consumed))
 }
@@ -140,86 +139,32 @@ impl Read for Limited {
     }
 }
 
-/// The frames of a zstd archive, one after the other. The decoder knows one frame only.
-pub(super) struct Frames<R> {
-    raw: R,
-    decoder: FrameDecoder,
-    in_frame: bool,
-}
+/// The frames of a zstd archive, one after the other.
+pub(super) struct Frames<R: BufRead>(zstd::Decoder<'static, R>);
 
 impl<R: BufRead> Frames<R> {
-    pub(super) fn new(raw: R) -> Self {
+    pub(super) fn new(raw: R) -> io::Result<Self> {
         Self::with_window(raw, WINDOW_BYTES)
     }
 
-    pub(super) fn with_window(raw: R, window_bytes: u64) -> Self {
-        let mut decoder = FrameDecoder::new();
-        decoder.set_max_window_size(window_bytes);
-        Self { raw, decoder, in_frame: false }
-    }
-
-    /// Opens the next frame; returns false at the end.
-    fn next_frame(&mut self) -> io::Result<bool> {
-        while !self.raw.fill_buf()?.is_empty() {
-            match self.decoder.init(&mut self.raw) {
-                Ok(()) => return Ok(true),
-                Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame {
-                    length,
-                    ..
-                })) => {
-                    let length = u64::from(length);
-                    let skipped = io::copy(&mut (&mut self.raw).take(length), &mut io::sink())?;
-                    if skipped < length {
-                        return Err(io::ErrorKind::UnexpectedEof.into());
-                    }
-                }
-                Err(error) => return Err(self.error(error)),
-            }
-        }
-        Ok(false)
-    }
-
-    /// Compares the checksum at the end of a frame, if it has one.
-    fn end_frame(&mut self) -> io::Result<()> {
-        let expected = self.decoder.get_checksum_from_data();
-        if expected.is_some() && expected != self.decoder.get_calculated_checksum() {
-            return Err(io::Error::other("the checksum is another one"));
-        }
-        Ok(())
-    }
-
-    /// An error of the decoder; if nothing is left to read, the archive is cut off.
-    fn error(&mut self, error: FrameDecoderError) -> io::Error {
-        match self.raw.fill_buf() {
-            _ if matches!(error, FrameDecoderError::WindowSizeTooBig { .. }) => {
-                io::Error::new(io::ErrorKind::OutOfMemory, error)
-            }
-            Ok([]) => io::ErrorKind::UnexpectedEof.into(),
-            Ok(_) => io::Error::other(error),
-            Err(error) => error,
-        }
+    /// `window_bytes` is rounded down to a power of two.
+    pub(super) fn with_window(raw: R, window_bytes: u64) -> io::Result<Self> {
+        let mut decoder = zstd::Decoder::with_buffer(raw)?;
+        decoder.window_log_max(window_bytes.max(1).ilog2())?;
+        Ok(Self(decoder))
     }
 }
 
 impl<R: BufRead> Read for Frames<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        loop {
-            if !self.in_frame && !self.next_frame()? {
-                return Ok(0);
+        self.0.read(buffer).map_err(|error| {
+            // The crate passes on only the name of the library's error.
+            let code = (ZSTD_error_frameParameter_windowTooLarge as usize).wrapping_neg();
+            if error.to_string() == zstd::zstd_safe::get_error_name(code) {
+                return io::Error::new(io::ErrorKind::OutOfMemory, error);
             }
-            self.in_frame = true;
-            if self.decoder.can_collect() > 0 {
-                return self.decoder.read(buffer);
-            }
-            if self.decoder.is_finished() {
-                self.end_frame()?;
-                self.in_frame = false;
-            } else {
-                let block = BlockDecodingStrategy::UptoBlocks(1);
-                let decoded = self.decoder.decode_blocks(&mut self.raw, block);
-                decoded.map_err(|error| self.error(error))?;
-            }
-        }
+            error
+        })
     }
 }
 
@@ -238,12 +183,13 @@ mod tests {
         gzip.write_all(TEXT).unwrap();
         let mut bzip2 = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::default());
         bzip2.write_all(TEXT).unwrap();
-        let level = ruzstd::encoding::CompressionLevel::Fastest;
-        let zstd = ruzstd::encoding::compress_to_vec(TEXT, level);
+        let mut zstd = zstd::Encoder::new(Vec::new(), 0).unwrap();
+        zstd.include_checksum(true).unwrap();
+        zstd.write_all(TEXT).unwrap();
         vec![
             (Compression::Gzip, gzip.finish().unwrap()),
             (Compression::Bzip2, bzip2.finish().unwrap()),
-            (Compression::Zstd, zstd),
+            (Compression::Zstd, zstd.finish().unwrap()),
             (Compression::Xz, include_bytes!("../tests/data/rows.csv.xz").to_vec()),
         ]
     }

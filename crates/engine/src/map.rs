@@ -28,6 +28,9 @@ pub struct Mapped {
     /// The deltas that are not empty, in slot order. The last one belongs to the meta slot and
     /// holds the batch's summary.
     pub deltas: Vec<(Slot, Bytes)>,
+    /// The hashes of the deltas that are compressed, taken before compression. Another compressor must not make a
+    /// conflict of the same batch.
+    pub identities: Vec<(Slot, u64)>,
     /// Records in the batch, rejected ones included.
     pub rows: u32,
     /// Records rejected for the whole table.
@@ -41,7 +44,7 @@ impl Mapped {
         let (summary, deltas): (Vec<_>, Vec<_>) =
             self.deltas.into_iter().partition(|(slot, _)| *slot == META_SLOT);
         let deltas = [(home, whole::pack(&deltas))].into_iter().chain(summary).collect();
-        Self { deltas, ..self }
+        Self { deltas, ..self }.with_identity()
     }
 
     /// The same batch of a load, in its home slot. Only queries that name this key of its owner can read it.
@@ -50,7 +53,19 @@ impl Mapped {
         for (slot, delta) in self.deltas.iter_mut().filter(|(slot, _)| *slot != META_SLOT) {
             (*slot, *delta) = (home, stored::owned_by(std::mem::take(delta), owner));
         }
-        self
+        self.with_identity()
+    }
+
+    fn with_identity(self) -> Self {
+        let of_home = self.deltas.iter().filter(|(slot, _)| *slot != META_SLOT);
+        let identities = of_home.filter_map(|(slot, delta)| Some((*slot, whole::identity(delta)?)));
+        Self { identities: identities.collect(), ..self }
+    }
+
+    /// The identity of a slot's delta, unless that is the hash of its bytes.
+    #[must_use]
+    pub fn identity(&self, slot: Slot) -> Option<u64> {
+        self.identities.iter().find(|(of, _)| *of == slot).map(|(_, identity)| *identity)
     }
 }
 
@@ -151,7 +166,7 @@ pub fn map_within(
     let mut deltas = kept.map_or_else(|| slices.finish(), |(_, batch)| vec![(Slot(0), batch)]);
     let failure = Failure::first((table, layout), (header, payload), &problems);
     deltas.push((META_SLOT, summary.encode(plan, table, failure)));
-    Ok(Mapped { deltas, rows, rejected })
+    Ok(Mapped { deltas, identities: Vec::new(), rows, rejected })
 }
 
 /// The rows that a pipeline takes.

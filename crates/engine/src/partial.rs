@@ -14,7 +14,7 @@ pub(crate) struct Grouped<'g> {
     rows: &'g [u32],
     of_row: &'g [u32],
     /// The number of rows in each group.
-    counts: Vec<u32>,
+    pub(crate) counts: Vec<u32>,
 }
 
 /// See the module's description.

@@ -9,6 +9,7 @@
 
 mod attempt;
 mod compiled;
+mod counter;
 mod definition;
 mod draft;
 mod folder;
@@ -32,3 +33,4 @@ pub use self::merger::Merger;
 pub use self::recount::Events;
 pub use self::value_reader::ValueReader;
 pub use crate::chunk::{EventChunk, EventRows, Field as EventColumn, Value, VisitEvents};
+pub use counter::Counter;

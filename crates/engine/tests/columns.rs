@@ -73,7 +73,7 @@ fn map(plan: &Plan, payload: &[u8]) -> Result<Outcome, MapError> {
         trace: 0,
         stream: None,
     };
-    let Mapped { mut deltas, rows, rejected } = map_batch(plan, 1, &layout, &header, payload)?;
+    let Mapped { mut deltas, rows, rejected, .. } = map_batch(plan, 1, &layout, &header, payload)?;
     let mut summaries = SummaryFold::new(plan);
     summaries.add(0, 0, &deltas.pop().unwrap().1).unwrap();
     let (owner, plan_name, plan_toml, tables) = Default::default();

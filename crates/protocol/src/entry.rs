@@ -140,7 +140,7 @@ pub struct Part {
     pub slot: Slot,
     /// Its length in bytes.
     pub len: u32,
-    /// Its content hash; of a whole batch, the hash of the content before compression.
+    /// Its content hash; of a compressed delta, the hash of the content before compression.
     pub hash: u64,
 }
 

@@ -298,6 +298,12 @@ impl JobEntry {
         [Self::PUBLISHERS + Self::hash_of(edge), Self::SEALS + Self::hash_of(edge)]
     }
 
+    /// The number of the entry with a schema set.
+    #[must_use]
+    pub const fn number_of_set(set: u32) -> u64 {
+        Self::SCHEMAS + set as u64
+    }
+
     /// The number of the entry that creates a view. The next number drops it.
     #[must_use]
     pub const fn number_of_view(view: ViewId) -> u64 {
@@ -328,9 +334,7 @@ impl JobEntry {
             Self::Failure(_) => Self::FAILURE,
             Self::View(view, _) => Self::number_of_view(*view),
             Self::DropView(view) => Self::number_of_view(*view) + 1,
-            Self::Schemas { set, .. } | Self::SchemasUnder { set, .. } => {
-                Self::SCHEMAS + u64::from(*set)
-            }
+            Self::Schemas { set, .. } | Self::SchemasUnder { set, .. } => Self::number_of_set(*set),
             Self::Publisher(publisher) => Self::numbers_of(publisher.edge())[0],
             Self::Seal { edge, .. } => Self::numbers_of(*edge)[1],
             Self::Crash(crash) => Self::CRASHES + crash.number(),

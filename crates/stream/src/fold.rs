@@ -1,199 +1,177 @@
-//! Folds a slot's events of some windows: decides which events count, which are copies, and which
-//! contradict another one. Owners of slots call it.
+//! Drives a fold: reads batches, deduplicates their events, and hands them to views or windows.
 //!
-//! Of several events with one id, the first one counts: the one with the earliest time, and for equal
-//! times the one with the smallest place. The others are copies or contradictions if an event with the
-//! id precedes them by at most the plan's horizon, whether that one counts or not. So it is decided for
-//! each event by itself whether it counts, and the result depends only on the cut.
+//! One record has the deltas of many slots, so all slots are folded side by side. Batches that do not fit the memory
+//! together are folded in groups. Each event is judged against the whole cut, so the groups change no outcome.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
-use cortado_engine::DeltaError;
-use cortado_protocol::Edge;
-use cortado_protocol::stream::Place;
+use bytes::Bytes;
+use cortado_engine::{FinalError, Scratch};
+use cortado_protocol::view::BatchSet;
+use cortado_protocol::{Slot, SlotSet};
 
-use crate::event::{Facts, SEPARATOR, facts_of};
-use crate::ids::{IdIndex, IdSpan, hash_of};
-use crate::plan::{StreamPlan, WindowKey, start_of};
-use crate::texts::{Interned, Texts};
+use crate::batch_set::{Batch, contains, extend};
+use crate::dedup::{Dedup, Role, Sighting, SlotIds};
+use crate::delta::Delta;
+use crate::event::Facts;
 
-mod elsewhere;
-mod finish;
-mod seen;
-mod wanted;
-
-use elsewhere::{Elsewhere, Looking};
-use seen::Events;
-pub use wanted::{Wanted, WantedWindow};
-
-/// The fold of one slot. The order in which deltas are added has no effect.
-pub struct WindowFold<'a> {
-    plan: &'a StreamPlan,
-    wanted: &'a Wanted,
-    windows: BTreeMap<WindowKey, (usize, Events)>,
-    elsewhere: Elsewhere,
-    texts: Texts,
-    /// The texts by which events are counted: the numbers of those by which the window groups, then those
-    /// of paths.
-    counted: Interned<[u32]>,
-    share: Share,
-    bytes: usize,
-}
-
-/// A share of the ids of a slot. Events with different ids do not affect each other, so a slot that is too large
-/// for one fold is folded share by share.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Share {
-    /// The hashes of its ids begin with so many bits, which have this value.
-    bits: u32,
-    value: u64,
-}
-
-impl Share {
-    /// Most bits of a share. Beyond that, few ids have most events.
-    const BITS: u32 = 12;
-
-    /// Its two halves, unless it is too small for that.
-    #[must_use]
-    pub fn halves(self) -> Option<[Self; 2]> {
-        let half = |bit| Self { bits: self.bits + 1, value: 2 * self.value + bit };
-        (self.bits < Self::BITS).then(|| [half(0), half(1)])
-    }
-
-    fn has(self, id: &str) -> bool {
-        self.bits == 0 || hash_of(id) >> (u64::BITS - self.bits) == self.value
-    }
-}
-
-impl<'a> WindowFold<'a> {
-    /// A fold of all ids, without events.
-    #[must_use]
-    pub fn new(plan: &'a StreamPlan, wanted: &'a Wanted) -> Self {
-        Self::of_share(plan, wanted, Share::default())
-    }
-
-    /// A fold of some ids, without events.
-    #[must_use]
-    pub fn of_share(plan: &'a StreamPlan, wanted: &'a Wanted, share: Share) -> Self {
-        let windows = wanted.windows.iter().enumerate();
-        let windows = windows.map(|(at, window)| (window.key, (at, Events::default()))).collect();
-        let (elsewhere, texts) = (Elsewhere::default(), Texts::default());
-        Self {
-            plan,
-            wanted,
-            windows,
-            elsewhere,
-            texts,
-            counted: Interned::default(),
-            share,
-            bytes: 0,
-        }
-    }
-
-    /// Adds a batch's delta, and its ids to the index.
+/// The stored batches of a stream.
+pub trait Deltas {
+    /// Those of the wanted batches that are not retired, in order.
     ///
     /// # Errors
-    /// If the bytes are no delta of this plan.
-    pub fn add(
-        &mut self,
-        index: &mut IdIndex,
-        (edge, batch): (Edge, u64),
+    /// If one of them can't be read.
+    fn list(&self, wanted: &BatchSet) -> Result<Vec<Batch>, FinalError>;
+
+    /// The deltas of a listed batch. Empty ones may be missing.
+    ///
+    /// # Errors
+    /// If the batch can't be read.
+    fn read(&self, batch: Batch) -> Result<Vec<(Slot, Bytes)>, FinalError>;
+}
+
+/// Batches in memory.
+impl Deltas for BTreeMap<Batch, Vec<(Slot, Bytes)>> {
+    fn list(&self, wanted: &BatchSet) -> Result<Vec<Batch>, FinalError> {
+        Ok(self.keys().copied().filter(|batch| contains(wanted, *batch)).collect())
+    }
+
+    fn read(&self, batch: Batch) -> Result<Vec<(Slot, Bytes)>, FinalError> {
+        self.get(&batch).cloned().ok_or(FinalError::Damaged)
+    }
+}
+
+/// What an owner of some slots folds with.
+pub struct Worker<'w> {
+    /// The slots.
+    pub slots: SlotSet,
+    /// Their batches.
+    pub deltas: &'w dyn Deltas,
+    /// What earlier folds have learned.
+    pub ids: &'w mut SlotIds,
+    /// Where ids go that do not stay in memory. A fold gives the same answer if that fails.
+    pub scratch: &'w dyn Scratch,
+    /// Bytes of memory for the fold, without its answers.
+    pub memory: usize,
+    /// Bytes of memory for the ids.
+    pub ids_memory: usize,
+    /// The time by a clock that never goes back.
+    pub now: Duration,
+}
+
+/// Which events a fold is about.
+pub(crate) struct Input<'i> {
+    /// The batches with the folded events.
+    pub(crate) batches: &'i BatchSet,
+    /// These, and the batches with their context.
+    pub(crate) near: &'i BatchSet,
+    pub(crate) role: &'i dyn Fn(&Sighting) -> Role,
+    pub(crate) horizon_ms: i64,
+}
+
+/// What takes the deduplicated events.
+pub(crate) trait Sink {
+    /// What it keeps of one slot.
+    type State: Default;
+
+    /// Adds a delta to the group; returns the bytes of memory that this takes.
+    fn add(
+        &self,
+        state: &mut Self::State,
         delta: &[u8],
-    ) -> Result<(), DeltaError> {
-        let malformed = DeltaError::Malformed("facts of events");
-        let Facts { texts, facts, numbers: of_facts } = facts_of(delta)?;
-        for span in self.wanted.near.iter().filter(|span| span.has(edge, batch)) {
-            index.add(self.plan, span.start_ms, (edge, batch), &facts);
-        }
-        let mut numbers = vec![None; texts.len()];
-        let mut counted = Vec::new();
-        for fact in facts.iter().filter(|fact| self.share.has(fact.id)) {
-            let place = Place { edge, batch, position: fact.position };
-            let mut keys = &of_facts[fact.keys.clone()];
-            for (number, window) in self.plan.windows().iter().enumerate() {
-                let (own, rest) = keys.split_at_checked(window.group_by.len()).ok_or(malformed)?;
-                keys = rest;
-                let key = (number as u16, start_of(fact.at_ms, window.every_ms));
-                let Some((at, seen)) = self.windows.get_mut(&key) else { continue };
-                let batches = &self.wanted.windows[*at].batches;
-                let covered =
-                    batches.iter().any(|(of, numbers)| *of == edge && numbers.contains(batch));
-                if covered {
-                    let paths = if number == 0 { &of_facts[fact.paths.clone()] } else { &[] };
-                    counted.clear();
-                    counted.extend(own.iter().chain(paths).map(|text| {
-                        let (number, text) = (&mut numbers[*text as usize], texts[*text as usize]);
-                        *number.get_or_insert_with(|| self.texts.number(text))
-                    }));
-                    let counted = self.counted.number(&counted);
-                    self.bytes += seen.add(fact, place, counted);
-                }
-            }
-        }
-        Ok(())
-    }
+        facts: &Facts<'_>,
+    ) -> Result<usize, FinalError>;
 
-    /// Looks up the ids of all windows in a span. All its batches must be in the index.
-    pub fn look_up(&mut self, index: &IdIndex, span: &IdSpan) {
-        let (horizon, shortest) = (self.plan.horizon_ms(), self.plan.shortest_ms());
-        let times = self.plan.id_span(span.start_ms);
-        let Some(ids) = index.of_span(span.start_ms) else { return };
-        for (key, (window, seen)) in &mut self.windows {
-            let range = (key.1, self.plan.end_of(*key));
-            let from = range.0.saturating_sub(horizon);
-            if times.end <= from || times.start > range.1.saturating_add(horizon) {
-                continue;
-            }
-            let wanted = &self.wanted.windows[*window];
-            let of = Looking { window: *window, wanted, range, shortest, horizon, span };
-            for of_id in seen.by_id() {
-                for at in ids.find(of_id.first.hash) {
-                    self.elsewhere.take(&of, of_id, at);
-                }
-            }
-        }
-    }
+    /// Ends the group. Its events are numbered in the order in which they were added.
+    fn settle(&mut self, state: &mut Self::State, dedup: &Dedup<'_>) -> Result<(), FinalError>;
 
-    /// The batches that have to be read again, with [`WindowFold::check`], until there are none. For each
-    /// id, those of the earliest window are read first.
-    #[must_use]
-    pub fn unsure(&self) -> BTreeSet<(Edge, u64)> {
-        self.elsewhere.unsure()
-    }
-
-    /// Searches a batch's delta for events that precede those of the windows.
-    ///
-    /// # Errors
-    /// If the bytes are no delta of events.
-    pub fn check(&mut self, of: (Edge, u64), delta: &[u8]) -> Result<(), DeltaError> {
-        let time_of = |window: usize, id: &str| {
-            let key = self.wanted.windows[window].key;
-            let (_, seen) = self.windows.get_mut(&key)?;
-            Some((key.1, seen.first_ms(id)?))
-        };
-        let horizon = self.plan.horizon_ms();
-        self.elsewhere.check(of, &facts_of(delta)?.facts, horizon, time_of);
-        Ok(())
-    }
-
-    /// All batches of [`WindowFold::unsure`] were read.
-    pub fn checked(&mut self) {
-        self.elsewhere.checked();
-    }
-
-    /// Estimated bytes of memory that it takes.
-    #[must_use]
-    pub fn bytes(&self) -> usize {
-        // The parts that it finishes with have each text again, and lists of them.
-        self.bytes + 3 * self.texts.bytes() + self.counted.bytes()
-    }
+    /// The slot's answer, after at least one group.
+    fn finish(&self, state: Self::State) -> Result<Bytes, FinalError>;
 }
 
-/// The output and the part of its rows that a path stands for; `None` if it stands for a metric.
-#[must_use]
-pub fn part_of<'p>(plan: &'p StreamPlan, path: &'p str) -> Option<(&'p str, &'p str)> {
-    let mut texts = path.split(SEPARATOR);
-    let rollup = plan.rollups().get(texts.next()?.parse::<usize>().ok()?)?;
-    let part = texts.nth(rollup.per.len())?;
-    texts.next().is_none().then_some((&rollup.output, part))
+impl<'w> Worker<'w> {
+    /// A worker without limits of memory.
+    pub fn new(
+        slots: SlotSet,
+        deltas: &'w dyn Deltas,
+        ids: &'w mut SlotIds,
+        scratch: &'w dyn Scratch,
+    ) -> Self {
+        Self {
+            slots,
+            deltas,
+            ids,
+            scratch,
+            memory: usize::MAX,
+            ids_memory: usize::MAX,
+            now: Duration::ZERO,
+        }
+    }
+
+    /// The answer of each slot.
+    pub(crate) fn fold<S: Sink>(
+        mut self,
+        input: &Input<'_>,
+        mut sink: S,
+    ) -> Result<Vec<(Slot, Bytes)>, FinalError> {
+        self.ids.begin(self.slots, input.near, self.now, self.ids_memory);
+        self.ids.drop_cold(self.now, input.horizon_ms);
+        let mut states: Vec<_> = self.slots.iter().map(|_| S::State::default()).collect();
+        let mut batches = self.deltas.list(input.batches)?.into_iter();
+        loop {
+            let mut dedups: Vec<_> =
+                states.iter().map(|_| Dedup::new(input.horizon_ms, input.role)).collect();
+            let mut bytes = 0;
+            // The other half is for the spare room of lists, and for sorting.
+            while bytes <= self.memory / 2
+                && let Some(batch) = batches.next()
+            {
+                for ((stored, dedup), state) in
+                    self.read(batch)?.iter().zip(&mut dedups).zip(&mut states)
+                {
+                    let delta = Delta::open(stored)?;
+                    let facts = delta.facts()?;
+                    bytes += dedup.add(batch, &facts.facts) + sink.add(state, stored, &facts)?;
+                }
+            }
+            self.search(&mut dedups, input.near)?;
+            for (mut dedup, state) in dedups.into_iter().zip(&mut states) {
+                dedup.sort();
+                sink.settle(state, &dedup)?;
+                self.scratch.between()?;
+            }
+            if batches.as_slice().is_empty() {
+                let answers = self.slots.iter().zip(states);
+                return answers.map(|(slot, state)| Ok((slot, sink.finish(state)?))).collect();
+            }
+        }
+    }
+
+    /// Finds the other events with the ids of a group.
+    fn search(&mut self, dedups: &mut [Dedup<'_>], near: &BatchSet) -> Result<(), FinalError> {
+        let mut lacking = BatchSet::new();
+        for (slot, dedup) in self.slots.iter().zip(&mut *dedups) {
+            extend(&mut lacking, &dedup.search(near, self.ids.of(slot), self.scratch));
+            self.scratch.between()?;
+        }
+        for batch in self.deltas.list(&lacking)? {
+            for ((slot, stored), dedup) in
+                self.slots.iter().zip(self.read(batch)?).zip(&mut *dedups)
+            {
+                if !dedup.knows(batch) {
+                    let delta = Delta::open(&stored)?;
+                    dedup.learn(batch, &delta.facts()?.facts, self.ids.of(slot), self.scratch);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// A batch's delta for each of the slots.
+    fn read(&self, batch: Batch) -> Result<Vec<Bytes>, FinalError> {
+        self.scratch.between()?;
+        let mut all: BTreeMap<_, _> = self.deltas.read(batch)?.into_iter().collect();
+        Ok(self.slots.iter().map(|slot| all.remove(&slot).unwrap_or_default()).collect())
+    }
 }

@@ -3,25 +3,28 @@
 //!
 //! The path of an event: [`map_events`] validates the lines of a batch and turns them into deltas,
 //! one per slot; the slot of an event is a hash of its id, so that all copies of an event meet.
-//! [`WindowFold`] folds what a slot's deltas hold of some windows. [`publish()`] puts the slots'
+//! The owner of a slot deduplicates its events for views ([`fold_views`]), for a query ([`scan_slot`])
+//! or for the windows of a plan ([`fold_windows`]). [`publish()`] puts the slots'
 //! parts together, proves that nothing is missing, and makes the rows that readers get.
 //!
 //! Published rows depend only on the *cut*, the set of included batches. The order in which batches
 //! arrived, were mapped or folded has no effect.
 
 mod alerts;
+mod batch_set;
 mod counting;
 mod cut;
 mod ddl;
 mod decoder;
+mod dedup;
 mod defect;
 mod delivery;
+mod delta;
 mod destinations;
 mod event;
 mod fence;
 mod fold;
 mod glance;
-mod ids;
 mod late;
 mod letters;
 mod map;
@@ -33,6 +36,7 @@ mod reason;
 mod recount;
 mod retirement;
 mod rows;
+mod scan;
 mod schema;
 mod summary;
 mod sums;
@@ -41,21 +45,24 @@ mod text_list;
 mod texts;
 mod time;
 mod totals;
+mod view_fold;
 pub mod views;
+mod windows;
 
 pub use alerts::{Recent, group_key};
+pub use batch_set::Batch;
 pub use counting::Counting;
 pub use cut::Cut;
 pub use ddl::{alter, plan_of, slots_of_stream};
 pub use decoder::Decoder;
+pub use dedup::SlotIds;
 pub use defect::Defect;
 pub use delivery::{failed_row, for_readers, key_of};
+pub use delta::{delta_identity, stored_events};
 pub use destinations::{Destination, Destinations};
-pub use event::stored_events;
 pub use fence::Fence;
-pub use fold::{Share, Wanted, WantedWindow, WindowFold, part_of};
+pub use fold::{Deltas, Worker};
 pub use glance::{Claimed, glance};
-pub use ids::{IdIndex, IdSpan};
 pub use late::{LateEvents, TOO_LATE, late_rows};
 pub use letters::{CodedLetter, DeadLetter, DeadLetters, Kind};
 pub use map::{dead_letters, is_valid, map_events};
@@ -69,13 +76,15 @@ pub use publish::{Fresh, Known, Made, Mismatch, Touch, publish};
 pub use reason::Reason;
 pub use recount::{Comparison, Difference, NotValid, Recount, Recounted, RowAt, metric_ids};
 pub use retirement::{Checkpoint, GoneOutput, GoneSource, GoneSpan, LateBatch, Over};
+pub use scan::{Scan, VisitDelta, scan_slot};
 pub use schema::{SchemaError, SchemaSet};
 pub use summary::{Summary, WindowCount};
 pub use sums::{Span, Tally};
 pub use tag::tag;
-pub use texts::{Interned, SharedTexts, Texts};
+pub use texts::SharedTexts;
 pub use time::{parse_time, time_text};
-pub use totals::join_shares;
+pub use view_fold::fold_views;
+pub use windows::{IdSpan, Wanted, WantedWindow, fold_windows, part_of};
 
 /// The plan of the events of public safety.
 pub const EVENTS: &str = include_str!("../../../plans/events.toml");

@@ -13,6 +13,7 @@ use cortado_protocol::{Edge, META_SLOT, Rules, Slot, content_hash};
 
 use crate::counting::Counting;
 use crate::defect::Defect;
+use crate::delta::{self, Encoded};
 use crate::event::{Fact, Facts};
 use crate::letters::{CodedLetter, DeadLetter, DeadLetters, pointer};
 use crate::plan::{StreamPlan, WindowKey, start_of};
@@ -62,12 +63,16 @@ pub fn map_events(
     let windows = windows.into_iter().map(|(key, events)| WindowCount { key, events }).collect();
     let bytes = u32::try_from(payload.len()).unwrap_or(u32::MAX);
     let summary = Summary { header: header.clone(), received, valid, bytes, windows, dead };
-    let mut deltas = reader.deltas(&of_slots);
-    deltas.push((META_SLOT, summary.encode()));
-    if deltas.iter().map(|(_, delta)| delta.len()).sum::<usize>() > ENTRY_BYTES / 2 {
+    let (encoded, summary) = (reader.deltas(&of_slots), summary.encode());
+    // Whether a batch fits must not depend on the compressor.
+    if summary.len() + encoded.iter().map(|(_, of)| of.plain_bytes).sum::<usize>() > ENTRY_BYTES / 2
+    {
         return Err(MapError::Output(payload.len()));
     }
-    Ok(Mapped { deltas, rows: received, rejected })
+    let identities = encoded.iter().filter_map(|(slot, of)| Some((*slot, of.identity?))).collect();
+    let deltas = encoded.into_iter().map(|(slot, of)| (slot, of.bytes));
+    let deltas = deltas.chain([(META_SLOT, summary)]).collect();
+    Ok(Mapped { deltas, identities, rows: received, rejected })
 }
 
 /// The events that are not valid in a batch that is sent at this time: the same that [`map_events`] finds.
@@ -158,7 +163,7 @@ impl<'b> Reader<'b> {
     }
 
     /// The deltas of the slots that have events. Each event comes with its position in the batch.
-    fn deltas(&self, of_slots: &[Vec<(u32, Event<'_>)>]) -> Vec<(Slot, Bytes)> {
+    fn deltas(&self, of_slots: &[Vec<(u32, Event<'_>)>]) -> Vec<(Slot, Encoded)> {
         let mut places = vec![NONE; self.counting.texts().all().count()];
         let (mut all, mut deltas) = (Facts::default(), Vec::new());
         for (slot, events) in (0..).zip(of_slots).filter(|(_, events)| !events.is_empty()) {
@@ -185,7 +190,8 @@ impl<'b> Reader<'b> {
                     paths: list(paths),
                 });
             }
-            deltas.push((Slot(slot), all.encode(events.iter().map(|(_, event)| event.line))));
+            let lines = events.iter().map(|(_, event)| event.line);
+            deltas.push((Slot(slot), delta::encode(self.schemas.rules(), &all, lines)));
             places.fill(NONE);
             all.texts.clear();
             all.facts.clear();
@@ -241,6 +247,7 @@ impl<'b> Reader<'b> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::delta::Delta;
     use crate::letters::{NOT_JSON, TIME};
     use crate::{EVENTS, EVENTS_SCHEMAS, Kind, Reason};
     use cortado_protocol::Rules;
@@ -313,7 +320,8 @@ mod tests {
             mapped.deltas[0].1.clone()
         };
         let delta = map(VALID);
-        let facts = Facts::decode(&delta).unwrap();
+        let delta = Delta::open(&delta).unwrap();
+        let facts = delta.facts().unwrap();
         assert_eq!(facts.facts.len(), 1);
         assert_eq!(facts.texts[..2], ["norte", "migration.case"]);
         assert!(facts.texts.iter().any(|text| text.ends_with("by_status\u{1f}pending")));
@@ -322,8 +330,11 @@ mod tests {
             VALID[1..VALID.len() - 1].replace("\"region\":\"norte\",", "")
         );
         let upper = reordered.replace("ac96-774b-bcce-b302099a8057", "AC96-774B-BCCE-B302099A8057");
-        assert_eq!(Facts::decode(&map(&reordered)).unwrap(), facts);
-        assert_eq!(Facts::decode(&map(&upper)).unwrap().facts[0].id, facts.facts[0].id);
+        assert_eq!(Delta::open(&map(&reordered)).unwrap().facts().unwrap(), facts);
+        assert_eq!(
+            Delta::open(&map(&upper)).unwrap().facts().unwrap().facts[0].id,
+            facts.facts[0].id
+        );
     }
 
     #[test]
@@ -405,7 +416,9 @@ mod tests {
             let summary = Summary::decode(&mapped.deltas.last().unwrap().1).unwrap();
             match summary.dead.explain(&none).first() {
                 Some(dead) => dead.reason.clone(),
-                None => Facts::decode(&mapped.deltas[0].1).unwrap().texts[0].to_string(),
+                None => {
+                    Delta::open(&mapped.deltas[0].1).unwrap().facts().unwrap().texts[0].to_string()
+                }
             }
         };
         assert_eq!(counted("9223372036854775808"), "9223372036854775808");

@@ -10,7 +10,6 @@ use serde_json::{Map, Value, json};
 
 use crate::alerts::{Recent, alerts, group_key};
 use crate::cut::Cut;
-use crate::fold::Wanted;
 use crate::letters::DeadLetter;
 use crate::outputs::{OutputBatch, OutputRow, PublishedWindow};
 use crate::plan::{DEAD_VALIDATION, StreamPlan, WindowKey};
@@ -19,6 +18,7 @@ use crate::sums::{Span, Sum};
 use crate::text_list::listed;
 use crate::time::time_text;
 use crate::totals::{Conflict, Total, totals};
+use crate::windows::Wanted;
 
 /// Most characters of a dead letter's text in its row.
 const RAW_CHARS: usize = 512;

@@ -96,13 +96,12 @@ pub(crate) fn totals<'p>(
     outputs.iter().all(|rest| rest.is_empty()).then_some(totals)
 }
 
-/// The output of a slot, from the outputs of the folds of its shares; `None` if they are none of so many windows.
-#[must_use]
-pub fn join_shares(windows: usize, shares: &[Bytes]) -> Option<Bytes> {
-    if let [whole] = shares {
+/// The output of a slot, from the outputs of groups of its batches; `None` if they are none of so many windows.
+pub(crate) fn join(windows: usize, groups: &[Bytes]) -> Option<Bytes> {
+    if let [whole] = groups {
         return Some(whole.clone());
     }
-    let parts: Vec<_> = totals(windows, shares.iter())?.into_iter().map(Total::into_part).collect();
+    let parts: Vec<_> = totals(windows, groups.iter())?.into_iter().map(Total::into_part).collect();
     Some(frame::to_postcard(&parts))
 }
 

@@ -5,12 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use cortado_engine::MemoryScratch;
 use cortado_protocol::stream::StreamHeader;
-use cortado_protocol::{Coverage, Edge, META_SLOT, Slot};
+use cortado_protocol::{Coverage, Edge, META_SLOT, Slot, SlotSet};
 use cortado_stream::{
-    Cut, Fresh, IdIndex, IdSpan, Known, Made, OutputBatch, Recent, Recount, Recounted, RowAt,
-    SchemaSet, Span, StreamPlan, Summary, Touch, Wanted, WantedWindow, WindowFold, WindowKey,
-    group_key, map_events, publish, stored_events, time_text,
+    Cut, Fresh, IdSpan, Known, Made, OutputBatch, Recent, Recount, Recounted, RowAt, SchemaSet,
+    SlotIds, Span, StreamPlan, Summary, Touch, Wanted, WantedWindow, WindowKey, Worker,
+    fold_windows, group_key, map_events, publish, stored_events, time_text,
 };
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -74,7 +75,7 @@ struct Bench {
     batches: BTreeMap<(Edge, u64), Mapped>,
     published: Vec<OutputBatch>,
     /// The ids that each slot knows.
-    ids: BTreeMap<u8, IdIndex>,
+    ids: SlotIds,
     /// Windows to be published again, with these batches.
     touched: BTreeMap<WindowKey, Cut>,
 }
@@ -83,7 +84,7 @@ impl Bench {
     fn new(slots: u8) -> Self {
         let plan = StreamPlan::parse(PLAN).unwrap();
         let (batches, touched) = (BTreeMap::new(), BTreeMap::new());
-        Self { plan, slots, batches, published: Vec::new(), ids: BTreeMap::new(), touched }
+        Self { plan, slots, batches, published: Vec::new(), ids: SlotIds::default(), touched }
     }
 
     fn add(&mut self, publisher: usize, number: u64, events: &[Event]) {
@@ -108,12 +109,12 @@ impl Bench {
 
     /// Publishes all windows of the batches up to a cut that were not published with them, and those that are
     /// touched, until there are none.
-    fn publish_all(&mut self, cut: &Cut, reverse: bool) {
-        while self.round(cut, reverse) {}
+    fn publish_all(&mut self, cut: &Cut, is_cramped: bool) {
+        while self.round(cut, is_cramped) {}
     }
 
     /// One round of it; returns whether another one has to follow.
-    fn round(&mut self, cut: &Cut, reverse: bool) -> bool {
+    fn round(&mut self, cut: &Cut, is_cramped: bool) -> bool {
         let mut ids = std::mem::take(&mut self.ids);
         let within = || self.batches.iter().filter(|((edge, number), _)| cut.has(*edge, *number));
         let mut windows: BTreeMap<WindowKey, (BTreeMap<Edge, Coverage>, u64)> = BTreeMap::new();
@@ -166,33 +167,13 @@ impl Bench {
                 })
                 .collect(),
         };
-        let parts: Vec<_> = (0..self.slots)
-            .map(|slot| {
-                let mut fold = WindowFold::new(&self.plan, &wanted);
-                let mut all: Vec<_> = within().collect();
-                if reverse {
-                    all.reverse();
-                }
-                for ((edge, number), batch) in all {
-                    let delta = batch.deltas.get(&Slot(slot)).cloned().unwrap_or_default();
-                    fold.add(ids.entry(slot).or_default(), (*edge, *number), &delta).unwrap();
-                }
-                let ids = ids.entry(slot).or_default();
-                wanted.near.iter().for_each(|span| fold.look_up(ids, span));
-                loop {
-                    let unsure = fold.unsure();
-                    if unsure.is_empty() {
-                        break;
-                    }
-                    for of in unsure {
-                        let delta = self.batches[&of].deltas.get(&Slot(slot)).unwrap();
-                        fold.check(of, delta).unwrap();
-                    }
-                    fold.checked();
-                }
-                (Slot(slot), fold.finish())
-            })
-            .collect();
+        let deltas = within().map(|(batch, of)| (*batch, Vec::from_iter(of.deltas.clone())));
+        let (deltas, disk) = (BTreeMap::from_iter(deltas), MemoryScratch::new(1 << 20));
+        let worker = Worker::new(SlotSet::first(self.slots.into()), &deltas, &mut ids, &disk);
+        // Without memory each batch is folded alone, and all ids are on disk.
+        let worker =
+            if is_cramped { Worker { memory: 0, ids_memory: 0, ..worker } } else { worker };
+        let parts = fold_windows(&self.plan, &wanted, worker).unwrap();
         let no_letters: &[Fresh] = &[];
         let made = publish(&self.plan, cut, &wanted, &parts, (no_letters, &Known::default()));
         let mut left_out = BTreeSet::new();
@@ -323,7 +304,7 @@ proptest! {
             prop::collection::vec(prop::collection::vec((0_u8..40, 0_u8..7, 0_u8..8), 0..6), 1..5), 1..4),
         slots in 1_u8..5,
         steps in prop::collection::vec((0_usize..4, 0_usize..5), 0..6),
-        reverse: bool,
+        is_cramped: bool,
     ) {
         let mut bench = Bench::new(slots);
         for (publisher, batches) in feeds.iter().enumerate() {
@@ -336,7 +317,7 @@ proptest! {
         for (publisher, batches) in steps {
             let end = feeds.get(publisher).map_or(0, Vec::len);
             cut.include(edge(publisher), batches.min(end) as u64);
-            bench.publish_all(&cut, reverse);
+            bench.publish_all(&cut, is_cramped);
             // Events that no row includes yet are no difference.
             let compared = bench.recount("").compare(&bench.published_rows());
             prop_assert_eq!(compared.differences, []);
@@ -344,7 +325,7 @@ proptest! {
         for (publisher, batches) in feeds.iter().enumerate() {
             cut.include(edge(publisher), batches.len() as u64);
         }
-        bench.publish_all(&cut, reverse);
+        bench.publish_all(&cut, is_cramped);
 
         let expected = model(&feeds);
         let windows = bench.rows("windows", "window_start");

@@ -128,7 +128,8 @@ impl Lanes {
 fn bytes_read(task: &Task) -> u64 {
     let of = |records: &[Located]| records.iter().map(|(_, at, _)| u64::from(at.len)).sum::<u64>();
     match task {
-        Task::Windows { entries, .. } | Task::ReadEvents { entries, .. } => of(entries),
+        Task::Fold(fold) => of(&fold.entries),
+        Task::ReadEvents { entries, .. } => of(entries),
         Task::Rejects { summaries, .. } => of(summaries),
         Task::Stage { pieces, batches, .. } => cortado_core::task::input_bytes(pieces, batches),
         Task::End(ending, merged) => {

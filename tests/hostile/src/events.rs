@@ -1,15 +1,16 @@
 //! Events that publishers send, schemas and plans of streams that users write, and what nodes make
 //! of them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use cortado_engine::MemoryScratch;
 use cortado_protocol::stream::{Cursor, Place, SchemaFile, StreamHeader};
-use cortado_protocol::{Coverage, META_SLOT, Rules, Slot};
+use cortado_protocol::{Coverage, META_SLOT, Rules, Slot, SlotSet};
 use cortado_stream::{
-    Cut, EVENTS, EVENTS_SCHEMAS, IdIndex, IdSpan, Known, Made, OutputBatch, OutputRow, Recount,
-    RowAt, SchemaSet, Span, StreamPlan, Summary, Wanted, WantedWindow, WindowCount, WindowFold,
-    map_events, publish, stored_events,
+    Cut, EVENTS, EVENTS_SCHEMAS, IdSpan, Known, Made, OutputBatch, OutputRow, Recount, RowAt,
+    SchemaSet, SlotIds, Span, StreamPlan, Summary, Wanted, WantedWindow, WindowCount, Worker,
+    delta_identity, fold_windows, map_events, publish, stored_events,
 };
 
 const SLOTS: usize = 2;
@@ -68,19 +69,7 @@ fn as_events(plan: &StreamPlan, schemas: &SchemaSet, bytes: &[u8]) {
     let span = |start_ms| IdSpan { start_ms, batches: vec![(edge, batches.clone())] };
     let near = spans.collect::<BTreeSet<_>>().into_iter().map(span).collect();
     let wanted = Wanted { windows: windows.map(window).collect(), near };
-    let part = |slot| {
-        let (mut fold, mut ids) = (WindowFold::new(plan, &wanted), IdIndex::default());
-        let nothing = Bytes::new();
-        let delta = of(slot).unwrap_or(&nothing);
-        fold.add(&mut ids, (edge, 0), delta).unwrap();
-        wanted.near.iter().for_each(|span| fold.look_up(&ids, span));
-        while !fold.unsure().is_empty() {
-            fold.check((edge, 0), delta).unwrap();
-            fold.checked();
-        }
-        (slot, fold.finish())
-    };
-    let parts: Vec<_> = (0..SLOTS as u8).map(|slot| part(Slot(slot))).collect();
+    let parts = fold(plan, &wanted, mapped.deltas.clone()).unwrap();
     let cut: Cut = [(edge, 1)].into_iter().collect();
     let keys = wanted.windows.iter().flat_map(|window| plan.spans_of(window.key));
     let keys: BTreeSet<_> = keys.collect();
@@ -109,18 +98,24 @@ fn as_events(plan: &StreamPlan, schemas: &SchemaSet, bytes: &[u8]) {
     assert_eq!((compared.open, compared.differences), (0, Vec::new()));
 }
 
+/// Folds the first batch.
+fn fold(
+    plan: &StreamPlan,
+    wanted: &Wanted,
+    deltas: Vec<(Slot, Bytes)>,
+) -> Option<Vec<(Slot, Bytes)>> {
+    let batches = BTreeMap::from([((header().edge(), 0), deltas)]);
+    let (mut ids, disk) = (SlotIds::default(), MemoryScratch::new(0));
+    fold_windows(plan, wanted, Worker::new(SlotSet::first(SLOTS), &batches, &mut ids, &disk)).ok()
+}
+
 fn as_delta(plan: &StreamPlan, bytes: &[u8]) {
     let edge = header().edge();
     let batches = vec![(edge, Coverage::range(0, 1))];
     let window = WantedWindow { key: (0, 0), batches, valid: 0, before: None };
     let wanted = Wanted { windows: vec![window], near: Vec::new() };
-    let mut fold = WindowFold::new(plan, &wanted);
-    let mut ids = IdIndex::default();
-    let learned = ids.learn(plan, 0, (edge, 0), bytes);
-    assert_eq!(fold.check((edge, 0), bytes), learned);
-    if fold.add(&mut ids, (edge, 0), bytes).is_ok() {
-        let _ = fold.finish();
-    }
+    let _ = fold(plan, &wanted, vec![(Slot(0), Bytes::copy_from_slice(bytes))]);
+    let _ = delta_identity(bytes);
     let _ = stored_events(0, bytes);
     let _ = Summary::decode(bytes);
     let _ = OutputBatch::decode(bytes);

@@ -56,7 +56,8 @@ pub fn samples() -> Vec<Vec<u8>> {
     let stages = Stages::new(plan, sample::SLOTS);
     let (mut scan, mut other) = (Deltas::default(), Deltas::default());
     for (table, deltas) in sample::deltas().into_iter().enumerate() {
-        let whole = Mapped { deltas: deltas.clone(), rows: 0, rejected: 0 }.into_whole(Slot(0));
+        let whole = Mapped { deltas: deltas.clone(), identities: Vec::new(), rows: 0, rejected: 0 }
+            .into_whole(Slot(0));
         samples.push([&[0], &whole.deltas[0].1[..]].concat());
         for (slot, delta) in deltas {
             samples.push([&[(table as u8) << 1], &delta[..]].concat());

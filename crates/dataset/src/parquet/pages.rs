@@ -1,5 +1,5 @@
-//! Unpacks the pages of columns, up to a size. The crate `parquet` has no such limit, and needs a library
-//! in C for zstd; so it passes pages on as they stand in the file.
+//! Unpacks the pages of columns, up to a size. The crate `parquet` has no such limit, so it passes
+//! pages on as they stand in the file.
 
 use std::fs::File;
 use std::io::Read;
@@ -102,7 +102,7 @@ fn unpack(page: &Bytes, plain: usize, packing: Compression) -> Result<Bytes> {
     };
     let read = match packing {
         Compression::GZIP(_) => read(&mut MultiGzDecoder::new(packed))?,
-        Compression::ZSTD(_) => read(&mut Frames::new(packed))?,
+        Compression::ZSTD(_) => read(&mut Frames::new(packed)?)?,
         Compression::BROTLI(_) => {
             read(&mut brotli_decompressor::Decompressor::new(packed, 32 << 10))?
         }

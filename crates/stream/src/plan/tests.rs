@@ -1,4 +1,3 @@
-
 use super::*;
 
 const WINDOW: &str = "output = 'w'\nevery = '5s'\ngroup_by = ['a']";

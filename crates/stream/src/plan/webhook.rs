@@ -66,6 +66,7 @@ pub enum Retry {
 }
 
 /// A webhook that receives the rows of an output.
+#[derive(Clone)]
 pub struct Webhook {
     /// The output's name.
     pub output: String,

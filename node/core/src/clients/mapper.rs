@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_engine::{MapError, Mapped, whole};
+use cortado_engine::{MapError, Mapped};
 use cortado_protocol::client::{BatchOutcome, ClientError, ErrorKind};
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::expiry::Reason;
@@ -466,12 +466,8 @@ pub(crate) fn mapped(
     let source = Source { rows: mapped.rows, ..source };
     debug_assert!(mapped.deltas.last().is_some_and(|(slot, _)| *slot == META_SLOT));
     let mut entry = Entry::new(key, source, slots, &mapped.deltas);
-    if home.is_some()
-        && let (Some(part), Some(identity)) =
-            (entry.head.parts.first_mut(), whole::identity(&entry.data))
-    {
-        // Another compressor must not make a conflict of the same batch.
-        part.hash = identity;
+    for part in &mut entry.head.parts {
+        part.hash = mapped.identity(part.slot).unwrap_or(part.hash);
     }
     Some((entry, ticket, mapped.rejected))
 }

@@ -6,12 +6,13 @@
 //! one load after the other. Then the task goes to the [`Exchange`], which pulls its pieces and runs it.
 
 mod exchange;
+mod fold;
 mod pulling;
 mod resident;
 mod stage_task;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -23,6 +24,7 @@ use cortado_protocol::stage::{Producer, StageMessage, Starvation};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, Rules, Slot, SlotSet, frame, limits};
 
 use self::exchange::{Exchange, say_starved};
+use self::fold::{Fold, IdCache};
 use self::stage_task::{Lack, StageTask};
 use crate::config::PlantedBug;
 use crate::facts::Facts;
@@ -31,7 +33,6 @@ use crate::jobs::purpose::{Purpose, WorkKey};
 use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::numbers;
-use crate::streams::task::slots::SlotIds;
 
 /// Time that a source has to answer before the next one is asked.
 const SOURCE_PATIENCE: Duration = Duration::from_secs(2);
@@ -52,8 +53,8 @@ pub(crate) struct StageRequest {
 pub(crate) enum Kind {
     /// Compute some partitions of a stage. The plan says which batches they need.
     Stage(Box<StageRequest>),
-    /// Fold windows of a stream.
-    Windows(Arc<cortado_stream::Wanted>),
+    /// Fold batches of a stream. Which ones it needs depends on the ids that are known when its turn comes.
+    Fold(Fold),
     /// Read the events of a stream.
     Events,
     /// Only complete the slots.
@@ -97,6 +98,8 @@ struct SlotWork {
     page: usize,
     asking: Option<Asking>,
     running: bool,
+    /// Whether a task of it could not read something.
+    is_retry: bool,
 }
 
 impl SlotWork {
@@ -125,22 +128,31 @@ impl SlotWork {
         let wanted = wanted.cloned().map(|(edge, coverage)| EdgeCoverage { edge, slots, coverage });
         let (wanted, has_plan) = (wanted.collect::<Vec<_>>(), facts.plan_of(job).is_some());
         let skips = facts.config.planted == Some(PlantedBug::FinishWithGap);
-        let mut gaps = match facts.ledger.job(job) {
-            _ if skips && has_plan && slots != SlotSet::META => Vec::new(),
-            Some(held) => held.missing(&wanted),
-            None => wanted,
+        let awaits = |part: &EdgeCoverage| {
+            facts.ledger.edge(job, part.edge).is_some_and(|of| of.awaits(part))
         };
+        let is_pending = wanted.iter().any(awaits);
+        let missing = |wanted: Vec<_>| {
+            facts.ledger.job(job).map(|held| held.missing(&wanted)).unwrap_or(wanted)
+        };
+        let mut gaps =
+            if skips && has_plan && slots != SlotSet::META { Vec::new() } else { missing(wanted) };
         let lacks_plan = self.kind.needs_plan() && !has_plan;
+        let definitions = match &self.kind {
+            Kind::Fold(fold) => fold.target(facts, job).err(),
+            _ => None,
+        };
+        let of_log = |coverage| EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage };
         let log = facts.ledger.edge(job, Edge::JOB);
         if lacks_plan && log.is_none_or(|log| log.slots(JobEntry::SPEC, false).is_empty()) {
-            let coverage = Coverage::range(0, JobEntry::NUMBERS);
-            gaps.push(EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage });
+            gaps.push(of_log(Coverage::range(0, JobEntry::NUMBERS)));
+        } else if let Some(numbers) = &definitions {
+            gaps.extend(missing(vec![of_log(numbers.clone())]));
         }
         if !gaps.is_empty() {
             return Some(Lack::Gaps(job, gaps));
         }
-        let mut edges = self.needs.iter().filter_map(|(edge, _)| facts.ledger.edge(job, *edge));
-        (lacks_plan || edges.any(|edge| edge.has_pending(slots))).then_some(Lack::Pending(job))
+        (lacks_plan || definitions.is_some() || is_pending).then_some(Lack::Pending(job))
     }
 
     /// The entries of this job that have to be fetched.
@@ -157,9 +169,6 @@ const LENT_FOR: Duration = Duration::from_secs(30);
 
 /// How long this node remembers that it has sent the outputs of some work.
 const SENT_FOR: Duration = Duration::from_secs(600);
-
-/// How long the ids of a stream are kept after its last fold here.
-const IDS_FOR: Duration = Duration::from_secs(600);
 
 /// Outputs that were queued for a coordinator.
 struct Sent {
@@ -179,8 +188,7 @@ pub(crate) struct SlotTasks {
     pub(crate) exchange: Exchange,
     /// The plans that coordinators have lent, and the time when they were last used.
     lent: BTreeMap<JobId, (Duration, Arc<BoundPlan>)>,
-    /// The known ids of streams, and the time when they were last used.
-    ids: BTreeMap<JobId, (Duration, Arc<Mutex<SlotIds>>)>,
+    ids: IdCache,
 }
 
 impl SlotTasks {
@@ -210,13 +218,26 @@ impl SlotTasks {
             _ => None,
         };
         let mut sources = sources(facts, job, slots);
-        if kind.needs_plan() && facts.plan_of(job).is_none() && key.0 != facts.config.node {
-            // The coordinator has the specification.
+        let lacks_log = kind.needs_plan() && facts.plan_of(job).is_none()
+            || matches!(&kind, Kind::Fold(fold) if fold.target(facts, job).is_err());
+        if lacks_log && key.0 != facts.config.node {
+            // The coordinator has the job log.
             sources.push_front(key.0);
         }
         let (awaited, page, asking, running) = (job, 0, None, false);
-        let work =
-            SlotWork { job, slots, needs, kind, lent, awaited, sources, page, asking, running };
+        let work = SlotWork {
+            job,
+            slots,
+            needs,
+            kind,
+            lent,
+            awaited,
+            sources,
+            page,
+            asking,
+            running,
+            is_retry: false,
+        };
         self.all.insert(key, work);
         self.advance(facts, out, key);
     }
@@ -240,6 +261,12 @@ impl SlotTasks {
         let Some(work) = self.all.get_mut(&key).filter(|work| work.waits_for_disk()) else {
             return;
         };
+        if let Kind::Fold(fold) = &work.kind {
+            if self.ids.is_in_use(work.job) {
+                return;
+            }
+            work.needs = self.ids.needs(work.job, work.slots, fold, !work.is_retry);
+        }
         let retired = retired_of(facts, work);
         if !retired.is_empty() {
             let job = work.job;
@@ -311,10 +338,10 @@ impl SlotTasks {
             return self.exchange.start(facts, out, key, task, &request.producers);
         }
         work.running = true;
-        let (plan, memory) = (facts.plan_of(job), facts.config.memory.fold);
+        let memory = facts.config.memory.fold;
         let needs = &self.all[&key].needs;
-        let task = match (kind, plan) {
-            (Kind::Gather, _) => {
+        let task = match kind {
+            Kind::Gather => {
                 // Copies that are made after a promise do not commit a batch: only the seal says whether it counts.
                 let closed = needs.iter().filter(|(edge, _)| facts.is_closed(job, *edge));
                 for (edge, _) in closed.filter(|_| key.0 != facts.config.node) {
@@ -324,18 +351,15 @@ impl SlotTasks {
                 slots.iter().for_each(|slot| send_output(out, key, job, slot, &Bytes::new()));
                 return;
             }
-            (Kind::Events, _) => {
+            Kind::Events => {
                 let entries = facts.located(job, needs.iter(), slots);
                 Task::ReadEvents { slots, entries, memory }
             }
-            (Kind::Stage(_), _) | (_, None) => return,
-            (Kind::Windows(wanted), Some(plan)) => {
-                let entries = facts.located(job, needs.iter(), slots);
-                let (used, ids) = self.ids.entry(job).or_default();
-                *used = facts.now;
-                let ids = Arc::clone(ids);
-                Task::Windows { plan, slots, wanted, ids, entries, memory }
-            }
+            Kind::Stage(_) => return,
+            Kind::Fold(fold) => match self.ids.task(facts, job, slots, &fold, needs) {
+                Some(task) => Task::Fold(task),
+                None => return,
+            },
         };
         out.run(task, Purpose::Work(key));
     }
@@ -355,11 +379,12 @@ impl SlotTasks {
             return None;
         }
         if let (TaskOutput::Unreadable(_), Some(work)) = (&output, self.all.get_mut(&key)) {
-            work.running = false;
+            (work.running, work.is_retry) = (false, true);
             work.sources = sources(facts, work.job, work.slots);
             self.advance(facts, out, key);
             return None;
         }
+        self.advance_folds(facts, out);
         let job = self.all.remove(&key).map(|work| work.job).or_else(|| self.exchange.end(key))?;
         match output {
             TaskOutput::Computed(Computed::Output(output)) => {
@@ -434,7 +459,16 @@ impl SlotTasks {
 
     /// An entry of the job is durable here, or is not being written any more.
     pub(crate) fn after_append(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        let waits = |work: &SlotWork| work.awaited == job && work.waits_for_disk();
+        self.advance_all(facts, out, |work| work.awaited == job);
+    }
+
+    /// Continues the folds that may have waited for another one.
+    fn advance_folds(&mut self, facts: &Facts, out: &mut Outbox) {
+        self.advance_all(facts, out, |work| matches!(work.kind, Kind::Fold(_)));
+    }
+
+    fn advance_all(&mut self, facts: &Facts, out: &mut Outbox, which: impl Fn(&SlotWork) -> bool) {
+        let waits = |work: &SlotWork| which(work) && work.waits_for_disk();
         let keys: Vec<_> = self.all.iter().filter(|(_, w)| waits(w)).map(|(key, _)| *key).collect();
         for key in keys {
             self.advance(facts, out, key);
@@ -456,7 +490,8 @@ impl SlotTasks {
         self.sent.retain(|_, sent| now < sent.at + SENT_FOR);
         self.exchange.tick(facts, out);
         self.lent.retain(|_, (used, _)| now < *used + LENT_FOR);
-        self.ids.retain(|_, (used, _)| now < *used + IDS_FOR);
+        self.ids.tick(facts);
+        self.advance_folds(facts, out);
         self.retry(facts, out, |asking| now >= asking.since + SOURCE_PATIENCE);
     }
 
@@ -490,7 +525,7 @@ impl SlotTasks {
         self.all.retain(|_, work| work.job != job);
         self.exchange.forget(job);
         self.lent.remove(&job);
-        self.ids.remove(&job);
+        self.ids.forget(job);
     }
 }
 
@@ -501,6 +536,7 @@ pub(crate) fn wanted_of(
     work: Work,
     (ends, tail): (&[u64], &Bytes),
 ) -> Option<(Kind, Vec<(Edge, Coverage)>)> {
+    let fold = |fold| (Kind::Fold(fold), Vec::new());
     let read = match work {
         Work::Stage(stage) => {
             let with_spec = frame::from_postcard::<(_, _)>(tail).map(|(of, lent)| (of, Some(lent)));
@@ -510,11 +546,9 @@ pub(crate) fn wanted_of(
                 (Kind::Stage(Box::new(request)), Vec::new())
             })
         }
-        Work::Fold | Work::Lookup { .. } | Work::Views => Err(FrameError::Unknown),
-        Work::Windows => frame::from_postcard::<cortado_stream::Wanted>(tail).map(|wanted| {
-            let needs = wanted.all_batches().into_iter().collect();
-            (Kind::Windows(Arc::new(wanted)), needs)
-        }),
+        Work::Fold | Work::Lookup { .. } => Err(FrameError::Unknown),
+        Work::Windows => frame::from_postcard(tail).map(Arc::new).map(Fold::Windows).map(fold),
+        Work::Views => frame::from_postcard(tail).map(Arc::new).map(Fold::Views).map(fold),
         Work::Events => frame::from_postcard(tail).map(|batches| (Kind::Events, vec![batches])),
         Work::Complete => frame::from_postcard(tail).map(|batches| (Kind::Gather, vec![batches])),
     };
@@ -536,9 +570,12 @@ fn sources(facts: &Facts, job: JobId, slots: SlotSet) -> VecDeque<NodeId> {
 }
 
 /// Batches whose events are wanted although they are retired here. A fold of other windows does not need
-/// them, but a reader has to learn that they are gone.
+/// them, but a reader and a view have to learn that they are gone.
 fn retired_of(facts: &Facts, work: &SlotWork) -> Vec<EdgeCoverage> {
-    let wanted = work.needs.iter().filter(|_| matches!(work.kind, Kind::Events));
+    let wanted = work
+        .needs
+        .iter()
+        .filter(|_| matches!(work.kind, Kind::Events | Kind::Fold(Fold::Views(_))));
     let retired = wanted.map(|(edge, coverage)| {
         let retired = Coverage::range(0, facts.ledger.floor(work.job, *edge));
         EdgeCoverage { edge: *edge, slots: work.slots, coverage: coverage.and(&retired) }

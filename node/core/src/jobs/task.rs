@@ -8,7 +8,7 @@ mod finish;
 #[cfg(test)]
 mod tests;
 
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 use bytes::{Bytes, BytesMut};
 use cortado_engine::stages::{Computed, Merged, Source, Stage, compute};
@@ -29,7 +29,7 @@ pub use crate::storage::excerpt::Excerpt;
 pub use crate::storage::reading::Records;
 use crate::storage::reading::{ScratchOf, Stop, for_each, read_whole};
 use crate::storage::record::Located;
-use crate::streams::task::slots::{self, SlotIds};
+use crate::streams::task::slots::{self, FoldTask};
 use crate::streams::task::{self, StreamOutput, StreamTask};
 
 /// Memory for a batch that is mapped beside others. One that needs more is mapped alone.
@@ -87,21 +87,8 @@ pub enum Task {
     Evict(Spool, Vec<Block>),
     /// Read a run from scratch files.
     Load(Run),
-    /// Fold windows of a stream.
-    Windows {
-        /// The stream.
-        plan: Arc<BoundPlan>,
-        /// The slots.
-        slots: SlotSet,
-        /// The windows, and the batches that have events in them.
-        wanted: Arc<cortado_stream::Wanted>,
-        /// The ids that are known of the slots.
-        ids: Arc<Mutex<SlotIds>>,
-        /// All entries of these batches that speak for any of the slots.
-        entries: Vec<Located>,
-        /// Bytes of memory it may take.
-        memory: usize,
-    },
+    /// Fold batches of a stream, for its windows or its views.
+    Fold(FoldTask),
     /// Read the events of some batches of a stream.
     ReadEvents {
         /// The slots.
@@ -147,7 +134,7 @@ impl Task {
             }
             Self::End(..) => "finish",
             Self::Evict(..) | Self::Load(_) => "scratch",
-            Self::Windows { .. } => "fold_windows",
+            Self::Fold(fold) => fold.name(),
             Self::ReadEvents { .. } => "read_events",
             Self::Stream(_, StreamTask::Publish(_) | StreamTask::Late(_)) => "publish",
             Self::Stream(..) => READ_STREAM,
@@ -163,7 +150,7 @@ impl Task {
             Self::Map { plan, header, .. } => Some((plan.spec.job, Some(header.trace))),
             Self::Stage { plan, .. }
             | Self::End(Ending { plan, .. }, _)
-            | Self::Windows { plan, .. }
+            | Self::Fold(FoldTask { plan, .. })
             | Self::Rejects { plan, .. } => Some((plan.spec.job, None)),
             Self::MapEvents { key: EntryKey { job, .. }, .. } | Self::Stream(job, _) => {
                 Some((*job, None))
@@ -205,7 +192,7 @@ pub enum TaskOutput {
     Evicted,
     /// Of [`Task::Load`].
     Loaded(Bytes),
-    /// Of [`Task::Windows`] and [`Task::ReadEvents`]: the output of each slot.
+    /// Of [`Task::Fold`] and [`Task::ReadEvents`]: the output of each slot.
     Outputs(Vec<(Slot, Bytes)>),
     /// Of [`Task::End`]: the result, cut into chunks.
     Results(Manifest, Vec<Run>),
@@ -273,10 +260,7 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
             evicted.map(|()| TaskOutput::Evicted).map_err(Stop::from)
         }
         Task::Load(run) => run.read().map(TaskOutput::Loaded).map_err(Stop::from),
-        Task::Windows { plan, slots, wanted, ids, entries, memory } => {
-            slots::windows(&plan, slots, (&wanted, &ids), &entries, records, memory)
-                .map(TaskOutput::Outputs)
-        }
+        Task::Fold(fold) => fold.run(records).map(TaskOutput::Outputs),
         Task::ReadEvents { slots, entries, memory } => {
             slots::events(slots, &entries, records, memory).map(TaskOutput::Outputs)
         }

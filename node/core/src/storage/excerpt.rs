@@ -7,6 +7,7 @@
 use bytes::Bytes;
 use cortado_protocol::entry::{Entry, EntryHead, Part, Source};
 use cortado_protocol::{SlotSet, content_hash};
+use cortado_stream::delta_identity;
 
 use crate::storage::reading::{Records, Stop, read_whole};
 use crate::storage::record::{Located, RecordRef};
@@ -82,8 +83,11 @@ impl Excerpt {
             at += len;
         }
         let entry = Entry { head: excerpt, data: Bytes::from(data) };
-        let hashes = entry.deltas().map(|(_, delta)| content_hash(&delta));
-        hashes.eq(entry.head.parts.iter().map(|part| part.hash)).then_some(entry)
+        let is_intact = entry.deltas().zip(&entry.head.parts).all(|((_, delta), part)| {
+            content_hash(&delta) == part.hash
+                || key.edge.is_publisher() && delta_identity(&delta) == Some(part.hash)
+        });
+        is_intact.then_some(entry)
     }
 }
 

@@ -1,14 +1,26 @@
 //! The views of a stream, as its job log has them. The entries may come in any order.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+use cortado_engine::view::View;
 use cortado_protocol::view::{ViewId, ViewSpec};
 
 /// A view.
 #[derive(Debug)]
 pub struct StoredView {
     pub(crate) spec: ViewSpec,
+    compiled: OnceLock<Result<View, String>>,
+}
+
+impl StoredView {
+    /// The view's query. The first task that needs it compiles it.
+    pub(crate) fn compiled(&self) -> Result<&View, String> {
+        self.compiled
+            .get_or_init(|| View::open(&self.spec.definition))
+            .as_ref()
+            .map_err(String::clone)
+    }
 }
 
 /// See the module's description.
@@ -20,7 +32,9 @@ pub(crate) struct ViewLog {
 
 impl ViewLog {
     pub(crate) fn add(&mut self, id: ViewId, spec: ViewSpec) {
-        self.created.entry(id).or_insert_with(|| Arc::new(StoredView { spec }));
+        self.created
+            .entry(id)
+            .or_insert_with(|| Arc::new(StoredView { spec, compiled: OnceLock::new() }));
     }
 
     pub(crate) fn drop(&mut self, id: ViewId) {

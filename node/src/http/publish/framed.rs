@@ -128,20 +128,21 @@ impl Framed {
 /// Unpacks a body. It stops at the limit, so a body that is made to unpack to much costs no more than another.
 fn unpacked(coding: Coding, body: Bytes, limits: Limits) -> Result<Bytes, Refused> {
     let compressed = &body[..];
+    let damaged = |error: std::io::Error| {
+        let window = if coding == Coding::Zstd { ", with a window of at most 32 MiB" } else { "" };
+        Refused::bad(format!(
+            "the body can't be decompressed ({error}): send all of it, compressed as its Content-Encoding says{window}"
+        ))
+    };
     let reader: Box<dyn Read> = match coding {
         Coding::Identity => return Ok(body.clone()),
         Coding::Gzip => Box::new(MultiGzDecoder::new(compressed)),
         Coding::Deflate if is_zlib(compressed) => Box::new(ZlibDecoder::new(compressed)),
         Coding::Deflate => Box::new(DeflateDecoder::new(compressed)),
-        Coding::Zstd => Box::new(unpack_zstd(compressed, WINDOW_BYTES)),
+        Coding::Zstd => Box::new(unpack_zstd(compressed, WINDOW_BYTES).map_err(damaged)?),
     };
     let mut all = Vec::new();
-    reader.take(limits.bytes as u64 + 1).read_to_end(&mut all).map_err(|error| {
-        let window = if coding == Coding::Zstd { ", with a window of at most 32 MiB" } else { "" };
-        Refused::bad(format!(
-            "the body can't be decompressed ({error}): send all of it, compressed as its Content-Encoding says{window}"
-        ))
-    })?;
+    reader.take(limits.bytes as u64 + 1).read_to_end(&mut all).map_err(damaged)?;
     if all.len() > limits.bytes { Err(limits.too_many_bytes()) } else { Ok(all.into()) }
 }
 

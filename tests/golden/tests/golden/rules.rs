@@ -42,9 +42,12 @@ fn check_streams(part: &'static str, add: impl Fn(&mut Golden, &Corpus)) {
 
 /// The counts of a batch, and the length and hash of each delta.
 fn outcome(mapped: Result<Mapped, MapError>) -> String {
-    let Mapped { deltas, rows, rejected } = mapped.expect("no batch of the corpus is too large");
-    let deltas =
-        deltas.iter().map(|(slot, delta)| format!("; {}: {}", slot.0, Golden::digest(delta)));
+    let mapped = mapped.expect("no batch of the corpus is too large");
+    let Mapped { deltas, rows, rejected, .. } = &mapped;
+    let deltas = deltas.iter().map(|(slot, delta)| match mapped.identity(*slot) {
+        Some(identity) => format!("; {}: compressed {identity:016x}", slot.0),
+        None => format!("; {}: {}", slot.0, Golden::digest(delta)),
+    });
     format!("{rejected} of {rows} rejected{}", deltas.collect::<String>())
 }
 

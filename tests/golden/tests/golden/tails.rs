@@ -1,12 +1,15 @@
 //! The tails of messages, except entries: those are payloads of the log.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use cortado_core::task::{Task, TaskOutput};
+use cortado_engine::MemoryScratch;
 use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::stream::{Row, StoredEvent};
-use cortado_protocol::{Coverage, Edge, Slot, SlotSet};
+use cortado_protocol::{Coverage, Slot, SlotSet};
 use cortado_stream::{
-    Cut, IdIndex, IdSpan, Known, Wanted, WantedWindow, WindowFold, parse_time, publish,
+    Cut, IdSpan, Known, SlotIds, Wanted, WantedWindow, Worker, fold_windows, parse_time, publish,
 };
 use golden::{Format, Golden};
 
@@ -80,7 +83,7 @@ fn windows(golden: &mut Golden, corpus: &Corpus, log: &Log) {
     let near = plan.id_spans(start_ms..start_ms + 20_000).map(span).collect();
     let windows = [(start_ms, 6), (start_ms + 10_000, 2)].map(window).into();
     let wanted = Wanted { windows, near };
-    let part = |slot| (slot, fold(corpus, &wanted, &log.deltas(slot)));
+    let part = |slot| fold(corpus, &wanted, slot, log);
     let parts: Vec<_> = SlotSet::first(SLOTS).iter().map(part).collect();
     for (slot, part) in &parts {
         golden.bytes(&format!("windows, slot {}", slot.0), part);
@@ -88,23 +91,12 @@ fn windows(golden: &mut Golden, corpus: &Corpus, log: &Log) {
     publish(plan, &cut(2), &wanted, &parts, (&[], &Known::default())).expect("it reads them");
 }
 
-fn fold(corpus: &Corpus, wanted: &Wanted, deltas: &[((Edge, u64), Bytes)]) -> Bytes {
-    let plan = &corpus.stream;
-    let (mut fold, mut ids) = (WindowFold::new(plan, wanted), IdIndex::default());
-    for (batch, delta) in deltas {
-        fold.add(&mut ids, *batch, delta).expect("a delta");
-    }
-    for span in &wanted.near {
-        for (batch, delta) in deltas {
-            ids.learn(plan, span.start_ms, *batch, delta).expect("a delta");
-        }
-        fold.look_up(&ids, span);
-    }
-    while !fold.unsure().is_empty() {
-        deltas.iter().for_each(|(batch, delta)| fold.check(*batch, delta).expect("a delta"));
-        fold.checked();
-    }
-    fold.finish()
+fn fold(corpus: &Corpus, wanted: &Wanted, slot: Slot, log: &Log) -> (Slot, Bytes) {
+    let deltas = log.deltas(slot).into_iter().map(|(batch, delta)| (batch, vec![(slot, delta)]));
+    let (deltas, mut ids, disk) =
+        (BTreeMap::from_iter(deltas), SlotIds::default(), MemoryScratch::new(0));
+    let worker = Worker::new(SlotSet::one(slot), &deltas, &mut ids, &disk);
+    fold_windows(&corpus.stream, wanted, worker).expect("deltas").remove(0)
 }
 
 fn events(golden: &mut Golden, log: &Log) {

@@ -1,14 +1,15 @@
 //! The request of a round to the slots.
 
-use std::collections::BTreeMap;
+use std::ops::Range;
 
 use cortado_protocol::stream::Place;
+use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge};
 use serde::{Deserialize, Serialize};
 
+use crate::batch_set::extend;
 use crate::cut::Cut;
-use crate::ids::IdSpan;
-use crate::plan::WindowKey;
+use crate::plan::{StreamPlan, WindowKey, start_of};
 
 /// The windows to fold, and where to look for their ids.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -33,6 +34,31 @@ pub struct WantedWindow {
     pub before: Option<Cut>,
 }
 
+/// A span of event time in which ids are looked for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IdSpan {
+    /// Where it starts, in milliseconds since the Unix epoch: see [`StreamPlan::id_span`].
+    pub start_ms: i64,
+    /// The batches that have events in it, of each edge in order.
+    pub batches: Vec<(Edge, Coverage)>,
+}
+
+impl StreamPlan {
+    /// The span of ids that starts then, in milliseconds since the Unix epoch.
+    #[must_use]
+    pub fn id_span(&self, start_ms: i64) -> Range<i64> {
+        start_ms..start_ms.saturating_add(self.id_span_ms())
+    }
+
+    /// Where the spans start that have times of a range.
+    pub fn id_spans(&self, range: Range<i64>) -> impl Iterator<Item = i64> {
+        let every = self.id_span_ms();
+        let first = start_of(range.start, every);
+        std::iter::successors(Some(first), move |at| at.checked_add(every))
+            .take_while(move |at| *at < range.end)
+    }
+}
+
 impl WantedWindow {
     /// Whether the last revision includes the batch of an event.
     pub(super) fn had(&self, place: &Place) -> bool {
@@ -43,20 +69,20 @@ impl WantedWindow {
 impl Wanted {
     /// The batches of all windows.
     #[must_use]
-    pub fn batches(&self) -> BTreeMap<Edge, Coverage> {
+    pub fn batches(&self) -> BatchSet {
         union(self.windows.iter().flat_map(|window| &window.batches))
     }
 
     /// The batches of all windows, and those near them.
     #[must_use]
-    pub fn all_batches(&self) -> BTreeMap<Edge, Coverage> {
+    pub fn all_batches(&self) -> BatchSet {
         let near = self.near.iter().flat_map(|span| &span.batches);
         union(self.windows.iter().flat_map(|window| &window.batches).chain(near))
     }
 }
 
-fn union<'a>(all: impl Iterator<Item = &'a (Edge, Coverage)>) -> BTreeMap<Edge, Coverage> {
-    let mut union: BTreeMap<Edge, Coverage> = BTreeMap::new();
-    all.for_each(|(edge, coverage)| union.entry(*edge).or_default().union(coverage));
+pub(super) fn union<'a>(all: impl IntoIterator<Item = &'a (Edge, Coverage)>) -> BatchSet {
+    let mut union = BatchSet::new();
+    extend(&mut union, all.into_iter().map(|(edge, numbers)| (edge, numbers)));
     union
 }

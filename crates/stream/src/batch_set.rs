@@ -1,0 +1,38 @@
+//! Operations on sets of batches.
+
+use cortado_protocol::stream::Place;
+use cortado_protocol::view::BatchSet;
+use cortado_protocol::{Coverage, Edge};
+
+/// The edge and the number of a batch.
+pub type Batch = (Edge, u64);
+
+pub(crate) fn batch_of(place: Place) -> Batch {
+    (place.edge, place.batch)
+}
+
+pub(crate) fn contains(set: &BatchSet, (edge, number): Batch) -> bool {
+    set.get(&edge).is_some_and(|numbers| numbers.contains(number))
+}
+
+pub(crate) fn insert(set: &mut BatchSet, (edge, number): Batch) {
+    set.entry(edge).or_default().insert(number);
+}
+
+pub(crate) fn extend<'m>(
+    set: &mut BatchSet,
+    more: impl IntoIterator<Item = (&'m Edge, &'m Coverage)>,
+) {
+    more.into_iter().for_each(|(edge, numbers)| set.entry(*edge).or_default().union(numbers));
+}
+
+pub(crate) fn minus(set: &BatchSet, other: &BatchSet) -> BatchSet {
+    let none = Coverage::default();
+    let rest =
+        set.iter().map(|(edge, numbers)| (*edge, numbers.minus(other.get(edge).unwrap_or(&none))));
+    rest.filter(|(_, numbers)| !numbers.is_empty()).collect()
+}
+
+pub(crate) fn intersects(set: &BatchSet, other: &BatchSet) -> bool {
+    set.iter().any(|(edge, numbers)| other.get(edge).is_some_and(|of| !numbers.and(of).is_empty()))
+}

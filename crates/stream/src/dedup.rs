@@ -1,0 +1,22 @@
+//! Deduplication: the operator in front of views, windows and queries.
+//!
+//! Events with one id are ordered by time, and then by place. An event counts unless another one precedes it by at
+//! most the horizon, whether that one counts or not. The earliest such event is its *original*. The event is a
+//! duplicate if it has the original's content, and otherwise a conflict. So each outcome depends only on the cut.
+//!
+//! [`Dedup`] collects the [`History`] of each id of some batches. It finds the other events in the id index, or in
+//! their batches if the index lacks them.
+
+mod filter;
+mod history;
+mod index;
+mod operator;
+mod run;
+mod sighting;
+mod slot_ids;
+
+pub(crate) use history::{History, Outcome, Role};
+pub(crate) use operator::Dedup;
+pub(crate) use run::{Run, merged};
+pub(crate) use sighting::Sighting;
+pub use slot_ids::SlotIds;

@@ -1,0 +1,102 @@
+//! The events with one id, and their outcomes.
+
+use super::sighting::Sighting;
+
+/// What an event is to a fold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// The fold is about it.
+    Folded,
+    /// It may precede or follow a folded one.
+    Context,
+    /// It is outside of the fold's cut.
+    Ignored,
+}
+
+/// An event in a history.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Seen {
+    pub(crate) event: Sighting,
+    pub(crate) role: Role,
+    /// Its number among the events that were added to the operator, or [`Seen::FOUND`].
+    pub(super) number: u32,
+}
+
+impl Seen {
+    pub(super) const FOUND: u32 = u32::MAX;
+
+    /// Its number, if it is folded and in a batch that was added to the operator.
+    pub(crate) fn subject(&self) -> Option<usize> {
+        (self.role == Role::Folded && self.number != Self::FOUND).then_some(self.number as usize)
+    }
+}
+
+/// What becomes of a valid event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    Counted,
+    Duplicate,
+    Conflict,
+}
+
+impl Outcome {
+    /// An event that counts is its own original.
+    pub(crate) fn of(event: &Sighting, original: &Sighting) -> Self {
+        if event.place == original.place {
+            Self::Counted
+        } else if event.content == original.content {
+            Self::Duplicate
+        } else {
+            Self::Conflict
+        }
+    }
+}
+
+/// The events with one id, in order. Context that is not [relevant](History::relevant) may be missing.
+#[derive(Clone, Copy)]
+pub(crate) struct History<'h> {
+    pub(crate) events: &'h [Seen],
+    pub(super) horizon_ms: i64,
+}
+
+impl<'h> History<'h> {
+    /// The index of the original of one of the events.
+    pub(crate) fn original(self, event: &Sighting) -> usize {
+        self.events.partition_point(|of| !of.event.reaches(event, self.horizon_ms))
+    }
+
+    /// The context whose original is the event with this index. Without the folded events, it would have the first
+    /// of the context behind that event as its original: see [`History::next_context`].
+    pub(crate) fn followers(self, at: usize) -> impl Iterator<Item = &'h Sighting> {
+        let later = &self.events[at + 1..];
+        let end = |of: usize| {
+            later.partition_point(|to| self.events[of].event.reaches(&to.event, self.horizon_ms))
+        };
+        context(&later[at.checked_sub(1).map_or(0, end)..end(at)])
+    }
+
+    /// The first of the context behind the event with this index.
+    pub(crate) fn next_context(self, at: usize) -> Option<&'h Sighting> {
+        context(&self.events[at + 1..]).next()
+    }
+
+    /// For each event, whether a fold needs it: the folded ones, and their originals, neighbours and followers.
+    /// More context makes no other event relevant, so an id with millions of copies needs little memory.
+    pub(super) fn relevant(self) -> Vec<bool> {
+        let is_folded = |at: usize| self.events[at].role == Role::Folded;
+        let mut relevant = vec![false; self.events.len()];
+        for (at, seen) in self.events.iter().enumerate() {
+            let original = self.original(&seen.event);
+            relevant[at] |= is_folded(original);
+            if is_folded(at) {
+                relevant[original] = true;
+                relevant[at.saturating_sub(1)..self.events.len().min(at + 2)].fill(true);
+            }
+        }
+        relevant
+    }
+}
+
+fn context(events: &[Seen]) -> impl Iterator<Item = &Sighting> {
+    events.iter().filter(|of| of.role == Role::Context).map(|of| &of.event)
+}

@@ -1,0 +1,240 @@
+//! The id index of a slot: a size-tiered log-structured merge tree of the sightings of whole batches.
+//!
+//! It is a cache. Each segment knows its batches, so the index can drop one that is cold, damaged or can't be
+//! written. The next fold that needs these batches reads them from the log again.
+
+use std::time::Duration;
+
+use cortado_engine::{Scratch, ScratchError};
+use cortado_protocol::view::BatchSet;
+
+use super::filter::Filter;
+use super::run::{Run, merged};
+use super::sighting::{IdHash, Sighting};
+use crate::batch_set::{extend, intersects};
+
+/// Most sightings that stay in memory.
+const RECENT: usize = 16 << 10;
+/// So many segments of a similar size are merged.
+const FAN_IN: usize = 8;
+/// Segments of so many sightings are not merged. That bounds the pause of a merge, and the old ids that stay.
+const FULL: usize = 256 << 10;
+/// About the bytes of an edge in a set of batches.
+const EDGE_BYTES: usize = 96;
+
+/// The sightings of some batches, on disk.
+struct Segment {
+    run: Run,
+    filter: Filter,
+    batches: BatchSet,
+    /// When a fold last needed one of the batches.
+    used: Duration,
+}
+
+impl Segment {
+    fn tier(&self) -> u32 {
+        self.run.len().max(1).ilog(FAN_IN)
+    }
+}
+
+/// See the module's description.
+#[derive(Default)]
+pub(crate) struct IdIndex {
+    /// The newest sightings and their batches. They are sorted before each use.
+    recent: Vec<Sighting>,
+    recent_batches: BatchSet,
+    segments: Vec<Segment>,
+    /// The batches of both.
+    batches: BatchSet,
+    /// When the last fold began, and the bytes of memory that it allowed.
+    used: Duration,
+    memory: usize,
+    /// Why a segment was lost.
+    pub(super) error: Option<ScratchError>,
+}
+
+impl IdIndex {
+    /// The batches that it has.
+    pub(crate) fn batches(&self) -> &BatchSet {
+        &self.batches
+    }
+
+    pub(super) fn used(&self) -> Duration {
+        self.used
+    }
+
+    /// A fold begins that needs these batches.
+    pub(super) fn begin(&mut self, near: &BatchSet, now: Duration, memory: usize) {
+        (self.used, self.memory) = (now, memory);
+        let needed = self.segments.iter_mut().filter(|of| intersects(&of.batches, near));
+        needed.for_each(|segment| segment.used = now);
+        self.shrink();
+    }
+
+    /// Drops the segments that no fold has needed since this time.
+    pub(super) fn drop_cold(&mut self, since: Duration) {
+        if self.segments.extract_if(.., |segment| segment.used < since).count() > 0 {
+            self.recount();
+        }
+    }
+
+    /// Visits the sightings of some sorted ids: all those in the batches that the fold needs and that the index has
+    /// afterwards, and maybe others.
+    pub(super) fn find(&mut self, ids: &[IdHash], visit: &mut dyn FnMut(Sighting)) {
+        self.recent.sort();
+        for id in ids {
+            let rest = &self.recent[self.recent.partition_point(|of| of.id < *id)..];
+            rest.iter().take_while(|of| of.id == *id).for_each(|of| visit(*of));
+        }
+        let mut lost = None;
+        self.segments.retain(|Segment { run, filter, used, .. }| {
+            let passing = ids.iter().copied().filter(|id| filter.may_have(*id));
+            *used != self.used
+                || run.find(passing, visit).map_err(|error| lost = Some(error)).is_ok()
+        });
+        if let Some(error) = lost {
+            self.lose(error);
+        }
+    }
+
+    /// Adds all sightings of some batches that it lacks.
+    pub(super) fn insert(
+        &mut self,
+        batches: &BatchSet,
+        sightings: impl Iterator<Item = Sighting>,
+        scratch: &dyn Scratch,
+    ) {
+        extend(&mut self.batches, batches);
+        extend(&mut self.recent_batches, batches);
+        self.recent.extend(sightings);
+        let most = RECENT.min(self.memory / 4 / size_of::<Sighting>());
+        if self.recent.len() + self.recent_batches.len() > most {
+            if let Err(error) = self.flush(scratch) {
+                self.lose(error);
+            }
+            self.shrink();
+        }
+    }
+
+    /// Estimated bytes of memory that it takes.
+    pub(super) fn bytes(&self) -> usize {
+        let of_segment =
+            |of: &Segment| of.run.bytes() + of.filter.bytes() + 2 * EDGE_BYTES * of.batches.len();
+        self.recent.capacity() * size_of::<Sighting>()
+            + self.segments.iter().map(of_segment).sum::<usize>()
+    }
+
+    /// Moves the newest sightings to disk, and merges each tier that is full then.
+    fn flush(&mut self, scratch: &dyn Scratch) -> Result<(), ScratchError> {
+        let (mut recent, batches) =
+            (std::mem::take(&mut self.recent), std::mem::take(&mut self.recent_batches));
+        recent.sort();
+        let mut new = self.segment(batches, recent.len(), recent.into_iter().map(Ok), scratch)?;
+        loop {
+            // A cold segment is about to go, and a merge would keep its ids.
+            let (tier, now) = (new.tier(), self.used);
+            let is_peer = |of: &Segment| of.tier() == tier && of.used == now && of.run.len() < FULL;
+            self.segments.push(new);
+            if self.segments.iter().filter(|of| is_peer(of)).count() < FAN_IN {
+                return Ok(());
+            }
+            let peers: Vec<_> =
+                self.segments.extract_if(.., |of| is_peer(of)).take(FAN_IN).collect();
+            let (mut batches, runs) = (BatchSet::new(), peers.iter().map(|of| &of.run));
+            extend(&mut batches, peers.iter().flat_map(|of| &of.batches));
+            new =
+                self.segment(batches, runs.clone().map(Run::len).sum(), merged(runs)?, scratch)?;
+        }
+    }
+
+    fn segment(
+        &self,
+        batches: BatchSet,
+        len: usize,
+        sightings: impl Iterator<Item = Result<Sighting, ScratchError>>,
+        scratch: &dyn Scratch,
+    ) -> Result<Segment, ScratchError> {
+        let mut filter = Filter::for_ids(len);
+        let run = Run::write(scratch, sightings.map(|of| of.inspect(|of| filter.insert(of.id))))?;
+        Ok(Segment { run, filter, batches, used: self.used })
+    }
+
+    /// Halves filters until the index fits its memory: cold ones first, then all alike.
+    fn shrink(&mut self) {
+        while self.bytes() > self.memory {
+            let large = self.segments.iter_mut().filter(|of| of.filter.can_halve());
+            let Some(next) = large.min_by_key(|of| (of.used, of.filter.halvings())) else { return };
+            next.filter.halve();
+        }
+    }
+
+    fn lose(&mut self, error: ScratchError) {
+        self.error = Some(error);
+        self.recount();
+    }
+
+    fn recount(&mut self) {
+        self.batches.clone_from(&self.recent_batches);
+        extend(&mut self.batches, self.segments.iter().flat_map(|of| &of.batches));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cortado_engine::MemoryScratch;
+    use cortado_protocol::stream::Place;
+    use cortado_protocol::{Coverage, Edge};
+
+    use super::*;
+
+    const EDGE: Edge = Edge(7);
+    const BATCH: u32 = 1_000;
+
+    fn batches(from: u64, to: u64) -> BatchSet {
+        [(EDGE, Coverage::range(from, to))].into()
+    }
+
+    fn sighting(batch: u64, position: u32) -> Sighting {
+        let (id, place) =
+            (IdHash::of(&format!("{batch}-{position}")), Place { edge: EDGE, batch, position });
+        Sighting { id, at_ms: -i64::from(position), place, content: batch }
+    }
+
+    fn add(index: &mut IdIndex, batch: u64, disk: &MemoryScratch) {
+        index.insert(&batches(batch, batch + 1), (0..BATCH).map(|at| sighting(batch, at)), disk);
+    }
+
+    fn finds(index: &mut IdIndex, wanted: Sighting) -> bool {
+        let mut found = Vec::new();
+        index.find(&[wanted.id], &mut |of| found.push(of));
+        found == [wanted]
+    }
+
+    #[test]
+    fn an_id_on_disk_takes_about_two_bytes_of_memory_or_less_if_that_is_short() {
+        let (mut index, disk, all) =
+            (IdIndex::default(), MemoryScratch::new(1 << 30), batches(0, 170));
+        index.begin(&all, Duration::ZERO, 1 << 30);
+        (0..170).for_each(|batch| add(&mut index, batch, &disk));
+        assert_eq!(index.segments.len(), 3, "eight of ten are merged");
+        for (memory, most) in [(1 << 30, 170 * 2_200), (50_000, 50_000)] {
+            index.begin(&all, Duration::ZERO, memory);
+            assert!(index.bytes() <= most, "{}", index.bytes());
+            assert!((0..170).all(|batch| finds(&mut index, sighting(batch, 5))));
+        }
+    }
+
+    #[test]
+    fn the_disk_holds_little_more_than_the_horizon() {
+        let (mut index, disk) = (IdIndex::default(), MemoryScratch::new(1 << 30));
+        for batch in 0..200_u64 {
+            let (first, now) = (batch.saturating_sub(20), Duration::from_secs(batch));
+            index.begin(&batches(first, batch + 1), now, 100_000);
+            add(&mut index, batch, &disk);
+            index.drop_cold(now);
+            assert!(finds(&mut index, sighting(first, 0)));
+            assert!(disk.used() < 30 * 50 * BATCH as usize, "{batch}: {}", disk.used());
+        }
+        assert!(!intersects(index.batches(), &batches(0, 170)));
+    }
+}

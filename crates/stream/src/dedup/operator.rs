@@ -1,0 +1,130 @@
+//! Collects the histories of the ids in some batches of a slot.
+//!
+//! The steps: [`Dedup::add`] for each of these batches, [`Dedup::search`], [`Dedup::learn`] for each batch that is
+//! lacking then, and [`Dedup::sort`].
+
+use cortado_engine::Scratch;
+use cortado_protocol::view::BatchSet;
+
+use super::history::{History, Role, Seen};
+use super::index::IdIndex;
+use super::sighting::{IdHash, Sighting};
+use crate::batch_set::{Batch, batch_of, contains, extend, insert, minus};
+use crate::event::Fact;
+
+/// See the module's description.
+pub(crate) struct Dedup<'d> {
+    horizon_ms: i64,
+    role: &'d dyn Fn(&Sighting) -> Role,
+    events: Vec<Seen>,
+    /// The batches whose events it has: first those that were added, then also those of the index.
+    known: BatchSet,
+    /// The ids of the events that were added, one behind the other, and the end of each.
+    ids: String,
+    id_ends: Vec<usize>,
+    /// The ids that are looked for, in order.
+    wanted: Vec<IdHash>,
+    /// The number of events at which irrelevant ones are dropped.
+    thin_at: usize,
+}
+
+impl<'d> Dedup<'d> {
+    pub(crate) fn new(horizon_ms: i64, role: &'d dyn Fn(&Sighting) -> Role) -> Self {
+        let (events, known, ids, id_ends, wanted) = Default::default();
+        Self { horizon_ms, role, events, known, ids, id_ends, wanted, thin_at: 0 }
+    }
+
+    /// Adds the events of a batch, which get the next numbers. Returns the bytes of memory that they may take.
+    pub(crate) fn add(&mut self, batch: Batch, facts: &[Fact<'_>]) -> usize {
+        let before = self.ids.len();
+        insert(&mut self.known, batch);
+        for fact in facts {
+            let (event, number) = (Sighting::new(batch, fact), self.events.len() as u32);
+            self.events.push(Seen { event, role: (self.role)(&event), number });
+            self.ids.push_str(fact.id);
+            self.id_ends.push(self.ids.len());
+        }
+        self.ids.len() - before + 2 * facts.len() * size_of::<Seen>()
+    }
+
+    /// Looks the ids up in the index, and adds the batches to it. Returns those of `near` that have to be learned.
+    pub(crate) fn search(
+        &mut self,
+        near: &BatchSet,
+        index: &mut IdIndex,
+        scratch: &dyn Scratch,
+    ) -> BatchSet {
+        self.events.sort_unstable_by(|a, b| a.event.cmp(&b.event));
+        let new = minus(&self.known, index.batches());
+        let of_new =
+            self.events.iter().map(|of| of.event).filter(|of| contains(&new, batch_of(of.place)));
+        let of_new: Vec<_> = of_new.collect();
+        self.events.retain(|of| of.role != Role::Ignored);
+        let folded = self.events.iter().filter(|of| of.role == Role::Folded);
+        let mut wanted: Vec<_> = folded.map(|of| of.event.id).collect();
+        wanted.dedup();
+        self.thin_at = 2 * self.events.len();
+        index.find(&wanted, &mut |event| self.offer(event));
+        self.wanted = wanted;
+        extend(&mut self.known, index.batches());
+        index.insert(&new, of_new.into_iter(), scratch);
+        minus(near, &self.known)
+    }
+
+    pub(crate) fn knows(&self, batch: Batch) -> bool {
+        contains(&self.known, batch)
+    }
+
+    /// Looks the ids up in a batch that it does not know, and adds the batch to the index.
+    pub(crate) fn learn(
+        &mut self,
+        batch: Batch,
+        facts: &[Fact<'_>],
+        index: &mut IdIndex,
+        scratch: &dyn Scratch,
+    ) {
+        let mut one = BatchSet::new();
+        insert(&mut one, batch);
+        let events = facts.iter().map(|fact| Sighting::new(batch, fact)).inspect(|event| {
+            if self.wanted.binary_search(&event.id).is_ok() {
+                self.offer(*event);
+            }
+        });
+        index.insert(&one, events, scratch);
+    }
+
+    /// Puts the events in order. A segment that fails halfway leaves some of them twice.
+    pub(crate) fn sort(&mut self) {
+        self.events.sort_by(|a, b| a.event.cmp(&b.event));
+        self.events.dedup_by(|a, b| a.event == b.event);
+    }
+
+    /// The histories, in the order of the hashes of their ids.
+    pub(crate) fn histories(&self) -> impl Iterator<Item = History<'_>> {
+        let by_id = self.events.chunk_by(|a, b| a.event.id == b.event.id);
+        by_id.map(|events| History { events, horizon_ms: self.horizon_ms })
+    }
+
+    /// The id of the event with this number.
+    pub(crate) fn id(&self, number: usize) -> &str {
+        &self.ids
+            [number.checked_sub(1).map_or(0, |before| self.id_ends[before])..self.id_ends[number]]
+    }
+
+    /// Takes an event with one of the wanted ids.
+    fn offer(&mut self, event: Sighting) {
+        let role =
+            if self.knows(batch_of(event.place)) { Role::Ignored } else { (self.role)(&event) };
+        if role == Role::Ignored {
+            return;
+        }
+        self.events.push(Seen { event, role, number: Seen::FOUND });
+        if self.events.len() > self.thin_at {
+            self.sort();
+            let relevant: Vec<_> = self.histories().flat_map(History::relevant).collect();
+            let mut relevant = relevant.into_iter();
+            self.events.retain(|_| relevant.next() == Some(true));
+            self.thin_at = 2 * self.events.len();
+        }
+    }
+}

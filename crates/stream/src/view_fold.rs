@@ -1,0 +1,190 @@
+//! Answers a [`FoldRequest`]: runs the query of each view over a slot's events that count, up to its partial states.
+
+mod changes;
+mod partials;
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use cortado_engine::view::{Folder, View};
+use cortado_engine::{FinalError, Scratch};
+use cortado_protocol::{Slot, frame};
+
+use crate::batch_set::{batch_of, contains};
+use crate::decoder::Decoder;
+use crate::dedup::{Dedup, Role, Sighting};
+use crate::delta::Delta;
+use crate::event::Facts;
+use crate::fold::{Input, Sink, Worker};
+use crate::plan::{Columns, StreamPlan};
+use crate::views::{FoldRequest, Folded, FoldedView, Scope};
+use changes::{Changes, Effect};
+use partials::Partials;
+
+/// Folds batches for views: the [`Folded`] of each slot (postcard). `views` are those of the request, and `columns`
+/// those of its schema set.
+///
+/// # Errors
+/// If a batch can't be read.
+pub fn fold_views(
+    plan: &StreamPlan,
+    columns: &Columns,
+    views: &[&View],
+    request: &FoldRequest,
+    worker: Worker<'_>,
+) -> Result<Vec<(Slot, Bytes)>, FinalError> {
+    let FoldRequest { batches, near, scope, .. } = request;
+    let role = |event: &Sighting| {
+        let is_in_scope = match scope {
+            Scope::New { .. } => true,
+            Scope::Panes(panes) => panes.contains(&plan.window_start(event.at_ms)),
+        };
+        match batch_of(event.place) {
+            batch if is_in_scope && contains(batches, batch) => Role::Folded,
+            batch if contains(near, batch) => Role::Context,
+            _ => Role::Ignored,
+        }
+    };
+    let mut read = columns.typed();
+    read.retain(|column| views.iter().any(|view| view.inputs().contains(column)));
+    let decoder = Decoder::new(columns, &read).map_err(FinalError::Query)?;
+    let folders = views.iter().map(|view| folder_of(view, columns)).collect();
+    let sink = Views { plan, scope, views, folders, decoder, scratch: worker.scratch };
+    worker.fold(&Input { batches, near, role: &role, horizon_ms: plan.horizon_ms() }, sink)
+}
+
+/// A view that can't be computed at all fails for each event, and so does not stop the others.
+fn folder_of<'v>(view: &'v View, columns: &Columns) -> Result<Folder<'v>, String> {
+    view.inputs().iter().try_for_each(|input| columns.input(input).map(drop))?;
+    view.folder().map_err(|error| error.to_string())
+}
+
+struct Views<'v> {
+    plan: &'v StreamPlan,
+    scope: &'v Scope,
+    views: &'v [&'v View],
+    folders: Vec<Result<Folder<'v>, String>>,
+    /// Of the columns that any view reads.
+    decoder: Decoder<'v>,
+    scratch: &'v dyn Scratch,
+}
+
+#[derive(Default)]
+struct SlotState {
+    /// The deltas of the group, and the numbers of their events.
+    group: Vec<(Vec<u8>, Range<usize>)>,
+    /// The answer, without its partial states.
+    folded: Folded,
+    partials: Vec<Partials>,
+}
+
+impl SlotState {
+    fn events(&self) -> usize {
+        self.group.last().map_or(0, |(_, numbers)| numbers.end)
+    }
+}
+
+impl Sink for Views<'_> {
+    type State = SlotState;
+
+    fn add(
+        &self,
+        state: &mut SlotState,
+        delta: &[u8],
+        facts: &Facts<'_>,
+    ) -> Result<usize, FinalError> {
+        let first = state.events();
+        state.group.push((delta.to_vec(), first..first + facts.facts.len()));
+        Ok(delta.len() + size_of_val(&state.group[0]))
+    }
+
+    fn settle(&mut self, state: &mut SlotState, dedup: &Dedup<'_>) -> Result<(), FinalError> {
+        let mut effects = vec![Effect::Nothing; state.events()];
+        let mut changes = Changes { plan: self.plan, scope: self.scope, folded: &mut state.folded };
+        for history in dedup.histories() {
+            for (at, seen) in history.events.iter().enumerate() {
+                if let Some(number) = seen.subject() {
+                    effects[number] = changes.add(history, at, dedup.id(number));
+                }
+            }
+        }
+        let group = std::mem::take(&mut state.group);
+        if self.views.is_empty() {
+            return Ok(());
+        }
+        state.folded.views.resize_with(self.views.len(), FoldedView::default);
+        state.partials.resize_with(self.views.len(), Partials::default);
+        for effect in [Effect::Adds, Effect::Marks] {
+            for (delta, numbers) in &group {
+                self.decode(state, delta, &effects[numbers.clone()], effect)?;
+            }
+            self.flush(state, effect)?;
+        }
+        Ok(())
+    }
+
+    fn finish(
+        &self,
+        SlotState { mut folded, partials, .. }: SlotState,
+    ) -> Result<Bytes, FinalError> {
+        for ((of_view, partials), view) in folded.views.iter_mut().zip(partials).zip(self.views) {
+            of_view.partials = partials.finish(view)?;
+        }
+        folded.conflicts.sort_unstable();
+        Ok(frame::to_postcard(&folded))
+    }
+}
+
+impl Views<'_> {
+    /// Decodes those events of a delta that have one effect.
+    fn decode(
+        &mut self,
+        state: &mut SlotState,
+        delta: &[u8],
+        effects: &[Effect],
+        effect: Effect,
+    ) -> Result<(), FinalError> {
+        if !effects.contains(&effect) {
+            return Ok(());
+        }
+        let mut effects = effects.iter();
+        Delta::open(delta)?.for_each(|fact, line| {
+            if effects.next() != Some(&effect) {
+                return Ok(());
+            }
+            let pane = self.plan.window_start(fact.at_ms);
+            for (folder, of_view) in self.folders.iter().zip(&mut state.folded.views) {
+                if let (Err(error), Effect::Adds) = (folder, effect) {
+                    *of_view.failed.entry(pane).or_default() += 1;
+                    of_view.error.get_or_insert_with(|| error.clone());
+                }
+            }
+            self.decoder.push(pane, fact.at_ms, line)?;
+            if self.decoder.is_full() { self.flush(state, effect) } else { Ok(()) }
+        })
+    }
+
+    /// Hands the decoded events to each view.
+    fn flush(&mut self, state: &mut SlotState, effect: Effect) -> Result<(), FinalError> {
+        if self.decoder.is_empty() {
+            return Ok(());
+        }
+        let (chunk, adds) = (self.decoder.take(), effect == Effect::Adds);
+        for (at, folder) in self.folders.iter_mut().enumerate() {
+            let Ok(folder) = folder else { continue };
+            let (partials, of_view) = (&mut state.partials[at], &mut state.folded.views[at]);
+            folder.add(&chunk, &mut |key, pane, state| {
+                partials.push(key, pane, if adds { state } else { &[] })
+            })?;
+            partials.merge_if_grown(self.views[at])?;
+            let (failed, error) = folder.take_failed();
+            if adds {
+                failed
+                    .into_iter()
+                    .for_each(|(pane, events)| *of_view.failed.entry(pane).or_default() += events);
+                of_view.error = of_view.error.take().or(error);
+            }
+        }
+        Ok(self.scratch.between()?)
+    }
+}

@@ -1,0 +1,123 @@
+//! A fold of a stream before it runs: what it needs of the log, and the id indexes that it works with.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::view::BatchSet;
+use cortado_protocol::{Coverage, Edge, JobId, SlotSet};
+use cortado_stream::views::FoldRequest;
+use cortado_stream::{SlotIds, Wanted};
+
+use crate::facts::Facts;
+use crate::streams::task::slots::{FoldTask, Target};
+
+/// The ids of a running stream stay for its horizon after its last fold here, within these bounds.
+const IDS_FOR: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(24 * 3_600));
+
+/// A coordinator's request for a fold.
+#[derive(Clone, Debug)]
+pub(crate) enum Fold {
+    Windows(Arc<Wanted>),
+    Views(Arc<FoldRequest>),
+}
+
+impl Fold {
+    /// The batches that are folded, and all that may have events with their ids.
+    fn batches(&self) -> (BatchSet, BatchSet) {
+        match self {
+            Self::Windows(wanted) => (wanted.batches(), wanted.all_batches()),
+            Self::Views(request) => (request.batches.clone(), request.near.clone()),
+        }
+    }
+
+    /// What the fold computes, or the numbers of the entries of the job log that this node lacks for it.
+    pub(super) fn target(&self, facts: &Facts, job: JobId) -> Result<Target, Coverage> {
+        let request = match self {
+            Self::Windows(wanted) => return Ok(Target::Windows(Arc::clone(wanted))),
+            Self::Views(request) => Arc::clone(request),
+        };
+        let log = facts.jobs.get(job).map(|log| log.stream());
+        let (mut views, mut lacking) = (Vec::new(), Coverage::default());
+        for id in &request.views {
+            match log.and_then(|log| log.views.get(*id)) {
+                Some(view) => views.push(Arc::clone(view)),
+                None => _ = lacking.insert(JobEntry::number_of_view(*id)),
+            }
+        }
+        match log.and_then(|log| log.schemas.get(&request.schema_set)).cloned() {
+            Some(set) if lacking.is_empty() => return Ok(Target::Views { request, set, views }),
+            Some(_) => {}
+            None => _ = lacking.insert(JobEntry::number_of_set(request.schema_set)),
+        }
+        Err(lacking)
+    }
+}
+
+struct Cached {
+    /// A task holds a clone while it runs.
+    ids: Arc<Mutex<SlotIds>>,
+    used: Duration,
+    horizon: Duration,
+}
+
+/// The id indexes of all streams. One fold of a stream runs at a time, so that each finds the ids of the last one.
+#[derive(Default)]
+pub(super) struct IdCache(BTreeMap<JobId, Cached>);
+
+impl IdCache {
+    pub(super) fn is_in_use(&self, job: JobId) -> bool {
+        self.0.get(&job).is_some_and(|cached| Arc::strong_count(&cached.ids) > 1)
+    }
+
+    /// The batches that a fold will read. It may need all that are near, unless it `trusts` the index.
+    pub(super) fn needs(
+        &self,
+        job: JobId,
+        slots: SlotSet,
+        fold: &Fold,
+        trusts: bool,
+    ) -> Vec<(Edge, Coverage)> {
+        let (mut needs, near) = fold.batches();
+        let ids = self.0.get(&job).filter(|_| trusts).and_then(|cached| cached.ids.try_lock().ok());
+        for (edge, numbers) in ids.map(|ids| ids.lacking(slots, &near)).unwrap_or(near) {
+            needs.entry(edge).or_default().union(&numbers);
+        }
+        needs.into_iter().collect()
+    }
+
+    /// The task of a fold that lacks nothing of what it needs.
+    pub(super) fn task(
+        &mut self,
+        facts: &Facts,
+        job: JobId,
+        slots: SlotSet,
+        fold: &Fold,
+        needs: &[(Edge, Coverage)],
+    ) -> Option<FoldTask> {
+        let (plan, target) = (facts.plan_of(job)?, fold.target(facts, job).ok()?);
+        let horizon_ms = plan.stream.as_ref().map_or(0, |stream| stream.horizon_ms());
+        // A task that has panicked may have left the index half changed.
+        let kept = self.0.remove(&job).map(|cached| cached.ids).filter(|ids| !ids.is_poisoned());
+        let (ids, now, memory) = (kept.unwrap_or_default(), facts.now, facts.config.memory.fold);
+        let horizon = Duration::from_millis(horizon_ms.unsigned_abs());
+        self.0.insert(job, Cached { ids: Arc::clone(&ids), used: now, horizon });
+        let (batches, entries) =
+            (needs.iter().cloned().collect(), facts.located(job, needs.iter(), slots));
+        let ids_memory = memory / 2 / self.0.len();
+        Some(FoldTask { plan, slots, target, ids, batches, entries, memory, ids_memory, now })
+    }
+
+    pub(super) fn tick(&mut self, facts: &Facts) {
+        let (least, most) = IDS_FOR;
+        self.0.retain(|job, cached| {
+            let runs = facts.jobs.get(*job).is_some_and(|log| log.is_running_stream());
+            runs && facts.now < cached.used + cached.horizon.clamp(least, most)
+        });
+    }
+
+    pub(super) fn forget(&mut self, job: JobId) {
+        self.0.remove(&job);
+    }
+}

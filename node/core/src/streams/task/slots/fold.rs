@@ -1,0 +1,119 @@
+//! The task that folds some slots of a stream, from this node's log.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_engine::FinalError;
+use cortado_protocol::view::BatchSet;
+use cortado_protocol::{Coverage, Edge, Slot, SlotSet};
+use cortado_stream::views::FoldRequest;
+use cortado_stream::{Batch, Deltas, SlotIds, Wanted, Worker, fold_views, fold_windows};
+
+use crate::jobs::log::BoundPlan;
+use crate::storage::reading::{Records, ScratchOf, Stop, for_each, read_entry};
+use crate::storage::record::Located;
+use crate::streams::log::StoredSet;
+use crate::streams::view_log::StoredView;
+
+/// What a fold computes.
+#[derive(Debug)]
+pub(crate) enum Target {
+    Windows(Arc<Wanted>),
+    Views { request: Arc<FoldRequest>, set: Arc<StoredSet>, views: Vec<Arc<StoredView>> },
+}
+
+/// See the module's description.
+#[derive(Debug)]
+pub struct FoldTask {
+    pub(crate) plan: Arc<BoundPlan>,
+    pub(crate) slots: SlotSet,
+    pub(crate) target: Target,
+    /// No other task has them meanwhile.
+    pub(crate) ids: Arc<Mutex<SlotIds>>,
+    /// The batches that were located.
+    pub(crate) batches: BatchSet,
+    /// Their entries that speak for any of the slots, in order.
+    pub entries: Vec<Located>,
+    /// See [`Worker`] for these.
+    pub(crate) memory: usize,
+    pub(crate) ids_memory: usize,
+    pub(crate) now: Duration,
+}
+
+impl FoldTask {
+    /// The name of its kind, in metrics.
+    pub(crate) fn name(&self) -> &'static str {
+        match self.target {
+            Target::Windows(_) => "fold_windows",
+            Target::Views { .. } => "fold_views",
+        }
+    }
+
+    /// The output of each slot. If the index loses batches that were not located, the task stops with an empty list
+    /// of unreadable records.
+    pub(crate) fn run(&self, records: &dyn Records) -> Result<Vec<(Slot, Bytes)>, Stop> {
+        let Some(stream) = &self.plan.stream else {
+            return Err(Stop::Failed("the job is no stream".to_owned()));
+        };
+        let mut ids = self.ids.lock().unwrap_or_else(PoisonError::into_inner);
+        let Self { slots, memory, ids_memory, now, .. } = *self;
+        let (deltas, scratch) =
+            (&Logged { task: self, records }, &ScratchOf { records, demand: None });
+        let worker = Worker { slots, deltas, ids: &mut ids, scratch, memory, ids_memory, now };
+        let outputs = match &self.target {
+            Target::Windows(wanted) => fold_windows(stream, wanted, worker),
+            Target::Views { request, set, views } => {
+                let views: Result<Vec<_>, _> = views.iter().map(|view| view.compiled()).collect();
+                let columns = set.columns(stream).map_err(Stop::Failed)?;
+                fold_views(stream, columns, &views.map_err(Stop::Failed)?, request, worker)
+            }
+        };
+        if let Some(error) = ids.take_error() {
+            tracing::warn!(job = %self.plan.spec.job, %error, "ids of a stream are read from the log again");
+        }
+        if matches!(outputs, Err(FinalError::Damaged)) {
+            // All unreadable records are reported together, so that one fetch replaces them.
+            for_each(&self.entries, records, |_, _| Ok(()))?;
+            return Err(Stop::Unreadable(Vec::new()));
+        }
+        Ok(outputs?)
+    }
+}
+
+struct Logged<'l> {
+    task: &'l FoldTask,
+    records: &'l dyn Records,
+}
+
+fn batch_of((key, ..): &Located) -> Batch {
+    (key.edge, key.number)
+}
+
+impl Deltas for Logged<'_> {
+    fn list(&self, wanted: &BatchSet) -> Result<Vec<Batch>, FinalError> {
+        let FoldTask { batches, entries, .. } = self.task;
+        let is_located = |(edge, numbers): (&Edge, &Coverage)| {
+            numbers.is_empty() || batches.get(edge).is_some_and(|of| of.contains_all(numbers))
+        };
+        if !wanted.iter().all(is_located) {
+            return Err(FinalError::Damaged);
+        }
+        let is_wanted =
+            |(edge, number): &Batch| wanted.get(edge).is_some_and(|of| of.contains(*number));
+        let mut listed: Vec<_> = entries.iter().map(batch_of).filter(is_wanted).collect();
+        listed.dedup();
+        Ok(listed)
+    }
+
+    fn read(&self, batch: Batch) -> Result<Vec<(Slot, Bytes)>, FinalError> {
+        let entries = &self.task.entries;
+        let rest = &entries[entries.partition_point(|of| batch_of(of) < batch)..];
+        let mut deltas = Vec::new();
+        for located in rest.iter().take_while(|of| batch_of(of) == batch) {
+            let entry = read_entry(located, self.records).ok_or(FinalError::Damaged)?;
+            deltas.extend(entry.deltas().filter(|(slot, _)| located.2.contains(*slot)));
+        }
+        Ok(deltas)
+    }
+}
