@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::Rules;
-use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::rights::Caller;
 use cortado_session::{Reply, Requests};
 
@@ -19,11 +19,8 @@ impl<C: Borrow<Cluster> + Send + Sync> Requests for Through<C> {
         reply(async move { self.0.borrow().request(&request).await })
     }
 
-    fn terms(&self) -> Reply<'_, (u8, Rules)> {
-        reply(async {
-            let (view, rules) = rules::for_new_work(self.0.borrow()).await?;
-            Ok((view.slots, rules))
-        })
+    fn terms(&self) -> Reply<'_, (ClusterView, Rules)> {
+        reply(rules::for_new_work(self.0.borrow()))
     }
 
     fn caller(&self) -> &Caller {

@@ -16,12 +16,12 @@ use std::sync::Arc;
 
 use cortado_protocol::job::JobStatus;
 use cortado_session::Script;
-pub use cortado_session::{Answer, Options, Reading, Rows, Stage};
+pub use cortado_session::{Answer, Kind, Options, Reading, Rows, Stage};
 
 pub(crate) use self::port::session_on;
 use crate::{Cluster, Error};
 
-/// Runs statements. Each query and each load is a job with a receipt.
+/// Runs statements. Each load is a job with a receipt, and so is each query that names more than views.
 pub struct Session(cortado_session::Session);
 
 impl Session {

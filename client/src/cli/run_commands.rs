@@ -70,11 +70,12 @@ pub(super) async fn run(
     // Finds every mistake in plan, data and output folder before anything is sent.
     let typed = types.iter().map(|types| format!(" --types {}", quoted(types.text.as_ref())));
     let options: String = read.iter().map(|option| format!(" {option}")).chain(typed).collect();
+    let mut staged = None;
     let (source, tables) =
         if Path::new(&plan).extension().is_some_and(|of| of.eq_ignore_ascii_case("sql")) {
-            let Planned { prepared, tables, root } =
+            let Planned { prepared, tables, root, staging } =
                 plan_sql(&cluster, &plan, &rest.data, (read, types)).await?;
-            rest.data = root;
+            (rest.data, staged) = (root, staging);
             (PlanSource { plan: prepared.plan, text: prepared.text }, Some(tables))
         } else if types.is_empty() {
             (overrule(PlanSource::load(&plan)?, &read, &plan)?, None)
@@ -93,6 +94,9 @@ pub(super) async fn run(
     let submitted = AtomicBool::new(false);
     let work = Work { name: &plan, options, source, tables };
     let result = submit(&cluster, (id, job), work, (&rest, &submitted), output).await;
+    if let (Some(staging), Err(Error::Unreachable(_) | Error::Detached(_))) = (&staged, &result) {
+        staging.keep();
+    }
     settle(spool, &rest, result, submitted.into_inner())
 }
 

@@ -8,7 +8,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::job::JobState;
 use cortado_session::{Event, Listener, check_accepted};
 
-use super::output::{self, bytes, quoted};
+use super::output::{self, bytes, grouped, quoted};
 use super::progress_bar::ProgressBar;
 use crate::{Error, Observer, Progress};
 
@@ -75,6 +75,19 @@ impl Listener for SqlProgress {
             Event::Read { bytes: read, total } => {
                 let text = format!("read {} of {}", bytes(read), bytes(total.max(read)));
                 self.bar.steps(read, total, text);
+            }
+            Event::Filling { view, batches, total } => {
+                let text = format!(
+                    "filling the view {view}: {} of {} batches",
+                    grouped(batches),
+                    grouped(total)
+                );
+                self.bar.steps(batches, total, text);
+            }
+            Event::Cut { stream, cut, batches } => {
+                let unit = if batches == 1 { "batch" } else { "batches" };
+                self.bar
+                    .say(&format!("stream {stream} as of cut {cut} ({} {unit})", grouped(batches)));
             }
             Event::Done { job, receipt } => self.done(job, receipt),
             Event::Left { job, data } => {

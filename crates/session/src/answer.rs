@@ -6,13 +6,14 @@ use cortado_engine::Type;
 use cortado_protocol::JobId;
 
 use crate::Error;
+use crate::kind::Kind;
 use crate::rows::Rows;
 
 /// The outcome of a statement.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Answer {
-    /// The rows of a query, of `DESCRIBE` or of `SHOW TABLES`.
+    /// The rows of a query, of `DESCRIBE` or of `SHOW`.
     Rows(Rows),
     /// The rows of `COPY`, which the caller writes.
     Copy {
@@ -37,8 +38,22 @@ pub enum Answer {
         /// The number of new rows.
         rows: u64,
     },
-    /// `DROP TABLE` has removed the table with this name.
-    Dropped(String),
+    /// `CREATE` has made a stream or a view.
+    Defined {
+        /// What it is.
+        kind: Kind,
+        /// Its name.
+        name: String,
+    },
+    /// `ALTER STREAM` has changed the stream with this name.
+    Altered(String),
+    /// `DROP` has removed something.
+    Dropped {
+        /// What it was.
+        kind: Kind,
+        /// Its name.
+        name: String,
+    },
     /// `IF EXISTS` or `IF NOT EXISTS` has left everything as it is.
     Unchanged,
     /// Everything is uploaded, and this job goes on in the cluster.

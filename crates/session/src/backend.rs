@@ -1,12 +1,17 @@
 //! Where a session's jobs run and its tables are kept.
 
+use std::sync::Arc;
+
 use cortado_engine::sql::StoredTable;
 use cortado_protocol::JobId;
 
 use crate::job::{Done, Job, Purpose};
+use crate::kind::Kind;
 use crate::listener::{Event, Listener};
 use crate::local::Local;
+use crate::port::Port;
 use crate::remote::Remote;
+use crate::views::directory::{Directory, NamedView};
 use crate::{Error, rejects};
 
 pub(crate) enum Backend {
@@ -23,12 +28,53 @@ impl Backend {
         }
     }
 
-    /// Checks that the temporary folder may take so many more bytes.
-    pub(crate) fn check_room(&self, bytes: u64) -> std::io::Result<()> {
-        match self {
-            Self::Local(_) => Ok(()),
-            Self::Remote(remote) => remote.port.check_room(bytes),
+    /// The names of all tables, streams and views.
+    pub(crate) async fn names(&mut self) -> Result<Vec<String>, Error> {
+        let mut names = self.table_names().await?;
+        if let Self::Remote(remote) = self {
+            let directory = remote.directory().await?;
+            names.extend(directory.streams().into_iter().map(|stream| stream.name));
+            names.extend(directory.views().await?.iter().map(NamedView::name));
         }
+        Ok(names)
+    }
+
+    /// What has a name.
+    pub(crate) async fn kind_of(&mut self, name: &str) -> Result<Option<Kind>, Error> {
+        if self.table_names().await?.iter().any(|table| table == name) {
+            return Ok(Some(Kind::Table));
+        }
+        let Self::Remote(remote) = self else { return Ok(None) };
+        let directory = remote.directory().await?;
+        Ok(match directory.stream(name) {
+            Some(_) => Some(Kind::Stream),
+            None => directory.view(name).await?.map(|_| Kind::View),
+        })
+    }
+
+    /// The way to the cluster, if there is one.
+    pub(crate) fn port(&self) -> Option<Arc<dyn Port>> {
+        match self {
+            Self::Local(_) => None,
+            Self::Remote(remote) => Some(Arc::clone(&remote.port)),
+        }
+    }
+
+    /// The cluster, for a statement about streams.
+    pub(crate) fn remote(&mut self) -> Result<&mut Remote, Error> {
+        match self {
+            Self::Local(_) => Err(Error::BadInput(
+                "streams and their views need a cluster: start one with `cortado local up --dir DIR`, and name it \
+                 with --cluster DIR".to_owned(),
+            )),
+            Self::Remote(remote) => Ok(remote),
+        }
+    }
+
+    /// The way to the cluster, and its streams.
+    pub(crate) async fn streams(&mut self) -> Result<(Arc<dyn Port>, Arc<Directory>), Error> {
+        let remote = self.remote()?;
+        Ok((Arc::clone(&remote.port), remote.directory().await?))
     }
 
     pub(crate) async fn table(&mut self, name: &str) -> Result<Option<StoredTable>, Error> {

@@ -2,13 +2,15 @@
 
 use std::path::PathBuf;
 
-use cortado_engine::Receipt;
 use cortado_engine::sql::{Prepared, StoredTable};
+use cortado_engine::{Receipt, Type};
 use cortado_protocol::JobId;
 use cortado_protocol::job::{JobSpec, TableFiles};
 use tempfile::NamedTempFile;
 
 use crate::finder::Finder;
+use crate::rows::Rows;
+use crate::staging::Staging;
 use crate::{Error, terms};
 
 /// A plan with its files.
@@ -17,6 +19,8 @@ pub(crate) struct Job {
     pub(crate) prepared: Prepared,
     /// The folder from which the files are named.
     pub(crate) root: PathBuf,
+    /// Keeps that folder, if it is a temporary one.
+    pub(crate) staging: Option<Staging>,
     pub(crate) tables: Vec<TableFiles>,
     /// The owner of the table that gets an `INSERT`; otherwise empty.
     pub(crate) owner: String,
@@ -29,11 +33,26 @@ impl Job {
         root: PathBuf,
         finder: &dyn Finder,
     ) -> Result<Self, Error> {
-        let tables = match prepared.plan.tables() {
-            [] => vec![TableFiles::none()],
-            _ => finder.scan(root.clone(), prepared.clone()).await?,
-        };
-        Ok(Self { prepared, root, tables, owner: String::new() })
+        let mut job = Self { root, ..Self::without_files(prepared) };
+        if !job.prepared.plan.tables().is_empty() {
+            job.tables = finder.scan(job.root.clone(), job.prepared.clone()).await?;
+        }
+        Ok(job)
+    }
+
+    /// The same, for files in a temporary folder.
+    pub(crate) async fn staged(
+        prepared: Prepared,
+        staging: Staging,
+        finder: &dyn Finder,
+    ) -> Result<Self, Error> {
+        let job = Self::new(prepared, staging.path.clone(), finder).await?;
+        Ok(Self { staging: Some(staging), ..job })
+    }
+
+    pub(crate) fn without_files(prepared: Prepared) -> Self {
+        let (root, staging, owner) = Default::default();
+        Self { prepared, root, staging, tables: vec![TableFiles::none()], owner }
     }
 
     /// Its specification, with at least so many slots.
@@ -74,6 +93,12 @@ pub(crate) struct Done {
 }
 
 impl Done {
+    /// The rows of a query with these columns.
+    pub(crate) fn into_rows(self, columns: Vec<(String, Type)>) -> Rows {
+        let receipt = Some(Box::new(self.receipt));
+        Rows { columns, count: self.rows, job: self.job, receipt, file: self.file }
+    }
+
     /// What a load has stored.
     pub(crate) fn table(&self) -> Result<StoredTable, Error> {
         let path = self.file.path();

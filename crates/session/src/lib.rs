@@ -1,5 +1,5 @@
-//! Runs SQL: plans each statement, runs its jobs, and keeps their rows in a temporary file. `cortado sql` and
-//! `POST /api/v1/sql` share it.
+//! Runs SQL: plans each statement, runs its jobs or reads its views, and keeps the rows in a temporary file.
+//! `cortado sql` and `POST /api/v1/sql` share it.
 //!
 //! ```text
 //! Script ──▶ Session ──┬─▶ Finder: what the files of a pattern are
@@ -17,6 +17,7 @@ mod files;
 mod finder;
 mod job;
 mod json;
+mod kind;
 mod listener;
 mod local;
 mod port;
@@ -28,9 +29,12 @@ mod requests;
 mod rows;
 mod script;
 mod session;
+mod sources;
+mod staging;
 pub mod streams;
 mod temporary;
 pub mod terms;
+mod views;
 
 pub use self::answer::{Answer, Stage};
 pub use self::chunks::Chunks;
@@ -39,8 +43,9 @@ pub use self::files::{Options, Reading};
 pub use self::finder::{Finder, OwnFiles};
 pub use self::job::parse_receipt;
 pub use self::json::JsonRows;
+pub use self::kind::Kind;
 pub use self::listener::{Event, Listener};
-pub use self::port::Port;
+pub use self::port::{Allowance, Port};
 pub use self::progress::{Observer, Progress};
 pub use self::rejects::check_accepted;
 pub use self::report::{Report, ReportRows};
@@ -48,3 +53,5 @@ pub use self::requests::{Reply, Requests};
 pub use self::rows::{Rows, type_name};
 pub use self::script::Script;
 pub use self::session::{Planned, Session};
+pub use self::staging::Staging;
+pub use self::views::cache::ViewCache;

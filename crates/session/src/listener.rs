@@ -23,6 +23,24 @@ pub enum Event<'a> {
         /// The bytes of all files.
         total: u64,
     },
+    /// A query waits for a new view, which is filled from the events that its stream has kept.
+    Filling {
+        /// The view.
+        view: &'a str,
+        /// The batches that were read since the query began.
+        batches: u64,
+        /// The batches that were left then.
+        total: u64,
+    },
+    /// A query reads a stream, or views of it, as of this cut.
+    Cut {
+        /// The stream.
+        stream: &'a str,
+        /// The hash of the cut, as published rows have it.
+        cut: &'a str,
+        /// Its number of batches.
+        batches: u64,
+    },
     /// A job is done.
     Done {
         /// The job, if a cluster has it.

@@ -1,14 +1,15 @@
-//! Runs the jobs of a session in this process, and keeps its stored tables in memory.
+//! Computes in this process: queries over views, and all jobs of a session without a cluster, whose stored tables
+//! are in memory.
 
 mod compute;
 mod scratch;
 
 use std::collections::BTreeMap;
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use cortado_engine::sql::StoredTable;
+use cortado_engine::sql::{Prepared, StoredTable};
 use cortado_engine::{Durability, LocalTables, Outcome, Recompute};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::table::LoadId;
@@ -20,6 +21,8 @@ use crate::blocking::blocking;
 use crate::files::Options;
 use crate::job::{Done, Job, Purpose, parse_receipt};
 use crate::listener::{Event, Listener};
+use crate::port::Port;
+use crate::views::pages::Pages;
 use crate::{Error, temporary, terms};
 
 /// The owner of all tables.
@@ -56,24 +59,20 @@ impl Local {
         };
         let spec = JobSpec { owner: OWNER.to_owned(), ..job.spec(id, Recompute::SLOTS as u8) };
         let total = spec.tables.iter().flat_map(|table| &table.files).map(|file| file.bytes).sum();
-        let scratch = TemporaryFiles::default();
+        let scratch = TemporaryFiles::new(&self.temporary, None);
         let _give_up = GiveUp(scratch.clone());
         let (read, mut reads) = watch::channel(0);
-        let (batches, memory, folder) = (self.batches.clone(), self.memory, self.temporary.clone());
+        let (batches, memory) = (self.batches.clone(), self.memory);
         let computing = blocking(move || {
             let plan = &job.prepared.plan;
             let computed = Recompute::new(plan, &spec).map_err(failed)?;
             let mut computed = computed.within(memory, Arc::new(scratch.clone())).reading(&batches);
             compute::add_files(&mut computed, (&job.root, &spec, plan), |bytes| {
                 read.send_modify(|all| *all += bytes);
-                if scratch.is_given_up() {
-                    Err(Error::Ended("the query was cancelled".to_owned()))
-                } else {
-                    Ok(())
-                }
+                scratch.check_wanted()
             })?;
             let mut outcome = computed.run(DURABILITY).map_err(failed)?;
-            Ok((std::mem::take(&mut outcome.loaded), done(outcome, &folder)?))
+            Ok((std::mem::take(&mut outcome.loaded), done(outcome, &scratch)?))
         });
         let telling = async {
             while reads.changed().await.is_ok() {
@@ -104,13 +103,55 @@ impl Local {
     }
 }
 
-fn done(Outcome { reports, rows_by_stage, .. }: Outcome, folder: &Path) -> Result<Done, Error> {
+/// Computes a query over the pages of its views. Dropping the future ends the work at its next chunk.
+pub(crate) async fn over_pages(
+    port: Arc<dyn Port>,
+    prepared: Prepared,
+    pages: BTreeMap<String, Pages>,
+    options: &Options,
+) -> Result<Done, Error> {
+    let allowance = port.allowance(pages.values().map(Pages::bytes).sum()).await?;
+    let memory = allowance.as_ref().map_or(options.memory, |of| of.memory);
+    let time = allowance.as_ref().map(|of| of.time);
+    let scratch = TemporaryFiles::new(&options.temporary, Some(port));
+    let _give_up = GiveUp(scratch.clone());
+    let computing = blocking(move || {
+        let (_turn, job) = (allowance, Job::without_files(prepared));
+        let spec = job.spec(terms::new_job_id(), Recompute::SLOTS as u8);
+        let computed = Recompute::new(&job.prepared.plan, &spec).map_err(failed)?;
+        let mut computed = computed.within(memory, Arc::new(scratch.clone()));
+        for (view, pages) in pages {
+            for page in pages.read() {
+                scratch.check_wanted()?;
+                let page = page.map_err(|source| {
+                    Error::io("read a temporary file in", &scratch.folder, source)
+                })?;
+                computed.add_page(&view, page).map_err(failed)?;
+            }
+        }
+        done(computed.run(DURABILITY).map_err(failed)?, &scratch)
+    });
+    let Some(time) = time else { return computing.await };
+    tokio::time::timeout(time, computing).await.map_err(|_| {
+        Error::Ended(format!(
+            "a node computes a query over views for at most {} s; ask for fewer rows, or use `cortado sql`",
+            time.as_secs()
+        ))
+    })?
+}
+
+fn done(
+    Outcome { reports, rows_by_stage, .. }: Outcome,
+    scratch: &TemporaryFiles,
+) -> Result<Done, Error> {
     let [report, .., receipt] = &reports[..] else {
         return Err(Error::Incomplete("the query has no result".to_owned()));
     };
+    let folder = &scratch.folder;
     let mut file = temporary::file(folder)?;
     for block in report.content.blocks() {
         let bytes = block.read().map_err(|error| failed(error.into()))?;
+        scratch.check_room(bytes.len()).map_err(temporary::failed(folder))?;
         file.write_all(&bytes).map_err(temporary::failed(folder))?;
     }
     let receipt = receipt.content.read().map_err(|error| failed(error.into()))?;

@@ -3,11 +3,22 @@
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use cortado_protocol::job::{JobSpec, JobStatus};
 
 use crate::progress::Observer;
 use crate::requests::{Reply, Requests};
+
+/// What a query over views may use in a process that others share.
+pub struct Allowance {
+    /// Bytes that its operators hold before they spill.
+    pub memory: usize,
+    /// How long it may compute.
+    pub time: Duration,
+    /// Keeps other queries waiting until it is dropped.
+    pub turn: Box<dyn Send>,
+}
 
 /// Carries the requests and the files of a session.
 pub trait Port: Requests {
@@ -27,6 +38,11 @@ pub trait Port: Requests {
         root: &'a Path,
         observer: &'a dyn Observer,
     ) -> Reply<'a, JobStatus>;
+
+    /// Waits until a query over so many bytes of views may compute. `None` if the session has the process to itself.
+    fn allowance(&self, _bytes: u64) -> Reply<'_, Option<Allowance>> {
+        Box::pin(async { Ok(None) })
+    }
 
     /// Checks that the temporary folder may take so many more bytes.
     ///

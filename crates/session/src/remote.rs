@@ -18,6 +18,8 @@ use crate::job::{Done, Job, Purpose};
 use crate::listener::{Event, Listener};
 use crate::port::Port;
 use crate::requests::{self, status_after};
+use crate::staging::Staging;
+use crate::views::directory::Directory;
 use crate::{Error, terms};
 
 /// A cluster, and what the present statement knows of it.
@@ -30,6 +32,8 @@ pub(crate) struct Remote {
     terms: Option<(u8, Rules)>,
     /// The tables. A statement lists them once, so it sees all of them at one moment.
     states: Option<Vec<TableState>>,
+    /// The streams, likewise.
+    directory: Option<Arc<Directory>>,
     /// A submission under way. It goes on if the statement is given up, so that its job can be cancelled.
     submission: Option<JoinHandle<Result<JobStatus, Error>>>,
     /// The job that is submitted, and has not ended.
@@ -38,22 +42,38 @@ pub(crate) struct Remote {
 
 impl Remote {
     pub(crate) fn new(port: Arc<dyn Port>, temporary: PathBuf) -> Self {
-        let (descriptions, terms, states, submission, running) = Default::default();
-        Self { port, temporary, descriptions, terms, states, submission, running }
+        let (descriptions, terms, states, directory, submission, running) = Default::default();
+        Self { port, temporary, descriptions, terms, states, directory, submission, running }
     }
 
     /// Forgets what an earlier statement has seen.
     pub(crate) fn begin_statement(&mut self) {
         (self.states, self.submission, self.running) = (None, None, None);
+        self.forget_streams();
+    }
+
+    /// Makes the next [`Remote::directory`] a new one.
+    pub(crate) fn forget_streams(&mut self) {
+        self.directory = None;
+    }
+
+    pub(crate) async fn directory(&mut self) -> Result<Arc<Directory>, Error> {
+        if let Some(directory) = &self.directory {
+            return Ok(Arc::clone(directory));
+        }
+        // Unlike the list of streams, that of tables fails if so many nodes are away that it might be incomplete.
+        self.states().await?;
+        let directory = Directory::list(Arc::<dyn Port>::clone(&self.port)).await?;
+        Ok(Arc::clone(self.directory.insert(Arc::new(directory))))
     }
 
     async fn terms(&mut self) -> Result<(u8, Rules), Error> {
         if let Some(terms) = self.terms {
             return Ok(terms);
         }
-        let (slots, rules) = self.port.terms().await?;
+        let (view, rules) = self.port.terms().await?;
         terms::check_sql(rules)?;
-        Ok(*self.terms.insert((slots, rules)))
+        Ok(*self.terms.insert((view.slots, rules)))
     }
 
     async fn states(&mut self) -> Result<&[TableState], Error> {
@@ -200,17 +220,13 @@ impl Remote {
             (Ok(_), _) | (_, None) => {}
             (Err(Error::Ended(_) | Error::NotFound(_)), _) => self.running = None,
             (Err(Error::Unreachable(_)), Some(id)) => {
+                job.staging.iter().for_each(Staging::keep);
                 listener.tell(Event::Left { job: id, data: &job.root });
             }
             // The first error says more than a failed cancellation, after which the job expires.
             (Err(_), _) => drop(self.cancel().await),
         }
         step
-    }
-
-    /// Whether the present statement leaves a job that has not ended.
-    pub(crate) fn has_running_job(&self) -> bool {
-        self.running.is_some()
     }
 
     /// Cancels the job of a statement that was given up, and returns its state.

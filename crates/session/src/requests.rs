@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobStatus, ListedJob};
 use cortado_protocol::limits::JOBS_PER_ANSWER;
 use cortado_protocol::rights::Caller;
@@ -20,8 +20,8 @@ pub trait Requests: Send + Sync {
     /// Sends a request, again if the cluster is not available for a while. Returns the answer and its tail.
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)>;
 
-    /// The slots and the rules of a new job.
-    fn terms(&self) -> Reply<'_, (u8, Rules)>;
+    /// The members, and the rules of a new job.
+    fn terms(&self) -> Reply<'_, (ClusterView, Rules)>;
 
     /// Who asks.
     fn caller(&self) -> &Caller;

@@ -2,39 +2,47 @@
 
 mod describing;
 mod loading;
+mod names;
+mod planning;
+mod queries;
+mod streams;
+mod views;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use cortado_engine::sql::{self, Catalog, Prepared, Query, SqlError, Statement, Unprepared, Work};
+use cortado_engine::Type;
+use cortado_engine::sql::{Prepared, Query, SqlError, Statement, Unprepared, Work};
 use cortado_protocol::job::{JobStatus, TableFiles};
 
 use crate::Error;
 use crate::answer::Answer;
 use crate::backend::Backend;
-use crate::files::{Files, Options, Seen};
+use crate::files::{Options, Seen};
 use crate::finder::{Finder, OwnFiles};
-use crate::job::{Job, Purpose};
-use crate::listener::{Event, Listener};
+use crate::job::Job;
+use crate::listener::Listener;
 use crate::local::Local;
 use crate::port::Port;
 use crate::remote::Remote;
-use crate::rows::Rows;
 use crate::script::Script;
+use crate::staging::Staging;
+use crate::views::cache::ViewCache;
 
 /// The name of a query's plan in lists of jobs.
 const PLAN: &str = "sql";
 /// The name of a query's result file.
 const RESULT: &str = "result.csv";
 
-/// Runs statements. Each query and each load is a job with a receipt.
+/// Runs statements. Each load is a job with a receipt, and so is each query that names more than views.
 pub struct Session {
     backend: Backend,
     finder: Arc<dyn Finder>,
     options: Options,
     seen: Seen,
-    /// The columns of the stored tables that statements have named.
+    views: ViewCache,
+    /// The columns of the tables, streams and views that statements have named.
     stored_columns: BTreeSet<String>,
     /// Whether more scripts may follow, so that an option which names nothing so far is no mistake.
     is_open_ended: bool,
@@ -49,6 +57,17 @@ pub struct Planned {
     pub tables: Vec<TableFiles>,
     /// The folder from which they are named.
     pub root: PathBuf,
+    /// Keeps that folder, if it is a temporary one with the rows of views.
+    pub staging: Option<Staging>,
+}
+
+/// How the name of a view is looked up.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Lookup {
+    /// In the cache first, for a statement whose snapshot will confirm the view.
+    Cached,
+    /// In the cluster.
+    Fresh,
 }
 
 /// The statement that runs.
@@ -74,8 +93,14 @@ impl Session {
     }
 
     fn on(backend: Backend, finder: Arc<dyn Finder>, options: Options) -> Self {
-        let (seen, stored_columns, is_open_ended) = Default::default();
-        Self { backend, finder, options, seen, stored_columns, is_open_ended }
+        let (seen, views, stored_columns, is_open_ended) = Default::default();
+        Self { backend, finder, options, seen, views, stored_columns, is_open_ended }
+    }
+
+    /// Shares what it learns about views with other sessions of the same cluster.
+    #[must_use]
+    pub fn sharing(self, views: ViewCache) -> Self {
+        Self { views, ..self }
     }
 
     /// Makes an option that applies to none of a script's files a warning instead of an error, as for a prompt.
@@ -117,7 +142,20 @@ impl Session {
             Some(Statement::DropTable { name, if_exists }) => {
                 self.drop_table(turn, name, *if_exists).await
             }
-            Some(_) => Err(Error::BadInput("streams and views need a newer client".to_owned())),
+            Some(Statement::CreateStream(new)) => self.create_stream(turn, new).await,
+            Some(Statement::AlterStream { name, change }) => self.alter_stream(name, change).await,
+            Some(Statement::DropStream { name, if_exists, cascade }) => {
+                if !cascade {
+                    self.check_no_views(name).await?;
+                }
+                self.drop_stream(turn, name, *if_exists).await
+            }
+            Some(Statement::ShowStreams) => self.show_streams().await,
+            Some(Statement::CreateView(new)) => self.create_view(turn, new).await,
+            Some(Statement::DropView { name, if_exists }) => {
+                self.drop_view(turn, name, *if_exists).await
+            }
+            Some(Statement::ShowViews) => self.show_views().await,
         }
     }
 
@@ -166,20 +204,19 @@ impl Session {
         }
         self.begin_statement();
         let turn = Turn { script, at: reports.len() - 1, listener };
-        let (prepared, root) = self.plan(turn, name, &Work::Reports(reports)).await?;
-        let prepared = prepared.ok_or_else(not_planned)?;
-        let Job { prepared, root, tables, .. } = Job::new(prepared, root, &*self.finder).await?;
-        Ok(Planned { prepared, tables, root })
+        let ready = self.ready(turn, name, Work::Reports(reports)).await?;
+        let Job { prepared, root, staging, tables, .. } = self.job_of(turn, ready).await?;
+        Ok(Planned { prepared, tables, root, staging })
     }
 
-    /// The names of the stored tables, and of the columns that statements have met.
+    /// The names of the tables, streams and views, and of the columns that statements have met.
     ///
     /// # Errors
     /// Like [`Requests::ask`](crate::Requests::ask).
     pub async fn names(&mut self) -> Result<BTreeSet<String>, Error> {
         self.begin_statement();
         let columns = self.seen.columns.iter().chain(&self.stored_columns).cloned();
-        Ok(self.backend.table_names().await?.into_iter().chain(columns).collect())
+        Ok(self.backend.names().await?.into_iter().chain(columns).collect())
     }
 
     fn begin_statement(&mut self) {
@@ -187,111 +224,17 @@ impl Session {
             remote.begin_statement();
         }
     }
+}
 
-    async fn query(
-        &mut self,
-        turn: Turn<'_>,
-        query: &Query,
-        answer: impl FnOnce(Rows) -> Answer,
-    ) -> Result<Answer, Error> {
-        let job = self.job_of(turn, query).await?;
-        if self.options.detach {
-            let id = self.backend.detach(&job, Purpose::Query, turn.listener).await?;
-            return Ok(Answer::Detached(id));
-        }
-        self.rows(turn, job).await.map(answer)
-    }
+/// The work of one query.
+fn work_of(query: &Query) -> Work {
+    Work::Reports(vec![(RESULT.to_owned(), query.clone())])
+}
 
-    async fn rows(&mut self, turn: Turn<'_>, job: Job) -> Result<Rows, Error> {
-        let columns = job.prepared.plan.columns_of(RESULT).into_iter();
-        let columns = columns.map(|(name, column)| (name.to_owned(), column.ty)).collect();
-        let done = self.backend.run(job, Purpose::Query, turn.listener).await?;
-        let receipt = Some(Box::new(done.receipt));
-        Ok(Rows { columns, count: done.rows, job: done.job, receipt, file: done.file })
-    }
-
-    async fn job_of(&mut self, turn: Turn<'_>, query: &Query) -> Result<Job, Error> {
-        let (prepared, root) = self.plan_query(turn, query).await?;
-        Job::new(prepared, root, &*self.finder).await
-    }
-
-    async fn plan_query(
-        &mut self,
-        turn: Turn<'_>,
-        query: &Query,
-    ) -> Result<(Prepared, PathBuf), Error> {
-        let work = Work::Reports(vec![(RESULT.to_owned(), query.clone())]);
-        let (prepared, root) = self.plan(turn, PLAN, &work).await?;
-        Ok((prepared.ok_or_else(not_planned)?, root))
-    }
-
-    /// Plans a job, and looks up the files and tables that the planner asks for. Returns the plan and the root of its
-    /// files. There is no plan for a load whose query has to run first.
-    async fn plan(
-        &mut self,
-        turn: Turn<'_>,
-        name: &str,
-        work: &Work,
-    ) -> Result<(Option<Prepared>, PathBuf), Error> {
-        let (options, finder) = (self.options.clone(), Arc::clone(&self.finder));
-        let mut catalog = Catalog { parameters: options.parameters.clone(), ..Catalog::default() };
-        let mut files = Files::new(&options, &*finder);
-        let planned = loop {
-            match sql::prepare(name, work, &catalog) {
-                Ok(prepared) => break Ok(prepared),
-                Err(Unprepared::Indirect) => return Ok((None, files.root)),
-                Err(Unprepared::Wrong(error)) => break Err(turn.script.mistake(&error)),
-                Err(Unprepared::NeedsFiles(pattern)) => files.add(pattern, &mut catalog).await?,
-                Err(Unprepared::NeedsTable(table, error)) => {
-                    let Some(found) = self.backend.table(&table).await? else {
-                        let message = self.no_table(&table).await?;
-                        return Err(turn.script.mistake(&SqlError { message, ..error }));
-                    };
-                    self.stored_columns.extend(found.columns.iter().map(|of| of.name.clone()));
-                    catalog.stored.insert(table, found);
-                }
-            }
-        };
-        // How the files were read may explain a mistake.
-        files.tell(&mut self.seen, turn.listener);
-        let prepared = planned?;
-        match self.seen.unused(&options) {
-            Some(unused) if self.is_open_ended && !files.is_empty() => {
-                turn.listener.tell(Event::Warning(&unused));
-            }
-            Some(unused) if !self.is_open_ended && !turn.script.may_name_files_after(turn.at) => {
-                return Err(Error::BadInput(unused));
-            }
-            _ => {}
-        }
-        if files.root != options.data && matches!(self.backend, Backend::Remote(_)) {
-            let root = files.root.display();
-            turn.listener.tell(Event::Note(&format!("the job's dataset is the folder {root}")));
-        }
-        Ok((Some(prepared), files.root))
-    }
-
-    /// The message for a name that no stored table has.
-    async fn no_table(&mut self, name: &str) -> Result<String, Error> {
-        if let Backend::Remote(remote) = &mut self.backend
-            && let Some(job) = remote.unfinished(name).await?
-        {
-            return Ok(format!(
-                "there is no table '{name}' yet: job {job} has not finished creating it. If its client was \
-                 stopped, run the same CREATE TABLE again"
-            ));
-        }
-        let names = self.backend.table_names().await?;
-        let advice = match (sql::nearest(name, names.iter().map(String::as_str)), &self.backend) {
-            (Some(near), _) if near != name => format!("did you mean {near}?"),
-            (_, Backend::Local(_)) => {
-                "without a cluster, tables end with the command. Files stand in single quotes: FROM 'sales.csv'"
-                    .to_owned()
-            }
-            _ => "SHOW TABLES lists yours. Files stand in single quotes: FROM 'sales.csv'".to_owned(),
-        };
-        Ok(format!("there is no table '{name}'; {advice}"))
-    }
+/// The names and types of the columns of that query.
+fn columns_of(prepared: &Prepared) -> Vec<(String, Type)> {
+    let columns = prepared.plan.columns_of(RESULT).into_iter();
+    columns.map(|(name, column)| (name.to_owned(), column.ty)).collect()
 }
 
 /// Only a load can be without a plan, and not one from a single file.

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobState, ListedJob};
 use cortado_protocol::stream::{SchemaFile, StreamRequest, StreamResponse, StreamStatus};
+use cortado_protocol::{JobId, Rules};
 use cortado_report::newest;
+use cortado_stream::slots_of_stream;
 use tokio::time::Instant;
 
 use crate::requests::{self, Requests, status_after};
@@ -50,7 +51,11 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
     {
         return adopt(cluster, job, new).await;
     }
-    let (slots, rules) = cluster.terms().await?;
+    let (view, rules) = cluster.terms().await?;
+    let slots = match rules {
+        Rules::V1 => view.slots,
+        _ => slots_of_stream(view.members.len(), view.slots),
+    };
     let job = terms::new_job_id();
     let spec = JobSpec {
         job,
@@ -85,11 +90,7 @@ async fn running(cluster: &dyn Requests, name: &str) -> Result<Option<JobId>, Er
 }
 
 /// Takes a running stream for the new one, if it has the same plan.
-pub(crate) async fn adopt(
-    cluster: &dyn Requests,
-    job: JobId,
-    new: NewStream<'_>,
-) -> Result<Started, Error> {
+async fn adopt(cluster: &dyn Requests, job: JobId, new: NewStream<'_>) -> Result<Started, Error> {
     if requests::spec(cluster, job).await?.plan_toml != new.text {
         return Ok(Started::OtherPlan);
     }

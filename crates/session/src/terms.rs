@@ -21,10 +21,11 @@ pub fn new_job_id() -> JobId {
     JobId(uuid::Uuid::now_v7().as_u128())
 }
 
-/// The slots of a job: the usual number, unless a load that it reads has more.
+/// The slots of a job: the usual number, unless a load or a stream that it reads has more.
 #[must_use]
 pub fn slots_for(plan: &Plan, usual: u8) -> u8 {
-    plan.stored().iter().flat_map(|table| &table.loads).map(|load| load.slots).fold(usual, u8::max)
+    let loads = plan.stored().iter().flat_map(|table| &table.loads).map(|load| load.slots);
+    loads.chain(plan.streams().iter().map(|stream| stream.slots)).fold(usual, u8::max)
 }
 
 /// The members that `look` finds, and the rules of work that is new now.

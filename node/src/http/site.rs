@@ -14,6 +14,7 @@ use cortado_protocol::NodeId;
 use cortado_protocol::access::Access;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::rights::{Caller, Role};
+use cortado_session::ViewCache;
 use ring::digest::{SHA256, digest};
 use tokio::sync::{SetOnce, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -131,7 +132,8 @@ pub(super) struct Site {
     pub(super) feeds: Feeds,
     pub(super) rollups: Rollups,
     pub(super) publishers: Publishers,
-    pub(super) turns: Turns,
+    pub(super) turns: Arc<Turns>,
+    pub(super) views: ViewCache,
     pub(super) places: Places,
     started: SetOnce<Start>,
 }
@@ -153,7 +155,8 @@ impl Site {
             feeds: Feeds::default(),
             rollups: Rollups::default(),
             publishers: Publishers::default(),
-            turns: Turns::default(),
+            turns: Arc::default(),
+            views: ViewCache::default(),
             places,
             started: SetOnce::new(),
         }

@@ -46,9 +46,13 @@ impl Printer {
 
     /// Checks that the rows of a script, or of a prompt, fit `--out`.
     pub(super) fn check(&self, script: Option<&Script>) -> Result<(), Error> {
-        use Statement::{Describe, Explain, Query, ShowTables};
-        let has_rows =
-            |of: &&Statement| matches!(of, Query(_) | Describe(_) | Explain { .. } | ShowTables);
+        use Statement::{Describe, Explain, Query, ShowStreams, ShowTables, ShowViews};
+        let has_rows = |of: &&Statement| {
+            matches!(
+                of,
+                Query(_) | Describe(_) | Explain { .. } | ShowTables | ShowStreams | ShowViews
+            )
+        };
         let results = script.map(|script| script.statements().iter().filter(has_rows).count());
         let found = match results {
             _ if self.out.is_none() => return Ok(()),
@@ -125,7 +129,9 @@ impl Printer {
             Answer::Inserted { table, rows } => {
                 output::note(&format!("inserted {} into {table}", counted(*rows)));
             }
-            Answer::Dropped(table) => output::note(&format!("dropped the table {table}")),
+            Answer::Defined { kind, name } => output::note(&format!("created the {kind} {name}")),
+            Answer::Altered(stream) => output::note(&format!("altered the stream {stream}")),
+            Answer::Dropped { kind, name } => output::note(&format!("dropped the {kind} {name}")),
             Answer::Detached(job) => {
                 output::note(&match job.is_load() {
                     true => format!(

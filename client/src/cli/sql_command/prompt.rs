@@ -24,6 +24,8 @@ const HELP: &str = "\
 SELECT * FROM 'sales/*.csv' LIMIT 5;             files stand in single quotes
 DESCRIBE 'sales/*.csv';                          their columns and types
 CREATE TABLE sales AS SELECT * FROM 'a.csv';     also INSERT INTO, DROP TABLE and SHOW TABLES
+CREATE STREAM usage (…) WITH (time = 'time');    also ALTER STREAM, DROP STREAM and SHOW STREAMS
+CREATE MATERIALIZED VIEW hourly AS SELECT …;     also DROP MATERIALIZED VIEW and SHOW VIEWS
 COPY (SELECT …) TO 'report.csv';                 also .ndjson and .parquet
 EXPLAIN ANALYZE SELECT …;                        the stages of a query
 quit                                             docs/sql.md describes the language";

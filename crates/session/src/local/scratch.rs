@@ -3,14 +3,21 @@
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use cortado_engine::{Scratch, ScratchError, ScratchFile};
 
+use crate::Error;
+use crate::port::Port;
+
 /// Makes scratch files until its job is given up. Then all of them fail, which ends the job.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub(super) struct TemporaryFiles {
+    pub(super) folder: PathBuf,
+    /// Says whether the folder has room.
+    port: Option<Arc<dyn Port>>,
     is_given_up: Arc<AtomicBool>,
 }
 
@@ -24,7 +31,23 @@ impl Drop for GiveUp {
 }
 
 impl TemporaryFiles {
-    pub(super) fn is_given_up(&self) -> bool {
+    pub(super) fn new(folder: &Path, port: Option<Arc<dyn Port>>) -> Self {
+        Self { folder: folder.to_owned(), port, is_given_up: Arc::default() }
+    }
+
+    pub(super) fn check_room(&self, bytes: usize) -> io::Result<()> {
+        self.port.as_ref().map_or(Ok(()), |port| port.check_room(bytes as u64))
+    }
+
+    /// Fails once the job is given up.
+    pub(super) fn check_wanted(&self) -> Result<(), Error> {
+        match self.is_given_up() {
+            true => Err(Error::Ended("the query was cancelled".to_owned())),
+            false => Ok(()),
+        }
+    }
+
+    fn is_given_up(&self) -> bool {
         self.is_given_up.load(Ordering::Relaxed)
     }
 
@@ -34,8 +57,8 @@ impl TemporaryFiles {
         }
         work().map_err(|error| {
             ScratchError(format!(
-                "the query does not fit the memory, and can't use {}: {error}; set TMPDIR to a folder with room",
-                std::env::temp_dir().display()
+                "the query does not fit the memory, and can't use the temporary folder: {error}; run `cortado sql` \
+                 with TMPDIR set to a folder with room"
             ))
         })
     }
@@ -47,7 +70,10 @@ impl Scratch for TemporaryFiles {
     }
 
     fn create(&self) -> Result<Arc<dyn ScratchFile>, ScratchError> {
-        Ok(Arc::new(TemporaryFile { file: self.attempt(tempfile::tempfile)?, of: self.clone() }))
+        Ok(Arc::new(TemporaryFile {
+            file: self.attempt(|| tempfile::tempfile_in(&self.folder))?,
+            of: self.clone(),
+        }))
     }
 }
 
@@ -58,7 +84,10 @@ struct TemporaryFile {
 
 impl ScratchFile for TemporaryFile {
     fn write(&self, at: u64, bytes: &[u8]) -> Result<(), ScratchError> {
-        self.of.attempt(|| self.file.write_all_at(bytes, at))
+        self.of.attempt(|| {
+            self.of.check_room(bytes.len())?;
+            self.file.write_all_at(bytes, at)
+        })
     }
 
     fn read(&self, at: u64, into: &mut [u8]) -> Result<(), ScratchError> {

@@ -1,13 +1,12 @@
 //! `DESCRIBE`, `SHOW TABLES` and `EXPLAIN`.
 
 use cortado_engine::Type;
-use cortado_engine::sql::Query;
+use cortado_engine::sql::{self, Prepared, Query};
 
-use super::{RESULT, Session, Turn};
+use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned, work_of};
 use crate::Error;
 use crate::answer::{Answer, Stage};
 use crate::backend::Backend;
-use crate::job::{Job, Purpose};
 use crate::listener::Event;
 use crate::rows::{Rows, type_name};
 
@@ -17,9 +16,8 @@ impl Session {
         turn: Turn<'_>,
         query: &Query,
     ) -> Result<Answer, Error> {
-        let (prepared, _) = self.plan_query(turn, query).await?;
-        let columns = prepared.plan.columns_of(RESULT).into_iter();
-        let rows = columns.map(|(name, of)| vec![Some(name.to_owned()), Some(type_name(of.ty))]);
+        let columns = columns_of(&self.plan_query(turn, query).await?).into_iter();
+        let rows = columns.map(|(name, ty)| vec![Some(name), Some(type_name(ty))]);
         Rows::of(
             &self.options.temporary,
             &[("column_name", Type::Text), ("column_type", Type::Text)],
@@ -49,14 +47,12 @@ impl Session {
         query: &Query,
         analyze: bool,
     ) -> Result<Answer, Error> {
-        let (prepared, root) = self.plan_query(turn, query).await?;
-        let stages = prepared.plan.explain().into_iter();
-        let mut stages: Vec<_> = stages.map(|text| Stage { text, ..Stage::default() }).collect();
         if !analyze {
-            return Ok(Answer::Plan(stages));
+            return Ok(Answer::Plan(stages_of(&self.plan_query(turn, query).await?)));
         }
-        let job = Job::new(prepared, root, &*self.finder).await?;
-        let done = self.backend.run(job, Purpose::Query, turn.listener).await?;
+        let ready = self.ready(turn, PLAN, work_of(query)).await?;
+        let (prepared, done) = self.compute(turn, ready).await?;
+        let mut stages = stages_of(&prepared);
         for (stage, rows) in stages.iter_mut().zip(done.rows_by_stage) {
             stage.rows = Some(rows);
         }
@@ -73,4 +69,15 @@ impl Session {
         }
         Ok(Answer::Plan(stages))
     }
+
+    /// Plans a query that does not run.
+    async fn plan_query(&mut self, turn: Turn<'_>, query: &Query) -> Result<Prepared, Error> {
+        let work = work_of(query);
+        let planned = self.plan(turn, Lookup::Fresh, |catalog| sql::prepare(PLAN, &work, catalog));
+        Ok(planned.await?.ok_or_else(not_planned)?.0)
+    }
+}
+
+fn stages_of(prepared: &Prepared) -> Vec<Stage> {
+    prepared.plan.explain().into_iter().map(|text| Stage { text, ..Stage::default() }).collect()
 }

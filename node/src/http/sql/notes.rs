@@ -4,7 +4,7 @@ use std::sync::Mutex;
 
 use cortado_session::{Error, Event, Listener, Observer, Progress, check_accepted};
 
-use super::outcome::Remarks;
+use super::outcome::{Remarks, SqlCut};
 use crate::system::lock::lock;
 
 /// See the module's description.
@@ -16,10 +16,11 @@ pub(super) struct Notes {
 }
 
 impl Notes {
-    /// Forgets the job of the statement before.
+    /// Forgets the job and the cuts of the statement before.
     pub(super) fn begin_statement(&self) {
         let mut remarks = lock(&self.remarks);
         (remarks.job, remarks.receipt) = (None, None);
+        remarks.cuts.clear();
     }
 }
 
@@ -43,7 +44,14 @@ impl Listener for Notes {
                     *lock(&self.failure) = Some(error);
                 }
             }
-            Event::Read { .. } | Event::Left { .. } => {}
+            Event::Cut { stream, cut, batches } => {
+                remarks.cuts.push(SqlCut {
+                    stream: stream.to_owned(),
+                    cut: cut.to_owned(),
+                    batches,
+                });
+            }
+            Event::Read { .. } | Event::Filling { .. } | Event::Left { .. } => {}
         }
     }
 }

@@ -21,12 +21,25 @@ pub(super) struct Remarks {
     pub(super) job: Option<String>,
     /// The summary of that job's receipt.
     pub(super) receipt: Option<String>,
+    /// The cut of each stream that the last statement has read, itself or through views.
+    pub(super) cuts: Vec<SqlCut>,
     /// The records of files that were malformed, and did not count.
     pub(super) rejected_rows: u64,
     /// What the files were taken for, and what was left as it is.
     pub(super) notes: Vec<String>,
-    /// Why rows were rejected, and what may be meant otherwise than it is read.
+    /// Why rows were rejected, what a stream or view lacks, and what may be meant otherwise than it is read.
     pub(super) warnings: Vec<String>,
+}
+
+/// The batches of a stream that a result includes: at least all that were acknowledged before the request.
+#[derive(Serialize, ToSchema)]
+pub(super) struct SqlCut {
+    /// The stream's name.
+    pub(super) stream: String,
+    /// The hash of the cut, as published rows have it.
+    pub(super) cut: String,
+    /// Its number of batches.
+    pub(super) batches: u64,
 }
 
 /// A column of a result.
@@ -73,7 +86,9 @@ impl Outcome {
             Answer::Plan(stages) => Stage::table(&stages, folder)?,
             Answer::Created { table, rows } => changed("created", Some(table), Some(rows))?,
             Answer::Inserted { table, rows } => changed("inserted", Some(table), Some(rows))?,
-            Answer::Dropped(table) => changed("dropped", Some(table), None)?,
+            Answer::Defined { name, .. } => changed("created", Some(name), None)?,
+            Answer::Altered(name) => changed("altered", Some(name), None)?,
+            Answer::Dropped { name, .. } => changed("dropped", Some(name), None)?,
             _ => changed("unchanged", None, None)?,
         };
         Ok(Self { rows, remarks })
@@ -89,6 +104,13 @@ impl Outcome {
         headers.insert("cortado-warnings", self.remarks.warnings.len().into());
         if let Some(Ok(job)) = self.remarks.job.as_deref().map(HeaderValue::from_str) {
             headers.insert("cortado-job", job);
+        }
+        let cuts: Vec<_> =
+            self.remarks.cuts.iter().map(|of| format!("{}={}", of.stream, of.cut)).collect();
+        if !cuts.is_empty()
+            && let Ok(cuts) = HeaderValue::from_str(&cuts.join(", "))
+        {
+            headers.insert("cortado-cut", cuts);
         }
         headers
     }

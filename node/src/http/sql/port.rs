@@ -6,15 +6,16 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView, ErrorKind};
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, Rules};
-use cortado_session::{Error, Observer, Port, Reply, Requests, terms};
+use cortado_session::{Allowance, Error, Observer, Port, Reply, Requests, terms};
 
 use super::abandoned;
 use super::patience::{self, PATIENCE};
+use super::turns::Turns;
 use crate::http::datasets::queried::{Hold, Queried};
 use crate::http::datasets::sending::{End, Sending};
 use crate::http::datasets::store::Datasets;
@@ -29,6 +30,7 @@ pub(super) struct SessionPort {
     pub(super) inside: Inside,
     pub(super) datasets: Arc<Datasets>,
     pub(super) queried: Arc<Queried>,
+    pub(super) turns: Arc<Turns>,
     /// The request's temporary folder.
     pub(super) folder: PathBuf,
     /// The datasets of the last job that reads files.
@@ -49,17 +51,14 @@ impl Requests for SessionPort {
         })
     }
 
-    fn terms(&self) -> Reply<'_, (u8, Rules)> {
+    fn terms(&self) -> Reply<'_, (ClusterView, Rules)> {
         let look = move || async move {
             match self.ask(ClientRequest::Cluster).await? {
                 (ClientResponse::Cluster(view), tail) => Ok((view, Versions::decode(&tail))),
                 _ => Err(Error::unexpected()),
             }
         };
-        Box::pin(async move {
-            let (view, rules) = terms::for_new_work(look, PATIENCE, Error::Unreachable).await?;
-            Ok((view.slots, rules))
-        })
+        Box::pin(terms::for_new_work(look, PATIENCE, Error::Unreachable))
     }
 
     fn caller(&self) -> &Caller {
@@ -105,6 +104,10 @@ impl Port for SessionPort {
                 Err(End::Unreadable(why)) => Err(Error::BadInput(why)),
             }
         })
+    }
+
+    fn allowance(&self, bytes: u64) -> Reply<'_, Option<Allowance>> {
+        Box::pin(async move { Ok(Some(self.turns.allowance(&self.caller().name, bytes).await)) })
     }
 
     fn check_room(&self, bytes: u64) -> io::Result<()> {

@@ -64,7 +64,10 @@ impl Running {
             notes.begin_statement();
             let ran = runtime.block_on(self.execute(&mut session, (&script, at), &notes));
             answer = ran.map_err(|error| {
-                let mut problem = SqlProblem::from(error);
+                let mut problem = match error {
+                    Error::Forbidden(_) if self.caller.name.is_empty() => needs_token().into(),
+                    error => SqlProblem::from(error),
+                };
                 (problem.statement, problem.job) = (Some(at + 1), lock(&notes.remarks).job.take());
                 problem
             })?;
@@ -81,10 +84,11 @@ impl Running {
             inside: self.site.inside()?.of(self.caller.clone()),
             datasets,
             queried: Arc::clone(&queried),
+            turns: Arc::clone(&self.site.turns),
             folder: folder.to_owned(),
             hold: Mutex::default(),
         };
-        Ok(Session::new(Arc::new(port), queried, options))
+        Ok(Session::new(Arc::new(port), queried, options).sharing(self.site.views.clone()))
     }
 
     /// Runs one statement. Nobody could continue its job, so that is cancelled unless it is done.
@@ -102,16 +106,26 @@ impl Running {
         if let Err(error) = session.cancel().await {
             tracing::warn!(%error, "the job of a statement can't be cancelled");
         }
-        if changes_jobs(&script.statements()[at]) {
+        if is_change(&script.statements()[at]) || lock(&notes.remarks).job.is_some() {
             self.site.cache.job_changed();
         }
         lock(&notes.failure).take().map_or(answer, Err)
     }
 }
 
-fn changes_jobs(statement: &Statement) -> bool {
-    use Statement::{Describe, Explain, ShowTables};
-    !matches!(statement, ShowTables | Describe(_) | Explain { analyze: false, .. })
+/// Whether a statement changes a table, a stream or a view. Only the plan of a query shows whether it needs a job.
+fn is_change(statement: &Statement) -> bool {
+    use Statement::{Describe, Explain, Query, ShowStreams, ShowTables, ShowViews};
+    !matches!(
+        statement,
+        Query(_) | Explain { .. } | Describe(_) | ShowTables | ShowStreams | ShowViews
+    )
+}
+
+fn needs_token() -> Refused {
+    let message = "this statement takes a token: send `Authorization: Bearer TOKEN`; `cortado init token NAME \
+                   --role client` makes one";
+    Refused::new(StatusCode::UNAUTHORIZED, message)
 }
 
 /// Refuses a script before any of it runs.
@@ -129,13 +143,11 @@ fn check(script: &Script, caller: &Caller) -> Result<(), Refused> {
              save the response",
         ));
     }
-    if !statements.iter().any(changes_jobs) {
+    if !statements.iter().any(is_change) {
         return Ok(());
     }
     if caller.name.is_empty() {
-        let message = "this statement takes a token: send `Authorization: Bearer TOKEN`; `cortado init token NAME \
-                       --role client` makes one";
-        return Err(Refused::new(StatusCode::UNAUTHORIZED, message));
+        return Err(needs_token());
     }
     Ok(caller.may(Right::Submit)?)
 }

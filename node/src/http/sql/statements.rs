@@ -19,8 +19,8 @@ use crate::http::answer::Refused;
 use crate::http::body;
 use crate::http::site::{Shown, Site};
 
-/// Runs SQL over stored tables and the caller's datasets on this node, and returns the rows of the last statement.
-/// Each query is a job, which is cancelled if the connection closes.
+/// Runs SQL over stored tables, streams, views and the caller's datasets on this node, and returns the rows of the last
+/// statement. A query is a job unless it names only views. It is cancelled if the connection closes.
 #[utoipa::path(post, path = "/api/v1/sql", tag = "sql",
     params(Choices),
     request_body(content((String = "text/plain"), (SqlRequest = "application/json"))),
@@ -30,6 +30,7 @@ use crate::http::site::{Shown, Site};
             content((SqlResult = "application/json"), (String = "text/csv"), (String = "application/x-ndjson")),
             headers(
                 ("Cortado-Job" = String, description = "the job of the last statement, if it has one"),
+                ("Cortado-Cut" = String, description = "STREAM=CUT for each stream that the last statement has read"),
                 ("Cortado-Rows" = u64, description = "the rows of the whole result"),
                 ("Cortado-Rejected-Rows" = u64, description = "the malformed records of the files"),
                 ("Cortado-Warnings" = u64, description = "the number of warnings, whose texts only JSON has"),
@@ -40,9 +41,9 @@ use crate::http::site::{Shown, Site};
         (status = 404, body = SqlProblem, description = "there is no such dataset on this node"),
         (status = 406, body = SqlProblem, description = "`Accept` allows none of the formats"),
         (status = 408, body = SqlProblem, description = "the body came too slowly"),
-        (status = 409, body = SqlProblem, description = "the job has failed, the table exists, or a file is incomplete"),
+        (status = 409, body = SqlProblem, description = "the job has failed, the name is taken, or a file is incomplete"),
         (status = 413, body = SqlProblem, description = "more than 128 KiB of SQL, or 512 KiB in all"),
-        (status = 503, body = SqlProblem, description = "the cluster takes no jobs now"),
+        (status = 503, body = SqlProblem, description = "the cluster takes no jobs now, or an answer might lack events"),
         (status = 507, body = SqlProblem, description = "this node's disk has no room for the rows"),
     )
 )]

@@ -1,0 +1,128 @@
+//! Plans a statement, and looks up the files, tables, streams and views that the planner asks for.
+
+use std::sync::Arc;
+
+use cortado_engine::sql::{Catalog, SqlError, StreamCut, StreamTable, Unprepared};
+
+use super::{Lookup, Session, Turn};
+use crate::Error;
+use crate::backend::Backend;
+use crate::files::Files;
+use crate::kind::Kind;
+use crate::listener::Event;
+use crate::sources::{Sources, StreamSource};
+use crate::views::directory::OpenView;
+
+impl Session {
+    /// Calls `prepare` until the catalog has all that it needs. There is no plan for a load whose query has to run
+    /// first.
+    pub(super) async fn plan<T>(
+        &mut self,
+        turn: Turn<'_>,
+        mut lookup: Lookup,
+        prepare: impl Fn(&Catalog) -> Result<T, Unprepared>,
+    ) -> Result<Option<(T, Sources)>, Error> {
+        let (options, finder) = (self.options.clone(), Arc::clone(&self.finder));
+        let catalog = Catalog { parameters: options.parameters.clone(), ..Catalog::default() };
+        let mut sources = Sources { catalog, ..Sources::default() };
+        let mut files = Files::new(&options, &*finder);
+        let planned = loop {
+            match prepare(&sources.catalog) {
+                Ok(planned) => break Ok(planned),
+                Err(Unprepared::Indirect) => return Ok(None),
+                // Another view may have the name by now.
+                Err(Unprepared::Wrong(_)) if sources.is_cached => {
+                    sources.views.clear();
+                    sources.catalog.views.clear();
+                    (sources.is_cached, lookup) = (false, Lookup::Fresh);
+                }
+                Err(Unprepared::Wrong(error)) => break Err(turn.script.mistake(&error)),
+                Err(Unprepared::NeedsFiles(pattern)) => {
+                    files.add(pattern, &mut sources.catalog).await?
+                }
+                Err(Unprepared::NeedsTable(name, error)) => {
+                    if !self.look_up(&name, lookup, &mut sources).await? {
+                        let message = self.missing(Kind::Table, &name).await?;
+                        return Err(turn.script.mistake(&SqlError { message, ..error }));
+                    }
+                }
+            }
+        };
+        self.learn_columns(&sources.catalog);
+        // How the files were read may explain a mistake.
+        files.tell(&mut self.seen, turn.listener);
+        let planned = planned?;
+        match self.seen.unused(&options) {
+            Some(unused) if self.is_open_ended && !files.is_empty() => {
+                turn.listener.tell(Event::Warning(&unused));
+            }
+            Some(unused) if !self.is_open_ended && !turn.script.may_name_files_after(turn.at) => {
+                return Err(Error::BadInput(unused));
+            }
+            _ => {}
+        }
+        if files.root != options.data && self.backend.port().is_some() && sources.views.is_empty() {
+            let root = files.root.display();
+            turn.listener.tell(Event::Note(&format!("the job's dataset is the folder {root}")));
+        }
+        Ok(Some((planned, Sources { root: files.root, ..sources })))
+    }
+
+    /// Adds the table, stream or view with a name to the sources. Returns whether there is one.
+    async fn look_up(
+        &mut self,
+        name: &str,
+        lookup: Lookup,
+        sources: &mut Sources,
+    ) -> Result<bool, Error> {
+        if let Some(port) = self.backend.port() {
+            match self.views.get(port.caller(), name) {
+                Some(view) if lookup == Lookup::Cached => {
+                    sources.is_cached = true;
+                    add_view(sources, name, view);
+                    return Ok(true);
+                }
+                _ => self.views.forget(port.caller(), name),
+            }
+        }
+        if let Some(table) = self.backend.table(name).await? {
+            sources.catalog.stored.insert(name.to_owned(), table);
+            return Ok(true);
+        }
+        let Backend::Remote(remote) = &mut self.backend else { return Ok(false) };
+        let (directory, port) = (remote.directory().await?, &*remote.port);
+        if let Some(stream) = directory.stream(name) {
+            let (schema, schema_set) = stream.typed_schema(port).await?;
+            let table = StreamTable {
+                name: name.to_owned(),
+                job: stream.job(),
+                slots: schema.slots,
+                columns: schema.columns.typed(),
+                time: schema.columns.time().map(str::to_owned),
+                cut: StreamCut::default(),
+            };
+            sources.catalog.streams.insert(name.to_owned(), table);
+            sources.streams.insert(name.to_owned(), StreamSource { stream, schema_set });
+            return Ok(true);
+        }
+        let Some(named) = directory.view(name).await? else { return Ok(false) };
+        let Some(view) = named.open(port).await? else { return Ok(false) };
+        if view.stream.is_running() {
+            self.views.insert(port.caller(), name, Arc::clone(&view));
+        }
+        add_view(sources, name, view);
+        Ok(true)
+    }
+
+    fn learn_columns(&mut self, Catalog { stored, streams, views, .. }: &Catalog) {
+        let of_tables = stored.values().flat_map(|table| &table.columns).map(|of| &of.name);
+        let typed =
+            streams.values().map(|of| &of.columns).chain(views.values().map(|of| &of.columns));
+        self.stored_columns.extend(of_tables.chain(typed.flatten().map(|of| &of.name)).cloned());
+    }
+}
+
+fn add_view(sources: &mut Sources, name: &str, open: Arc<OpenView>) {
+    sources.catalog.views.insert(name.to_owned(), open.view.table(name));
+    sources.views.insert(name.to_owned(), open);
+}

@@ -1,0 +1,147 @@
+//! Runs queries. One that names only views is computed in this process. Any other one is a job, which uploads the
+//! rows that it needs of views like files.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use cortado_engine::sql::{self, Catalog, FileTable, Prepared, Query, Unprepared, Work};
+use cortado_protocol::rights::Right;
+
+use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned, work_of};
+use crate::answer::Answer;
+use crate::job::{Done, Job, Purpose};
+use crate::rows::Rows;
+use crate::sources::Sources;
+use crate::staging::{self, Staging};
+use crate::views::pages::Pages;
+use crate::{Error, local};
+
+/// How often a query begins, while snapshots expire or definitions change under it.
+const ATTEMPTS: usize = 6;
+/// The name under which the user's files appear beside the rows of views.
+const FILES: &str = "files";
+
+/// Queries that are planned, with the cuts of their streams and the rows of their views.
+pub(super) struct Ready {
+    pub(super) prepared: Prepared,
+    work: Work,
+    sources: Sources,
+    pages: BTreeMap<String, Pages>,
+}
+
+impl Session {
+    pub(super) async fn query(
+        &mut self,
+        turn: Turn<'_>,
+        query: &Query,
+        answer: impl FnOnce(Rows) -> Answer,
+    ) -> Result<Answer, Error> {
+        let ready = self.ready(turn, PLAN, work_of(query)).await?;
+        if self.options.detach {
+            let job = self.job_of(turn, ready).await?;
+            return self
+                .backend
+                .detach(&job, Purpose::Query, turn.listener)
+                .await
+                .map(Answer::Detached);
+        }
+        self.rows(turn, ready).await.map(answer)
+    }
+
+    /// Plans queries under this name, and reads their streams.
+    pub(super) async fn ready(
+        &mut self,
+        turn: Turn<'_>,
+        name: &str,
+        work: Work,
+    ) -> Result<Ready, Error> {
+        for attempt in 0..ATTEMPTS {
+            let lookup = if attempt == 0 { Lookup::Cached } else { Lookup::Fresh };
+            let planned = self.plan(turn, lookup, |catalog| sql::prepare(name, &work, catalog));
+            let (prepared, mut sources) = planned.await?.ok_or_else(not_planned)?;
+            let Some(port) = self.backend.port().filter(|_| !sources.all_streams().is_empty())
+            else {
+                return Ok(Ready { prepared, work, sources, pages: BTreeMap::new() });
+            };
+            if !sources.has_only_views() {
+                port.caller().may(Right::Submit).map_err(|refusal| {
+                    Error::Forbidden(format!(
+                        "a query that names more than views is a job: {refusal}"
+                    ))
+                })?;
+            }
+            let read = sources.read(&*port, &prepared.plan, &self.options.temporary, turn.listener);
+            if let Some(pages) = read.await? {
+                let prepared = prepare_again(turn, name, &work, &sources.catalog)?;
+                return Ok(Ready { prepared, work, sources, pages });
+            }
+            self.backend.remote()?.forget_streams();
+        }
+        Err(Error::Unreachable(format!(
+            "the query has begun {ATTEMPTS} times, and each time its stream's coordinator or definition has changed \
+             before all rows were read. It is safe to try again"
+        )))
+    }
+
+    pub(super) async fn rows(&mut self, turn: Turn<'_>, ready: Ready) -> Result<Rows, Error> {
+        let columns = columns_of(&ready.prepared);
+        Ok(self.compute(turn, ready).await?.1.into_rows(columns))
+    }
+
+    /// Computes a query. Returns the plan that has run, and its outcome.
+    pub(super) async fn compute(
+        &mut self,
+        turn: Turn<'_>,
+        ready: Ready,
+    ) -> Result<(Prepared, Done), Error> {
+        if let Some(port) = self.backend.port().filter(|_| ready.sources.has_only_views()) {
+            let done = local::over_pages(port, ready.prepared.clone(), ready.pages, &self.options);
+            return Ok((ready.prepared, done.await?));
+        }
+        let job = self.job_of(turn, ready).await?;
+        Ok((job.prepared.clone(), self.backend.run(job, Purpose::Query, turn.listener).await?))
+    }
+
+    pub(super) async fn job_of(&mut self, turn: Turn<'_>, ready: Ready) -> Result<Job, Error> {
+        let Ready { prepared, work, sources: Sources { mut catalog, root, .. }, pages } = ready;
+        let Some(port) = self.backend.port().filter(|_| !pages.is_empty()) else {
+            return Job::new(prepared, root, &*self.finder).await;
+        };
+        let staging = Staging::new(&self.options.temporary)?;
+        if !catalog.files.is_empty() {
+            staging.link(FILES, &root)?;
+        }
+        for table in catalog.files.values_mut() {
+            table.pattern = format!("{FILES}/{}", table.pattern);
+        }
+        for (number, (view, pages)) in pages.into_iter().enumerate() {
+            let all =
+                Query { text: format!("FROM \"{}\"", view.replace('"', "\"\"")), place: None };
+            let all = prepare_again(turn, PLAN, &work_of(&all), &catalog)?;
+            let (columns, pages) = (columns_of(&all), [(view.clone(), pages)].into());
+            let rows = local::over_pages(Arc::clone(&port), all, pages, &self.options)
+                .await?
+                .into_rows(columns);
+            // No pattern that a query may write has `://`.
+            let (key, file) = (format!("view://{view}"), format!("view-{number}.ndjson"));
+            let table = FileTable { rows: rows.count, ..staging::table(&file, &rows.columns) };
+            staging.write(&file, rows, Some(Arc::clone(&port))).await?;
+            catalog.files.insert(key.clone(), table);
+            catalog.views.entry(view).and_modify(|table| table.file = Some(key));
+        }
+        let prepared = prepare_again(turn, prepared.plan.name(), &work, &catalog)?;
+        Job::staged(prepared, staging, &*self.finder).await
+    }
+}
+
+fn prepare_again(
+    turn: Turn<'_>,
+    name: &str,
+    work: &Work,
+    catalog: &Catalog,
+) -> Result<Prepared, Error> {
+    sql::prepare(name, work, catalog).map_err(|unprepared| match unprepared {
+        Unprepared::Wrong(error) => turn.script.mistake(&error),
+        other => Error::Incomplete(other.to_string()),
+    })
+}

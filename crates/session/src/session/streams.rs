@@ -1,0 +1,118 @@
+//! `CREATE STREAM`, `ALTER STREAM`, `DROP STREAM` and `SHOW STREAMS`.
+
+use cortado_engine::Type;
+use cortado_engine::sql::{self, ColumnChange};
+
+use super::{Session, Turn};
+use crate::answer::Answer;
+use crate::kind::Kind;
+use crate::rows::Rows;
+use crate::streams::{self, NewStream, Started};
+use crate::views::directory::NamedView;
+use crate::{Error, requests};
+
+impl Session {
+    pub(super) async fn create_stream(
+        &mut self,
+        turn: Turn<'_>,
+        statement: &sql::NewStream,
+    ) -> Result<Answer, Error> {
+        let name = &statement.name;
+        let text = cortado_stream::plan_of(statement).map_err(Error::BadInput)?;
+        let (port, directory) = self.backend.streams().await?;
+        let is_interrupted = match directory.stream(name) {
+            Some(stream) => streams::status(&*port, stream.job()).await?.schema_set.is_none(),
+            None => false,
+        };
+        if !is_interrupted
+            && !self.may_create(turn, Kind::Stream, name, statement.if_not_exists).await?
+        {
+            return Ok(Answer::Unchanged);
+        }
+        match streams::start(&*port, NewStream { name, text: &text, schemas: &[] }).await? {
+            Started::New(_) | Started::Running(_) => {
+                Ok(Answer::Defined { kind: Kind::Stream, name: name.clone() })
+            }
+            Started::OtherPlan => Err(Error::Conflict(format!(
+                "another statement has begun to create the stream '{name}'; choose another name, or DROP STREAM {name} \
+                 first"
+            ))),
+        }
+    }
+
+    pub(super) async fn alter_stream(
+        &mut self,
+        name: &str,
+        change: &ColumnChange,
+    ) -> Result<Answer, Error> {
+        let (port, directory) = self.backend.streams().await?;
+        let Some(stream) = directory.stream(name) else {
+            return Err(Error::BadInput(self.missing(Kind::Stream, name).await?));
+        };
+        stream.check_running()?;
+        let (schema, set) = stream.typed_schema(&*port).await?;
+        let mut views = Vec::new();
+        for named in stream.views(&*port).await? {
+            views.extend(named.open(&*port).await?.map(|open| (named.name(), open)));
+        }
+        let readers: Vec<_> =
+            views.iter().map(|(name, open)| (&**name, open.view.inputs())).collect();
+        let files = cortado_stream::alter(&schema.plan, &schema.files, change, &readers)
+            .map_err(Error::BadInput)?;
+        streams::put_schemas(&*port, stream.job(), set.saturating_add(1), files).await?;
+        Ok(Answer::Altered(name.to_owned()))
+    }
+
+    /// Checks that a stream can be dropped without `CASCADE`.
+    pub(super) async fn check_no_views(&mut self, name: &str) -> Result<(), Error> {
+        let (port, directory) = self.backend.streams().await?;
+        let Some(stream) = directory.stream(name) else { return Ok(()) };
+        let views: Vec<_> = stream.views(&*port).await?.iter().map(NamedView::name).collect();
+        if views.is_empty() {
+            return Ok(());
+        }
+        Err(Error::Conflict(format!(
+            "the stream '{name}' has views: {}; drop them first, or add CASCADE to delete their rows, too",
+            views.join(", ")
+        )))
+    }
+
+    /// Also deletes the earlier streams of the name, which would otherwise get it back.
+    pub(super) async fn drop_stream(
+        &mut self,
+        turn: Turn<'_>,
+        name: &str,
+        if_exists: bool,
+    ) -> Result<Answer, Error> {
+        let (port, directory) = self.backend.streams().await?;
+        let jobs = directory.jobs_of(name);
+        if jobs.is_empty() {
+            return self.nothing_to_drop(turn, Kind::Stream, name, if_exists).await;
+        }
+        for listed in jobs {
+            requests::delete(&*port, listed.job, listed.state.is_final()).await?;
+        }
+        Ok(Answer::Dropped { kind: Kind::Stream, name: name.to_owned() })
+    }
+
+    pub(super) async fn show_streams(&mut self) -> Result<Answer, Error> {
+        let (port, directory) = self.backend.streams().await?;
+        let mut rows = Vec::new();
+        for stream in directory.streams() {
+            let columns = match stream.schema(&*port).await {
+                Err(Error::NotFound(_) | Error::Ended(_)) => continue,
+                schema => schema?.columns.typed().len().to_string(),
+            };
+            let views = stream.views(&*port).await?.len().to_string();
+            let state = if stream.is_running() { "running" } else { "ended" }.to_owned();
+            let job = stream.job().to_string();
+            rows.push(
+                [stream.name, stream.listed.owner, state, columns, views, job].map(Some).to_vec(),
+            );
+        }
+        rows.sort();
+        let texts = ["name", "owner", "state"].map(|name| (name, Type::Text));
+        let rest = [("columns", Type::Int), ("views", Type::Int), ("job", Type::Text)];
+        Rows::of(&self.options.temporary, &[texts, rest].concat(), rows).map(Answer::Rows)
+    }
+}

@@ -1,0 +1,140 @@
+//! `CREATE MATERIALIZED VIEW`, `DROP MATERIALIZED VIEW` and `SHOW VIEWS`.
+
+use std::fs::File;
+use std::io::BufReader;
+
+use bytes::Bytes;
+use cortado_engine::Type;
+use cortado_engine::sql::NewView;
+use cortado_engine::view::{Draft, View};
+use cortado_protocol::rights::Right;
+use cortado_protocol::view::{ViewRequest, ViewSpec};
+use cortado_stream::time_text;
+
+use super::{Lookup, PLAN, Session, Turn, not_planned, work_of};
+use crate::Error;
+use crate::answer::Answer;
+use crate::kind::Kind;
+use crate::listener::Event;
+use crate::rows::Rows;
+use crate::views::directory::NamedView;
+use crate::views::{options, requests};
+
+/// The columns of `SHOW VIEWS`.
+const COLUMNS: [(&str, Type); 10] = [
+    ("name", Type::Text),
+    ("stream", Type::Text),
+    ("window", Type::Text),
+    ("keys", Type::Text),
+    ("values", Type::Text),
+    ("state", Type::Text),
+    ("failed", Type::Int),
+    ("error", Type::Text),
+    ("complete_from", Type::Text),
+    ("query", Type::Text),
+];
+
+impl Session {
+    pub(super) async fn create_view(
+        &mut self,
+        turn: Turn<'_>,
+        new: &NewView,
+    ) -> Result<Answer, Error> {
+        let spec = options::spec_of(new).map_err(|error| turn.script.mistake(&error))?;
+        let (port, _) = self.backend.streams().await?;
+        let planned = self.plan(turn, Lookup::Fresh, |catalog| Draft::new(&new.query, catalog));
+        let (draft, sources) = planned.await?.ok_or_else(not_planned)?;
+        let stream = &sources.streams.get(draft.stream()).ok_or_else(not_planned)?.stream;
+        port.caller().may_with(Right::Change, &stream.listed.owner)?;
+        let name = stream.name_of(&new.name);
+        if !self.may_create(turn, Kind::View, &name, new.if_not_exists).await? {
+            return Ok(Answer::Unchanged);
+        }
+        stream.check_running()?;
+        let spec = ViewSpec { definition: self.define(turn, draft).await?, ..spec };
+        requests::record(&*port, stream.job(), ViewRequest::Create(spec)).await?;
+        for table in sources.catalog.stored.keys() {
+            let note = format!(
+                "the view keeps the present rows of the table '{table}', and ignores later changes"
+            );
+            turn.listener.tell(Event::Note(&note));
+        }
+        Ok(Answer::Defined { kind: Kind::View, name })
+    }
+
+    /// The definition of a view, with the present rows of the tables that it joins.
+    async fn define(&mut self, turn: Turn<'_>, draft: Draft) -> Result<Bytes, Error> {
+        let mut results = Vec::new();
+        for query in draft.queries() {
+            let ready = self.ready(turn, PLAN, work_of(&query)).await?;
+            let rows = self.rows(turn, ready).await?;
+            let file =
+                File::open(rows.path()).map_err(|source| Error::io("read", rows.path(), source))?;
+            results.push(BufReader::new(file));
+        }
+        draft.define(results).map_err(|error| turn.script.mistake(&error))
+    }
+
+    pub(super) async fn drop_view(
+        &mut self,
+        turn: Turn<'_>,
+        name: &str,
+        if_exists: bool,
+    ) -> Result<Answer, Error> {
+        let (port, directory) = self.backend.streams().await?;
+        let Some(NamedView { stream, status }) = directory.view(name).await? else {
+            return self.nothing_to_drop(turn, Kind::View, name, if_exists).await;
+        };
+        stream.check_running()?;
+        match requests::record(&*port, stream.job(), ViewRequest::Drop(status.id)).await {
+            Ok(()) | Err(Error::NotFound(_)) => {
+                Ok(Answer::Dropped { kind: Kind::View, name: name.to_owned() })
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    pub(super) async fn show_views(&mut self) -> Result<Answer, Error> {
+        let (port, directory) = self.backend.streams().await?;
+        let mut rows = Vec::new();
+        for named in directory.views().await? {
+            let cached = self.views.get(port.caller(), &named.name());
+            let open = match cached
+                .filter(|of| of.id == named.status.id && of.stream.job() == named.stream.job())
+            {
+                None => named.open(&*port).await?,
+                cached => cached,
+            };
+            rows.extend(open.map(|open| row_of(named, &open.view)));
+        }
+        rows.sort();
+        Rows::of(&self.options.temporary, &COLUMNS, rows).map(Answer::Rows)
+    }
+}
+
+/// The values of [`COLUMNS`].
+fn row_of(named: NamedView, view: &View) -> Vec<Option<String>> {
+    let (mut window, mut keys, mut values) = (None, Vec::new(), Vec::new());
+    let key_columns = view.key_columns();
+    for (at, column) in view.columns().iter().enumerate() {
+        match column.name.clone() {
+            name if view.window_column() == Some(at) => window = Some(name),
+            name if key_columns.contains(&at) => keys.push(name),
+            name => values.push(name),
+        }
+    }
+    let (name, NamedView { stream, status }) = (named.name(), named);
+    let expired_ms = status.expired_ms.filter(|_| window.is_some());
+    vec![
+        Some(name),
+        Some(stream.name),
+        window,
+        Some(serde_json::Value::from(keys).to_string()),
+        Some(serde_json::Value::from(values).to_string()),
+        Some(if status.filling.is_some() { "filling" } else { "ready" }.to_owned()),
+        Some(status.failed.to_string()),
+        status.error,
+        status.from_ms.max(expired_ms).map(time_text),
+        Some(view.query().to_owned()),
+    ]
+}

@@ -1,0 +1,135 @@
+//! What the names of a statement stand for, and the reading of its streams at one cut each.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use cortado_engine::Plan;
+use cortado_engine::sql::Catalog;
+use cortado_protocol::JobId;
+use cortado_protocol::view::{PageRequest, Snapshot};
+
+use crate::Error;
+use crate::listener::{Event, Listener};
+use crate::port::Port;
+use crate::views::directory::{NamedStream, OpenView};
+use crate::views::pages::Pages;
+use crate::views::{gaps, snapshots};
+
+/// The files, tables, streams and views of a statement, by the names that it gives them.
+#[derive(Default)]
+pub(crate) struct Sources {
+    pub(crate) catalog: Catalog,
+    /// The folder from which the files are named.
+    pub(crate) root: PathBuf,
+    pub(crate) streams: BTreeMap<String, StreamSource>,
+    pub(crate) views: BTreeMap<String, Arc<OpenView>>,
+    /// Whether a view was taken from the cache.
+    pub(crate) is_cached: bool,
+}
+
+/// A stream whose events a statement reads.
+pub(crate) struct StreamSource {
+    pub(crate) stream: NamedStream,
+    /// The schema set that has the columns in the catalog.
+    pub(crate) schema_set: u32,
+}
+
+impl Sources {
+    /// Whether there are views, and nothing that needs a job.
+    pub(crate) fn has_only_views(&self) -> bool {
+        let Catalog { files, stored, streams, views, .. } = &self.catalog;
+        !views.is_empty() && files.is_empty() && stored.is_empty() && streams.is_empty()
+    }
+
+    /// The streams that are named, or whose views are.
+    pub(crate) fn all_streams(&self) -> BTreeMap<JobId, NamedStream> {
+        let named = self.streams.values().map(|of| &of.stream);
+        let all = named.chain(self.views.values().map(|of| &of.stream));
+        all.map(|stream| (stream.job(), stream.clone())).collect()
+    }
+
+    /// Takes one snapshot of each stream, puts its cut into the catalog, and fetches the pages that the plan needs
+    /// of each view. Returns `None` if the statement has to begin again.
+    pub(crate) async fn read(
+        &mut self,
+        port: &dyn Port,
+        plan: &Plan,
+        folder: &Path,
+        listener: &dyn Listener,
+    ) -> Result<Option<BTreeMap<String, Pages>>, Error> {
+        let (mut pages, mut taken) = (BTreeMap::new(), Vec::new());
+        for (job, stream) in self.all_streams() {
+            let wanted: Vec<_> = self.views_of(job).map(|(_, view)| view.id).collect();
+            let snapshot = snapshots::take(port, &stream, &wanted, listener).await?;
+            let Some(snapshot) = snapshot.filter(|of| self.fits(job, of)) else { return Ok(None) };
+            for (name, view) in self.views_of(job) {
+                let Some(range) = plan.key_range(name) else {
+                    pages.insert(name.clone(), Pages::new(folder));
+                    continue;
+                };
+                let first =
+                    PageRequest { snapshot: snapshot.id, view: view.id, range, from: Vec::new() };
+                let Some(fetched) = Pages::fetch(port, job, first, folder).await? else {
+                    return Ok(None);
+                };
+                pages.insert(name.clone(), fetched);
+            }
+            taken.push((stream, snapshot));
+        }
+        for (stream, snapshot) in &taken {
+            self.set_cut(stream.job(), snapshot);
+            self.tell(stream, snapshot, plan, listener);
+        }
+        Ok(Some(pages))
+    }
+
+    fn views_of(&self, job: JobId) -> impl Iterator<Item = (&String, &Arc<OpenView>)> + Send {
+        self.views.iter().filter(move |(_, view)| view.stream.job() == job)
+    }
+
+    fn events_of(&self, job: JobId) -> Option<&StreamSource> {
+        self.streams.values().find(|of| of.stream.job() == job)
+    }
+
+    /// Whether the names still mean what the catalog says. A newer stream may have the name of an ended one.
+    fn fits(&self, job: JobId, snapshot: &Snapshot) -> bool {
+        let is_altered = self.events_of(job).is_some_and(|of| of.schema_set != snapshot.schema_set);
+        !(is_altered || self.is_cached && snapshot.ended)
+    }
+
+    fn set_cut(&mut self, job: JobId, snapshot: &Snapshot) {
+        for table in self.catalog.streams.values_mut().filter(|table| table.job == job) {
+            table.cut = snapshot.into();
+        }
+        for (name, table) in &mut self.catalog.views {
+            if self.views.get(name).is_some_and(|view| view.stream.job() == job) {
+                table.cut = snapshot.into();
+            }
+        }
+    }
+
+    /// Names the cut, and warns of what the answer lacks.
+    fn tell(
+        &self,
+        stream: &NamedStream,
+        snapshot: &Snapshot,
+        plan: &Plan,
+        listener: &dyn Listener,
+    ) {
+        listener.tell(Event::Cut {
+            stream: &stream.name,
+            cut: &snapshot.cut,
+            batches: snapshot.batches,
+        });
+        let of_views = self.views_of(stream.job()).filter_map(|(name, open)| {
+            let status = snapshot.views.iter().find(|status| status.id == open.id)?;
+            Some(gaps::of_view(name, &open.view, status, &plan.key_range(name)?))
+        });
+        let of_stream =
+            self.events_of(stream.job()).and_then(|_| gaps::of_stream(&stream.name, snapshot));
+        for warning in of_views.flatten().chain(of_stream) {
+            listener.tell(Event::Warning(&warning));
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! Warnings about the events that an answer does not include.
+
+use cortado_engine::view::View;
+use cortado_protocol::view::{KeyRange, Snapshot, ViewStatus};
+use cortado_report::grouped;
+use cortado_stream::time_text;
+
+/// What the rows of a view in this range lack.
+pub(crate) fn of_view(
+    name: &str,
+    view: &View,
+    status: &ViewStatus,
+    range: &KeyRange,
+) -> Vec<String> {
+    let (first, mut warnings) = (range.windows.0, Vec::new());
+    if status.failed > 0 {
+        let events = if status.failed == 1 { "event" } else { "events" };
+        let example = status.error.as_ref().map_or(String::new(), |error| format!(": {error}"));
+        warnings.push(format!(
+            "the view '{name}' leaves out {} {events} for which its query fails{example}",
+            grouped(status.failed)
+        ));
+    }
+    let is_total = view.window_column().is_none();
+    if let Some(from) = status.from_ms.filter(|from| is_total || first < view.first_whole(*from)) {
+        warnings.push(format!(
+            "the view '{name}' lacks the events before {}, which were retired when it was created",
+            time_text(from)
+        ));
+    }
+    if let Some(end) = status.expired_ms.filter(|end| first < view.first_open(*end)) {
+        warnings.push(format!(
+            "the view '{name}' lacks the windows that end by {}, which are older than its retention",
+            time_text(end)
+        ));
+    }
+    warnings
+}
+
+/// What the events of a stream lack.
+pub(crate) fn of_stream(name: &str, snapshot: &Snapshot) -> Option<String> {
+    let from = time_text(snapshot.from_ms?);
+    Some(format!(
+        "the stream '{name}' lacks the events before {from}, which are older than its retention"
+    ))
+}

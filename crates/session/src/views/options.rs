@@ -1,0 +1,82 @@
+//! The options of `CREATE MATERIALIZED VIEW … WITH (…)`.
+
+use cortado_engine::sql::{NewView, Parameter, Setting, SqlError, nearest};
+use cortado_protocol::view::ViewSpec;
+use cortado_stream::{Webhook, parse_span};
+
+/// The least time between two publications of a view's rows, unless it has the option `refresh`.
+const REFRESH_MS: u64 = 1_000;
+const KEYS: [&str; 9] = [
+    "retention",
+    "refresh",
+    "webhook",
+    "secret",
+    "headers.NAME",
+    "retry",
+    "first",
+    "longest",
+    "attempts",
+];
+
+/// What a statement says about its view, without the definition.
+pub(crate) fn spec_of(new: &NewView) -> Result<ViewSpec, SqlError> {
+    let mut spec =
+        ViewSpec { name: new.name.clone(), refresh_ms: REFRESH_MS, ..ViewSpec::default() };
+    let (mut webhook, mut headers) = (toml::Table::new(), toml::Table::new());
+    for setting in &new.options {
+        let key = setting.key.as_str();
+        match key {
+            "retention" => spec.retention_ms = Some(span(setting)?),
+            "refresh" => spec.refresh_ms = span(setting)?.unsigned_abs(),
+            "attempts" => drop(webhook.insert(key.to_owned(), count(setting)?.into())),
+            "webhook" | "secret" | "retry" | "first" | "longest" => {
+                webhook.insert(key.to_owned(), text(setting)?.into());
+            }
+            _ => {
+                let name = key.strip_prefix("headers.").ok_or_else(|| unknown(setting))?;
+                headers.insert(name.to_owned(), text(setting)?.into());
+            }
+        }
+    }
+    let is_of_webhook = |of: &&Setting| !matches!(&*of.key, "retention" | "refresh");
+    let Some(first) = new.options.iter().find(is_of_webhook) else { return Ok(spec) };
+    if !webhook.contains_key("webhook") {
+        return Err(mistake(first, "it belongs to a webhook; add webhook = 'URL'"));
+    }
+    webhook.insert("headers".to_owned(), headers.into());
+    let webhook = webhook.to_string();
+    // A place would make the error quote the line, with its secrets.
+    Webhook::of_view(&new.name, &webhook).map_err(|message| SqlError { message, place: None })?;
+    Ok(ViewSpec { webhook: Some(webhook), ..spec })
+}
+
+fn text(setting: &Setting) -> Result<&str, SqlError> {
+    match &setting.value {
+        Parameter::Text(text) => Ok(text),
+        _ => Err(mistake(setting, "expected a text in single quotes")),
+    }
+}
+
+fn span(setting: &Setting) -> Result<i64, SqlError> {
+    parse_span(text(setting)?).map_err(|why| mistake(setting, &why))
+}
+
+fn count(setting: &Setting) -> Result<u32, SqlError> {
+    let count = match &setting.value {
+        Parameter::Number(digits) | Parameter::Text(digits) => digits.parse().ok(),
+        _ => None,
+    };
+    count.ok_or_else(|| mistake(setting, "expected a whole number"))
+}
+
+fn unknown(setting: &Setting) -> SqlError {
+    let advice = match nearest(&setting.key, KEYS.into_iter()) {
+        Some(near) => format!("did you mean {near}?"),
+        None => format!("expected {}", KEYS.join(", ")),
+    };
+    mistake(setting, &format!("a view has no such option; {advice}"))
+}
+
+fn mistake(setting: &Setting, what: &str) -> SqlError {
+    SqlError { message: format!("{}: {what}", setting.key), place: setting.place }
+}

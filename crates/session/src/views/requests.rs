@@ -1,0 +1,48 @@
+//! Requests about the views of one stream.
+
+use bytes::Bytes;
+use cortado_protocol::JobId;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::stream::{StreamRequest, StreamResponse};
+use cortado_protocol::view::{ViewRequest, ViewResponse, ViewStatus};
+
+use crate::Error;
+use crate::requests::{Requests, status_after};
+
+/// The answer and its tail; `None` if the stream or the view was dropped.
+pub(crate) async fn ask(
+    cluster: &dyn Requests,
+    stream: JobId,
+    request: ViewRequest,
+) -> Result<Option<(ViewResponse, Bytes)>, Error> {
+    match cluster.ask(ClientRequest::Stream(stream, StreamRequest::View(request))).await {
+        Ok((ClientResponse::Stream(StreamResponse::View(answer)), tail)) => {
+            Ok(Some((answer, tail)))
+        }
+        Ok(_) => Err(Error::unexpected()),
+        Err(Error::NotFound(_) | Error::Ended(_)) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Creates or drops a view, and returns once that is durable.
+pub(crate) async fn record(
+    cluster: &dyn Requests,
+    stream: JobId,
+    request: ViewRequest,
+) -> Result<(), Error> {
+    status_after(cluster, ClientRequest::Stream(stream, StreamRequest::View(request)))
+        .await
+        .map(drop)
+}
+
+/// The views of a stream.
+pub(crate) async fn list(cluster: &dyn Requests, stream: JobId) -> Result<Vec<ViewStatus>, Error> {
+    match ask(cluster, stream, ViewRequest::List).await {
+        Ok(Some((ViewResponse::Views(views), _))) => Ok(views),
+        Ok(Some(_)) => Err(Error::unexpected()),
+        // A stream without columns refuses the request.
+        Ok(None) | Err(Error::BadInput(_)) => Ok(Vec::new()),
+        Err(error) => Err(error),
+    }
+}
