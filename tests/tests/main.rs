@@ -27,6 +27,7 @@ mod logs;
 mod manual;
 mod membership;
 mod memory;
+mod meters;
 mod netem;
 mod open_files;
 mod operation;

@@ -1,4 +1,5 @@
-//! Runs the scripts of `tests/sql/` in one process and on a cluster. Their files are in `tests/sql/data/`.
+//! Runs the scripts of `tests/sql/` in one process and on a cluster, and those of `tests/sql/cluster/` only on a
+//! cluster. Their files are in `tests/sql/data/`.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -39,11 +40,12 @@ impl DB for Database {
     }
 }
 
-fn run_scripts(connect: impl Fn(Options) -> Session) {
+fn run_scripts(folders: &[&str], connect: impl Fn(Options) -> Session) {
     let (runtime, folder) =
         (Runtime::new().unwrap(), Path::new(env!("CARGO_MANIFEST_DIR")).join("sql"));
     let _entered = runtime.enter();
-    let files = folder.read_dir().unwrap().map(|entry| entry.unwrap().path());
+    let files = folders.iter().flat_map(|name| folder.join(name).read_dir().unwrap());
+    let files = files.map(|entry| entry.unwrap().path());
     let scripts: Vec<_> =
         files.filter(|path| path.extension().is_some_and(|of| of == "slt")).collect();
     assert!(!scripts.is_empty());
@@ -59,13 +61,13 @@ fn run_scripts(connect: impl Fn(Options) -> Session) {
 
 #[test]
 fn scripts_pass_in_one_process() {
-    run_scripts(Session::in_process);
+    run_scripts(&["."], Session::in_process);
 }
 
 #[test]
 fn scripts_pass_on_a_cluster() {
     let cluster = Cluster::up(3);
-    run_scripts(|options| {
+    run_scripts(&[".", "cluster"], |options| {
         Session::new(Arc::new(cortado::Cluster::from_folder(&cluster.dir()).unwrap()), options)
     });
 }

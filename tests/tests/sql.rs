@@ -29,6 +29,7 @@ fn mistakes_show_before_anything_runs() {
         ("UPDATE t SET a = 1", &[], "UPDATE is not supported"),
         ("-- nothing here", &[], "there is no statement"),
         ("report.sql", &[], "cortado sql -f report.sql"),
+        ("SHOW STREAMS", &[], "streams and their views need a cluster"),
         ("DROP TABLE t", &[], "there is no table 't'"),
         ("SELECT 1", &["--format", "parquet"], "--out FILE"),
         ("SELECT 1; SELECT 2", &["--out", "/dev/null"], "2 statements have rows"),

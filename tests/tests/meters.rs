@@ -1,0 +1,7 @@
+//! Streams and materialized views that SQL makes and reads. `tests/sql/cluster/` has the statements' errors.
+
+mod faults;
+mod meter;
+mod outputs;
+mod queries;
+mod retention;

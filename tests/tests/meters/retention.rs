@@ -1,0 +1,54 @@
+//! What a stream keeps, and what its views keep.
+
+use serde_json::json;
+use tests::cluster::wait_for;
+
+use super::meter::{HOURLY, Meter, prompt, usage};
+
+#[test]
+fn a_view_outlives_the_events_and_answers_say_what_they_lack() {
+    let view = |name: &str, days: &str| HOURLY.replace("hourly", name).replace("400d", days);
+    let meter =
+        Meter::up(1, &[&usage("retention = '2d', horizon = '1h'"), HOURLY, &view("brief", "5d")]);
+    for (id, minute) in [(1, "11-01T10:00"), (2, "11-17T10:00"), (4, "11-20T10:00")] {
+        meter.post(&[prompt(id, minute, "acme", id)]);
+    }
+    let total = |from: &str| meter.ask(&format!("SELECT sum(tokens) FROM {from}")).json();
+    let lacks = |from: &str, tokens: u32, warning: &str| {
+        let answer = wait_for(&format!("{tokens} tokens in {from}"), 40, || {
+            Some(total(from)).filter(|answer| answer["rows"] == json!([[tokens]]))
+        });
+        assert!(answer["warnings"].to_string().contains(warning), "{answer}");
+    };
+    lacks("brief", 6, "the view 'brief' lacks the windows that end by 2024-11-1");
+    lacks("usage", 4, "the stream 'usage' lacks the events before 2024-11-1");
+    meter.csv(&view("later", "400d"));
+    lacks("later", 4, "retired when it was created");
+    for (from, tokens) in [
+        ("hourly", 7),
+        ("brief WHERE hour >= '2024-11-17'", 6),
+        ("later WHERE hour >= '2024-11-20'", 4),
+    ] {
+        let answer = total(from);
+        assert_eq!(
+            [&answer["rows"], &answer["warnings"]],
+            [&json!([[tokens]]), &json!([])],
+            "{from}"
+        );
+    }
+}
+
+#[test]
+fn a_stream_beyond_its_quota_refuses_events_and_counts_the_acknowledged_ones() {
+    let meter = Meter::up(1, &[&usage("quota_bytes = 1048576"), HOURLY]);
+    let mut acknowledged = 0;
+    let refusal = wait_for("a refusal", 60, || {
+        let ids = acknowledged..acknowledged + 500;
+        let answer =
+            meter.try_post(&Vec::from_iter(ids.map(|id| prompt(id, "11-05T10:00", "acme", 1))));
+        acknowledged += if answer.status == 200 { 500 } else { 0 };
+        (answer.status != 200).then_some(answer)
+    });
+    assert!(refusal.status == 503 && refusal.json_error().contains("quota"), "{refusal:?}");
+    assert_eq!(meter.rows("SELECT calls FROM hourly"), json!([[acknowledged]]));
+}
