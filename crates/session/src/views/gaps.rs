@@ -21,8 +21,8 @@ pub(crate) fn of_view(
             grouped(status.failed)
         ));
     }
-    let is_total = view.window_column().is_none();
-    if let Some(from) = status.from_ms.filter(|from| is_total || first < view.first_whole(*from)) {
+    let is_affected = |from: &i64| view.first_whole(*from).is_none_or(|whole| first < whole);
+    if let Some(from) = status.from_ms.filter(is_affected) {
         warnings.push(format!(
             "the view '{name}' lacks the events before {}, which were retired when it was created",
             time_text(from)
