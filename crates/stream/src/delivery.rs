@@ -30,6 +30,19 @@ pub fn key_of(output: &str, row: &str) -> Option<String> {
     }))
 }
 
+/// Like [`key_of`], for a row of a view.
+#[must_use]
+pub fn key_of_view(row: &str) -> Option<String> {
+    #[derive(serde::Deserialize)]
+    struct Identity {
+        key: String,
+        cut: String,
+        revision: u64,
+    }
+    let Identity { key, cut, revision } = serde_json::from_str(row).ok()?;
+    Some(plain(&format!("{key}/{cut}/{revision}")))
+}
+
 /// Longest key. A longer one is replaced by its hash.
 const KEY_BYTES: usize = 512;
 

@@ -12,6 +12,7 @@
 
 mod alerts;
 mod batch_set;
+mod compressed;
 mod counting;
 mod cut;
 mod ddl;
@@ -51,14 +52,15 @@ mod windows;
 
 pub use alerts::{Recent, group_key};
 pub use batch_set::Batch;
+pub use compressed::Compressed;
 pub use counting::Counting;
 pub use cut::Cut;
 pub use ddl::{alter, plan_of, slots_of_stream};
 pub use decoder::Decoder;
 pub use dedup::SlotIds;
 pub use defect::Defect;
-pub use delivery::{failed_row, for_readers, key_of};
 pub use delta::{delta_identity, stored_events};
+pub use delivery::{failed_row, for_readers, key_of, key_of_view};
 pub use destinations::{Destination, Destinations};
 pub use fence::Fence;
 pub use fold::{Deltas, Worker};
@@ -66,7 +68,7 @@ pub use glance::{Claimed, glance};
 pub use late::{LateEvents, TOO_LATE, late_rows};
 pub use letters::{CodedLetter, DeadLetter, DeadLetters, Kind};
 pub use map::{dead_letters, is_valid, map_events};
-pub use outputs::{OutputBatch, OutputRow, PublishedWindow};
+pub use outputs::{Attachment, OutputBatch, OutputRow, PublishedWindow};
 pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
 pub use plan::{
     Column, Columns, Field, Json, PlanError, Retry, StreamPlan, Webhook, WindowKey, parse_span,

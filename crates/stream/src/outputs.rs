@@ -4,9 +4,11 @@ use bytes::Bytes;
 use cortado_protocol::Edge;
 use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::stream::Cursor;
+use cortado_protocol::view::ViewId;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use crate::compressed::Compressed;
 use crate::cut::Cut;
 use crate::plan::WindowKey;
 use crate::retirement::{Checkpoint, LateBatch};
@@ -36,6 +38,39 @@ pub struct OutputBatch {
     pub outputs: Vec<(Edge, u64)>,
     /// Positions of the deliveries to webhooks, by output.
     pub delivered: Vec<(String, Cursor)>,
+    /// What it has for views. It is encoded behind the batch.
+    #[serde(skip)]
+    pub attachment: Option<Attachment>,
+}
+
+/// What an output batch of a stream with columns may have. Variants are only appended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Attachment {
+    /// A segment of a [`Run`](crate::views::Run).
+    Segment(Bytes),
+    /// Rows of a view, as of the batch's cut.
+    Rows {
+        /// The view.
+        view: ViewId,
+        /// Its name.
+        output: String,
+        /// A list of JSON objects.
+        rows: Compressed,
+    },
+    /// The batch's rows are dead letters of conflicts.
+    Conflicts {
+        /// Whether all conflicts as of its cut are published with them.
+        is_last: bool,
+    },
+    /// A [`Manifest`](crate::views::Manifest) of the batch's cut.
+    Manifest {
+        /// The time of the checkpoint that it follows from.
+        checkpoint_ms: Option<i64>,
+        /// The manifest.
+        manifest: Compressed,
+    },
+    /// The views at the end of the stream: a [`Pinned`](crate::views::Pinned).
+    End(Compressed),
 }
 
 /// A published revision of a window.
@@ -81,7 +116,19 @@ impl OutputBatch {
         let (windows, rows, outputs) = (Vec::new(), Vec::new(), Vec::new());
         let (end, retired, late, delivered) = (None, None, Vec::new(), Vec::new());
         let oldest_ms = i64::MAX;
-        Self { oldest_ms, until_ms, cut, windows, rows, end, retired, late, outputs, delivered }
+        Self {
+            oldest_ms,
+            until_ms,
+            cut,
+            windows,
+            rows,
+            end,
+            retired,
+            late,
+            outputs,
+            delivered,
+            attachment: None,
+        }
     }
 
     /// Reads only the end of the first window from an encoded batch; `None` if the bytes are no output

@@ -10,12 +10,16 @@
 use bytes::Bytes;
 use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::stream::GOES_ON;
+use cortado_protocol::view::ViewId;
 use serde::{Deserialize, Serialize};
 
-use crate::outputs::{OutputBatch, OutputRow};
+use crate::outputs::{Attachment, OutputBatch, OutputRow};
 
 /// About the bytes that a row takes beside its texts, in an entry or in an answer.
 pub const ROW_OVERHEAD: usize = 24;
+
+/// Stands between a batch and its attachment. It is a whole [`Part`], behind which a part has nothing.
+const ATTACHED: &[u8] = &[0, 0];
 
 /// The place of an entry in a round of several.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,9 +46,39 @@ impl OutputEntry {
     /// If the bytes are none.
     pub fn decode(bytes: &[u8]) -> Result<Self, FrameError> {
         let malformed = |_| FrameError::Malformed("not an output batch");
-        let (batch, rest) = postcard::take_from_bytes(bytes).map_err(malformed)?;
+        let (mut batch, rest): (OutputBatch, _) =
+            postcard::take_from_bytes(bytes).map_err(malformed)?;
+        if let Some(attachment) = rest.strip_prefix(ATTACHED).filter(|rest| !rest.is_empty()) {
+            batch.attachment = Some(frame::from_postcard(attachment)?);
+            return Ok(Self { batch, part: None });
+        }
         let part = (!rest.is_empty()).then(|| frame::from_postcard(rest)).transpose()?;
         Ok(Self { batch, part })
+    }
+
+    /// The view whose rows it has, if any.
+    #[must_use]
+    pub fn view(&self) -> Option<ViewId> {
+        if let Some(Attachment::Rows { view, .. }) = self.batch.attachment {
+            Some(view)
+        } else {
+            None
+        }
+    }
+
+    /// Its rows.
+    ///
+    /// # Errors
+    /// If those of a view can't be read.
+    pub fn into_rows(self) -> Result<Vec<OutputRow>, FrameError> {
+        let Some(Attachment::Rows { output, rows, .. }) = self.batch.attachment else {
+            return Ok(self.batch.rows);
+        };
+        Ok(rows
+            .value::<Vec<_>>()?
+            .into_iter()
+            .map(|json| OutputRow { output: output.clone(), json })
+            .collect())
     }
 
     /// Number of entries of its round that follow it.
@@ -64,9 +98,26 @@ pub struct EncodedRound {
 }
 
 impl EncodedRound {
-    /// Encodes a round in entries that have about `limit` bytes at most, beside its cut.
+    /// Encodes batches of one entry each that are written in one go; `None` if there are none. The last one stands
+    /// for all.
+    pub fn of_all(batches: impl IntoIterator<Item = OutputBatch>) -> Option<Self> {
+        batches.into_iter().map(|batch| Self::new(batch, usize::MAX)).reduce(|mut all, next| {
+            all.entries.extend(next.entries);
+            Self { batch: next.batch, ..all }
+        })
+    }
+
+    /// Encodes a round in entries that have about `limit` bytes at most, beside its cut. A round with an attachment
+    /// is one entry.
     #[must_use]
     pub fn new(mut batch: OutputBatch, limit: usize) -> Self {
+        if let Some(attachment) = &batch.attachment {
+            let entry = [&batch.encode(), ATTACHED, &frame::to_postcard(attachment)].concat();
+            return Self {
+                batch: OutputBatch { rows: Vec::new(), ..batch },
+                entries: vec![entry.into()],
+            };
+        }
         let rows = std::mem::take(&mut batch.rows);
         let state = batch.encode();
         if state.len() + rows.iter().map(bytes_of).sum::<usize>() <= limit {

@@ -235,7 +235,7 @@ pub(crate) fn dead_row(cut: &Cut, origin: Place, reason: &str) -> Map<String, Va
     row
 }
 
-fn conflict_row(cut: &Cut, conflict: &Conflict) -> OutputRow {
+pub(crate) fn conflict_row(cut: &Cut, conflict: &Conflict) -> OutputRow {
     let reason = "conflict: an event with this id and other content counts";
     let mut row = dead_row(cut, conflict.origin, reason);
     row.insert("event_id".into(), conflict.id.as_str().into());

@@ -1,5 +1,31 @@
 //! Materialized views: what the owners of slots and the coordinator compute for a stream that has columns.
+//!
+//! Slots turn new events into *partial states*, one for each key and *pane* ([`Folded`]). The coordinator keeps them
+//! in a log-structured merge tree (O'Neil and others, Acta Informatica 33, 1996): sorted [`Run`]s that are never
+//! changed, only merged ([`Compaction`]). A row is the merge of all states of its key, so a late event adds one
+//! state, however large its window is. The [`Manifest`] names the runs, and the cut that they include.
 
+mod absorb;
+mod compaction;
+mod cursor;
 mod folded;
+mod manifest;
+mod page;
+mod rows;
+mod run;
+mod scan;
+mod segment;
+mod sweep;
+#[cfg(test)]
+mod tests;
+mod tree;
 
+pub use absorb::{Absorbed, absorb};
+pub use compaction::{Compaction, Merged};
 pub use folded::{Counts, FoldRequest, Folded, FoldedView, Partial, Scope};
+pub use manifest::{Manifest, Refold};
+pub use page::{Page, Pinned, Readable};
+pub use run::{Reading, Run};
+pub use segment::TreeError;
+pub use sweep::{Progress, Sweep, Swept, row_key};
+pub use tree::Tree;

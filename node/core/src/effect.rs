@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cortado_protocol::access::Access;
 use cortado_protocol::client::{BatchReply, ClientResponse};
 use cortado_protocol::{JobId, NodeId};
-use cortado_stream::StreamPlan;
+use cortado_stream::Webhook;
 
 use crate::jobs::task::Task;
 use crate::storage::record::Group;
@@ -95,10 +95,8 @@ pub enum Effect {
 /// A webhook of a stream.
 #[derive(Clone, Debug)]
 pub struct Target {
-    /// The stream's plan.
-    pub plan: Arc<StreamPlan>,
-    /// The number of the webhook in the plan.
-    pub number: usize,
+    /// The webhook.
+    pub webhook: Arc<Webhook>,
     /// Whether an admin has started the stream.
     pub is_admins: bool,
 }

@@ -52,6 +52,21 @@ pub struct Budget {
 }
 
 impl Budget {
+    /// For the events of one fold into views, as they were sent.
+    pub(crate) fn view_fold(&self) -> u64 {
+        (8 * self.round_part).min(self.streams / 4) as u64
+    }
+
+    /// For the runs of one stream's views that are not in the log.
+    pub(crate) fn view_runs(&self) -> u64 {
+        (4 * self.round_part).min(self.streams / 16) as u64
+    }
+
+    /// For a segment of a view, and for the rows of a page.
+    pub(crate) fn view_step(&self) -> usize {
+        (self.round_part / 8).max(1)
+    }
+
     /// Divides a node's memory, for this number of folds at a time.
     #[must_use]
     pub fn of(memory: usize, folds: usize) -> Self {

@@ -45,7 +45,7 @@ impl Webhooks {
         let post = if target.is_admins { &self.of_admins } else { &self.of_clients };
         let (post, done) = (post.clone(), self.done.clone());
         tokio::spawn(async move {
-            let webhook = &target.plan.webhooks()[target.number];
+            let webhook = &target.webhook;
             let headers = headers(webhook, key, unix_ms() / 1000, &body);
             let result = post.json(&webhook.url, &headers, body.into()).await;
             // The node may be stopping.

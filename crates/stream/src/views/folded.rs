@@ -62,6 +62,14 @@ pub struct Counts {
     pub conflicts: i64,
 }
 
+impl std::ops::AddAssign for Counts {
+    fn add_assign(&mut self, change: Self) {
+        self.counted = self.counted.saturating_add(change.counted);
+        self.duplicates = self.duplicates.saturating_add(change.duplicates);
+        self.conflicts = self.conflicts.saturating_add(change.conflicts);
+    }
+}
+
 /// What the events of a slot add to one view.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FoldedView {

@@ -348,7 +348,9 @@ impl JobLog {
     /// Estimated memory of its specification and its schema sets, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         let brief = || self.brief.as_ref().map_or(0, |brief| brief.bytes());
-        self.plan.as_ref().map_or_else(brief, |plan| plan.bytes) + self.stream().schema_bytes()
+        self.plan.as_ref().map_or_else(brief, |plan| plan.bytes)
+            + self.stream().schema_bytes()
+            + self.stream().views.bytes()
     }
 
     /// Compiles the plan, if there is one to compile.

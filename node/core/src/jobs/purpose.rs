@@ -77,8 +77,10 @@ pub(crate) enum Purpose {
     StreamSummary(Origin),
     /// A client wants rows that a stream has published.
     Rows(Origin),
+    /// A client wants the list of the views of a stream that has ended, or else a snapshot.
+    EndedViews { origin: Origin, job: JobId, is_list: bool },
     /// Rows of a stream for the webhook with this number.
-    Deliver(JobId, usize),
+    Deliver(JobId, u64),
     /// A client wants a row delivered again.
     DeliverAgain(Origin, JobId),
 }

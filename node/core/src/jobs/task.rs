@@ -136,7 +136,10 @@ impl Task {
             Self::Evict(..) | Self::Load(_) => "scratch",
             Self::Fold(fold) => fold.name(),
             Self::ReadEvents { .. } => "read_events",
-            Self::Stream(_, StreamTask::Publish(_) | StreamTask::Late(_)) => "publish",
+            Self::Stream(
+                _,
+                StreamTask::Publish(_) | StreamTask::Late(_) | StreamTask::Views(_),
+            ) => "publish",
             Self::Stream(..) => READ_STREAM,
             Self::Read(_) | Self::Excerpts(_) => "read",
             Self::KeptRejects(_) | Self::Rejects { .. } => "rejects",

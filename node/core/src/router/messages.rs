@@ -9,6 +9,7 @@ use super::Core;
 use crate::jobs::purpose::{Asked, Fetch};
 use crate::storage::handoff::{self, Have};
 use crate::storage::state_files::Question;
+use crate::streams::coordinator::barrier::{Held, held_here};
 use crate::streams::retention::Promised;
 
 impl Core {
@@ -88,6 +89,19 @@ impl Core {
 
             // Streams.
             PeerMessage::Committed { job, batches } => self.on_committed(job, batches),
+            PeerMessage::AskHeld { job, round } => {
+                self.out.send(from, held_here(&self.facts, job, round))
+            }
+            PeerMessage::Held { job, round, ends, retired_ms } => {
+                self.streams.on_held(
+                    &self.facts,
+                    from,
+                    job,
+                    round,
+                    &Held { ends: ends.into_iter().collect(), retired_ms },
+                );
+                self.drive_stream(job);
+            }
             PeerMessage::Retire { job, before_ms, generation } => {
                 self.on_retire(from, job, (before_ms, generation));
             }
@@ -120,7 +134,7 @@ impl Core {
             PeerMessage::InForce(version) => self.on_in_force(from, version),
             PeerMessage::Unknown => self.on_unknown(from, &tail),
             // The acknowledgement is the answer.
-            PeerMessage::Ping | PeerMessage::AskHeld { .. } | PeerMessage::Held { .. } => {}
+            PeerMessage::Ping => {}
         }
     }
 }

@@ -13,6 +13,8 @@
 //! gap-free prefixes of all publishers that were read. Its entries are on an edge that only this coordinator writes,
 //! during this tenure, so two coordinators never write the same number. A round that can't continue starts over
 //! from the ledgers. Only a round that is already being written is written to the end, byte for byte.
+//!
+//! The rounds of a stream with columns have only dead letters. Its panes are folded into its [`views`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +26,7 @@ use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{JobEntry, Manifest};
 use cortado_protocol::peer::{EdgeCoverage, NotStored};
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, NodeId, Slot, SlotSet, content_hash};
-use cortado_stream::{OutputBatch, StreamPlan};
+use cortado_stream::{Attachment, Compressed, OutputBatch, StreamPlan};
 
 use crate::config::PlantedBug;
 use crate::facts::Facts;
@@ -37,6 +39,7 @@ use crate::streams::task::StreamOutput;
 
 mod admission;
 mod age;
+pub(crate) mod barrier;
 mod close_latency;
 mod committed;
 mod deliveries;
@@ -51,9 +54,11 @@ pub(crate) mod requests;
 mod retiring;
 mod rounds;
 mod sealing;
+mod snapshots;
 mod state;
 mod status;
 mod stream;
+mod views;
 
 use events::Reads;
 use stream::{Step, Stream};
@@ -71,6 +76,8 @@ pub(crate) struct Streams {
     all: BTreeMap<JobId, Stream>,
     /// Clients that read events.
     reads: Reads,
+    /// The snapshots that clients read.
+    pins: snapshots::Pins,
     /// When their memory is counted next.
     count_at: Duration,
 }
@@ -114,6 +121,7 @@ impl Streams {
     /// Continues the reads of clients, and counts memory.
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
         self.count_memory(facts);
+        self.pins.expire(facts.now);
         self.reads.tick(facts, out);
         self.take_checked(facts);
     }
@@ -137,13 +145,20 @@ impl Streams {
             log.blame().and_then(Blame::suspension).filter(|_| facts.has_protocol_23());
         stream.update_held(facts, suspension);
         let is_suspended = stream.is_suspended();
+        stream.answer_queries(facts, out, job, &mut self.pins);
         if now < stream.resume_at {
             return Next::Nothing;
         }
         stream.give_up_frozen(facts, out, job);
+        stream.give_up_dropped(log.stream());
         stream.deliver(facts, out, job);
         match &mut stream.step {
-            Step::Idle => return stream.go_on(facts, out, (job, log), &mut self.reads),
+            Step::Idle => {
+                let next = stream.go_on(facts, out, (job, log), &mut self.reads);
+                // Batches without events are folded without a step.
+                stream.answer_queries(facts, out, job, &mut self.pins);
+                return next;
+            }
             Step::Fold { slots, .. } if !is_suspended => {
                 slots.ask(facts, out, job);
                 stream.folded(facts, out, job);
@@ -177,6 +192,20 @@ impl Streams {
             stream.committed.add(edge, &numbers);
         }
         self.drive(facts, out, job)
+    }
+
+    /// A member says which batches it holds.
+    pub(crate) fn on_held(
+        &mut self,
+        facts: &Facts,
+        from: NodeId,
+        job: JobId,
+        round: u64,
+        held: &barrier::Held,
+    ) {
+        if let Some(stream) = self.all.get_mut(&job) {
+            stream.queries.heard(facts, from, round, held);
+        }
     }
 
     /// A node has refused an entry. If it is a publisher's batch and the node lacks room, the publisher is
@@ -347,6 +376,9 @@ impl Streams {
             TaskOutput::Stream(StreamOutput::Unfinished(rounds)) => {
                 stream.state.await_parts(&rounds)
             }
+            TaskOutput::Stream(StreamOutput::Views(round, change)) => {
+                stream.on_view_task(facts, job, round, change)
+            }
             TaskOutput::Stream(StreamOutput::Output(round)) => stream.write(job, round),
             TaskOutput::Stream(StreamOutput::Touched(touches, making)) => {
                 stream.leave_out(facts, out, job, (&touches, making));
@@ -374,6 +406,7 @@ impl Streams {
                 (stream.step, stream.sealing, stream.trouble) = (Step::Idle, None, None);
                 // This node may be a moment behind the others with the entry.
                 stream.resume_at = facts.now + RECORDED_WITHIN;
+                stream.commit_view_step(facts, key.job);
             }
             Step::Close { summary, written, sent } if of(summary) => {
                 (*written, *sent) = (true, false)
@@ -436,21 +469,26 @@ impl Stream {
             let needs = vec![(Edge::JOB, Coverage::range(0, JobEntry::NUMBERS))];
             return Next::Gather { job, attempt, needs };
         }
+        if !self.end_views(log.stream()) {
+            return Next::Nothing;
+        }
         if self.marked {
             let summary = status::summary(facts, job, (log, self));
             self.step = Step::Close { summary, written: false, sent: false };
         } else {
-            self.write_batch(facts, job, self.mark());
+            self.write_batch(facts, job, self.mark(log.stream()));
         }
         self.send_unsent(job)
     }
 
     /// The batch that ends the stream: it lists the output batches that count.
-    fn mark(&self) -> OutputBatch {
+    fn mark(&self, log: &StreamLog) -> OutputBatch {
         let mut edges: BTreeMap<_, _> = self.state.counted_outputs().into_iter().collect();
         edges.insert(self.edge, self.state.read_of(self.edge) + 1);
         let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
         batch.end = Some(edges.into_iter().collect());
+        batch.attachment =
+            self.snapshot(log, |_| true).map(|views| Attachment::End(Compressed::of(&views)));
         batch
     }
 

@@ -16,10 +16,11 @@ use crate::streams::log::{StoredSet, StoredSets};
 mod outputs;
 pub(crate) mod slots;
 mod values;
+pub(crate) mod views;
 
 pub(crate) use outputs::{OutputRun, RowsWanted};
 pub(crate) use values::{
-    Brief, Making, Packing, PublishedBatch, Reasons, StreamOutput, Unfinished,
+    Brief, Change, Making, Packing, PublishedBatch, Reasons, StreamOutput, Unfinished,
 };
 
 /// Bytes of memory for unpublished dead letters beyond which no more summaries are read.
@@ -38,6 +39,8 @@ pub enum StreamTask {
     Publish(Box<Making>),
     /// Make the rows of events that came too late.
     Late(Box<Telling>),
+    /// Work on views.
+    Views(Box<views::ViewTask>),
     /// Read the rows of an output for a reader.
     Rows(Box<RowsWanted>),
     /// Read which batches an output batch includes.
@@ -89,6 +92,7 @@ pub(crate) fn execute(task: StreamTask, records: &dyn Records) -> Result<StreamO
         StreamTask::Summaries(wanted) => summaries(&wanted, records),
         StreamTask::Published(wanted) => outputs::published(&wanted, records),
         StreamTask::Publish(making) => round(making, records),
+        StreamTask::Views(task) => views::execute(*task, records),
         StreamTask::Late(telling) => late(*telling),
         StreamTask::Cut(located) => outputs::cut(&located, records),
         StreamTask::Dead { located, position, sets } => dead((located, position), &sets, records),

@@ -8,6 +8,7 @@ use cortado_protocol::job::{JobEntry, JobStatus, Manifest};
 use cortado_protocol::limits::{BATCHES, JOBS_PER_ANSWER};
 use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::stream::StreamRequest;
+use cortado_protocol::view::ViewRequest;
 use cortado_protocol::{Edge, JobId, Rules, SlotSet, frame};
 
 use super::catch_up::{finds_all, not_found};
@@ -136,7 +137,7 @@ impl Answers {
             ClientRequest::Stream(_, request) if takes_numbers(&request) && !finds_all(facts) => {
                 let message = format!(
                     "{} of {} nodes are away, and may have acknowledged what the others lack: publishers \
-                     can't start and schemas can't change until more are back (or cortado forget NODE)",
+                     can't start and schemas and views can't change until more are back (or cortado forget NODE)",
                     facts.away(),
                     facts.expected_members()
                 );
@@ -305,6 +306,7 @@ fn takes_numbers(request: &StreamRequest) -> bool {
             | StreamRequest::PutSchemas { set: 1.., .. }
             | StreamRequest::PutSchemasUnder { set: 1.., .. }
             | StreamRequest::Coverage { whole: false, .. }
+            | StreamRequest::View(ViewRequest::Create(_) | ViewRequest::Drop(_))
     )
 }
 

@@ -97,6 +97,13 @@ impl Stream {
                 mebi(self.share)
             ));
         }
+        if let Some(quota) =
+            self.plan.quota_bytes().filter(|quota| self.state.kept_bytes() > *quota)
+        {
+            return Some(format!(
+                "it keeps more than the {quota} bytes of events that its quota_bytes allows: start a stream with a greater quota, or with a retention_bytes below it"
+            ));
+        }
         let (kept, quota) = (self.state.kept_bytes(), facts.config.streams.quota?);
         (kept > quota).then(|| {
             format!(

@@ -92,6 +92,16 @@ impl Age {
         })
     }
 
+    /// The latest time by which windows can be retired, if the batch with this number has to stay.
+    pub(super) fn keeping(&self, number: u64) -> i64 {
+        let mut end = self.floor;
+        let run = self.runs.iter().find(|run| {
+            end += run.batches;
+            end > number
+        });
+        run.map_or(i64::MAX, |run| run.until_ms.saturating_sub(1))
+    }
+
     /// Retires windows that end by a time.
     pub(super) fn retire(&mut self, before_ms: i64) {
         let (floor, gone) = self.after(before_ms);

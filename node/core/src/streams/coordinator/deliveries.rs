@@ -1,11 +1,13 @@
 //! The deliveries of a stream's rows to webhooks.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_protocol::stream::{Cursor, Row, RowPages, WebhookStatus};
+use cortado_protocol::view::ViewId;
 use cortado_protocol::{Coverage, Edge};
-use cortado_stream::{OutputRow, StreamPlan, Webhook, failed_row, key_of};
+use cortado_stream::{OutputRow, Webhook, failed_row, key_of, key_of_view};
 
 /// Rows beyond which no more are read ahead.
 const AHEAD: usize = 128;
@@ -26,8 +28,12 @@ pub(super) struct Sending {
 }
 
 /// The deliveries of one output to one webhook.
-#[derive(Default)]
 pub(super) struct Delivery {
+    /// Tells it from the other deliveries that this node has had.
+    pub(super) number: u64,
+    pub(super) webhook: Arc<Webhook>,
+    /// The view, if the output is one.
+    pub(super) view: Option<ViewId>,
     /// All rows before this position are delivered, or dead letters.
     pub(super) done: Cursor,
     /// The rows that follow, up to `ahead`.
@@ -50,22 +56,60 @@ pub(super) struct Delivery {
 /// The deliveries of a stream.
 #[derive(Default)]
 pub(super) struct Deliveries {
-    /// In the order of the plan; empty until their positions are known.
+    /// Those of the plan, then those of views; none until their positions are known.
     pub(super) all: Vec<Delivery>,
     pub(super) letters: Vec<OutputRow>,
     pub(super) saved_at: Duration,
 }
 
-impl Sending {
-    pub(super) fn new(output: &str, row: Row, is_repeat: bool) -> Self {
-        let key = key_of(output, &row.json);
-        let is_over = key.is_none();
-        let key = key.unwrap_or_default();
-        Self { row, key, failed: 0, due: Duration::ZERO, attempt: None, is_over, is_repeat }
-    }
-}
-
 impl Delivery {
+    /// Deliveries from this position on.
+    pub(super) fn new(
+        number: u64,
+        webhook: Arc<Webhook>,
+        view: Option<ViewId>,
+        done: Cursor,
+    ) -> Self {
+        let (rows, pieces, is_reading, paused_until, is_gone, delivered, failed, error) =
+            Default::default();
+        let (ahead, is_news) = (done.clone(), false);
+        Self {
+            number,
+            webhook,
+            view,
+            done,
+            rows,
+            ahead,
+            pieces,
+            is_reading,
+            paused_until,
+            is_gone,
+            is_news,
+            delivered,
+            failed,
+            error,
+        }
+    }
+
+    /// Queues a row.
+    pub(super) fn push(&mut self, row: Row, is_repeat: bool) {
+        let key = if self.view.is_some() {
+            key_of_view(&row.json)
+        } else {
+            key_of(&self.webhook.output, &row.json)
+        };
+        let (is_over, key) = (key.is_none(), key.unwrap_or_default());
+        self.rows.push_back(Sending {
+            row,
+            key,
+            failed: 0,
+            due: Duration::ZERO,
+            attempt: None,
+            is_over,
+            is_repeat,
+        });
+    }
+
     fn open(&self) -> impl Iterator<Item = &Sending> {
         self.rows.iter().filter(|sending| !sending.is_over)
     }
@@ -89,11 +133,16 @@ impl Delivery {
     }
 
     /// A row has failed for good: returns its dead letter.
-    pub(super) fn give_up(&mut self, webhook: &Webhook, at: usize) -> OutputRow {
+    pub(super) fn give_up(&mut self, at: usize) -> OutputRow {
         let sending = &mut self.rows[at];
         sending.is_over = true;
         self.failed += 1;
-        failed_row(webhook, &sending.row, sending.failed, self.error.as_deref().unwrap_or_default())
+        failed_row(
+            &self.webhook,
+            &sending.row,
+            sending.failed,
+            self.error.as_deref().unwrap_or_default(),
+        )
     }
 
     /// Removes finished rows from the front, and moves the position behind them.
@@ -121,20 +170,19 @@ impl Deliveries {
     }
 
     /// The positions, by output.
-    pub(super) fn done(&self, plan: &StreamPlan) -> Vec<(String, Cursor)> {
-        let done = plan.webhooks().iter().zip(&self.all);
-        done.map(|(webhook, of)| (webhook.output.clone(), of.done.clone())).collect()
+    pub(super) fn done(&self) -> Vec<(String, Cursor)> {
+        self.all.iter().map(|of| (of.webhook.output.clone(), of.done.clone())).collect()
     }
 
-    pub(super) fn status(&self, plan: &StreamPlan) -> Vec<WebhookStatus> {
-        let status = |(webhook, of): (&Webhook, &Delivery)| WebhookStatus {
-            output: webhook.output.clone(),
-            webhook: webhook.shown(),
+    pub(super) fn status(&self) -> Vec<WebhookStatus> {
+        let status = |of: &Delivery| WebhookStatus {
+            output: of.webhook.output.clone(),
+            webhook: of.webhook.shown(),
             delivered: of.delivered,
             failed: of.failed,
             waiting: of.open().count() as u64,
             error: of.error.clone(),
         };
-        plan.webhooks().iter().zip(&self.all).map(status).collect()
+        self.all.iter().map(status).collect()
     }
 }

@@ -33,39 +33,63 @@ const LETTERS: usize = 1_024;
 const LONGEST_PAUSE: Duration = Duration::from_secs(3_600);
 
 impl Stream {
+    /// Begins and ends deliveries, so that each webhook of the plan and of the views has one.
+    fn follow_webhooks(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        let views = &facts.jobs[job].stream().views;
+        self.deliveries.all.retain(|of| of.view.is_none_or(|view| !views.is_gone(view)));
+        let is_added =
+            |view| self.state.manifest().is_some_and(|manifest| manifest.trees.contains_key(&view));
+        let of_views = views
+            .all()
+            .filter(|view| is_added(view.id))
+            .filter_map(|view| Some((view.webhook.as_ref()?, Some(view.id))));
+        for (webhook, view) in
+            self.plan.webhooks().iter().map(|webhook| (webhook, None)).chain(of_views)
+        {
+            if self.deliveries.all.iter().all(|of| of.webhook.output != webhook.output)
+                && self.is_settled_here(facts, job)
+            {
+                let done = self.state.delivered(&webhook.output);
+                self.deliveries.all.push(Delivery::new(
+                    out.fresh_id(),
+                    Arc::new(webhook.clone()),
+                    view,
+                    done,
+                ));
+                self.deliveries.saved_at = facts.now;
+            }
+        }
+    }
+
     /// Continues all deliveries.
     pub(super) fn deliver(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        let plan = Arc::clone(&self.plan);
-        if plan.webhooks().is_empty() || !self.is_settled_here(facts, job) || self.is_suspended() {
+        self.follow_webhooks(facts, out, job);
+        if self.deliveries.all.is_empty()
+            || !self.is_settled_here(facts, job)
+            || self.is_suspended()
+        {
             return;
-        }
-        if self.deliveries.all.is_empty() {
-            self.deliveries.saved_at = facts.now;
-            self.deliveries.all.extend(plan.webhooks().iter().map(|webhook| {
-                let done = self.state.delivered(&webhook.output);
-                Delivery { ahead: done.clone(), done, ..Delivery::default() }
-            }));
         }
         let brief = facts.jobs.get(job).and_then(|log| log.brief.as_ref());
         let is_admins =
             brief.is_some_and(|of| Caller::is_admins_stream(of.owner(), of.plan_name()));
-        for (number, webhook) in plan.webhooks().iter().enumerate() {
+        for place in 0..self.deliveries.all.len() {
             let Deliveries { all, letters, .. } = &mut self.deliveries;
-            let of = &mut all[number];
+            let of = &mut all[place];
             if of.is_gone {
                 let open: Vec<_> = (0..of.rows.len()).filter(|at| !of.rows[*at].is_over).collect();
-                letters.extend(open.into_iter().map(|at| of.give_up(webhook, at)));
+                letters.extend(open.into_iter().map(|at| of.give_up(at)));
             }
             of.advance();
-            let target = Target { plan: Arc::clone(&plan), number, is_admins };
+            let target = Target { webhook: Arc::clone(&of.webhook), is_admins };
             send_due(facts.now, out, (job, &target), of);
             if !of.is_reading && of.has_room() && letters.len() < LETTERS {
-                let after = of.ahead.clone();
+                let (number, after) = (of.number, of.ahead.clone());
                 let wanted =
-                    requests::rows(facts, (job, webhook.output.clone()), after, Some(self));
+                    requests::rows(facts, (job, target.webhook.output.clone()), after, Some(self));
                 // Missing output batches are fetched first.
                 if wanted.runs.iter().any(|run| !run.entries.is_empty()) {
-                    self.deliveries.all[number].is_reading = true;
+                    self.deliveries.all[place].is_reading = true;
                     let task = Task::Stream(job, StreamTask::Rows(Box::new(wanted)));
                     out.run(task, Purpose::Deliver(job, number));
                 }
@@ -88,7 +112,7 @@ impl Stream {
         // Until a row's dead letter is written down, the next coordinator has to deliver the row.
         if letters.is_empty() {
             all.iter_mut().for_each(|of| of.is_news = false);
-            batch.delivered = self.deliveries.done(&self.plan);
+            batch.delivered = self.deliveries.done();
         }
         self.write_batch(facts, job, batch);
         true
@@ -105,7 +129,7 @@ impl Stream {
     /// contain them. A position behind a dead letter waits until that is written down.
     pub(super) fn note_deliveries(&mut self) {
         if self.deliveries.letters.is_empty() {
-            self.state.take_delivered(&self.deliveries.done(&self.plan));
+            self.state.take_delivered(&self.deliveries.done());
         }
     }
 }
@@ -116,24 +140,23 @@ impl Streams {
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
-        (job, number): (JobId, usize),
+        (job, number): (JobId, u64),
         output: TaskOutput,
     ) {
         let Some(stream) = self.all.get_mut(&job) else { return };
-        let webhooks = stream.plan.webhooks();
-        let Deliveries { all, .. } = &mut stream.deliveries;
-        let (Some(of), Some(webhook)) = (all.get_mut(number), webhooks.get(number)) else { return };
+        let Some(of) = stream.deliveries.all.iter_mut().find(|of| of.number == number) else {
+            return;
+        };
         of.is_reading = false;
         // If the rows can't be read, their records count as missing, and are fetched.
         if let TaskOutput::Stream(StreamOutput::Rows { rows, cursor, gone, .. }) = output {
             if gone > 0 {
-                let output = &webhook.output;
+                let output = &of.webhook.output;
                 tracing::warn!(%job, output, gone, "batches of rows were retired before delivery");
                 of.error = Some(format!("{gone} batches of rows were retired before delivery"));
             }
             of.pieces.add(rows, &cursor);
-            let rows = of.pieces.take().into_iter();
-            of.rows.extend(rows.map(|row| Sending::new(&webhook.output, row, false)));
+            of.pieces.take().into_iter().for_each(|row| of.push(row, false));
             // Without an advance, the next tick asks again.
             if !of.ahead.reaches(&cursor) {
                 of.ahead.join(&cursor);
@@ -169,11 +192,13 @@ impl Streams {
         (place, output, json): (Place, &str, String),
     ) -> bool {
         let Some(stream) = self.all.get_mut(&job) else { return false };
-        let at = stream.plan.webhooks().iter().position(|webhook| webhook.output == output);
-        let Some(of) = at.and_then(|at| stream.deliveries.all.get_mut(at)) else { return false };
+        let Some(of) = stream.deliveries.all.iter_mut().find(|of| of.webhook.output == output)
+        else {
+            return false;
+        };
         let Place { edge, batch, position: row } = place;
         of.is_gone = false;
-        of.rows.push_back(Sending::new(output, Row { edge, batch, row, json }, true));
+        of.push(Row { edge, batch, row, json }, true);
         stream.deliver(facts, out, job);
         true
     }
@@ -191,7 +216,7 @@ impl Streams {
         let of = |sending: &Sending| {
             !sending.is_over && sending.attempt.is_some_and(|(of, _)| of == ticket)
         };
-        for (webhook, delivery) in stream.plan.webhooks().iter().zip(all) {
+        for delivery in all {
             let Some(at) = delivery.rows.iter().position(of) else { continue };
             let sending = &mut delivery.rows[at];
             sending.attempt = None;
@@ -202,15 +227,16 @@ impl Streams {
                 continue;
             };
             sending.failed += 1;
-            sending.due = facts.now + with_jitter(webhook.pause_ms(sending.failed), ticket);
-            let is_last = sending.failed >= webhook.attempts;
+            sending.due =
+                facts.now + with_jitter(delivery.webhook.pause_ms(sending.failed), ticket);
+            let is_last = sending.failed >= delivery.webhook.attempts;
             let paused_until = facts.now + pause.unwrap_or_default().min(LONGEST_PAUSE);
             delivery.paused_until = delivery.paused_until.max(paused_until);
             if !delivery.is_gone {
                 (delivery.error, delivery.is_gone) = (Some(why), is_gone);
             }
             if is_last {
-                letters.push(delivery.give_up(webhook, at));
+                letters.push(delivery.give_up(at));
             }
         }
         stream.deliver(facts, out, job);

@@ -31,6 +31,7 @@ impl Stream {
         (job, log): (JobId, &JobLog),
         reads: &mut Reads,
     ) -> Next {
+        self.end_view_step();
         let is_suspended = self.is_suspended();
         let crashes = log.blame().into_iter().flat_map(|blame| blame.open());
         if is_suspended && crashes.into_iter().any(|crash| crash.task == READ_STREAM) {
@@ -68,6 +69,7 @@ impl Stream {
             Duty::Gather => return self.gather(facts, out, job),
             Duty::Seal => return self.seal(facts, out, (job, log), reads),
             Duty::Pardon => return self.pardon(facts, (job, log)),
+            Duty::Views => self.maintain(facts, out, job),
             Duty::Round => self.begin_round(facts, out, (job, log)),
             // An output batch includes all batches that were read, so only a round may follow dead letters.
             Duty::Late | Duty::Deliveries if self.state.has_letters() => false,
@@ -85,11 +87,13 @@ impl Stream {
     }
 
     fn read_summaries(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Option<Next> {
-        // A checkpoint needs a moment at which all late events have their rows.
+        // A checkpoint needs a moment at which all late events have their rows, and the views have all events.
         let is_sound = !self.stuck && self.trouble.is_none() && self.is_settled_here(facts, job);
         if is_sound
-            && self.state.has_late()
-            && self.retiring.as_ref().is_some_and(|of| of.waits_for_rows)
+            && self
+                .retiring
+                .as_ref()
+                .is_some_and(|of| of.waits_for_views || of.waits_for_rows && self.state.has_late())
         {
             return None;
         }
@@ -104,9 +108,10 @@ impl Stream {
             return None;
         }
         self.gathered_at = facts.now;
-        let mut missing = reading::gaps(facts, job, &self.state);
+        let mut missing = reading::gaps(facts, job, &self.state, &self.queries.wanted());
         missing.extend(self.missing_outputs(facts, job));
         missing.extend(self.missing_rows(facts, job));
+        missing.extend(self.missing_of_views(facts, job));
         let before = std::mem::replace(&mut self.missing, missing.clone());
         let is_quiet = facts.now >= self.progress_at + MISSING_FOR;
         let lasts = |(edge, numbers): &(Edge, Coverage)| {

@@ -91,6 +91,8 @@ pub(super) struct Retiring {
     pub(super) beaten_ms: Option<i64>,
     /// Whether only the rows of late events are missing for the checkpoint.
     pub(super) waits_for_rows: bool,
+    /// Whether no batches are read, so that the views can catch up for the checkpoint.
+    pub(super) waits_for_views: bool,
     /// The members that have promised both.
     pub(super) asked: Asked,
     /// What members hold of outputs: for each edge, the number behind the last batch.
@@ -107,6 +109,7 @@ impl Retiring {
             is_ballot,
             beaten_ms: None,
             waits_for_rows: false,
+            waits_for_views: false,
             asked: Asked::default(),
             outputs: BTreeMap::new(),
             publishers: Coverage::default(),

@@ -1,12 +1,17 @@
 //! Finds out what a coordinator has to read next, and which batches it lacks.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet};
+use cortado_stream::Cut;
+use cortado_stream::views::Run;
 
 use super::state::State;
 use crate::facts::Facts;
+use crate::streams::task::views::Segments;
 use crate::streams::task::{OutputRun, StreamTask};
+use crate::streams::view_log::StoredView;
 
 /// Most entries that one task reads.
 const AT_ONCE: usize = 256;
@@ -84,14 +89,20 @@ pub(super) fn summaries(
 }
 
 /// Batches that are missing here, although later ones of their edge are here or some output
-/// includes them.
-pub(super) fn gaps(facts: &Facts, job: JobId, state: &State) -> Vec<(Edge, Coverage)> {
+/// includes them, or that are `wanted`.
+pub(super) fn gaps(
+    facts: &Facts,
+    job: JobId,
+    state: &State,
+    wanted: &Cut,
+) -> Vec<(Edge, Coverage)> {
     let edges = facts.ledger.edges(job, Edge::is_publisher).map(|(edge, _)| edge);
-    let edges: BTreeSet<_> = edges.chain(state.included().edges().map(|(edge, _)| edge)).collect();
+    let edges: BTreeSet<_> =
+        edges.chain(state.included().edges().chain(wanted.edges()).map(|(edge, _)| edge)).collect();
     let gap = |edge: Edge| {
         let read = state.read_of(edge);
         let last = facts.ledger.edge(job, edge).map_or(0, |index| index.meta().end());
-        let last = facts.seal(job, edge).map_or(last, |seal| seal.end);
+        let last = facts.seal(job, edge).map_or(last.max(wanted.of(edge)), |seal| seal.end);
         let end = last.max(state.included().of(edge));
         let wanted = facts.not_void(job, edge, Coverage::range(read.min(end), end));
         lacks(facts, job, (edge, wanted))
@@ -129,4 +140,16 @@ pub(super) fn beyond_gap(facts: &Facts, job: JobId, edge: Edge) -> (u64, u64) {
         _ => 0,
     };
     (prefix, here.count() - prefix)
+}
+
+/// Where this node has the segments of some runs of a view.
+pub(super) fn segments(
+    facts: &Facts,
+    job: JobId,
+    view: &Arc<StoredView>,
+    runs: &[Run],
+) -> Segments {
+    let located = facts.located(job, runs.iter().flat_map(|run| &run.logged), SlotSet::META);
+    let located = located.into_iter().map(|of| ((of.0.edge, of.0.number), of)).collect();
+    Segments { view: Arc::clone(view), located, step_bytes: facts.config.memory.view_step() }
 }

@@ -27,6 +27,8 @@ use crate::outbox::Outbox;
 use crate::streams::log::StoredSet;
 use crate::streams::task::{OutputRun, RowsWanted, StreamTask};
 
+mod views;
+
 /// Most publishers of a stream of which anything is kept, in all generations.
 const PUBLISHERS: usize = 10_000;
 /// Most entries that are searched for the pieces of one row.
@@ -72,14 +74,17 @@ impl Streams {
             StreamRequest::SchemaSet(set) => {
                 return schemas(log.stream().schemas.get_key_value(&set));
             }
-            StreamRequest::View(_) => {
-                Err(ClientError::new(ErrorKind::BadInput, "the stream has no columns"))
+            StreamRequest::View(request) => {
+                let answer = self.on_view_request(facts, out, (origin, job), request);
+                return answer.unwrap_or_else(|refused| now(ClientResponse::Error(refused)));
             }
             StreamRequest::Resume => pardon(facts, log),
             StreamRequest::Rows { output, after } => {
                 let known = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
-                if let Some(plan) = known.filter(|plan| plan.outputs().all(|name| name != output)) {
-                    let names = plan.outputs().collect::<Vec<_>>().join(", ");
+                let views = log.stream().views.all().map(|view| view.spec.name.as_str());
+                let names = known.map(|plan| views.chain(plan.outputs()).collect::<Vec<_>>());
+                if let Some(names) = names.filter(|names| !names.contains(&output.as_str())) {
+                    let names = names.join(", ");
                     let message = format!("there is no output '{output}': expected {names}");
                     return now(ClientResponse::error(ErrorKind::NotFound, message));
                 }
@@ -172,10 +177,13 @@ impl Streams {
         }
     }
 
-    /// The position before the rows of the newest windows. For a stream that has ended, or that this node has
+    /// The position before the rows of the newest windows. For a stream that has columns or has ended, or that this node has
     /// just begun to coordinate, it is a position before the newest batches of each coordinator.
     fn latest(&self, facts: &Facts, job: JobId, windows: usize) -> Cursor {
-        let stream = self.all.get(&job).filter(|stream| stream.is_settled_here(facts, job));
+        let stream = self
+            .all
+            .get(&job)
+            .filter(|stream| stream.is_settled_here(facts, job) && !stream.plan.has_columns());
         if let Some(stream) = stream {
             return stream.state.latest(windows);
         }
@@ -257,7 +265,9 @@ pub(super) fn rows(
     let last = |run: &OutputRun| facts.located_at(job, run.edge, run.held.saturating_sub(1));
     let ends = has_ended.then(|| runs.iter().filter_map(last).collect());
     let fence = stream.and_then(|stream| stream.state.fence());
-    RowsWanted { output, after, gone, runs, ends, fence }
+    let view =
+        facts.jobs.get(job).and_then(|log| log.stream().views.named(&output)).map(|view| view.id);
+    RowsWanted { output, view, after, gone, runs, ends, fence }
 }
 
 /// The answer with a schema set.
@@ -338,7 +348,7 @@ fn may_open(
 fn put(
     facts: &Facts,
     log: &JobLog,
-    (set, files): (u32, Vec<SchemaFile>),
+    (set, mut files): (u32, Vec<SchemaFile>),
     rules: Rules,
 ) -> Result<JobEntry, ClientError> {
     not_ended(log)?;
@@ -347,6 +357,9 @@ fn put(
     let Some(stream) = plan else {
         return refuse(ErrorKind::Unavailable, "this node can't read the plan".to_owned());
     };
+    if stream.has_columns() {
+        views::keep_columns(log.stream(), set, &mut files);
+    }
     if let Some(known) = log.stream().schemas.get(&set) {
         if known.files == files {
             return Ok(JobEntry::schemas(known.rules, set, files));
@@ -370,6 +383,8 @@ fn put(
         );
         return refuse(ErrorKind::BadInput, message);
     }
+    views::check_columns(log.stream(), stream, &files)
+        .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
     match SchemaSet::compile(stream, &files, rules) {
         Ok(_) => Ok(JobEntry::schemas(rules, set, files)),
         Err(error) => refuse(ErrorKind::BadInput, error.to_string()),

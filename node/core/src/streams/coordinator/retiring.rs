@@ -2,6 +2,7 @@
 
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{Coverage, Edge, JobId, NodeId};
+use cortado_stream::views::Manifest;
 use cortado_stream::{Fence, OutputBatch};
 
 use super::promises::Retiring;
@@ -31,7 +32,9 @@ impl Stream {
         (job, log): (JobId, &JobLog),
     ) -> bool {
         self.choose_retirement(facts, (job, log));
+        let has_views = self.retiring.is_some() && self.has_flushed_views(log.stream());
         let Some(retiring) = &mut self.retiring else { return false };
+        retiring.waits_for_views = false;
         let (before_ms, generation) = (retiring.before_ms, retiring.generation);
         if !retiring.asked.is_enough(facts)
             || !retiring.is_ballot && !retiring.asked.is_complete(facts)
@@ -43,6 +46,8 @@ impl Stream {
         let lacks =
             retiring.unknown(facts, job).is_some() || retiring.unread(&self.state).next().is_some();
         let is_ready = !lacks && facts.retention.promised(job) <= Some(before_ms);
+        retiring.waits_for_views = is_ready && self.state.manifest().is_some();
+        let is_ready = is_ready && has_views;
         // Events that these windows do not include get their rows first.
         retiring.waits_for_rows = is_ready && self.state.settle_late(&self.plan, before_ms);
         if !is_ready || retiring.waits_for_rows || self.state.has_letters() {
@@ -58,6 +63,7 @@ impl Stream {
         if is_ballot {
             Fence::raise(&mut batch, self.state.counted_outputs());
         }
+        self.retire_views(&mut batch);
         self.write_batch(facts, job, batch);
         true
     }
@@ -80,9 +86,14 @@ impl Stream {
             }
             promised = promised.max(Some(retiring.before_ms)).max(retiring.beaten_ms);
         }
-        let due = match promised.filter(|_| promised > gone) {
+        let doubted = gone.filter(|_| self.doubts_checkpoint(facts, job));
+        let due = match promised.filter(|_| promised > gone).or(doubted) {
             Some(promised) => Some(promised.saturating_add(is_ballot.into())),
-            None if log.stream().stopping => None,
+            None if log.stream().stopping
+                || self.state.manifest().is_some_and(Manifest::is_filling) =>
+            {
+                None
+            }
             None => self.state.next_retirement(log.stream(), &self.plan, facts.now),
         };
         let generation = facts.retention.generation(job).max(self.state.next_generation());

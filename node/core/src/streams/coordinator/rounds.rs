@@ -55,7 +55,7 @@ impl Stream {
             return false;
         }
         let Some(round) = self.state.next_round(&self.plan, watermark, frozen) else {
-            if !self.state.has_late() {
+            if !self.state.has_late() && !self.plan.has_columns() {
                 self.advanced_at = facts.now;
             }
             return false;
@@ -83,7 +83,8 @@ impl Stream {
         job: JobId,
         log: &StreamLog,
     ) -> (Option<i64>, Option<i64>) {
-        let watermark = self.state.watermark(log, &self.plan, facts.now);
+        let watermark =
+            self.state.watermark(log, &self.plan, facts.now).filter(|_| !self.plan.has_columns());
         let frozen = facts.retention.promised(job);
         self.close_latency.expect(facts.now, self.state.closable(&self.plan, watermark, frozen));
         (watermark, frozen)
@@ -98,6 +99,7 @@ impl Stream {
             let parts = slots.done.into_iter().collect();
             match then {
                 Folded::Round(round) => self.publish(facts, out, job, round, parts),
+                Folded::Views => self.absorb(facts, out, job, parts),
                 Folded::Late(late) => self.tell_late(facts, out, job, late, parts),
             }
         }
@@ -192,12 +194,13 @@ impl Stream {
             self.step = Step::Write { entry, first, rest, batch, sent: false };
             return;
         }
+        self.commit_view_step(facts, key.job);
         self.marked = batch.end.is_some();
         self.stuck &= batch.windows.is_empty() && batch.late.is_empty();
         if !batch.windows.is_empty() || !batch.late.is_empty() || self.state.has_letters() {
             self.advanced_at = now;
         }
-        if !batch.windows.is_empty() || self.state.has_letters() {
+        if !batch.windows.is_empty() || self.state.has_letters() && batch.attachment.is_none() {
             self.round_at = now + ROUND_EVERY * (key.number + 1 - first).min(MOST_PAUSES) as u32;
         }
         self.close_latency.published(now, batch.windows.iter().map(|window| window.key));
@@ -206,7 +209,7 @@ impl Stream {
             let retired =
                 PeerMessage::Retired { job: key.job, floors: left.floors((key.edge, first)) };
             out.send_to_all(facts.roster.known(), &retired);
-            self.retired_at = now;
+            (self.retired_at, self.own_checkpoint_ms) = (now, Some(left.before_ms));
         }
         self.state.published(
             now,

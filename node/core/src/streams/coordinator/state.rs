@@ -21,12 +21,14 @@ use span::OutputsRead;
 mod late;
 mod metrics;
 mod near;
+mod panes;
 mod published;
 mod retirement;
 pub(super) mod rounds;
 mod source;
 mod span;
 mod sums;
+pub(super) mod views;
 
 /// Number of batches with unpublished late events beyond which no more summaries are read.
 const LATE_BATCHES: usize = 4_096;
@@ -112,6 +114,10 @@ pub(super) struct State {
     reasons: Reasons,
     /// What all outputs together include.
     included: Cut,
+    /// The batches whose dead letters are published.
+    lettered: Cut,
+    /// Of a stream with columns.
+    pub(super) views: views::Views,
     /// Positions of the deliveries to webhooks, by output.
     delivered: BTreeMap<String, Cursor>,
     /// Output batches that were read, by edge: a gap-free prefix.
@@ -183,7 +189,7 @@ impl State {
                     self.dirty.insert(count.key);
                 }
             }
-            if brief.dead > 0 && !self.included.has(edge, number) {
+            if brief.dead > 0 && !self.lettered.has(edge, number) {
                 self.dead.insert((edge, number), brief.letters_bytes);
             }
         }
@@ -415,9 +421,13 @@ impl State {
         counts
     }
 
-    /// The numbers of unpublished and published windows.
-    pub(super) fn window_counts(&self) -> (u64, u64) {
-        let published = self.windows.values().filter(|w| w.published.is_some()).count() as u64;
+    /// The numbers of open and closed windows.
+    pub(super) fn window_counts(&self, plan: &StreamPlan) -> (u64, u64) {
+        let closed_ms = self.manifest().map_or(i64::MAX, |manifest| manifest.progress.closed_ms);
+        let is_closed = |(key, window): &(&WindowKey, &Window)| {
+            window.published.is_some() && plan.end_of(**key) <= closed_ms
+        };
+        let published = self.windows.iter().filter(is_closed).count() as u64;
         let gone = self.gone.as_ref().map_or(0, |gone| gone.windows);
         (self.windows.len() as u64 - published, published + gone)
     }

@@ -81,7 +81,7 @@ fn status_of(facts: &Facts, job: JobId, (log, stream): (&JobLog, &Stream)) -> St
         let read = waiting.get(&publisher.edge()).map_or(0, Coverage::count);
         publisher_status(facts, job, (log.stream(), stream), (*publisher, read), newest_ms)
     };
-    let (open_windows, closed_windows) = stream.state.window_counts();
+    let (open_windows, closed_windows) = stream.state.window_counts(&stream.plan);
     StreamStatus {
         coordinator: None,
         schema_set: log.stream().newest_set(),
@@ -92,12 +92,12 @@ fn status_of(facts: &Facts, job: JobId, (log, stream): (&JobLog, &Stream)) -> St
         events: stream.state.counts(),
         open_windows,
         closed_windows,
-        published: stream.state.rows,
+        published: stream.state.manifest().map_or(stream.state.rows, |manifest| manifest.rows),
         lag_ms: stream.state.lag_ms(),
         retired: stream.state.retirement(&stream.plan),
         generation: facts.retention.generation(job),
         kept_bytes: stream.plan.retention_ms().map_or(0, |_| stream.state.kept_bytes()),
-        webhooks: stream.deliveries.status(&stream.plan),
+        webhooks: stream.deliveries.status(),
         waits_for: None,
         stall: None,
     }

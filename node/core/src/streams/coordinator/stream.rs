@@ -1,15 +1,18 @@
 //! What a coordinator knows of one stream, and its current step.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::stream::StallCause;
+use cortado_protocol::view::{ViewId, ViewSpec};
 use cortado_protocol::{Coverage, Edge, SlotSet};
 use cortado_stream::{LateEvents, OutputBatch, StreamPlan};
 use tracing::Span;
 
+use super::barrier::Queries;
 use super::close_latency::CloseLatency;
 use super::committed::Committed;
 use super::deliveries::Deliveries;
@@ -67,6 +70,12 @@ pub(super) struct Stream {
     pub(super) sealing: Option<Sealing>,
     /// The retirement in progress.
     pub(super) retiring: Option<Retiring>,
+    /// The time of the last checkpoint that this coordinator has written.
+    pub(super) own_checkpoint_ms: Option<i64>,
+    /// The requests for snapshots.
+    pub(super) queries: Queries,
+    /// Views whose entries are being written.
+    pub(super) new_views: BTreeMap<ViewId, ViewSpec>,
     /// The deliveries to webhooks.
     pub(super) deliveries: Deliveries,
     /// How long windows wait to be published.
@@ -93,6 +102,8 @@ pub(super) enum Duty {
     /// Fetch entries that are missing here.
     Gather,
     Seal,
+    /// Take a step of the views.
+    Views,
     /// Publish closed windows and dead letters.
     Round,
     /// Publish the rows of events that came too late.
@@ -104,10 +115,11 @@ pub(super) enum Duty {
 }
 
 impl Duty {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::Read,
         Self::Gather,
         Self::Seal,
+        Self::Views,
         Self::Round,
         Self::Late,
         Self::Deliveries,
@@ -145,7 +157,7 @@ pub(super) enum Step {
         batch: OutputBatch,
         sent: bool,
     },
-    /// An entry of the job log is replicated: a seal or a pardon.
+    /// An entry of the job log is replicated: a seal, a pardon or a view.
     Record {
         entry: Entry,
         sent: bool,
@@ -164,6 +176,8 @@ pub(super) enum Folded {
     Round(Round),
     /// Rows are made for events that came too late.
     Late(LateEvents),
+    /// Views take in events.
+    Views,
 }
 
 impl Stream {
@@ -199,6 +213,9 @@ impl Stream {
             stuck: false,
             sealing: None,
             retiring: None,
+            own_checkpoint_ms: None,
+            queries: Queries::default(),
+            new_views: BTreeMap::new(),
             deliveries: Deliveries::default(),
             close_latency: CloseLatency::default(),
             refusals: Refusals::default(),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use cortado_protocol::stream::{Cursor, GOES_ON, Place, Row};
+use cortado_protocol::view::ViewId;
 use cortado_protocol::{Edge, EntryKey, META_SLOT};
 use cortado_stream::{Fence, OutputBatch, OutputEntry, OutputRow, ROW_OVERHEAD, for_readers};
 
@@ -20,6 +21,8 @@ const READ_BYTES: u64 = 32 << 20;
 pub struct RowsWanted {
     /// The output's name.
     pub output: String,
+    /// The view that has this name. A dropped one may have had it before.
+    pub view: Option<ViewId>,
     /// The reader's position, or the floors where those are higher.
     pub after: Cursor,
     /// Number of batches that the reader has not read and that are retired.
@@ -49,7 +52,7 @@ fn unreadable(error: impl std::fmt::Display) -> Stop {
     Stop::Failed(format!("what was published can't be read: {error}"))
 }
 
-fn read(located: &Located, records: &dyn Records) -> Result<OutputEntry, Stop> {
+pub(super) fn read(located: &Located, records: &dyn Records) -> Result<OutputEntry, Stop> {
     let mut delta = None;
     for_each([located], records, |entry, _| {
         delta = entry.delta(META_SLOT);
@@ -116,9 +119,10 @@ pub(super) fn row_at(
     let Some((located, before)) = entries.split_last() else {
         return Err(Stop::Unreadable(Vec::new()));
     };
-    let OutputEntry { batch, part } = read(located, records)?;
-    let mut found = batch.rows.into_iter().nth(row as usize);
-    if let Some(OutputRow { json, .. }) = found.as_mut().filter(|_| row == 0 && part.is_some()) {
+    let entry = read(located, records)?;
+    let is_part = entry.part.is_some();
+    let mut found = entry.into_rows().map_err(unreadable)?.into_iter().nth(row as usize);
+    if let Some(OutputRow { json, .. }) = found.as_mut().filter(|_| row == 0 && is_part) {
         for located in before.iter().rev() {
             let last = read(located, records)?.batch.rows.pop();
             let Some(piece) = last.as_ref().and_then(|row| row.json.strip_suffix(GOES_ON)) else {
@@ -143,7 +147,7 @@ fn marks(ends: &[Located], records: &dyn Records) -> Result<Marks, Stop> {
 }
 
 pub(super) fn rows(wanted: RowsWanted, records: &dyn Records) -> Result<StreamOutput, Stop> {
-    let RowsWanted { output, after, gone, runs, ends, fence } = wanted;
+    let RowsWanted { output, view, after, gone, runs, ends, fence } = wanted;
     let marks = ends.map(|ends| marks(&ends, records)).transpose()?;
     let counting = |edge: Edge| {
         let of_edge =
@@ -168,7 +172,12 @@ pub(super) fn rows(wanted: RowsWanted, records: &dyn Records) -> Result<StreamOu
             let is_wanted = |(at, row): &(u32, OutputRow)| {
                 !is_void && row.output == output && (number, *at) >= after.of(edge)
             };
-            let mut of_output = (0..).zip(entry.batch.rows).filter(is_wanted).peekable();
+            let all = if entry.view() == view {
+                entry.into_rows().map_err(unreadable)?
+            } else {
+                Vec::new()
+            };
+            let mut of_output = (0..).zip(all).filter(is_wanted).peekable();
             while let Some((row, of)) = of_output.next_if(|_| bytes <= ROWS_BYTES) {
                 bytes += of.json.len() + ROW_OVERHEAD;
                 rows.push(Row { edge, batch: number, row, json: for_readers(of) });

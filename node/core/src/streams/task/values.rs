@@ -8,6 +8,7 @@ use bytes::Bytes;
 use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::stream::{Cursor, Place, Row};
 use cortado_protocol::{Edge, Slot};
+use cortado_stream::views::{Absorbed, Merged, Page, Pinned};
 use cortado_stream::{
     Cut, DeadLetter, EncodedRound, Known, OutputBatch, OutputRow, Reason, StreamPlan, Touch,
     Wanted, WindowCount,
@@ -41,12 +42,34 @@ pub enum StreamOutput {
         /// Number of batches that the reader has not read and that are retired.
         gone: u64,
     },
+    /// Of a step of the views: what has to be written, and what changes once that is durable.
+    Views(Option<EncodedRound>, Change),
+    /// Rows of a view for a client.
+    Page(Page),
+    /// The views of a stream that has ended, if it had columns.
+    End(Option<Box<Pinned>>),
     /// Of [`super::StreamTask::Cut`].
     Cut(Cut),
     /// Of [`super::StreamTask::Dead`]: the event, if it is a dead letter.
     Dead(Option<DeadLetter>),
     /// Of [`super::StreamTask::Row`]: the place, and the row if there is one.
     Row(Place, Option<OutputRow>),
+}
+
+/// The outcome of a step of the views.
+#[derive(Debug)]
+pub enum Change {
+    /// Of a fold.
+    Absorbed(Absorbed),
+    /// Of a compaction.
+    Merged(Merged),
+    /// Of a sweep.
+    Swept {
+        /// The key of its next step; `None` at its end.
+        next: Option<Vec<u8>>,
+        /// The number of rows.
+        rows: u64,
+    },
 }
 
 /// Dead letters by class of their reasons.

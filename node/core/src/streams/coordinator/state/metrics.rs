@@ -43,7 +43,14 @@ impl State {
         let gone = self.gone.iter().flat_map(|gone| &gone.spans).flat_map(|span| &span.paths);
         let gone = gone.map(|(path, _)| path.len() + SUM_BYTES).sum::<usize>();
         let late = (self.late_batches.len() + self.told_late.len()) * EDGE_BYTES;
-        windows + sums + gone + late + self.texts.bytes() + self.sources.len() * SOURCE_BYTES
+        let views = self.manifest().map_or(0, |manifest| manifest.resident_bytes() as usize);
+        windows
+            + sums
+            + gone
+            + late
+            + views
+            + self.texts.bytes()
+            + self.sources.len() * SOURCE_BYTES
     }
 
     /// Events that count, by output of a roll-up and part of its rows. Sums whose windows are all retired

@@ -21,7 +21,12 @@ impl State {
         let PublishedBatch { edge, numbers, mut batch } = round;
         let (first, last, fence) = (*numbers.start(), *numbers.end(), Fence::of(&batch));
         if let Some(gone) = batch.retired.take() {
+            let before = self.gone_before();
             self.take_checkpoint(now, plan, *gone, fence.map(Arc::new));
+            if self.gone_before() > before {
+                self.views.take_checkpoint(edge, self.gone_before());
+                self.views.take((edge, last), &batch);
+            }
         }
         self.unfinished.remove(&(edge, first));
         let read = self.outputs.entry(edge).or_default();
@@ -41,7 +46,8 @@ impl State {
             self.void.entry(edge).or_insert(first);
             return;
         }
-        let OutputBatch { cut, mut windows, late, outputs, delivered, .. } = batch;
+        self.views.take((edge, last), &batch);
+        let OutputBatch { cut, mut windows, late, outputs, delivered, attachment, .. } = batch;
         self.take_delivered(&delivered);
         self.take_told(&late);
         // The checkpoint contains the others.
@@ -53,8 +59,10 @@ impl State {
         }
         self.touch_sums(plan, &keys, (edge, first), &outputs);
         self.included.join(&cut);
-        let included = &self.included;
-        self.dead.retain(|(edge, number), _| !included.has(*edge, *number));
+        if attachment.is_none() {
+            self.lettered.join(&cut);
+            self.dead.retain(|(edge, number), _| !self.lettered.has(*edge, *number));
+        }
     }
 
     /// Takes in a revision of a window, unless a newer one is known.

@@ -132,7 +132,8 @@ impl State {
             )
         });
         awaited.retain(|key| self.dirty.contains(key));
-        awaited.is_empty().then_some(*before_ms)
+        // Views catch up during the retirement.
+        (awaited.is_empty() || plan.has_columns()).then_some(*before_ms)
     }
 
     /// The checkpoint of the windows that end by a time. Everything that was published of them was read.
@@ -208,14 +209,20 @@ impl State {
         left.cut = Cut::new(known_below, batches, read);
         let before: BTreeMap<_, _> = left.outputs.iter().map(|of| (of.edge, of.rows)).collect();
         let output = |edge: &Edge| {
-            let age = self.ages.get(edge);
-            let (mut floor, held) = age.map_or_else(Default::default, |age| age.after(before_ms));
-            let mut rows = held.rows;
-            // Rows are kept until they are delivered.
-            if plan.webhooks().iter().any(|of| self.delivered(&of.output).of(*edge).0 < floor) {
-                (floor, rows) = (age.map_or(0, |age| age.floor), 0);
-            }
-            let rows = rows + before.get(edge).copied().unwrap_or_default();
+            // Rows are kept until they are delivered, and segments while a view has them.
+            let hooks = plan
+                .webhooks()
+                .iter()
+                .chain(log.views.all().filter_map(|view| view.webhook.as_ref()));
+            let undelivered = hooks.map(|hook| self.delivered(&hook.output).of(*edge).0);
+            let segments = self
+                .segments()
+                .filter(|(of, _)| of == edge)
+                .filter_map(|(_, numbers)| numbers.iter().next());
+            let needed = undelivered.chain(segments).min().unwrap_or(u64::MAX);
+            let after = |age: &Age| age.after(before_ms.min(age.keeping(needed)));
+            let (floor, held) = self.ages.get(edge).map_or_else(Default::default, after);
+            let rows = held.rows + before.get(edge).copied().unwrap_or_default();
             GoneOutput { edge: *edge, floor, rows }
         };
         let outputs = self.outputs.keys().map(output).collect();
@@ -270,7 +277,7 @@ impl State {
         for GoneOutput { edge, floor, .. } in &left.outputs {
             let age = self.ages.get_mut(edge);
             if let Some(age) = age.filter(|age| *floor > age.floor) {
-                age.retire(before_ms);
+                age.retire(before_ms.min(age.keeping(*floor)));
             }
             self.void.retain(|of, first| of != edge || *first >= *floor);
         }
@@ -283,7 +290,8 @@ impl State {
     /// The state that begins with a checkpoint. Reading continues from the floors.
     pub(super) fn resumed(now: Duration, left: Checkpoint, fence: Option<Arc<Fence>>) -> Self {
         let (included, until_ms) = (left.cut.clone(), left.before_ms);
-        let mut state = Self { included, until_ms, fence, ..Self::default() };
+        let mut state =
+            Self { lettered: included.clone(), included, until_ms, fence, ..Self::default() };
         state.take_delivered(&left.delivered);
         for of in &left.sources {
             let GoneSource { edge, floor, received, dead, watermark_ms, ended } = *of;

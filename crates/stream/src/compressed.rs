@@ -1,0 +1,43 @@
+//! Values that a coordinator stores compressed.
+
+use bytes::Bytes;
+use cortado_protocol::frame::{self, FrameError};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+/// The fastest level of zstd that still codes by entropy.
+const LEVEL: i32 = 1;
+/// Most bytes before compression.
+const PLAIN_BYTES: u64 = 256 << 20;
+
+/// A frame of zstd.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Compressed(pub(crate) Bytes);
+
+impl Compressed {
+    /// Encodes and compresses a value.
+    pub fn of(value: &impl Serialize) -> Self {
+        Self::of_bytes(&frame::to_postcard(value))
+    }
+
+    pub(crate) fn of_bytes(plain: &[u8]) -> Self {
+        let frame = zstd::bulk::compress(plain, LEVEL)
+            .expect("the buffer has the greatest size of a frame");
+        Self(frame.into_boxed_slice().into())
+    }
+
+    /// Reads what [`Compressed::of`] made.
+    ///
+    /// # Errors
+    /// If it is no such value.
+    pub fn value<T: DeserializeOwned>(&self) -> Result<T, FrameError> {
+        frame::from_postcard(&self.bytes()?)
+    }
+
+    pub(crate) fn bytes(&self) -> Result<Vec<u8>, FrameError> {
+        let len = zstd::zstd_safe::get_frame_content_size(&self.0).ok().flatten();
+        len.filter(|len| *len <= PLAIN_BYTES)
+            .and_then(|len| zstd::bulk::decompress(&self.0, len as usize).ok())
+            .ok_or(FrameError::Malformed("not a compressed value"))
+    }
+}

@@ -1,0 +1,111 @@
+//! Compaction: merges some runs into one, in steps of limited size.
+
+use bytes::Bytes;
+use cortado_engine::view::View;
+use cortado_protocol::Edge;
+
+use super::run::{Bounds, Reading, Run};
+use super::scan::{Group, Scan};
+use super::segment::{SegmentWriter, TreeError};
+use crate::plan::start_of;
+
+/// The pane of all retired events. None of them is folded again.
+pub(super) const RETIRED: i64 = i64::MIN;
+
+/// A merge in progress.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Compaction {
+    /// The runs, as they were when it began.
+    pub inputs: Vec<Run>,
+    /// The new run so far.
+    pub output: Run,
+    /// Whether the new run goes to the log.
+    pub is_logged: bool,
+    pub(super) aging: Aging,
+    /// The key of the next step; `None` at the end.
+    pub(super) from: Option<Vec<u8>>,
+}
+
+/// What a merge may forget. Times are milliseconds since the Unix epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Aging {
+    /// Earlier panes join to coarse ones of the length `coarse_ms`.
+    pub(super) coarse_before_ms: i64,
+    pub(super) coarse_ms: i64,
+    /// Earlier panes join to [`RETIRED`].
+    pub(super) retired_ms: i64,
+    /// Windows that end by this time are dropped.
+    pub(super) expired_ms: Option<i64>,
+    /// The changes up to this stamp are published.
+    pub(super) published: u64,
+}
+
+/// What a step has made.
+#[derive(Debug)]
+pub struct Merged {
+    /// The next segments of the new run.
+    pub segments: Vec<Bytes>,
+    bounds: Bounds,
+    next: Option<Vec<u8>>,
+}
+
+impl Aging {
+    fn pane(&self, pane: i64) -> i64 {
+        match pane {
+            _ if pane < self.retired_ms => RETIRED,
+            _ if pane < self.coarse_before_ms => start_of(pane, self.coarse_ms),
+            _ => pane,
+        }
+    }
+}
+
+impl Compaction {
+    /// Whether all steps are taken.
+    #[must_use]
+    pub fn is_done(&self) -> bool {
+        self.from.is_none()
+    }
+
+    /// Bytes of its inputs.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        self.inputs.iter().map(|run| run.bytes).sum()
+    }
+
+    /// Computes the next step.
+    ///
+    /// # Errors
+    /// If a run can't be read.
+    pub fn step(&self, reading: Reading<'_>) -> Result<Merged, TreeError> {
+        let (aging, view) = (self.aging, reading.view);
+        let kept = aging.expired_ms.map_or(i64::MIN, |at| view.first_open(at));
+        let mut scan = Scan::new(&self.inputs, self.from.as_deref().unwrap_or_default(), reading)?;
+        let (mut group, mut merger) = (Group::default(), view.merger());
+        let (mut writer, mut bounds, mut read) =
+            (SegmentWriter::new(reading.step_bytes), self.output.bounds, 0);
+        while read < 8 * reading.step_bytes && scan.next(&mut group)? {
+            read += group.bytes();
+            if View::window_of(&group.key) < kept {
+                continue;
+            }
+            group.parts.iter_mut().for_each(|part| part.pane = aging.pane(part.pane));
+            group.by_pane(&mut merger, |record| {
+                if record.state.is_empty()
+                    && record.pane == RETIRED
+                    && record.stamp <= aging.published
+                {
+                    return Ok(());
+                }
+                bounds.add(record);
+                writer.push(record)
+            })?;
+        }
+        Ok(Merged { segments: writer.finish(), bounds, next: scan.peek().map(<[u8]>::to_vec) })
+    }
+
+    /// Takes in a step. If it is logged, its segments are the entries from this one on.
+    pub fn advance(&mut self, Merged { segments, bounds, next }: Merged, first: (Edge, u64)) {
+        self.output.extend(segments, self.is_logged.then_some(first));
+        (self.output.bounds, self.from) = (bounds, next);
+    }
+}

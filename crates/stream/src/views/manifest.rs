@@ -1,0 +1,289 @@
+//! The manifest: the state of all views of a stream as of one cut.
+//!
+//! It is a function of the cut's batches, so a coordinator writes it only now and then. Its successor takes any
+//! manifest since the last checkpoint, and folds the batches behind that one again.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
+
+use cortado_protocol::view::{BatchSet, ViewId, ViewStatus};
+use cortado_protocol::{Coverage, frame};
+use serde::{Deserialize, Serialize};
+
+use super::absorb::Absorbed;
+use super::compaction::{Aging, Compaction};
+use super::folded::Counts;
+use super::run::{Run, Void};
+use super::sweep::Progress;
+use super::tree::Tree;
+use crate::cut::Cut;
+use crate::plan::{StreamPlan, start_of};
+
+/// Number of earlier manifests that [`Manifest::rewind`] can go back to.
+const HISTORY: usize = 8;
+
+/// See the module's description. Times are milliseconds since the Unix epoch.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Manifest {
+    /// The batches that are folded.
+    pub cut: Cut,
+    /// Its last stamp, the closed windows, and the retired ones.
+    pub progress: Progress,
+    /// The counts of the panes that are not retired, by their starts.
+    pub panes: BTreeMap<i64, Counts>,
+    /// Number of rows that were published.
+    pub rows: u64,
+    /// The views.
+    pub trees: BTreeMap<ViewId, Tree>,
+    /// Panes that have to be folded again, and have no [`Refold`] yet.
+    displaced: BTreeSet<i64>,
+    /// A repair comes first.
+    pub refolds: VecDeque<Refold>,
+    /// Compactions may have joined earlier panes to coarse ones.
+    coarse_before_ms: Option<i64>,
+    /// Its cut and progress when it was last written.
+    history: VecDeque<(Cut, Progress)>,
+}
+
+/// Events that some views lack, although the manifest's cut has their batches.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Refold {
+    /// The views.
+    pub views: Vec<ViewId>,
+    /// The events are those that count as of this cut.
+    pub cut: Cut,
+    /// The starts of their panes.
+    pub panes: BTreeSet<i64>,
+    /// The batches that are left.
+    pub batches: BatchSet,
+    /// Whether it repairs panes with displaced events. Otherwise it fills a new view.
+    pub is_repair: bool,
+}
+
+/// Gives the batches of a manifest's cut that have events in some panes.
+type BatchesOf<'b> = &'b dyn Fn(&BTreeSet<i64>) -> BatchSet;
+
+impl Manifest {
+    /// Earlier events are retired.
+    #[must_use]
+    pub fn retired_ms(&self) -> Option<i64> {
+        Some(self.progress.final_ms).filter(|at| *at > i64::MIN)
+    }
+
+    /// A stamp above all earlier ones.
+    pub fn next_stamp(&mut self) -> u64 {
+        self.progress.stamp += 1;
+        self.progress.stamp
+    }
+
+    /// Whether panes with displaced events are being folded again.
+    #[must_use]
+    pub fn is_repairing(&self) -> bool {
+        self.refolds.front().is_some_and(|refold| refold.is_repair)
+    }
+
+    /// Whether panes with displaced events are not repaired yet.
+    #[must_use]
+    pub fn has_displaced(&self) -> bool {
+        !self.displaced.is_empty() || self.is_repairing()
+    }
+
+    /// Whether a new view is being filled.
+    #[must_use]
+    pub fn is_filling(&self) -> bool {
+        self.refolds.back().is_some_and(|refold| !refold.is_repair)
+    }
+
+    /// Whether a view has exactly the events that count as of the cut.
+    #[must_use]
+    pub fn is_exact(&self, view: ViewId) -> bool {
+        self.displaced.is_empty()
+            && self.trees.contains_key(&view)
+            && self.refolds.iter().all(|refold| !refold.views.contains(&view))
+    }
+
+    /// Whether all views are exact, and have the batches of this cut.
+    #[must_use]
+    pub fn has_folded(&self, cut: &Cut) -> bool {
+        self.displaced.is_empty() && self.refolds.is_empty() && self.cut.reaches(cut)
+    }
+
+    /// Bytes of the runs that are only in memory. The manifest can be written when there are none.
+    #[must_use]
+    pub fn resident_bytes(&self) -> u64 {
+        let runs = self.trees.values().flat_map(|tree| &tree.runs);
+        runs.filter(|run| run.is_resident()).map(|run| run.bytes).sum()
+    }
+
+    /// Adds a view that is kept so much longer than the events, and has it filled.
+    pub fn add_view(&mut self, view: ViewId, outlives_ms: i64, batches_of: BatchesOf<'_>) {
+        self.trees
+            .insert(view, Tree { from_ms: self.retired_ms(), outlives_ms, ..Tree::default() });
+        let panes = self.panes.keys().copied().collect();
+        let (cut, batches) = (self.cut.clone(), batches_of(&panes));
+        self.refolds.push_back(Refold { views: vec![view], cut, panes, batches, is_repair: false });
+        self.end_refolds();
+    }
+
+    /// Drops a view.
+    pub fn drop_view(&mut self, view: ViewId) {
+        self.trees.remove(&view);
+        self.refolds.iter_mut().for_each(|refold| refold.views.retain(|other| *other != view));
+        self.end_refolds();
+    }
+
+    /// Takes in a fold of the new batches up to this cut.
+    pub fn folded(&mut self, cut: Cut, mut absorbed: Absorbed) {
+        self.cut = cut;
+        absorbed
+            .counts
+            .iter()
+            .for_each(|(pane, change)| *self.panes.entry(*pane).or_default() += *change);
+        self.displaced.append(&mut absorbed.displaced);
+        self.add_runs(absorbed);
+    }
+
+    /// Takes in a fold of these batches of the first [`Refold`].
+    pub fn refolded(&mut self, batches: &BatchSet, absorbed: Absorbed) {
+        for (edge, left) in
+            self.refolds.front_mut().into_iter().flat_map(|refold| &mut refold.batches)
+        {
+            *left = left.minus(batches.get(edge).unwrap_or(&Coverage::default()));
+        }
+        self.add_runs(absorbed);
+        self.end_refolds();
+    }
+
+    fn add_runs(&mut self, mut absorbed: Absorbed) {
+        for (view, tree) in &mut self.trees {
+            tree.add(absorbed.views.remove(view).unwrap_or_default());
+        }
+    }
+
+    fn end_refolds(&mut self) {
+        self.refolds.retain(|of| {
+            !(of.views.is_empty()
+                || of.panes.is_empty()
+                || of.batches.values().all(Coverage::is_empty))
+        });
+    }
+
+    /// Voids the panes with displaced events in all views, and has them folded again. No aggregate has to subtract.
+    pub fn begin_repair(&mut self, plan: &StreamPlan, batches_of: BatchesOf<'_>) {
+        let mut panes = BTreeSet::new();
+        for pane in std::mem::take(&mut self.displaced) {
+            let void = Void { panes: self.span_of(plan, pane), stamp: self.next_stamp() };
+            panes.extend(self.panes.range(void.panes.clone()).map(|(start, _)| *start));
+            self.trees.values_mut().for_each(|tree| tree.void(&void));
+        }
+        if !panes.is_empty() {
+            self.refolds
+                .iter_mut()
+                .for_each(|fill| fill.panes.retain(|pane| !panes.contains(pane)));
+            let (views, cut, batches) =
+                (self.trees.keys().copied().collect(), self.cut.clone(), batches_of(&panes));
+            self.refolds.push_front(Refold { views, cut, panes, batches, is_repair: true });
+            self.end_refolds();
+        }
+    }
+
+    /// The times whose states may be merged with those of a pane.
+    fn span_of(&self, plan: &StreamPlan, pane: i64) -> Range<i64> {
+        let length =
+            if Some(pane) < self.coarse_before_ms { plan.coarse_pane_ms() } else { plan.pane_ms() };
+        start_of(pane, length)..start_of(pane, length).saturating_add(length)
+    }
+
+    /// Begins the compactions that are due. With `flush`, all runs in memory go to the log. New entries of the log
+    /// are kept until `until_ms`.
+    pub fn plan_compactions(&mut self, plan: &StreamPlan, until_ms: i64, flush: bool) {
+        let (coarse_ms, retired_ms) = (plan.coarse_pane_ms(), self.progress.final_ms);
+        // Most displaced events are recent, and a short pane is repaired sooner.
+        let recent = self
+            .panes
+            .keys()
+            .next_back()
+            .map(|newest| start_of(newest.saturating_sub(plan.pane_ms()), coarse_ms));
+        self.coarse_before_ms = self.coarse_before_ms.max(recent);
+        let coarse_before_ms = self.coarse_before_ms.unwrap_or(i64::MIN);
+        // The log drops entries only from the start of an edge, so a run moves before it would keep others there.
+        let next_ms = retired_ms.saturating_add(plan.retention_step_ms().unwrap_or(0));
+        let is_old =
+            |run: &Run| !run.is_resident() && run.until_ms <= next_ms && run.until_ms < until_ms;
+        for tree in self.trees.values_mut() {
+            tree.compactions.retain(|compaction| compaction.is_logged || !flush);
+            let due =
+                tree.idle_runs().filter(|run| if flush { run.is_resident() } else { is_old(run) });
+            let due: Vec<_> = due.cloned().collect();
+            let is_due = !due.is_empty();
+            let Some(inputs) = (if is_due { Some(due) } else { tree.full_tier() }) else {
+                continue;
+            };
+            self.progress.stamp += 1;
+            tree.compactions.push(Compaction {
+                is_logged: is_due || !inputs.iter().any(Run::is_resident),
+                inputs,
+                output: Run { id: self.progress.stamp, until_ms, ..Run::default() },
+                aging: Aging {
+                    coarse_before_ms,
+                    coarse_ms,
+                    retired_ms,
+                    expired_ms: tree.purged_ms(),
+                    published: tree.published.stamp,
+                },
+                from: Some(Vec::new()),
+            });
+        }
+    }
+
+    /// Retires the events before a time. `cut` has the same batches as its own.
+    pub fn retire(&mut self, retired_ms: i64, cut: Cut) {
+        (self.progress.final_ms, self.cut) = (retired_ms, cut);
+        self.panes = self.panes.split_off(&retired_ms);
+        self.trees.values_mut().for_each(|tree| tree.retire(retired_ms));
+    }
+
+    /// It is about to be written.
+    pub fn mark(&mut self) {
+        if self.history.len() == HISTORY {
+            self.history.pop_front();
+        }
+        self.history.push_back((self.cut.clone(), self.progress));
+    }
+
+    /// Another coordinator has published rows as of this cut. They may have higher revisions than this manifest's
+    /// rows, and yet lack events. So whatever changed since both agreed is published again.
+    pub fn rewind(&mut self, other: &Cut) {
+        let agreed = self.history.iter().rfind(|(cut, _)| other.contains(cut));
+        let agreed = agreed.map_or_else(Progress::default, |(_, progress)| *progress);
+        for Tree { published, published_cut, sweep, .. } in self.trees.values_mut() {
+            published.stamp = published.stamp.min(agreed.stamp);
+            published.closed_ms = published.closed_ms.min(agreed.closed_ms);
+            (*published_cut, *sweep) = Default::default();
+        }
+    }
+
+    /// The state of a view, for clients.
+    #[must_use]
+    pub fn status(&self, id: ViewId, name: &str) -> ViewStatus {
+        let (new, tree) = (Tree::default(), self.trees.get(&id));
+        let fill =
+            self.refolds.iter().find(|refold| !refold.is_repair && refold.views.contains(&id));
+        let filling = fill.map(|fill| fill.batches.values().map(Coverage::count).sum());
+        let filling = if tree.is_some() { filling } else { Some(self.cut.batches()) };
+        let Tree { from_ms, expired_ms, failed, error, published_cut, .. } = tree.unwrap_or(&new);
+        let published = frame::to_postcard(published_cut);
+        let failed = failed.values().sum();
+        let error = error.clone().filter(|_| failed > 0);
+        ViewStatus {
+            id,
+            name: name.to_owned(),
+            filling,
+            from_ms: *from_ms,
+            expired_ms: *expired_ms,
+            published,
+            failed,
+            error,
+        }
+    }
+}

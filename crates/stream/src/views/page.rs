@@ -1,0 +1,89 @@
+//! Pages: the rows of a view that a query reads.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use cortado_engine::view::View;
+use cortado_protocol::limits::BATCH_BYTES;
+use cortado_protocol::view::{KeyRange, Snapshot, ViewId};
+use serde::{Deserialize, Serialize};
+
+use super::rows::Rows;
+use super::run::{Reading, Run};
+use super::scan::{Group, Scan};
+use super::segment::TreeError;
+use crate::cut::Cut;
+
+/// A snapshot with the views that can be read in it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pinned {
+    /// What a client is told.
+    pub snapshot: Snapshot,
+    /// Its cut.
+    pub cut: Cut,
+    /// The views.
+    pub views: BTreeMap<ViewId, Readable>,
+}
+
+/// A view as of one cut.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Readable {
+    /// Its runs.
+    pub runs: Vec<Run>,
+    /// Windows that end by this time are dropped, although runs may still have them.
+    pub expired_ms: Option<i64>,
+}
+
+/// Some rows of a view.
+#[derive(Debug)]
+pub struct Page {
+    /// The rows, as the engine encodes them.
+    pub rows: Bytes,
+    /// The key at which the next page begins, if there is one.
+    pub next: Option<Vec<u8>>,
+}
+
+impl Readable {
+    /// The rows of a range from a key on.
+    ///
+    /// # Errors
+    /// If a run can't be read, or a row can't be computed.
+    pub fn page(
+        &self,
+        range: &KeyRange,
+        from: &[u8],
+        reading: Reading<'_>,
+    ) -> Result<Page, TreeError> {
+        let (view, prefix) = (reading.view, &range.prefix[..]);
+        let kept = self.expired_ms.map_or(i64::MIN, |at| view.first_open(at));
+        let (least, greatest) = (range.windows.0.max(kept), range.windows.1);
+        let runs = self.runs.iter().filter(|run| run.bounds.meets((least, greatest)));
+        let mut scan = Scan::new(runs, from.max(prefix), reading)?;
+        let (mut rows, mut group, mut read) = (Rows::new(view), Group::default(), 0);
+        while read < 8 * reading.step_bytes
+            && rows.bytes() <= reading.step_bytes
+            && scan.next(&mut group)?
+            && group.key.starts_with(prefix)
+        {
+            read += group.bytes();
+            if group.has_state() && (least..=greatest).contains(&View::window_of(&group.key)) {
+                rows.push(&group)?;
+            }
+        }
+        let (mut rows, mut next) = (rows.all(), scan.peek().filter(|key| key.starts_with(prefix)));
+        // Expressions may make rows far longer than their states.
+        loop {
+            match view.page(&rows)? {
+                page if page.len() <= BATCH_BYTES => {
+                    return Ok(Page { rows: page, next: next.map(<[u8]>::to_vec) });
+                }
+                _ if rows.len() <= 1 => {
+                    return Err(TreeError::Query(format!(
+                        "a row has more than {BATCH_BYTES} bytes"
+                    )));
+                }
+                _ => next = Some(rows.split_off(rows.len() / 2)[0].0),
+            }
+        }
+    }
+}

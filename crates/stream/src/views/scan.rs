@@ -1,0 +1,164 @@
+//! Reads several runs side by side, key by key.
+
+use std::ops::Range;
+
+use cortado_engine::view::Merger;
+
+use super::cursor::Cursor;
+use super::run::{Reading, Run};
+use super::segment::{Record, TreeError};
+
+/// Bytes of states beyond which a record takes no more, so that it fits an entry. Only distinct values get there.
+const STATE_BYTES: usize = 4 << 20;
+/// About the bytes of a record beside its key and its state.
+const RECORD_BYTES: usize = 12;
+
+/// The records of one key.
+#[derive(Default)]
+pub(super) struct Group {
+    pub(super) key: Vec<u8>,
+    pub(super) parts: Vec<Part>,
+    states: Vec<u8>,
+    merged: Vec<u8>,
+}
+
+/// A record of a group.
+pub(super) struct Part {
+    pub(super) pane: i64,
+    pub(super) stamp: u64,
+    state: Range<usize>,
+}
+
+impl Group {
+    /// Begins another key.
+    pub(super) fn reset(&mut self, key: &[u8]) {
+        key.clone_into(&mut self.key);
+        self.parts.clear();
+        self.states.clear();
+    }
+
+    pub(super) fn add(&mut self, Record { pane, stamp, state, .. }: Record<'_>) {
+        let start = self.states.len();
+        self.states.extend_from_slice(state);
+        self.parts.push(Part { pane, stamp, state: start..self.states.len() });
+    }
+
+    /// Adds the records of its key at a cursor, and moves the cursor behind them.
+    pub(super) fn take_from(&mut self, cursor: &mut Cursor<'_>) -> Result<(), TreeError> {
+        while let Some(record) = cursor.record().filter(|record| record.key == self.key) {
+            self.add(record);
+            cursor.advance()?;
+        }
+        Ok(())
+    }
+
+    /// About the bytes of its records.
+    pub(super) fn bytes(&self) -> usize {
+        self.parts.len() * (self.key.len() + RECORD_BYTES) + self.states.len()
+    }
+
+    /// Whether any event counts in it.
+    pub(super) fn has_state(&self) -> bool {
+        !self.states.is_empty()
+    }
+
+    /// Appends the merge of all its states.
+    pub(super) fn merge(
+        &self,
+        merger: &mut Merger<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), TreeError> {
+        merge(&self.parts, &self.states, merger, out)
+    }
+
+    /// Visits one record for each pane, or several if its states are very large.
+    pub(super) fn by_pane(
+        &mut self,
+        merger: &mut Merger<'_>,
+        mut visit: impl FnMut(&Record<'_>) -> Result<(), TreeError>,
+    ) -> Result<(), TreeError> {
+        let Self { key, parts, states, merged } = self;
+        parts.sort_unstable_by_key(|part| (part.pane, part.state.len()));
+        let mut rest = &parts[..];
+        while let Some(&Part { pane, ref state, .. }) = rest.first() {
+            let mut bytes = state.len();
+            let more = rest[1..].iter().take_while(|part| {
+                bytes += part.state.len();
+                part.pane == pane && bytes <= STATE_BYTES
+            });
+            let taken;
+            (taken, rest) = rest.split_at(1 + more.count());
+            merged.clear();
+            merge(taken, states, merger, merged)?;
+            let stamp = taken.iter().map(|part| part.stamp).fold(0, u64::max);
+            visit(&Record { key, pane, stamp, state: merged })?;
+        }
+        Ok(())
+    }
+}
+
+fn merge(
+    parts: &[Part],
+    states: &[u8],
+    merger: &mut Merger<'_>,
+    out: &mut Vec<u8>,
+) -> Result<(), TreeError> {
+    let mut states =
+        parts.iter().map(|part| &states[part.state.clone()]).filter(|state| !state.is_empty());
+    if states.clone().nth(1).is_none() {
+        out.extend_from_slice(states.next().unwrap_or_default());
+    } else {
+        states.try_for_each(|state| merger.add(state))?;
+        merger.take(out);
+    }
+    Ok(())
+}
+
+/// See the module's description.
+pub(super) struct Scan<'s> {
+    cursors: Vec<Cursor<'s>>,
+    /// The cursors that have not ended, by descending keys.
+    order: Vec<usize>,
+}
+
+impl<'s> Scan<'s> {
+    /// A scan from a key on.
+    pub(super) fn new(
+        runs: impl IntoIterator<Item = &'s Run>,
+        from: &[u8],
+        reading: Reading<'s>,
+    ) -> Result<Self, TreeError> {
+        let cursors = runs.into_iter().map(|run| Cursor::new(run, reading)).collect();
+        let mut scan = Self { cursors, order: Vec::new() };
+        for cursor in 0..scan.cursors.len() {
+            scan.cursors[cursor].seek(from)?;
+            scan.enqueue(cursor);
+        }
+        Ok(scan)
+    }
+
+    fn enqueue(&mut self, cursor: usize) {
+        if let key @ Some(_) = self.cursors[cursor].key() {
+            let place = self.order.partition_point(|other| self.cursors[*other].key() > key);
+            self.order.insert(place, cursor);
+        }
+    }
+
+    /// The next key.
+    pub(super) fn peek(&self) -> Option<&[u8]> {
+        self.cursors[*self.order.last()?].key()
+    }
+
+    /// Reads the records of the next key; returns whether there is one.
+    pub(super) fn next(&mut self, group: &mut Group) -> Result<bool, TreeError> {
+        let Some(key) = self.peek() else { return Ok(false) };
+        group.reset(key);
+        while let Some(cursor) =
+            self.order.pop_if(|cursor| self.cursors[*cursor].key() == Some(&group.key))
+        {
+            group.take_from(&mut self.cursors[cursor])?;
+            self.enqueue(cursor);
+        }
+        Ok(true)
+    }
+}

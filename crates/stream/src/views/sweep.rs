@@ -1,0 +1,147 @@
+//! Sweeps: publish the rows of a view that have changed, all as of one cut, in steps of limited size.
+
+use cortado_engine::view::View;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::cursor::Cursor;
+use super::rows::Rows;
+use super::run::{Reading, Run};
+use super::scan::{Group, Scan};
+use super::segment::TreeError;
+use crate::cut::Cut;
+use crate::rows::with_keys;
+
+/// The states of a row, in their order.
+const STATES: [&str; 3] = ["open", "closed", "final"];
+
+/// How far a view is. Times are milliseconds since the Unix epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Progress {
+    /// The stamp of the last change.
+    pub stamp: u64,
+    /// Windows that end by this time are closed.
+    pub closed_ms: i64,
+    /// Windows that end by this time are final. With `i64::MAX`, so are rows without a window.
+    pub final_ms: i64,
+}
+
+impl Default for Progress {
+    fn default() -> Self {
+        Self { stamp: 0, closed_ms: i64::MIN, final_ms: i64::MIN }
+    }
+}
+
+impl Progress {
+    /// The first window that is not closed, and the first that is not final.
+    fn frontiers(self, view: &View) -> [i128; 2] {
+        [self.closed_ms.max(self.final_ms), self.final_ms].map(|at| match at {
+            i64::MIN => i64::MIN.into(),
+            i64::MAX => i128::from(i64::MAX) + 1,
+            at => view.first_open(at).into(),
+        })
+    }
+}
+
+/// A sweep in progress.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Sweep {
+    /// The runs, as they were when it began.
+    pub runs: Vec<Run>,
+    /// The batches that they include.
+    pub cut: Cut,
+    pub(super) since: Progress,
+    pub(super) until: Progress,
+    /// Windows that end by this time may have lost records.
+    pub(super) purged_ms: Option<i64>,
+    /// The key of the next step.
+    pub(super) from: Vec<u8>,
+}
+
+/// What a step has made.
+#[derive(Debug)]
+pub struct Swept {
+    /// JSON objects.
+    pub rows: Vec<String>,
+    /// The key of the next step; `None` at the end.
+    pub next: Option<Vec<u8>>,
+}
+
+impl Sweep {
+    /// Computes the next step for the view of this name. Only runs with changes are scanned; in the others, the
+    /// changed keys are looked up.
+    ///
+    /// # Errors
+    /// If a run can't be read.
+    pub fn step(&self, name: &str, reading: Reading<'_>) -> Result<Swept, TreeError> {
+        let view = reading.view;
+        let (before, now) = (self.since.frontiers(view), self.until.frontiers(view));
+        let kept = self.purged_ms.map_or(i64::MIN, |at| view.first_open(at));
+        let passed = before.into_iter().zip(now).filter(|(from, to)| from < to);
+        let passed: Vec<_> = passed.map(|(from, to)| (from as i64, (to - 1) as i64)).collect();
+        let has_news = |run: &&Run| {
+            run.bounds.stamp > self.since.stamp
+                || passed.iter().any(|windows| run.bounds.meets(*windows))
+        };
+        let (scanned, others): (Vec<_>, Vec<_>) = self.runs.iter().partition(has_news);
+        let mut scan = Scan::new(scanned, &self.from, reading)?;
+        let mut others: Vec<_> = others.into_iter().map(|run| Cursor::new(run, reading)).collect();
+        let (mut rows, mut group, mut read) = (Rows::new(view), Group::default(), 0);
+        while read < 8 * reading.step_bytes
+            && rows.bytes() <= reading.step_bytes
+            && scan.next(&mut group)?
+        {
+            let window = View::window_of(&group.key);
+            let is_changed = group.parts.iter().any(|part| part.stamp > self.since.stamp);
+            let is_passed = group.has_state() && state_of(before, window) != state_of(now, window);
+            if (is_changed || is_passed) && window >= kept {
+                for cursor in
+                    others.iter_mut().filter(|cursor| cursor.run.bounds.meets((window, window)))
+                {
+                    cursor.seek(&group.key)?;
+                    group.take_from(cursor)?;
+                }
+                rows.push(&group)?;
+            }
+            read += group.bytes();
+        }
+        Ok(Swept {
+            rows: self.json(name, view, &rows, now)?,
+            next: scan.peek().map(<[u8]>::to_vec),
+        })
+    }
+
+    fn json(
+        &self,
+        name: &str,
+        view: &View,
+        rows: &Rows<'_>,
+        frontiers: [i128; 2],
+    ) -> Result<Vec<String>, TreeError> {
+        let (groups, cut) = (rows.all(), self.cut.hash_text());
+        // A row may change its state without a new batch.
+        let revisions = self.cut.batches() * STATES.len() as u64..;
+        let end = |(state, revision)| {
+            format!(r#","revision":{revision},"cut":"{cut}","state":"{state}"}}"#)
+        };
+        let ends: Vec<_> = STATES.into_iter().zip(revisions).map(end).collect();
+        let mut json = Vec::with_capacity(groups.len());
+        view.json_rows(&groups, &mut |at, values, members| {
+            let key = Value::String(row_key(name, values)).to_string();
+            let end = &ends[state_of(frontiers, View::window_of(groups[at].0))];
+            json.push(["{", members, r#","key":"#, &key, end].concat());
+        })?;
+        Ok(json)
+    }
+}
+
+/// The `key` of a row of the view with this name: the same for all its revisions.
+#[must_use]
+pub fn row_key(name: &str, values: &[String]) -> String {
+    if values.is_empty() { name.to_owned() } else { with_keys([name, "/"].concat(), values) }
+}
+
+/// The place of a window's state in [`STATES`].
+fn state_of(frontiers: [i128; 2], window: i64) -> usize {
+    frontiers.iter().filter(|frontier| i128::from(window) < **frontier).count()
+}

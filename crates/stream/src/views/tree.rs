@@ -1,0 +1,144 @@
+//! The runs of one view, and the work on them that is in progress.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::absorb::Added;
+use super::compaction::{Compaction, RETIRED};
+use super::page::Readable;
+use super::run::{Run, Void};
+use super::sweep::{Progress, Sweep};
+use crate::cut::Cut;
+
+/// So many runs of about one size are merged (size-tiered compaction).
+const FAN_IN: usize = 8;
+/// All runs below eight times this many bytes count as of one size.
+const SMALL_BYTES: u64 = 1 << 10;
+/// Number of runs at which folds wait for compactions. It is more than all tiers can have without a compaction.
+const CROWDED: usize = 12 * FAN_IN;
+
+/// See the module's description. Times are milliseconds since the Unix epoch.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tree {
+    pub(super) runs: Vec<Run>,
+    /// What its rows have told.
+    pub(super) published: Progress,
+    pub(super) published_cut: Cut,
+    /// The events that the view leaves out, by the start of the pane, and why for one of them.
+    pub(super) failed: BTreeMap<i64, u64>,
+    pub(super) error: Option<String>,
+    /// Earlier events were retired when the view was created.
+    pub(super) from_ms: Option<i64>,
+    /// How much longer than the events its windows are kept, in milliseconds.
+    pub(super) outlives_ms: i64,
+    /// Windows that end by this time are dropped.
+    pub(super) expired_ms: Option<i64>,
+    /// Compactions, of which no two have a run in common.
+    #[serde(skip)]
+    pub compactions: Vec<Compaction>,
+    /// The sweep.
+    #[serde(skip)]
+    pub sweep: Option<Sweep>,
+}
+
+impl Tree {
+    /// The view as it is now.
+    #[must_use]
+    pub fn readable(&self) -> Readable {
+        Readable { runs: self.runs.clone(), expired_ms: self.expired_ms }
+    }
+
+    /// All runs that are still needed.
+    pub fn live_runs(&self) -> impl Iterator<Item = &Run> {
+        let outputs = self.compactions.iter().map(|compaction| &compaction.output);
+        self.runs.iter().chain(outputs).chain(self.sweep.iter().flat_map(|sweep| &sweep.runs))
+    }
+
+    /// Whether compactions are so far behind that no run may be added.
+    #[must_use]
+    pub fn is_crowded(&self) -> bool {
+        self.runs.len() >= CROWDED && !self.compactions.is_empty()
+    }
+
+    pub(super) fn add(&mut self, Added { run, failed, error }: Added) {
+        self.runs.extend(Some(run).filter(Run::is_resident));
+        failed
+            .into_iter()
+            .for_each(|(pane, events)| *self.failed.entry(pane).or_default() += events);
+        self.error = error.or(self.error.take());
+    }
+
+    /// Some panes are folded again.
+    pub(super) fn void(&mut self, void: &Void) {
+        self.runs
+            .iter_mut()
+            .filter(|run| run.bounds.has_pane_in(&void.panes))
+            .for_each(|run| run.void(void));
+        self.compactions.iter_mut().for_each(|compaction| compaction.output.void(void));
+        self.failed.retain(|pane, _| !void.panes.contains(pane));
+    }
+
+    /// The events before this time are retired.
+    pub(super) fn retire(&mut self, retired_ms: i64) {
+        self.expired_ms = Some(retired_ms.saturating_sub(self.outlives_ms));
+        let failed =
+            self.failed.extract_if(..retired_ms, |_, _| true).map(|(_, events)| events).sum();
+        self.failed.insert(RETIRED, failed);
+    }
+
+    /// Compactions drop the windows that end by this time. They are expired, and their final rows are published.
+    pub(super) fn purged_ms(&self) -> Option<i64> {
+        self.expired_ms.map(|at| at.min(self.published.final_ms))
+    }
+
+    /// The runs that no compaction reads.
+    pub(super) fn idle_runs(&self) -> impl Iterator<Item = &Run> {
+        let inputs = || self.compactions.iter().flat_map(|compaction| &compaction.inputs);
+        self.runs.iter().filter(move |run| inputs().all(|input| input.id != run.id))
+    }
+
+    /// Idle runs of one size and in one place, if they are enough for a merge.
+    pub(super) fn full_tier(&self) -> Option<Vec<Run>> {
+        let mut tiers: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for run in self.idle_runs() {
+            let tier = (run.bytes / SMALL_BYTES).max(1).ilog(FAN_IN as u64);
+            tiers.entry((tier, run.is_resident())).or_default().push(run);
+        }
+        Some(tiers.into_values().find(|runs| runs.len() >= FAN_IN)?.into_iter().cloned().collect())
+    }
+
+    /// Replaces the inputs of finished compactions by their outputs, once these can be read.
+    pub fn install(&mut self, is_readable: impl Fn(&Run) -> bool) {
+        for Compaction { inputs, output, .. } in
+            self.compactions.extract_if(.., |of| of.is_done() && is_readable(&of.output))
+        {
+            self.runs.retain(|run| inputs.iter().all(|input| input.id != run.id));
+            self.runs.extend(Some(output).filter(|run| run.bytes > 0));
+        }
+    }
+
+    /// Whether rows may have changed between the last sweep and this progress.
+    #[must_use]
+    pub fn has_news(&self, now: Progress) -> bool {
+        let Progress { stamp, closed_ms, final_ms } = self.published;
+        let has_passed = now.closed_ms > closed_ms.max(final_ms) || now.final_ms > final_ms;
+        self.runs.iter().any(|run| has_passed || run.bounds.stamp > stamp)
+    }
+
+    /// Begins to publish what has changed.
+    pub fn begin_sweep(&mut self, cut: Cut, now: Progress) {
+        let (runs, since, purged_ms) = (self.runs.clone(), self.published, self.purged_ms());
+        let until = Progress { final_ms: now.final_ms.max(since.final_ms), ..now };
+        self.sweep = Some(Sweep { runs, cut, since, until, purged_ms, from: Vec::new() });
+    }
+
+    /// The rows of a step are published; see [`Swept::next`](super::Swept::next).
+    pub fn advance_sweep(&mut self, next: Option<Vec<u8>>) {
+        match (self.sweep.take(), next) {
+            (Some(sweep), Some(from)) => self.sweep = Some(Sweep { from, ..sweep }),
+            (Some(sweep), None) => (self.published, self.published_cut) = (sweep.until, sweep.cut),
+            (None, _) => {}
+        }
+    }
+}

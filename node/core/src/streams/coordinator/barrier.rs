@@ -1,0 +1,163 @@
+//! The read barrier: finds the batches that a query has to wait for.
+//!
+//! An acknowledged batch has its summary on W disks, so any N − W + 1 members know of it. The members are asked twice,
+//! because a copy that is handed off meanwhile may be in no answer of one round. Queries that come at one time share
+//! their rounds.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::view::ViewId;
+use cortado_protocol::{Edge, JobId, NodeId};
+use cortado_stream::Cut;
+
+use crate::config::PlantedBug;
+use crate::facts::Facts;
+use crate::jobs::purpose::Origin;
+use crate::outbox::Outbox;
+
+/// Time after which a query is told what it waits for. Its entry node waits a little longer.
+const PATIENCE: Duration = Duration::from_millis(2_500);
+/// Time for which queries wait for a missing batch before its publisher is sealed.
+const GAP_PATIENCE: Duration = Duration::from_secs(2);
+/// Most queries that wait.
+const QUERIES: usize = 1_024;
+
+/// What members hold of a stream.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Held {
+    /// For each publisher, the number behind its last batch.
+    pub(crate) ends: Cut,
+    /// Windows that end by this time are retired.
+    pub(crate) retired_ms: Option<i64>,
+}
+
+/// A request for a snapshot.
+pub(super) struct Query {
+    pub(super) origin: Origin,
+    pub(super) views: Vec<ViewId>,
+    since: Duration,
+    /// The rounds that began after it came, and have ended.
+    rounds: u8,
+    is_in_round: bool,
+    held: Held,
+}
+
+/// The queries of one stream that wait.
+#[derive(Default)]
+pub(super) struct Queries {
+    all: Vec<Query>,
+    /// The number of the round in progress, and the members that have answered.
+    round: u64,
+    answered: BTreeSet<NodeId>,
+    /// The first batch of each publisher that queries have waited for, and since when.
+    gaps: BTreeMap<Edge, (u64, Duration)>,
+}
+
+/// A member's answer to [`PeerMessage::AskHeld`].
+pub(crate) fn held_here(facts: &Facts, job: JobId, round: u64) -> PeerMessage {
+    let ends =
+        facts.ledger.edges(job, Edge::is_publisher).map(|(edge, held)| (edge, held.meta().end()));
+    let retired_ms = facts.retention.floors(job).map(|floors| floors.before_ms);
+    PeerMessage::Held { job, round, ends: ends.collect(), retired_ms }
+}
+
+impl Query {
+    /// What it has to include, once that is known.
+    pub(super) fn needs(&self) -> Option<&Held> {
+        (self.rounds >= 2).then_some(&self.held)
+    }
+
+    pub(super) fn is_overdue(&self, now: Duration) -> bool {
+        now >= self.since + PATIENCE
+    }
+}
+
+impl Queries {
+    pub(super) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    /// Adds a query; returns whether there is room.
+    pub(super) fn add(&mut self, facts: &Facts, origin: Origin, views: Vec<ViewId>) -> bool {
+        let rounds =
+            if facts.config.planted == Some(PlantedBug::SkipBarrier) { u8::MAX } else { 0 };
+        let has_room = self.all.len() < QUERIES;
+        self.all.extend(has_room.then(|| Query {
+            origin,
+            views,
+            since: facts.now,
+            rounds,
+            is_in_round: false,
+            held: Held::default(),
+        }));
+        has_room
+    }
+
+    /// Begins a round if queries need one, and notes which batches beyond those that were `read` they wait for.
+    pub(super) fn go_on(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, read: &Cut) {
+        if !self.all.iter().any(|query| query.is_in_round)
+            && self.all.iter().any(|query| query.needs().is_none())
+        {
+            self.all.iter_mut().for_each(|query| query.is_in_round = query.needs().is_none());
+            (self.round, self.answered) = (out.fresh_id(), BTreeSet::new());
+            out.send_to_all(
+                facts.members.reachable.iter().copied(),
+                &PeerMessage::AskHeld { job, round: self.round },
+            );
+        }
+        self.gaps.retain(|edge, (number, _)| read.of(*edge) == *number);
+        for Held { ends, .. } in self.all.iter_mut().map(|query| &mut query.held) {
+            let counting = |(edge, end): (Edge, u64)| {
+                (edge, facts.seal(job, edge).map_or(end, |seal| seal.end.min(end)))
+            };
+            *ends = ends.edges().map(counting).collect();
+            for (edge, _) in ends.edges().filter(|(edge, end)| read.of(*edge) < *end) {
+                self.gaps.entry(edge).or_insert((read.of(edge), facts.now));
+            }
+        }
+    }
+
+    /// A member answers.
+    pub(super) fn heard(&mut self, facts: &Facts, from: NodeId, round: u64, held: &Held) {
+        if round != self.round {
+            return;
+        }
+        self.answered.insert(from);
+        let answered = || facts.roster.known().filter(|node| self.answered.contains(node));
+        let (members, vouching) = (
+            facts.expected_members(),
+            answered().filter(|node| facts.log_lost_at(*node).is_none()).count(),
+        );
+        let is_enough = answered().count() >= members
+            || vouching + usize::from(facts.config.min_copies) > members;
+        for query in self.all.iter_mut().filter(|query| query.is_in_round) {
+            query.held.ends.join(&held.ends);
+            query.held.retired_ms = query.held.retired_ms.max(held.retired_ms);
+            (query.rounds, query.is_in_round) = (query.rounds + u8::from(is_enough), !is_enough);
+        }
+    }
+
+    /// Whether some query waits for no batch beyond this cut.
+    pub(super) fn need_only(&self, cut: &Cut) -> bool {
+        self.all.iter().filter_map(Query::needs).any(|held| cut.reaches(&held.ends))
+    }
+
+    /// The publishers' ends that queries wait for.
+    pub(super) fn wanted(&self) -> Cut {
+        self.all.iter().flat_map(|query| query.held.ends.edges()).collect()
+    }
+
+    /// Whether queries have waited for long for the batch with this number.
+    pub(super) fn are_held_up(&self, now: Duration, edge: Edge, number: u64) -> bool {
+        self.gaps
+            .get(&edge)
+            .is_some_and(|(first, since)| *first == number && now >= *since + GAP_PATIENCE)
+    }
+
+    /// Removes some queries.
+    pub(super) fn take(&mut self, mut which: impl FnMut(&Query) -> bool) -> Vec<Query> {
+        self.all.extract_if(.., |query| which(query)).collect()
+    }
+}

@@ -1,0 +1,273 @@
+//! Answers the requests of clients about views.
+
+use bytes::Bytes;
+use cortado_engine::mebi;
+use cortado_engine::view::View;
+use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::limits::NAME_BYTES;
+use cortado_protocol::rights::Caller;
+use cortado_protocol::stream::{SchemaFile, StreamResponse};
+use cortado_protocol::view::{
+    DEFINITION_BYTES, PageRequest, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec,
+};
+use cortado_protocol::{Coverage, Edge, JobId};
+use cortado_stream::views::Pinned;
+use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
+
+use super::{Answer, not_ended};
+use crate::facts::Facts;
+use crate::jobs::log::JobLog;
+use crate::jobs::purpose::{Origin, Purpose};
+use crate::jobs::task::Task;
+use crate::outbox::Outbox;
+use crate::streams::coordinator::stream::Stream;
+use crate::streams::coordinator::{Streams, reading, snapshots};
+use crate::streams::log::StreamLog;
+use crate::streams::task::StreamTask;
+use crate::streams::task::views::ViewTask;
+
+/// Routes of a stream have these names beside those of its outputs.
+const RESERVED: [&str; 3] = ["events", "metrics", "status"];
+
+fn response(response: ViewResponse) -> ClientResponse {
+    ClientResponse::Stream(StreamResponse::View(response))
+}
+
+fn no_view() -> ClientError {
+    ClientError::new(ErrorKind::NotFound, "the stream has no such view: see SHOW VIEWS")
+}
+
+fn no_columns() -> ClientError {
+    ClientError::new(
+        ErrorKind::BadInput,
+        "the stream has no columns: only one made by CREATE STREAM has views",
+    )
+}
+
+impl Streams {
+    pub(super) fn on_view_request(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (origin, job): (Origin, JobId),
+        request: ViewRequest,
+    ) -> Result<Answer, ClientError> {
+        let log = &facts.jobs[job];
+        let views = &log.stream().views;
+        Ok(match request {
+            ViewRequest::Definition(view) => {
+                let definition = views.get(view).ok_or_else(no_view)?.spec.definition.clone();
+                Answer::Now(Box::new(response(ViewResponse::Definition)), definition)
+            }
+            ViewRequest::Page(page) => match self.page(facts, job, page) {
+                Some(task) => run(out, job, task, Purpose::Rows(origin)),
+                None => super::now(response(ViewResponse::Expired)),
+            },
+            ViewRequest::List | ViewRequest::Snapshot(_) if log.is_done() => {
+                let edges = facts.ledger.edges(job, Edge::is_output);
+                let ends = edges.filter_map(|(edge, held)| {
+                    facts.located_at(job, edge, held.meta().end().checked_sub(1)?)
+                });
+                let is_list = request == ViewRequest::List;
+                run(
+                    out,
+                    job,
+                    ViewTask::End(ends.collect()),
+                    Purpose::EndedViews { origin, job, is_list },
+                )
+            }
+            ViewRequest::List => {
+                let manifest =
+                    self.with_columns(log, job)?.state.manifest().cloned().unwrap_or_default();
+                super::now(response(ViewResponse::Views(snapshots::statuses(
+                    log.stream(),
+                    &manifest,
+                ))))
+            }
+            ViewRequest::Snapshot(mut wanted) => {
+                wanted.truncate(VIEWS);
+                let stream = self.with_columns(log, job)?;
+                if !stream.queries.add(facts, origin, wanted) {
+                    return Err(ClientError::new(
+                        ErrorKind::Unavailable,
+                        "many queries wait: try again",
+                    ));
+                }
+                stream.queries.go_on(facts, out, job, &stream.state.cut());
+                Answer::Later
+            }
+            ViewRequest::Create(spec) => {
+                Answer::Record(Box::new(create(facts, log, self.with_columns(log, job)?, spec)?))
+            }
+            ViewRequest::Drop(view) if views.get(view).is_none() && !views.is_gone(view) => {
+                return Err(no_view());
+            }
+            ViewRequest::Drop(view) => {
+                not_ended(log).map(|()| Answer::Record(Box::new(JobEntry::DropView(view))))?
+            }
+        })
+    }
+
+    fn with_columns(&mut self, log: &JobLog, job: JobId) -> Result<&mut Stream, ClientError> {
+        not_ended(log)?;
+        let stream = self.all.get_mut(&job);
+        let stream = stream.ok_or_else(|| {
+            ClientError::new(ErrorKind::Unavailable, "the stream's coordinator has just begun")
+        })?;
+        if stream.plan.has_columns() { Ok(stream) } else { Err(no_columns()) }
+    }
+
+    /// The task that reads a page, if its snapshot is still there.
+    fn page(&mut self, facts: &Facts, job: JobId, page: PageRequest) -> Option<ViewTask> {
+        let view = facts.jobs[job].stream().views.get(page.view)?;
+        let readable = self.pins.get(facts.now, job, page.snapshot, page.view)?;
+        let is_kept = |(edge, numbers): &(Edge, Coverage)| {
+            numbers.iter().next().is_none_or(|first| first >= facts.ledger.floor(job, *edge))
+        };
+        let is_whole = readable.runs.iter().flat_map(|run| &run.logged).all(is_kept);
+        is_whole.then(|| {
+            ViewTask::Page(
+                reading::segments(facts, job, view, &readable.runs),
+                readable.clone(),
+                page,
+            )
+        })
+    }
+
+    /// The views of a stream that has ended were read, if it had columns. The client wants their list, or a snapshot.
+    pub(crate) fn on_ended_views(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (origin, job): (Origin, JobId),
+        end: Option<Box<Pinned>>,
+        is_list: bool,
+    ) {
+        match end {
+            None => out.answer(origin, ClientResponse::Error(no_columns()), Bytes::new()),
+            Some(end) if is_list => {
+                out.answer(origin, response(ViewResponse::Views(end.snapshot.views)), Bytes::new())
+            }
+            Some(mut end) => {
+                end.snapshot.ended = true;
+                self.pins.answer(facts.now, out, job, *end, &[origin]);
+            }
+        }
+    }
+}
+
+fn run(out: &mut Outbox, job: JobId, task: ViewTask, purpose: Purpose) -> Answer {
+    out.run(Task::Stream(job, StreamTask::Views(Box::new(task))), purpose);
+    Answer::Later
+}
+
+/// The entry that creates a view. A request that is repeated gets the same one.
+fn create(
+    facts: &Facts,
+    log: &JobLog,
+    stream: &mut Stream,
+    spec: ViewSpec,
+) -> Result<JobEntry, ClientError> {
+    let views = &log.stream().views;
+    stream.new_views.retain(|view, _| views.get(*view).is_none() && !views.is_gone(*view));
+    let all = || views.all().map(|view| (&view.id, &view.spec)).chain(&stream.new_views);
+    match all().find(|(_, known)| known.name == spec.name) {
+        Some((view, known)) if *known == spec => return Ok(JobEntry::View(*view, spec)),
+        Some(_) => {
+            return Err(ClientError::new(
+                ErrorKind::Conflict,
+                format!("the view '{}' exists", spec.name),
+            ));
+        }
+        None if log.stream().stopping => {
+            return Err(ClientError::new(ErrorKind::Ended, "the stream is to end"));
+        }
+        None if all().count() >= VIEWS => {
+            return Err(ClientError::new(
+                ErrorKind::BadInput,
+                format!("a stream has at most {VIEWS} views: drop one"),
+            ));
+        }
+        None => {}
+    }
+    check(facts, log, &stream.plan, &spec)
+        .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
+    check_webhook(facts, log, &spec)?;
+    // By the clock it also replaces a view of its name that was never acknowledged, and turns up later.
+    let last = views.last_id().max(stream.new_views.keys().next_back().copied());
+    let view = ViewId(last.map_or(0, |last| last.0.saturating_add(1)).max(facts.wall_ms));
+    stream.new_views.insert(view, spec.clone());
+    Ok(JobEntry::View(view, spec))
+}
+
+fn check(
+    facts: &Facts,
+    log: &JobLog,
+    plan: &StreamPlan,
+    ViewSpec { name, definition, .. }: &ViewSpec,
+) -> Result<(), String> {
+    let is_plain = (1..=NAME_BYTES).contains(&name.len())
+        && name.chars().all(|c| c.is_alphanumeric() || c == '_');
+    if !is_plain || RESERVED.contains(&name.as_str()) {
+        return Err(format!(
+            "the name of a view has 1 to {NAME_BYTES} letters, digits and '_', and is none of {}",
+            RESERVED.join(", ")
+        ));
+    }
+    let room = (facts.config.memory.jobs / 4)
+        .saturating_sub(log.stream().views.bytes())
+        .min(DEFINITION_BYTES);
+    if definition.len() > room {
+        return Err(format!(
+            "the view and its tables take {}, and {} are left for it: join fewer rows, or drop a view",
+            mebi(definition.len()),
+            mebi(room)
+        ));
+    }
+    let files = log.stream().schemas.values().next_back().map_or(&[][..], |set| &set.files);
+    check_inputs(&View::open(definition)?, name, &plan.columns_in(files)?)
+}
+
+fn check_inputs(view: &View, name: &str, columns: &Columns) -> Result<(), String> {
+    let columns = columns.typed();
+    view.inputs().iter().find(|input| !columns.contains(input)).map_or(Ok(()), |input| {
+        Err(format!("the view '{name}' needs the column '{}' of the type {}", input.name, input.ty))
+    })
+}
+
+fn check_webhook(facts: &Facts, log: &JobLog, spec: &ViewSpec) -> Result<(), ClientError> {
+    let Some(keys) = &spec.webhook else { return Ok(()) };
+    let webhook = Webhook::of_view(&spec.name, keys)
+        .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
+    let is_admins =
+        log.brief.as_ref().is_some_and(|of| Caller::is_admins_stream(of.owner(), of.plan_name()));
+    let (host, port) = webhook.host_and_port();
+    let checked = facts.config.streams.webhooks.check_unresolved(host, port, is_admins);
+    checked.map_err(|why| {
+        ClientError::new(ErrorKind::Forbidden, format!("the webhook of '{}': {why}", spec.name))
+    })
+}
+
+/// Lets the schema set with this number keep the columns of the one before it, unless it names others.
+pub(super) fn keep_columns(log: &StreamLog, set: u32, files: &mut Vec<SchemaFile>) {
+    let has_columns = |file: &&SchemaFile| file.name == SchemaSet::COLUMNS_FILE;
+    if !files.iter().any(|file| has_columns(&file)) {
+        let before = log.schemas.range(..set).next_back();
+        files.extend(before.and_then(|(_, before)| before.files.iter().find(has_columns)).cloned());
+    }
+}
+
+/// Checks that the stored events and the views can be read with the columns of a new schema set.
+pub(super) fn check_columns(
+    log: &StreamLog,
+    plan: &StreamPlan,
+    files: &[SchemaFile],
+) -> Result<(), String> {
+    let Some(before) = log.schemas.values().next_back().filter(|_| plan.has_columns()) else {
+        return Ok(());
+    };
+    let columns = plan.columns_in(files)?;
+    plan.columns_in(&before.files)?.check_change(&columns)?;
+    log.views.all().try_for_each(|view| check_inputs(view.compiled()?, &view.spec.name, &columns))
+}

@@ -1,0 +1,162 @@
+//! Snapshots: answers the queries whose batches are folded, and keeps their runs until their pages are read.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::stream::StreamResponse;
+use cortado_protocol::view::{Snapshot, ViewId, ViewResponse, ViewStatus};
+use cortado_protocol::{JobId, frame};
+use cortado_stream::views::{Manifest, Pinned, Readable};
+
+use super::barrier::Query;
+use super::state::State;
+use super::stream::Stream;
+use crate::facts::Facts;
+use crate::jobs::purpose::Origin;
+use crate::outbox::Outbox;
+use crate::streams::log::StreamLog;
+
+/// How long a snapshot is kept after its last use.
+const PINNED_FOR: Duration = Duration::from_secs(15);
+/// Most snapshots that are kept.
+const PINS: usize = 1_024;
+
+/// The snapshots of which pages can be read, with the time of their last use.
+#[derive(Default)]
+pub(super) struct Pins(BTreeMap<(JobId, u64), (Duration, BTreeMap<ViewId, Readable>)>);
+
+impl Pins {
+    /// Sends a snapshot to clients, and keeps its views.
+    pub(super) fn answer(
+        &mut self,
+        now: Duration,
+        out: &mut Outbox,
+        job: JobId,
+        pinned: Pinned,
+        origins: &[Origin],
+    ) {
+        let snapshot = Box::new(Snapshot { id: out.fresh_id(), ..pinned.snapshot });
+        self.0.insert((job, snapshot.id), (now, pinned.views));
+        if self.0.len() > PINS
+            && let Some((&oldest, _)) = self.0.iter().min_by_key(|(_, (used, _))| *used)
+        {
+            self.0.remove(&oldest);
+        }
+        let response =
+            ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot)));
+        origins.iter().for_each(|origin| {
+            out.answer(*origin, response.clone(), frame::to_postcard(&pinned.cut))
+        });
+    }
+
+    pub(super) fn get(
+        &mut self,
+        now: Duration,
+        job: JobId,
+        snapshot: u64,
+        view: ViewId,
+    ) -> Option<&Readable> {
+        let (used, views) = self.0.get_mut(&(job, snapshot))?;
+        *used = now;
+        views.get(&view)
+    }
+
+    pub(super) fn expire(&mut self, now: Duration) {
+        self.0.retain(|_, (used, _)| now < *used + PINNED_FOR);
+    }
+}
+
+/// The state of each view.
+pub(super) fn statuses(log: &StreamLog, manifest: &Manifest) -> Vec<ViewStatus> {
+    log.views.all().map(|view| manifest.status(view.id, &view.spec.name)).collect()
+}
+
+/// What a query waits for, if anything.
+fn obstacle(state: &State, log: &StreamLog, query: &Query) -> Option<&'static str> {
+    let Some(held) = query.needs() else {
+        return Some(
+            "too few nodes answer, and the others may have acknowledged events: start them, or cortado forget",
+        );
+    };
+    let Some(manifest) = state.manifest().filter(|_| state.gone_before() >= held.retired_ms) else {
+        return Some("the stream's coordinator has just begun");
+    };
+    let is_missing =
+        |view: &ViewId| log.views.get(*view).is_some() && !manifest.trees.contains_key(view);
+    if !manifest.cut.reaches(&held.ends) {
+        Some("not all acknowledged events are counted yet: see `cortado events status`")
+    } else if !query.views.is_empty() && manifest.has_displaced() {
+        Some("an event has displaced a counted one, and its pane is being counted again")
+    } else {
+        query.views.iter().any(is_missing).then_some("the view is being created")
+    }
+}
+
+impl Stream {
+    /// Answers the queries that can be answered, and those that have waited too long.
+    pub(super) fn answer_queries(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        pins: &mut Pins,
+    ) {
+        if self.queries.is_empty() {
+            return;
+        }
+        let log = facts.jobs[job].stream();
+        let ready = self.queries.take(|query| obstacle(&self.state, log, query).is_none());
+        let is_wanted = |view| ready.iter().any(|query| query.views.contains(&view));
+        if !ready.is_empty()
+            && let Some(pinned) = self.snapshot(log, is_wanted)
+        {
+            pins.answer(
+                facts.now,
+                out,
+                job,
+                pinned,
+                &ready.iter().map(|query| query.origin).collect::<Vec<_>>(),
+            );
+        }
+        for query in self.queries.take(|query| query.is_overdue(facts.now)) {
+            let message = format!(
+                "there is no exact answer yet: {}",
+                obstacle(&self.state, log, &query).unwrap_or_default()
+            );
+            out.answer(
+                query.origin,
+                ClientResponse::error(ErrorKind::Unavailable, message),
+                Bytes::new(),
+            );
+        }
+        self.queries.go_on(facts, out, job, &self.state.cut());
+    }
+
+    /// The stream as it is folded, with some of its views.
+    pub(super) fn snapshot(
+        &self,
+        log: &StreamLog,
+        is_wanted: impl Fn(ViewId) -> bool,
+    ) -> Option<Pinned> {
+        let manifest @ Manifest { cut, trees, panes, .. } = self.state.manifest()?;
+        let snapshot = Snapshot {
+            id: 0,
+            cut: cut.hash_text(),
+            batches: cut.batches(),
+            kept: self.state.kept_batches(cut),
+            from_ms: manifest.retired_ms(),
+            counted: panes.values().map(|pane| pane.counted.unsigned_abs()).sum(),
+            schema_set: log.newest_set().unwrap_or(0),
+            ended: false,
+            views: statuses(log, manifest),
+        };
+        let views = trees.iter().filter(|(view, _)| is_wanted(**view) && manifest.is_exact(**view));
+        Some(Pinned {
+            snapshot,
+            cut: cut.clone(),
+            views: views.map(|(view, tree)| (*view, tree.readable())).collect(),
+        })
+    }
+}

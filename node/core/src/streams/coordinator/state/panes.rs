@@ -1,0 +1,141 @@
+//! The windows of a stream with columns are its panes. This file says which batches they have, and keeps their counts
+//! in step with the views.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use cortado_protocol::view::BatchSet;
+use cortado_protocol::{Coverage, Edge};
+use cortado_stream::views::{Counts, Manifest};
+use cortado_stream::{Cut, StreamPlan};
+
+use super::views::Live;
+use super::{Published, State};
+
+impl State {
+    /// The manifest, once this coordinator maintains the views.
+    pub(crate) fn manifest(&self) -> Option<&Manifest> {
+        self.views.live.as_ref().map(|live| &live.manifest)
+    }
+
+    /// Takes the views out for a step. The first time, they go on from the latest manifest.
+    pub(crate) fn take_views(&mut self) -> Result<Option<Box<Live>>, String> {
+        if self.views.live.is_some() {
+            return Ok(self.views.live.take());
+        }
+        let latest = self.views.latest(self.gone_before());
+        let latest =
+            latest.map_err(|error| format!("the manifest of the views can't be read: {error}"))?;
+        let Some(manifest) = latest.filter(|manifest| self.cut().contains(&manifest.cut)) else {
+            return Ok(None);
+        };
+        self.dirty = self.windows.keys().copied().collect();
+        self.settle(&manifest, [])?;
+        Ok(Some(Box::new(Live { manifest, ..Live::default() })))
+    }
+
+    /// The panes with batches that are not folded, and the retired ones that still decide what counts in others.
+    pub(crate) fn unfolded_panes(&self) -> BTreeSet<i64> {
+        self.dirty.iter().map(|(_, start)| start).chain(self.behind.keys()).copied().collect()
+    }
+
+    fn batches_in(&self, pane: i64) -> Option<&BatchSet> {
+        self.windows
+            .get(&(0, pane))
+            .map(|window| &window.batches)
+            .or_else(|| self.behind.get(&pane))
+    }
+
+    /// The batches of a cut that have events in these panes.
+    pub(crate) fn batches_of(&self, panes: &BTreeSet<i64>, cut: &Cut) -> BatchSet {
+        union(panes.iter().filter_map(|pane| self.batches_in(*pane)), cut)
+    }
+
+    /// The batches of a cut that decide which events count.
+    pub(crate) fn kept_batches(&self, cut: &Cut) -> BatchSet {
+        union(self.behind.values().chain(self.windows.values().map(|window| &window.batches)), cut)
+    }
+
+    /// The batches of a cut that may have an event within the horizon of one that `batches` have in these panes.
+    pub(crate) fn near_batches(
+        &self,
+        plan: &StreamPlan,
+        panes: &BTreeSet<i64>,
+        batches: &BatchSet,
+        cut: &Cut,
+    ) -> BatchSet {
+        let is_met = |of: &BatchSet| {
+            of.iter().any(|(edge, of)| {
+                batches.get(edge).is_some_and(|numbers| !numbers.and(of).is_empty())
+            })
+        };
+        let (mut near, mut next) = (Vec::new(), i64::MIN);
+        for pane in panes.iter().filter(|pane| self.batches_in(**pane).is_some_and(is_met)) {
+            let from = next.max(pane.saturating_sub(plan.reach_ms() - 1));
+            next = pane.saturating_add(plan.reach_ms());
+            near.extend(self.behind.range(from..next).map(|(_, batches)| batches));
+            near.extend(
+                self.windows.range((0, from)..(0, next)).map(|(_, window)| &window.batches),
+            );
+        }
+        union(near.into_iter(), cut)
+    }
+
+    /// Takes the counts of a manifest for the panes that had new batches, and for these others.
+    ///
+    /// # Errors
+    /// If a pane has other events than the summaries of its batches say.
+    pub(crate) fn settle(
+        &mut self,
+        manifest: &Manifest,
+        changed: impl IntoIterator<Item = i64>,
+    ) -> Result<(), String> {
+        let cut = Arc::new(manifest.cut.clone());
+        self.dirty.extend(changed.into_iter().map(|pane| (0, pane)));
+        for key in std::mem::take(&mut self.dirty) {
+            let Counts { counted, duplicates, conflicts } =
+                manifest.panes.get(&key.1).copied().unwrap_or_default();
+            let [counted, duplicates, conflicts] =
+                [counted, duplicates, conflicts].map(|events| events.max(0).unsigned_abs());
+            let (paths, groups, alerts, outputs) = Default::default();
+            let (window, cut, place) =
+                (self.windows.entry(key).or_default(), Arc::clone(&cut), (Edge::JOB, 0));
+            window.published = Some(Published {
+                cut,
+                counted,
+                duplicates,
+                conflicts,
+                paths,
+                groups,
+                alerts,
+                place,
+                outputs,
+            });
+            let (found, valid) =
+                (counted.saturating_add(duplicates).saturating_add(conflicts), window.valid);
+            if window.is_dirty(None) {
+                self.dirty.insert(key);
+            } else if found != valid {
+                self.dirty = self.windows.keys().copied().collect();
+                return Err(format!("a pane has {found} events, and its batches say {valid}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// The entries with the segments that the views need.
+    pub(crate) fn segments(&self) -> impl Iterator<Item = &(Edge, Coverage)> {
+        let trees = self.manifest().into_iter().flat_map(|manifest| manifest.trees.values());
+        trees.flat_map(|tree| tree.live_runs()).flat_map(|run| &run.logged)
+    }
+}
+
+fn union<'b>(sets: impl Iterator<Item = &'b BatchSet>, cut: &Cut) -> BatchSet {
+    let mut all = BatchSet::new();
+    sets.flatten().for_each(|(edge, numbers)| all.entry(*edge).or_default().union(numbers));
+    all.retain(|edge, numbers| {
+        *numbers = numbers.and(&Coverage::range(0, cut.of(*edge)));
+        !numbers.is_empty()
+    });
+    all
+}

@@ -1,0 +1,195 @@
+//! What the outputs say about the views, and the state of the views once this coordinator maintains them.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use cortado_protocol::Edge;
+use cortado_protocol::frame::FrameError;
+use cortado_protocol::view::{BatchSet, ViewId};
+use cortado_stream::views::{Manifest, Progress};
+use cortado_stream::{Attachment, Compressed, Cut, OutputBatch};
+
+use crate::streams::task::Change;
+
+/// Most cuts of published rows that are kept for one edge.
+const CUTS: usize = 64;
+
+/// See the module's description.
+#[derive(Debug, Default)]
+pub(crate) struct Views {
+    pub(crate) live: Option<Box<Live>>,
+    /// The most advanced manifest that follows from each checkpoint.
+    saved: BTreeMap<Option<i64>, Saved>,
+    swept: BTreeMap<Edge, Swept>,
+    /// What all published rows together include.
+    pub(crate) published: Cut,
+    /// The conflicts as of this cut are published.
+    pub(crate) told: Cut,
+}
+
+/// The rows that one coordinator has published.
+#[derive(Debug, Default)]
+struct Swept {
+    /// From one of its manifests to the next: the number of the last entry with rows, and their least cut.
+    cuts: VecDeque<(u64, Cut)>,
+    /// Whether a manifest follows the last rows.
+    is_saved: bool,
+}
+
+/// A manifest in the log.
+#[derive(Debug)]
+struct Saved {
+    batches: u64,
+    /// How many output batches of each edge its coordinator had read.
+    outputs: BTreeMap<Edge, u64>,
+    manifest: Compressed,
+}
+
+/// The views while this coordinator maintains them.
+#[derive(Debug, Default)]
+pub(crate) struct Live {
+    pub(crate) manifest: Manifest,
+    /// The edge that this coordinator writes.
+    pub(crate) edge: Option<Edge>,
+    /// The cut up to which new batches are folded before displaced events are repaired.
+    pub(crate) target: Cut,
+    /// The watermark of that cut.
+    pub(crate) closing_ms: Option<i64>,
+    /// The step in progress, and its outcome while that is being written.
+    pub(crate) doing: Option<Doing>,
+    pub(crate) outcome: Option<Change>,
+    /// The number of the work whose turn is next.
+    pub(crate) turn: usize,
+    /// Without a query, no new batches are folded before this time.
+    pub(crate) fold_at: Duration,
+    /// How many times its batches' bytes the last fold's answers had, if it was one of the present views.
+    pub(crate) growth: Option<u64>,
+    pub(crate) paces: BTreeMap<ViewId, Pace>,
+    /// The work that a successor would repeat, as bytes of events, and since when there has been any.
+    pub(crate) unsaved: Option<(u64, Duration)>,
+    /// Whether the stream ends, so that all rows become final.
+    pub(crate) is_ending: bool,
+}
+
+/// When the sweeps of a view run.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Pace {
+    /// The last step began, the sweep began, and the next sweep may begin.
+    pub(crate) stepped_at: Duration,
+    pub(crate) began_at: Duration,
+    pub(crate) next_at: Duration,
+}
+
+/// A step of the views.
+#[derive(Debug)]
+pub(crate) enum Doing {
+    Fold(Fold),
+    /// The compaction with this place in its tree. Its segments begin at this entry.
+    Compact {
+        view: ViewId,
+        at: usize,
+        first: (Edge, u64),
+    },
+    Sweep(ViewId),
+    /// This manifest is written.
+    Save(Box<Manifest>),
+    /// The entry that creates or drops the view is written again. Nothing may depend on it before it is on W disks.
+    Add(ViewId),
+    Drop(ViewId),
+}
+
+/// A fold in progress.
+#[derive(Debug)]
+pub(crate) struct Fold {
+    pub(crate) cut: Cut,
+    pub(crate) views: Vec<ViewId>,
+    /// Bytes of its batches.
+    pub(crate) bytes: u64,
+    /// Its batches, if they are folded again.
+    pub(crate) refolded: Option<BatchSet>,
+}
+
+impl Live {
+    /// What rows would tell now.
+    pub(crate) fn progress(&self) -> Progress {
+        let progress = self.manifest.progress;
+        if self.is_ending { Progress { final_ms: i64::MAX, ..progress } } else { progress }
+    }
+}
+
+impl Swept {
+    fn add(&mut self, number: u64, cut: &Cut) {
+        self.cuts.push_back((number, cut.clone()));
+        let joined = match std::mem::take(&mut self.is_saved) {
+            false => self.cuts.len().checked_sub(2),
+            true => (self.cuts.len() > CUTS).then_some(0),
+        };
+        if let Some(at) = joined
+            && let Some((_, earlier)) = self.cuts.remove(at)
+            && earlier.batches() < self.cuts[at].1.batches()
+        {
+            self.cuts[at].1 = earlier;
+        }
+    }
+}
+
+impl Saved {
+    fn rank(&self) -> (u64, u64) {
+        (self.batches, self.outputs.values().sum())
+    }
+}
+
+impl Views {
+    /// Takes in an output batch with this place.
+    pub(super) fn take(&mut self, (edge, number): (Edge, u64), batch: &OutputBatch) {
+        let cut = &batch.cut;
+        match &batch.attachment {
+            Some(Attachment::Rows { .. }) => {
+                self.published.join(cut);
+                self.swept.entry(edge).or_default().add(number, cut);
+                if let Some(live) = self.live.as_mut().filter(|live| live.edge != Some(edge)) {
+                    live.manifest.rewind(cut);
+                }
+            }
+            Some(Attachment::Conflicts { is_last: true })
+                if cut.batches() > self.told.batches() =>
+            {
+                self.told.clone_from(cut)
+            }
+            Some(Attachment::Manifest { checkpoint_ms, manifest }) => {
+                self.swept.entry(edge).or_default().is_saved = true;
+                let outputs = batch.outputs.iter().copied().collect();
+                let saved = Saved { batches: cut.batches(), outputs, manifest: manifest.clone() };
+                if self.saved.get(checkpoint_ms).is_none_or(|known| known.rank() < saved.rank()) {
+                    self.live.take_if(|live| live.manifest.cut.batches() < saved.batches);
+                    self.saved.insert(*checkpoint_ms, saved);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// A checkpoint on this edge is in force. Only states that follow from it count.
+    pub(super) fn take_checkpoint(&mut self, edge: Edge, checkpoint_ms: Option<i64>) {
+        self.saved = self.saved.split_off(&checkpoint_ms);
+        self.live.take_if(|live| live.edge != Some(edge));
+    }
+
+    /// The manifest to go on from, if one of the checkpoint in force was read.
+    pub(super) fn latest(
+        &self,
+        checkpoint_ms: Option<i64>,
+    ) -> Result<Option<Manifest>, FrameError> {
+        let Some(saved) = self.saved.get(&checkpoint_ms) else {
+            return Ok(checkpoint_ms.is_none().then(Manifest::default));
+        };
+        let mut manifest: Manifest = saved.manifest.value()?;
+        for (edge, Swept { cuts, .. }) in &self.swept {
+            let read = saved.outputs.get(edge).copied().unwrap_or(0);
+            cuts.iter()
+                .filter(|(number, _)| *number >= read)
+                .for_each(|(_, cut)| manifest.rewind(cut));
+        }
+        Ok(Some(manifest))
+    }
+}

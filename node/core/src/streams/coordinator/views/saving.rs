@@ -1,0 +1,157 @@
+//! Merges the runs of views, and writes them and their manifest to the log: now and then, with each checkpoint, and at
+//! the end of the stream.
+
+use std::time::Duration;
+
+use cortado_protocol::JobId;
+use cortado_stream::views::{Compaction, Manifest, Run};
+use cortado_stream::{Attachment, Compressed, Cut, OutputBatch};
+
+use super::Maintenance;
+use crate::facts::Facts;
+use crate::outbox::Outbox;
+use crate::streams::coordinator::reading;
+use crate::streams::coordinator::state::views::{Doing, Live};
+use crate::streams::coordinator::stream::Stream;
+use crate::streams::log::StreamLog;
+use crate::streams::task::views::ViewTask;
+
+/// Most time for which a change is in no manifest.
+const SAVE_EVERY: Duration = Duration::from_secs(300);
+/// Most full folds that a successor has to repeat.
+const UNSAVED_FOLDS: u64 = 16;
+
+impl Maintenance<'_> {
+    /// Whether a checkpoint or the end of the stream waits for the views.
+    pub(super) fn is_hurried(&self) -> bool {
+        self.live.is_ending || self.stream.retiring.as_ref().is_some_and(|of| of.waits_for_views)
+    }
+
+    pub(super) fn note_unsaved(&mut self, bytes: u64) {
+        self.live.unsaved.get_or_insert((0, self.facts.now)).0 += bytes;
+    }
+
+    pub(super) fn is_save_due(&self) -> bool {
+        let (manifest, budget) = (&self.live.manifest, &self.facts.config.memory);
+        let is_much = |(bytes, since)| {
+            bytes >= UNSAVED_FOLDS * budget.view_fold() || self.facts.now >= since + SAVE_EVERY
+        };
+        let is_awaited = self.is_hurried() && manifest.has_folded(&self.stream.state.cut());
+        self.live.unsaved.is_some_and(is_much)
+            || manifest.resident_bytes() > if is_awaited { 0 } else { budget.view_runs() }
+    }
+
+    /// Takes the next step towards a manifest in the log. Nothing is folded meanwhile.
+    pub(super) fn save(&mut self, out: &mut Outbox) -> bool {
+        if !self.is_hurried() {
+            self.note_unsaved(UNSAVED_FOLDS * self.facts.config.memory.view_fold());
+        }
+        if self.live.manifest.resident_bytes() > 0 {
+            return self.merge(out, true);
+        }
+        let (state, manifest) = (&self.stream.state, self.live.manifest.clone());
+        let mut batch = OutputBatch::new(manifest.cut.clone(), state.until_ms());
+        batch.outputs = state.counted_outputs();
+        batch.attachment = Some(attach(self.live, manifest, state.gone_before()));
+        self.stream.write_batch(self.facts, self.job, batch);
+        true
+    }
+
+    /// Takes a step of the smallest compaction.
+    pub(super) fn compact(&mut self, out: &mut Outbox) -> bool {
+        let is_over =
+            self.live.is_ending && self.live.manifest.has_folded(&self.stream.state.cut());
+        !is_over && self.merge(out, false)
+    }
+
+    fn merge(&mut self, out: &mut Outbox, flush: bool) -> bool {
+        let (manifest, until_ms) = (&mut self.live.manifest, self.stream.state.until_ms());
+        manifest.plan_compactions(&self.stream.plan, until_ms, flush);
+        let all = manifest.trees.iter().flat_map(|(view, tree)| {
+            tree.compactions.iter().enumerate().map(|(at, of)| (*view, at, of))
+        });
+        let is_open =
+            |of: &Compaction| !of.is_done() && (!flush || of.inputs.iter().any(Run::is_resident));
+        let next = all.filter(|(.., of)| is_open(of)).min_by_key(|(.., of)| of.bytes());
+        let Some((view, at, compaction)) = next else { return false };
+        let Some(stored) = self.log.views.get(view) else { return false };
+        let segments = reading::segments(self.facts, self.job, stored, &compaction.inputs);
+        let task = ViewTask::Compact(
+            segments,
+            compaction.clone(),
+            OutputBatch::new(Cut::default(), until_ms),
+        );
+        let first = (self.stream.edge, self.stream.state.read_of(self.stream.edge));
+        self.run(out, Doing::Compact { view, at, first }, task);
+        true
+    }
+
+    /// Uses the new runs that this node has on its own disk.
+    pub(super) fn install(&mut self) {
+        let is_here = |run: &Run| {
+            run.logged
+                .iter()
+                .all(|entries| reading::lacks(self.facts, self.job, entries.clone()).is_none())
+        };
+        self.live.manifest.trees.values_mut().for_each(|tree| tree.install(is_here));
+    }
+}
+
+/// The attachment with a manifest, which replaces the present one once it is durable.
+fn attach(live: &mut Live, mut manifest: Manifest, checkpoint_ms: Option<i64>) -> Attachment {
+    manifest.mark();
+    let attachment = Attachment::Manifest { checkpoint_ms, manifest: Compressed::of(&manifest) };
+    live.doing = Some(Doing::Save(Box::new(manifest)));
+    attachment
+}
+
+impl Stream {
+    /// Whether the log has the runs of all views, with all batches that were read.
+    pub(in crate::streams::coordinator) fn has_flushed_views(&self, log: &StreamLog) -> bool {
+        !self.plan.has_columns()
+            || self.state.manifest().is_some_and(|manifest| {
+                manifest.has_folded(&self.state.cut())
+                    && manifest.resident_bytes() == 0
+                    && manifest.trees.keys().eq(log.views.all().map(|view| &view.id))
+            })
+    }
+
+    /// Adds the manifest to a batch with a checkpoint.
+    pub(in crate::streams::coordinator) fn retire_views(&mut self, batch: &mut OutputBatch) {
+        if let (Some(live), Some(left)) = (&mut self.state.views.live, &batch.retired) {
+            let mut manifest = live.manifest.clone();
+            manifest.retire(self.plan.last_end_by(left.before_ms), left.cut.clone());
+            live.edge = Some(self.edge);
+            batch.attachment = Some(attach(live, manifest, Some(left.before_ms)));
+        }
+    }
+
+    /// Makes all rows final; returns whether they are published.
+    pub(in crate::streams::coordinator) fn end_views(&mut self, log: &StreamLog) -> bool {
+        let is_flushed = self.has_flushed_views(log);
+        let Some(live) = &mut self.state.views.live else { return is_flushed };
+        let was_ending = std::mem::replace(&mut live.is_ending, true);
+        was_ending
+            && is_flushed
+            && !live.manifest.trees.values().any(|tree| tree.has_news(live.progress()))
+    }
+
+    /// Whether the checkpoint that was read may be on fewer than W disks, so that a later one could undo it.
+    pub(in crate::streams::coordinator) fn doubts_checkpoint(
+        &self,
+        facts: &Facts,
+        job: JobId,
+    ) -> bool {
+        let floors = facts.retention.floors(job).map(|floors| floors.before_ms);
+        self.plan.has_columns() && self.state.gone_before() > floors.max(self.own_checkpoint_ms)
+    }
+
+    /// The oldest window that entries with rows claim, so that any later promise to retire bars them; `None` while a
+    /// retirement is unfinished. So no row of an unseen coordinator can supersede a final one.
+    pub(super) fn row_ballot(&self, facts: &Facts, job: JobId) -> Option<i64> {
+        let gone = self.state.gone_before();
+        let is_settled =
+            facts.retention.promised(job) <= gone && !self.doubts_checkpoint(facts, job);
+        is_settled.then(|| gone.unwrap_or(i64::MIN).saturating_add(1))
+    }
+}

@@ -1,0 +1,80 @@
+//! Publishes the rows of views.
+
+use std::time::Duration;
+
+use cortado_protocol::view::ViewId;
+use cortado_stream::OutputBatch;
+
+use super::Maintenance;
+use crate::outbox::Outbox;
+use crate::streams::coordinator::reading;
+use crate::streams::coordinator::state::views::Doing;
+use crate::streams::task::views::ViewTask;
+
+/// A sweep is followed by a pause of so many times its duration. So a view with many busy keys publishes each less
+/// often, and leaves time for folds.
+const REST: u32 = 4;
+/// The least and the greatest such pause.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(60));
+/// A row that a successor would publish again counts like so many bytes of events.
+const ROW_BYTES: u64 = 256;
+
+impl Maintenance<'_> {
+    /// Begins the sweeps that are due.
+    pub(super) fn plan_sweeps(&mut self) {
+        let (now, state, live) = (self.facts.now, &self.stream.state, &mut *self.live);
+        // Revisions must not fall behind those of an earlier coordinator.
+        let least = if live.is_ending { &state.cut() } else { &state.views.published };
+        let progress = live.progress();
+        for view in self.log.views.all().map(|view| view.id) {
+            let (pace, manifest) = (live.paces.entry(view).or_default(), &mut live.manifest);
+            if (now >= pace.next_at || live.is_ending)
+                && manifest.is_exact(view)
+                && manifest.cut.reaches(least)
+                && let Some(tree) = manifest
+                    .trees
+                    .get_mut(&view)
+                    .filter(|tree| tree.sweep.is_none() && tree.has_news(progress))
+            {
+                pace.began_at = now;
+                tree.begin_sweep(manifest.cut.clone(), progress);
+            }
+        }
+    }
+
+    /// Takes a step of the sweep that has waited longest.
+    pub(super) fn sweep(&mut self, out: &mut Outbox) -> bool {
+        let Some(oldest_ms) = self.stream.row_ballot(self.facts, self.job) else { return false };
+        let sweeps = self.log.views.all().filter_map(|view| {
+            Some((view, self.live.manifest.trees.get(&view.id)?.sweep.as_ref()?))
+        });
+        let next = sweeps
+            .min_by_key(|(view, _)| self.live.paces.get(&view.id).map(|pace| pace.stepped_at));
+        let Some((view, sweep)) = next else { return false };
+        let pattern = OutputBatch {
+            oldest_ms,
+            ..OutputBatch::new(sweep.cut.clone(), self.stream.state.until_ms())
+        };
+        let task = ViewTask::Sweep(
+            reading::segments(self.facts, self.job, view, &sweep.runs),
+            sweep.clone(),
+            pattern,
+        );
+        self.live.paces.entry(view.id).or_default().stepped_at = self.facts.now;
+        self.run(out, Doing::Sweep(view.id), task);
+        true
+    }
+
+    pub(super) fn commit_sweep(&mut self, view: ViewId, next: Option<Vec<u8>>, rows: u64) {
+        let (now, pace) = (self.facts.now, self.live.paces.entry(view).or_default());
+        let refresh =
+            Duration::from_millis(self.log.views.get(view).map_or(0, |view| view.spec.refresh_ms));
+        let rest = (REST * (now - pace.began_at)).clamp(PAUSES.0, PAUSES.1);
+        pace.next_at = pace.began_at.saturating_add(refresh).max(now + rest);
+        self.live.manifest.trees.entry(view).and_modify(|tree| tree.advance_sweep(next));
+        self.live.manifest.rows += rows;
+        if rows > 0 {
+            self.note_unsaved(rows * ROW_BYTES);
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! The tasks of a coordinator for its views.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cortado_protocol::view::PageRequest;
+use cortado_protocol::{Edge, Slot};
+use cortado_stream::views::{Compaction, Readable, Reading, Sweep, TreeError, absorb};
+use cortado_stream::{Attachment, Compressed, Cut, EncodedRound, OutputBatch};
+
+use super::outputs::read;
+use super::values::{Change, StreamOutput};
+use crate::storage::reading::{Records, Stop};
+use crate::storage::record::Located;
+use crate::streams::view_log::StoredView;
+
+/// Most dead letters of conflicts in one entry.
+const LETTERS: usize = 512;
+/// Bytes of a view's rows after which an entry ends, before compression.
+const ROWS_BYTES: usize = 2 << 20;
+
+/// See the module's description. An output batch in a task is the pattern for those that the task makes.
+#[derive(Debug)]
+pub enum ViewTask {
+    /// Combine the answers of the slots to a fold.
+    Absorb(Absorbing),
+    /// Take a step of a compaction.
+    Compact(Segments, Compaction, OutputBatch),
+    /// Take a step of a sweep.
+    Sweep(Segments, Sweep, OutputBatch),
+    /// Read a page for a client.
+    Page(Segments, Readable, PageRequest),
+    /// Find the views of a stream that has ended, in the last batch of each edge of outputs.
+    End(Vec<Located>),
+}
+
+/// The input of [`ViewTask::Absorb`].
+#[derive(Debug)]
+pub struct Absorbing {
+    pub(crate) answers: Vec<(Slot, Bytes)>,
+    pub(crate) views: Vec<Arc<StoredView>>,
+    pub(crate) stamp: u64,
+    /// The conflicts as of this cut are published.
+    pub(crate) told: Cut,
+    pub(crate) pattern: OutputBatch,
+}
+
+/// A view, and where this node's log has the segments of some of its runs.
+#[derive(Debug)]
+pub struct Segments {
+    pub(crate) view: Arc<StoredView>,
+    pub(crate) located: BTreeMap<(Edge, u64), Located>,
+    pub(crate) step_bytes: usize,
+}
+
+impl From<TreeError> for Stop {
+    fn from(error: TreeError) -> Self {
+        match error {
+            TreeError::Missing => Self::Unreadable(Vec::new()),
+            error => Self::Failed(error.to_string()),
+        }
+    }
+}
+
+impl Segments {
+    fn read<T>(
+        &self,
+        records: &dyn Records,
+        work: impl FnOnce(Reading<'_>) -> Result<T, TreeError>,
+    ) -> Result<T, Stop> {
+        let stopped = RefCell::new(None);
+        let load = |edge, number| {
+            let located = self.located.get(&(edge, number)).ok_or(TreeError::Missing)?;
+            match read(located, records).map(|entry| entry.batch.attachment) {
+                Ok(Some(Attachment::Segment(segment))) => Ok(segment),
+                other => {
+                    stopped.replace(other.err());
+                    Err(TreeError::Malformed)
+                }
+            }
+        };
+        let view = self.view.compiled().map_err(Stop::Failed)?;
+        work(Reading { view, load: &load, step_bytes: self.step_bytes })
+            .map_err(|error| stopped.take().unwrap_or(error.into()))
+    }
+}
+
+pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOutput, Stop> {
+    match task {
+        ViewTask::Absorb(absorbing) => absorbed(absorbing),
+        ViewTask::Compact(segments, compaction, pattern) => {
+            let merged = segments.read(records, |reading| compaction.step(reading))?;
+            let logged = merged.segments.iter().filter(|_| compaction.is_logged);
+            let round = attached(&pattern, logged.cloned().map(Attachment::Segment));
+            Ok(StreamOutput::Views(round, Change::Merged(merged)))
+        }
+        ViewTask::Sweep(segments, sweep, pattern) => {
+            let StoredView { id, spec, .. } = &*segments.view;
+            let (swept, mut bytes) =
+                (segments.read(records, |reading| sweep.step(&spec.name, reading))?, 0);
+            let entries = swept.rows.split_inclusive(|row| {
+                bytes = bytes % ROWS_BYTES + row.len();
+                bytes >= ROWS_BYTES
+            });
+            let entry = |rows| Attachment::Rows {
+                view: *id,
+                output: spec.name.clone(),
+                rows: Compressed::of(&rows),
+            };
+            let (round, rows) = (attached(&pattern, entries.map(entry)), swept.rows.len() as u64);
+            Ok(StreamOutput::Views(round, Change::Swept { next: swept.next, rows }))
+        }
+        ViewTask::Page(segments, view, PageRequest { range, from, .. }) => segments
+            .read(records, |reading| view.page(&range, &from, reading))
+            .map(StreamOutput::Page),
+        ViewTask::End(ends) => {
+            for located in &ends {
+                match read(located, records)?.batch {
+                    OutputBatch { attachment: Some(Attachment::End(end)), .. } => {
+                        return Ok(StreamOutput::End(Some(end.value().map_err(TreeError::from)?)));
+                    }
+                    OutputBatch { end: Some(_), .. } => return Ok(StreamOutput::End(None)),
+                    _ => {}
+                }
+            }
+            Err(TreeError::Missing.into())
+        }
+    }
+}
+
+fn attached(pattern: &OutputBatch, all: impl Iterator<Item = Attachment>) -> Option<EncodedRound> {
+    EncodedRound::of_all(
+        all.map(|attachment| OutputBatch { attachment: Some(attachment), ..pattern.clone() }),
+    )
+}
+
+fn absorbed(
+    Absorbing { answers, views, stamp, told, pattern }: Absorbing,
+) -> Result<StreamOutput, Stop> {
+    let views: Result<Vec<_>, String> =
+        views.iter().map(|view| Ok((view.id, view.compiled()?))).collect();
+    let answers: Vec<_> = answers.into_iter().map(|(_, answer)| answer).collect();
+    let mut absorbed = absorb(&answers, &views.map_err(Stop::Failed)?, stamp)?;
+    let letters = absorbed.take_letters(&pattern.cut, &told);
+    let entries = letters.chunks(LETTERS).zip((0..letters.len().div_ceil(LETTERS)).rev());
+    let round = EncodedRound::of_all(entries.map(|(rows, more)| OutputBatch {
+        rows: rows.to_vec(),
+        attachment: Some(Attachment::Conflicts { is_last: more == 0 }),
+        ..pattern.clone()
+    }));
+    Ok(StreamOutput::Views(round, Change::Absorbed(absorbed)))
+}
