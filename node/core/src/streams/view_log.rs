@@ -9,7 +9,7 @@ use cortado_stream::Webhook;
 
 /// A view.
 #[derive(Debug)]
-pub struct StoredView {
+pub(crate) struct StoredView {
     pub(crate) id: ViewId,
     pub(crate) spec: ViewSpec,
     pub(crate) webhook: Option<Webhook>,
