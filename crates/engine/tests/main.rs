@@ -23,4 +23,5 @@ mod stages;
 mod support;
 mod tpch;
 mod types;
+mod views;
 mod wide;

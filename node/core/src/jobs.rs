@@ -17,4 +17,5 @@ pub(crate) mod slot_round;
 pub(crate) mod slot_tasks;
 pub(crate) mod slow;
 pub(crate) mod sources;
+pub(crate) mod stream_source;
 pub mod task;

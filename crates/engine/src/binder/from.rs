@@ -15,6 +15,7 @@ use super::hop::Hop;
 use super::scope::{Entry, Env, Read, Rows, Scope, depends, matching};
 use crate::expr::{Comparison, NodeId, Op};
 use crate::logical::{ColumnId, Files, JoinKind, Relation, Table};
+use crate::sql::syntax::catalog_key;
 use crate::sql::{Catalog, Unprepared, ViewTable};
 use crate::types::{ColumnType, Type};
 
@@ -163,6 +164,7 @@ impl Binder<'_> {
         if is_pattern {
             return self.files(name);
         }
+        let key = catalog_key(&name.value);
         let Catalog { stored, streams, views, .. } = self.catalog;
         let found = stored.get(&key).cloned().map(Table::Stored);
         let found = found.or_else(|| streams.get(&key).cloned().map(Table::Stream));

@@ -11,6 +11,8 @@ use crate::chunk::Field;
 pub struct StreamTable {
     /// Its name.
     pub name: String,
+    /// The client that it belongs to. The nodes that scan it compare this with the stream's own log.
+    pub owner: String,
     /// Its job.
     pub job: JobId,
     /// The slots of that job.
@@ -29,6 +31,7 @@ impl StreamTable {
     pub fn unplaced(name: &str, columns: Vec<Field>, time: Option<String>) -> Self {
         Self {
             name: name.to_owned(),
+            owner: String::new(),
             job: JobId(0),
             slots: 1,
             columns,

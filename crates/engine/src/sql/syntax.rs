@@ -65,3 +65,9 @@ pub(crate) fn query(tokens: Vec<TokenWithSpan>) -> Result<Box<ast::Query>, SqlEr
     let query = parser.parse_query().and_then(|query| expect_end(&parser).map(|()| query));
     query.map_err(|problem| error(problem, end))
 }
+
+/// A name as the catalog has it: in lower case, apart from an owner in front, as in `"Alice:usage"`.
+pub(crate) fn catalog_key(name: &str) -> String {
+    let (owner, own) = name.split_at(name.rfind(':').unwrap_or(0));
+    owner.to_owned() + &own.to_lowercase()
+}

@@ -80,6 +80,9 @@ impl Window {
         let beyond = |time: i64| if time < 0 { i64::MIN } else { i64::MAX };
         let Some(time) = instant::from_unix_ms(unix_ms) else { return beyond(unix_ms) };
         let time = time - i64::from(matches!(times, Times::Until));
+        if !instant::is_day(instant::parts(time).0) {
+            return i64::MIN;
+        }
         self.steps
             .iter()
             .try_rfold(time, |time, step| step.bound(time, times).ok_or(time))

@@ -95,6 +95,7 @@ impl Session {
             let (schema, schema_set) = stream.typed_schema(port).await?;
             let table = StreamTable {
                 name: name.to_owned(),
+                owner: stream.listed.owner.clone(),
                 job: stream.job(),
                 slots: schema.slots,
                 columns: schema.columns.typed(),

@@ -18,7 +18,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::Durability;
-use cortado_engine::stages::Source;
 use cortado_protocol::client::{ClientError, ErrorKind, StageProfile};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{JobEntry, Manifest};
@@ -198,11 +197,7 @@ impl Coordination {
                     return if quiet { self.gather(now, out, job, ends) } else { Next::Nothing };
                 }
                 round.phase = match job.is_load() {
-                    true => Phase::Copies(Copies::new(TableBatches::of(
-                        &plan,
-                        &ends,
-                        Source::Upload(0),
-                    ))),
+                    true => Phase::Copies(Copies::new(TableBatches::uploaded(&plan, &ends, 0))),
                     false => Phase::Stages(Box::new(Schedule::new(facts, plan, ends))),
                 };
                 round.retained_at = now;

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use cortado_engine::sql::{Load, StoredTable};
-use cortado_engine::stages::Stages;
+use cortado_engine::sql::{Load, StoredTable, StreamTable};
+use cortado_engine::stages::{Source, Stages};
 use cortado_engine::{Layout, Plan};
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::entry::Entry;
@@ -58,6 +58,7 @@ impl BoundPlan {
         let plan = plan.under(rules);
         plan.check_rules().map_err(bad)?;
         check_stored(&spec, &plan).map_err(bad)?;
+        check_streams(&spec, &plan).map_err(bad)?;
         let uploaded = match &spec.tables[..] {
             [only] if only.is_none() && plan.tables().is_empty() => &[],
             tables => tables,
@@ -95,11 +96,17 @@ impl BoundPlan {
         !self.layouts.is_empty()
     }
 
-    /// The name of the stored table that has this load.
+    /// The name of the stored table that has this load, or of the stream that is this job.
     pub(crate) fn table_of(&self, load: JobId) -> &str {
         let mut tables = self.plan.stored().iter();
         let table = tables.find(|table| table.loads.iter().any(|of| of.job == load));
-        table.map_or("", |table| &table.name)
+        let stream = self.plan.streams().iter().find(|stream| stream.job == load);
+        table.map(|table| &*table.name).or(stream.map(|stream| &*stream.name)).unwrap_or_default()
+    }
+
+    /// The stream that a source of its stages is.
+    pub(crate) fn stream_of(&self, source: Source) -> Option<&StreamTable> {
+        if let Source::Stream(at) = source { self.plan.streams().get(at) } else { None }
     }
 
     /// The stages that compute its result.
@@ -142,6 +149,34 @@ fn check_stored(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
     match plan.stored().iter().find(|table| !table.loads.iter().all(fits)) {
         Some(StoredTable { name, .. }) => Err(format!(
             "the plan names a load of '{name}' that no table has, or that has more than the job's {} slots",
+            spec.slots
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Checks that the streams which a plan reads fit the job, and that it needs no pages of views.
+fn check_streams(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
+    if let Some(view) = plan.views().iter().find(|view| plan.key_range(&view.name).is_some()) {
+        return Err(format!(
+            "a job gets the rows of the view '{}' as a file, and the plan names none",
+            view.name
+        ));
+    }
+    let fits = |StreamTable { slots, cut, .. }: &StreamTable| {
+        let batches =
+            cut.kept.iter().map(|(_, numbers)| numbers.count()).fold(0, u64::saturating_add);
+        (1..=spec.slots).contains(slots)
+            && batches <= limits::NUMBERS
+            && cut.kept.is_sorted_by(|a, b| a.0 < b.0)
+            && cut
+                .kept
+                .iter()
+                .all(|(edge, numbers)| edge.is_publisher() && numbers.end() <= limits::NUMBERS)
+    };
+    match plan.streams().iter().find(|stream| !fits(stream)) {
+        Some(StreamTable { name, .. }) => Err(format!(
+            "the plan names batches of '{name}' that no stream has, or more than the job's {} slots",
             spec.slots
         )),
         None => Ok(()),

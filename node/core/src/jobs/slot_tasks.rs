@@ -25,11 +25,12 @@ use cortado_protocol::{Coverage, Edge, JobId, NodeId, Rules, Slot, SlotSet, fram
 
 use self::exchange::{Exchange, say_starved};
 use self::fold::{Fold, IdCache};
-use self::stage_task::{Lack, StageTask};
+use self::stage_task::StageTask;
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::BoundPlan;
 use crate::jobs::purpose::{Purpose, WorkKey};
+use crate::jobs::sources::Lack;
 use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::numbers;
@@ -90,7 +91,7 @@ struct SlotWork {
     kind: Kind,
     /// The plan that the coordinator has lent.
     lent: Option<Arc<BoundPlan>>,
-    /// The job whose entries the work waits for: its own, or a load.
+    /// The job whose entries the work waits for: its own, a load, or a stream.
     awaited: JobId,
     /// The nodes that are still to be asked for them.
     sources: VecDeque<NodeId>,
@@ -282,12 +283,7 @@ impl SlotTasks {
             None => self.run(facts, out, key),
             Some(Lack::Pending(_)) => {}
             Some(Lack::Gaps(job, gaps)) => self.fetch(facts, out, key, job, gaps),
-            Some(Lack::Dropped(load)) => {
-                let table = work.plan(facts).map(|plan| plan.table_of(load).to_owned());
-                let message = format!(
-                    "the table '{}' was dropped, or a load of it was deleted, before the query had read it",
-                    table.unwrap_or_default()
-                );
+            Some(Lack::Lost(message)) => {
                 out.send(key.0, PeerMessage::WorkFailed { job: work.job, attempt: key.1, message });
                 self.all.remove(&key);
             }

@@ -10,6 +10,17 @@ use crate::facts::Facts;
 use crate::jobs::log::BoundPlan;
 use crate::storage::record::Located;
 
+/// Why work can't run.
+#[derive(Debug)]
+pub(crate) enum Lack {
+    /// These entries of a job have to be fetched.
+    Gaps(JobId, Vec<EdgeCoverage>),
+    /// Entries of this job are on their way into the log.
+    Pending(JobId),
+    /// No node will ever have its input. The sentence is for the user.
+    Lost(String),
+}
+
 /// The batches of one table of a job.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TableBatches {
@@ -23,17 +34,27 @@ pub(crate) struct TableBatches {
 }
 
 impl TableBatches {
-    /// The batches of a source of a job whose tables have these ends.
-    pub(crate) fn of(plan: &BoundPlan, ends: &[u64], source: Source) -> Self {
-        let (job, table, end, slots) = match source {
-            Source::Upload(table) => {
-                (plan.spec.job, table, ends.get(table).copied().unwrap_or(0), plan.spec.slots)
-            }
-            Source::Load { load, .. } => (load.job, 0, load.batches, load.slots),
-            Source::Stream(_) | Source::View(_) => (plan.spec.job, 0, 0, plan.spec.slots),
-        };
-        let is_whole = plan.plan.rules().stores_whole();
-        Self { job, table, end: end.min(BATCHES), slots, is_whole }
+    /// The batches of a source of a job whose tables have these ends; `None` if the source is no table.
+    pub(crate) fn of(plan: &BoundPlan, ends: &[u64], source: Source) -> Option<Self> {
+        match source {
+            Source::Upload(table) => Some(Self::uploaded(plan, ends, table)),
+            Source::Load { load, .. } => Some(Self {
+                job: load.job,
+                slots: load.slots,
+                ..Self::uploaded(plan, &[load.batches], 0)
+            }),
+            Source::Stream(_) | Source::View(_) => None,
+        }
+    }
+
+    /// The batches of one of the job's own tables.
+    pub(crate) fn uploaded(
+        BoundPlan { spec, plan, .. }: &BoundPlan,
+        ends: &[u64],
+        table: usize,
+    ) -> Self {
+        let end = ends.get(table).copied().unwrap_or(0).min(BATCHES);
+        Self { job: spec.job, table, end, slots: spec.slots, is_whole: plan.rules().stores_whole() }
     }
 
     pub(crate) fn edge(self) -> Edge {

@@ -243,8 +243,14 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
             let scratch = ScratchOf { demand: Some(demand), ..scratch };
             records.takes(memory.min(input_bytes(&pieces, &batches) as usize));
             let stages = if float_sums { plan.stages().with_float_sums() } else { plan.stages() };
-            let (are_whole, unreadable) = (plan.plan.rules().stores_whole(), Default::default());
-            let batches = LoggedBatches { sources: &batches, are_whole, records, unreadable };
+            let unreadable = Default::default();
+            let batches = LoggedBatches {
+                plan: &plan,
+                sources: &batches,
+                scratch: &scratch,
+                memory: memory / 4,
+                unreadable,
+            };
             let space = Space::new(memory, &scratch);
             let computed = compute(&stages, (stage, partitions), (pieces, &batches), &space);
             match batches.unreadable.into_inner() {

@@ -14,6 +14,7 @@ use crate::expr::spelling_of;
 use crate::sql::catalog::Parameter;
 use crate::sql::definitions::{ColumnChange, NewStream, NewView, Setting, StreamColumn};
 use crate::sql::error::Place;
+use crate::sql::syntax::catalog_key;
 use crate::view::ValueReader;
 
 impl Reader<'_> {
@@ -67,7 +68,7 @@ impl Reader<'_> {
                 if word.quote_style.is_some() && word.value.len() <= 2 * NAME_BYTES + 1 =>
             {
                 self.parser.advance_token();
-                Ok(word.value.to_lowercase())
+                Ok(catalog_key(&word.value))
             }
             _ => self.name(kind),
         }

@@ -118,9 +118,11 @@ fn submitted(
     let spec = JobSpec { owner: owner_of(caller, &spec)?, ..spec };
     let bound = BoundPlan::new(spec.clone(), rules)?;
     check_webhooks(facts, &bound)?;
-    for table in bound.plan.stored() {
-        caller.may_with(Right::Look, &table.owner).map_err(|refused| {
-            ClientError::new(refused.kind, format!("the table '{}': {refused}", table.name))
+    let tables = bound.plan.stored().iter().map(|of| ("table", &of.name, &of.owner));
+    let streams = bound.plan.streams().iter().map(|of| ("stream", &of.name, &of.owner));
+    for (kind, name, owner) in tables.chain(streams) {
+        caller.may_with(Right::Look, owner).map_err(|refused| {
+            ClientError::new(refused.kind, format!("the {kind} '{name}': {refused}"))
         })?;
     }
     match room_for_a_job(facts, &spec.owner, bound.bytes) {

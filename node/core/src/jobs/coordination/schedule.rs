@@ -27,6 +27,7 @@ use crate::jobs::log::BoundPlan;
 use crate::jobs::progress::{MissingLoad, StageProgress};
 use crate::jobs::slow::{self, ASK_AGAIN_AFTER, SLOW_AFTER};
 use crate::jobs::sources::TableBatches;
+use crate::jobs::stream_source;
 use crate::outbox::Outbox;
 
 /// Longest plan that goes with each request. A worker fetches and logs a longer one.
@@ -81,7 +82,11 @@ impl Schedule {
         let weigh = |stage| {
             let mut bytes = vec![0; slots];
             for source in stages.reads(stage) {
-                TableBatches::of(&plan, &ends, *source).weigh(facts, *source, &mut bytes);
+                if let Some(stream) = plan.stream_of(*source) {
+                    stream_source::weigh(stream, &mut bytes);
+                } else if let Some(batches) = TableBatches::of(&plan, &ends, *source) {
+                    batches.weigh(facts, *source, &mut bytes);
+                }
             }
             bytes
         };
@@ -92,10 +97,14 @@ impl Schedule {
 
     /// A job whose owners hold the batches that a stage reads; `None` if it reads none.
     fn holder(&self, stage: u8) -> Option<JobId> {
-        self.stages.reads(stage).first().map(|source| match source {
-            Source::Upload(_) | Source::Stream(_) | Source::View(_) => self.job,
-            Source::Load { load, .. } => load.job,
-        })
+        let reads = self.stages.reads(stage);
+        // The tables that a query joins with a stream are mostly smaller, so they are the ones to be fetched.
+        let streams = reads.iter().filter_map(|source| self.plan.stream_of(*source));
+        match (streams.max_by_key(|stream| stream.cut.counted), reads.first()?) {
+            (Some(stream), _) => Some(stream.job),
+            (None, Source::Load { load, .. }) => Some(load.job),
+            (None, _) => Some(self.job),
+        }
     }
 
     fn of(&self, stage: u8) -> impl Iterator<Item = (u64, &Attempt)> {
@@ -128,7 +137,7 @@ impl Schedule {
                 continue;
             }
             if self.can_begin(stage) {
-                scans |= self.holder(stage) == Some(self.job);
+                scans |= self.stages.reads(stage).iter().any(|of| matches!(of, Source::Upload(_)));
                 self.begin(facts, out, (stage, open), None);
             } else {
                 needed.extend(self.stages.inputs(stage));

@@ -4,25 +4,14 @@ use std::sync::Arc;
 
 use cortado_engine::Run;
 use cortado_engine::stages::Source;
-use cortado_protocol::peer::EdgeCoverage;
-use cortado_protocol::{JobId, SlotSet};
+use cortado_protocol::SlotSet;
 
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::BoundPlan;
-use crate::jobs::sources::TableBatches;
+use crate::jobs::sources::{Lack, TableBatches};
+use crate::jobs::stream_source::StreamBatches;
 use crate::jobs::task::Task;
-
-/// Why work can't run yet. Each kind names the job whose entries it is about.
-#[derive(Debug)]
-pub(super) enum Lack {
-    /// These entries have to be fetched.
-    Gaps(JobId, Vec<EdgeCoverage>),
-    /// Entries are on their way into the log.
-    Pending(JobId),
-    /// The load was dropped.
-    Dropped(JobId),
-}
 
 /// See the module's description.
 #[derive(Clone, Debug)]
@@ -36,15 +25,29 @@ pub(super) struct StageTask {
 
 impl StageTask {
     fn sources(&self) -> Vec<(Source, TableBatches)> {
-        let of = |source: &Source| (*source, TableBatches::of(&self.plan, &self.ends, *source));
-        self.plan.stages().reads(self.stage).iter().map(of).collect()
+        let of =
+            |source: &Source| Some((*source, TableBatches::of(&self.plan, &self.ends, *source)?));
+        self.plan.stages().reads(self.stage).iter().filter_map(of).collect()
+    }
+
+    fn streams(&self) -> Vec<(Source, StreamBatches<'_>)> {
+        let of = |source: &Source| {
+            Some((*source, StreamBatches::of(self.plan.stream_of(*source)?, self.partitions)?))
+        };
+        self.plan.stages().reads(self.stage).iter().filter_map(of).collect()
     }
 
     /// What this node lacks of the task's batches. Gaps are those of the first job that has any.
     pub(super) fn lack(&self, facts: &Facts) -> Option<Lack> {
         let sources: Vec<_> = self.sources().into_iter().map(|(_, batches)| batches).collect();
         if let Some(dropped) = sources.iter().find(|of| facts.ledger.is_forgotten(of.job)) {
-            return Some(Lack::Dropped(dropped.job));
+            let table = self.plan.table_of(dropped.job);
+            return Some(Lack::Lost(format!(
+                "the table '{table}' was dropped, or a load of it was deleted, before the query had read it"
+            )));
+        }
+        if let Some(lack) = self.streams().iter().find_map(|(_, of)| of.lack(facts)) {
+            return Some(lack);
         }
         let gaps = |of_job: &[TableBatches]| {
             let gaps = of_job.iter().flat_map(|of| of.missing(facts, self.partitions));
@@ -64,12 +67,13 @@ impl StageTask {
             return None;
         }
         let locate = |(source, of): (_, TableBatches)| (source, of.located(facts, self.partitions));
+        let streams = self.streams().into_iter().map(|(source, of)| (source, of.located(facts)));
         Some(Task::Stage {
             plan: Arc::clone(&self.plan),
             stage: self.stage,
             partitions: self.partitions,
             pieces,
-            batches: self.sources().into_iter().map(locate).collect(),
+            batches: self.sources().into_iter().map(locate).chain(streams).collect(),
             memory: facts.config.memory.operators,
             demand: Arc::downgrade(demand),
             float_sums: facts.config.planted == Some(PlantedBug::FloatSums),

@@ -6,9 +6,15 @@ use std::ops::Range;
 use bytes::Bytes;
 use cortado_engine::FinalError;
 use cortado_engine::stages::{Batches, Held, Source};
+use cortado_engine::view::{EventColumn, VisitEvents};
+use cortado_protocol::entry::Entry;
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::{META_SLOT, Slot, SlotSet};
+use cortado_stream::{Columns, Scan, StreamPlan, scan_slot};
 
+use crate::jobs::log::{BoundPlan, job_entry};
 use crate::storage::excerpt::read_head;
-use crate::storage::reading::{Records, read_entry};
+use crate::storage::reading::{ScratchOf, read_entry};
 use crate::storage::record::Located;
 
 type Visit<'v> = &'v mut dyn FnMut(Held<'_>) -> Result<(), FinalError>;
@@ -16,18 +22,20 @@ type Visit<'v> = &'v mut dyn FnMut(Held<'_>) -> Result<(), FinalError>;
 /// See the module's description.
 pub(super) struct LoggedBatches<'a> {
     pub(super) sources: &'a [(Source, Vec<Located>)],
-    /// Whether each batch is stored whole. Otherwise each slot holds the deltas of the partition with its number.
-    pub(super) are_whole: bool,
-    pub(super) records: &'a dyn Records,
+    pub(super) plan: &'a BoundPlan,
+    pub(super) scratch: &'a ScratchOf<'a>,
+    /// Bytes in which the scan of a stream sorts ids.
+    pub(super) memory: usize,
     /// The records that were found unreadable.
     pub(super) unreadable: RefCell<Vec<Located>>,
 }
 
 impl Batches for LoggedBatches<'_> {
     fn for_each(&self, source: Source, visit: Visit<'_>) -> Result<(), FinalError> {
-        let entries = self.sources.iter().find(|(of, _)| *of == source);
+        // Otherwise each slot holds the deltas of the partition with its number.
+        let are_whole = self.plan.plan.rules().stores_whole();
         let mut unreadable = Vec::new();
-        for located in entries.into_iter().flat_map(|(_, entries)| entries) {
+        for located in self.records_of(source) {
             if unreadable.is_empty() && matches!(source, Source::Load { .. }) {
                 match self.visit_parts(located, visit) {
                     // The log's checksum decides whether the record is damaged.
@@ -37,32 +45,113 @@ impl Batches for LoggedBatches<'_> {
                 }
             }
             // All unreadable records are reported together, so that one fetch replaces them.
-            let Some(entry) = read_entry(located, self.records) else {
+            let Some(entry) = read_entry(located, self.scratch.records) else {
                 unreadable.push(*located);
                 continue;
             };
             let wanted = entry.deltas().filter(|(slot, _)| located.2.contains(*slot));
             for (slot, delta) in wanted.filter(|_| unreadable.is_empty()) {
-                visit(if self.are_whole {
-                    Held::Whole(delta)
-                } else {
-                    Held::Partition(slot, delta)
-                })?;
+                visit(if are_whole { Held::Whole(delta) } else { Held::Partition(slot, delta) })?;
             }
         }
+        self.report(unreadable)
+    }
+
+    fn rows(
+        &self,
+        source: Source,
+        wanted: &[EventColumn],
+        visit: VisitEvents<'_>,
+    ) -> Result<(), FinalError> {
+        let records = self.records_of(source);
+        let Some(stream) = self.plan.stream_of(source).filter(|_| !records.is_empty()) else {
+            return Ok(());
+        };
+        let (plan, columns) = self.definitions(records)?;
+        let (horizon_ms, from_ms) = (plan.horizon_ms(), stream.cut.from_ms.unwrap_or(i64::MIN));
+        let scan = Scan {
+            columns: &columns,
+            wanted,
+            horizon_ms,
+            from_ms,
+            memory: self.memory,
+            scratch: self.scratch,
+        };
+        let slots = records.iter().fold(SlotSet::EMPTY, |all, (.., slots)| all.or(*slots));
+        slots.minus(SlotSet::META).iter().try_for_each(|slot| {
+            scan_slot(
+                scan,
+                &|take| {
+                    self.entries(records, slot, |entry| {
+                        let batch = (entry.head.key.edge, entry.head.key.number);
+                        entry
+                            .delta(slot)
+                            .filter(|delta| !delta.is_empty())
+                            .map_or(Ok(()), |delta| take(batch, &delta))
+                    })
+                },
+                &mut |events| visit(&events),
+            )
+        })
+    }
+}
+
+impl LoggedBatches<'_> {
+    fn records_of(&self, source: Source) -> &[Located] {
+        self.sources.iter().find(|(of, _)| *of == source).map_or(&[], |(_, records)| records)
+    }
+
+    /// Fails if there are unreadable records.
+    fn report(&self, mut unreadable: Vec<Located>) -> Result<(), FinalError> {
         if unreadable.is_empty() {
             return Ok(());
         }
         self.unreadable.borrow_mut().append(&mut unreadable);
         Err(FinalError::Damaged)
     }
-}
 
-impl LoggedBatches<'_> {
+    /// Visits the entries that speak for a slot.
+    fn entries(
+        &self,
+        records: &[Located],
+        slot: Slot,
+        mut visit: impl FnMut(Entry) -> Result<(), FinalError>,
+    ) -> Result<(), FinalError> {
+        let mut unreadable = Vec::new();
+        for located in records.iter().filter(|(.., slots)| slots.contains(slot)) {
+            match read_entry(located, self.scratch.records) {
+                None => unreadable.push(*located),
+                Some(entry) if unreadable.is_empty() => visit(entry)?,
+                Some(_) => {}
+            }
+        }
+        self.report(unreadable)
+    }
+
+    /// The plan and the columns of a stream. They come from its log, since memory has no plan of a stream that has ended.
+    fn definitions(&self, records: &[Located]) -> Result<(StreamPlan, Columns), FinalError> {
+        let (mut plan, mut set) = (None, None);
+        self.entries(records, META_SLOT, |entry| {
+            match job_entry(&entry) {
+                Some(JobEntry::SpecUnder(rules, spec)) => {
+                    plan = StreamPlan::parse_under(&spec.plan_toml, rules).ok()
+                }
+                Some(JobEntry::Schemas { files, .. } | JobEntry::SchemasUnder { files, .. }) => {
+                    set = Some(files)
+                }
+                _ => {}
+            }
+            Ok(())
+        })?;
+        let untyped = || FinalError::Spec("only a stream with columns can be queried".to_owned());
+        let (plan, files) = plan.filter(StreamPlan::has_columns).zip(set).ok_or_else(untyped)?;
+        plan.columns_in(&files).map(|columns| (plan, columns)).map_err(FinalError::Spec)
+    }
+
     /// Lets the engine read the parts of a load's batch that it needs. The engine checks them by its own hashes.
     fn visit_parts(&self, located: &Located, visit: Visit<'_>) -> Result<(), FinalError> {
         let (key, record, slots) = *located;
-        let (head, start) = read_head(record, self.records).ok_or(FinalError::Damaged)?;
+        let (head, start) = read_head(record, self.scratch.records).ok_or(FinalError::Damaged)?;
         // The home slot comes before the meta slot.
         let home = head.parts.first().filter(|part| head.key == key && slots.contains(part.slot));
         let len = home.ok_or(FinalError::Damaged)?.len.min(record.len) as usize;
@@ -71,7 +160,7 @@ impl LoggedBatches<'_> {
                 return None;
             }
             let mut bytes = vec![0; range.len()];
-            self.records.read_unchecked(record, start + range.start, &mut bytes)?;
+            self.scratch.records.read_unchecked(record, start + range.start, &mut bytes)?;
             Some(Bytes::from(bytes))
         }))
     }
