@@ -306,6 +306,8 @@ begin_extras
 step 'tests' tests
 end_extras
 extra 'TPC-H against DuckDB' scripts/tpch.sh
+extra 'a meter against Python' env EVENTS_BIN="$bin" DEMO_DIR="$scratch/meter" RATE=500 SECONDS_OF_EVENTS=10 \
+    scripts/events/run_meter.sh
 step 'dependencies' dependencies
 step 'leftovers' no_leftovers
 summary

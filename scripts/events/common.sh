@@ -11,6 +11,7 @@ bin=${EVENTS_BIN:-${CARGO_TARGET_DIR:-target}/release}
 export CORTADO_CLUSTER=$cluster
 unset CORTADO_CONNECT
 
+stream=events
 pids=()
 
 heading() { printf '\n\033[1m%s\033[0m\n' "$*"; }
@@ -41,17 +42,28 @@ trap finish EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-# start NODES [OPTIONS]: a cluster of so many nodes, and the stream.
-start() {
+# start_cluster NODES [OPTIONS]: a cluster of so many nodes.
+start_cluster() {
     mkdir -p "$demo"
     [[ ! -e $cluster ]] || fail "$cluster exists: cortado local down --dir $cluster --wipe"
     show cortado local up --dir "$cluster" --nodes "$@"
+}
+
+# start NODES [OPTIONS]: a cluster, and the built-in stream.
+start() {
+    start_cluster "$@"
     show cortado events start
+}
+
+# faults SEED SECONDS: injects random faults. Run it in the background: its process id is that of the command.
+faults() {
+    exec "$bin/cortado" chaos run --seed "$1" --minutes "$(awk -v s="$2" 'BEGIN { print s / 60 }')" \
+        >"$demo/chaos-$1.log" 2>&1
 }
 
 # field NAME: a number or a text of `cortado events status`.
 field() {
-    "$bin/cortado" events status --json --timeout 5 2>/dev/null |
+    "$bin/cortado" events status --stream "$stream" --json --timeout 5 2>/dev/null |
         awk -F'[:,]' -v name="\"$1\"" '$1 ~ name { gsub(/[ "]/, "", $2); print $2; exit }'
 }
 
@@ -75,7 +87,8 @@ await_end() {
 
 # count NAME: a count of `cortado events check`.
 count() {
-    "$bin/cortado" events check --counts --json | awk -F'[:,]' -v name="\"$1\"" '$1 ~ name { print $2 + 0 }'
+    "$bin/cortado" events check --stream "$stream" --counts --json |
+        awk -F'[:,]' -v name="\"$1\"" '$1 ~ name { print $2 + 0 }'
 }
 
 # audit: writes the audit file, and shows what counts in which metric.

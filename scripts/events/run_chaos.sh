@@ -22,7 +22,7 @@ for ((run = 0; run < ${RUNS:-1}; run++)); do
     publish north & north=$!
     publish south & south=$!
     pids=("$north" "$south")
-    "$bin/cortado" chaos run --seed "$seed" --minutes "$(awk -v s="$seconds" 'BEGIN { print s / 60 }')" >"$demo/chaos-$seed.log" 2>&1 & chaos=$!
+    faults "$seed" "$seconds" & chaos=$!
     pids+=("$chaos")
     await 1
     kill -KILL "$south"
