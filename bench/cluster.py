@@ -61,11 +61,21 @@ class Cluster:
 
     def __enter__(self):
         self.remove()
-        self.up_seconds = self.local("up", "--nodes", str(self.nodes), *self.options).seconds
+        self.up_seconds = self.up().seconds
         return self
 
     def __exit__(self, *_):
         self.remove()
+
+    def up(self) -> Cost:
+        return self.local("up", "--nodes", str(self.nodes), *self.options)
+
+    def restart_with_memory(self, mib: int) -> None:
+        self.local("down")
+        for config in self.folder.glob("node-*/node.toml"):
+            lines = [line for line in config.read_text().splitlines(True) if not line.startswith("memory_mib")]
+            config.write_text("".join([f"memory_mib = {mib}\n", *lines]))
+        self.up()
 
     def remove(self):
         if (self.folder / "cluster.toml").exists():

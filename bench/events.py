@@ -64,16 +64,16 @@ class Events:
             for what, value in getattr(self, measure)():
                 print(f"| {what} | {value} |", flush=True)
 
-    def file(self):
+    def file(self, count: int = EVENTS) -> Path:
         """Events of about 400 bytes, in order of time."""
-        path = self.bench.work / f"events-{EVENTS}.ndjson"
+        path = self.bench.work / f"events-{count}.ndjson"
         if path.exists():
             return path
         make = random.Random(1)
         start = datetime.datetime(2026, 1, 1)
         made = path.with_suffix(".new")
         with made.open("w") as lines:
-            for number in range(EVENTS):
+            for number in range(count):
                 at = start + datetime.timedelta(seconds=number / DENSITY)
                 lines.write(json.dumps({
                     "event_id": str(uuid.UUID(int=make.getrandbits(128), version=4)),

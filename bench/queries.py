@@ -146,19 +146,15 @@ def main() -> None:
     arguments = parser.parse_args()
     work = arguments.work.resolve()
     data = dataset(work, arguments.scale)
-    cluster = Cluster(arguments.bin.resolve() / "cortado", work / f"cluster-tpch-{arguments.scale}")
-    up = partial(cluster.local, "up", "--nodes", str(NODES), "--reviver", "none")
+    folder = work / f"cluster-tpch-{arguments.scale}"
+    cluster = Cluster(arguments.bin.resolve() / "cortado", folder, NODES, ("--reviver", "none"))
     print(f"scale {arguments.scale}, {NODES} nodes; the clients' messages are in {cluster.log}")
     if not arguments.keep:
         cluster.remove()
     try:
-        up()
+        cluster.up()
         if arguments.memory_mib:
-            cluster.local("down")
-            for config in cluster.folder.glob("node-*/node.toml"):
-                lines = [line for line in config.read_text().splitlines(True) if not line.startswith("memory_mib")]
-                config.write_text("".join([f"memory_mib = {arguments.memory_mib}\n", *lines]))
-            up()
+            cluster.restart_with_memory(arguments.memory_mib)
         load = "".join(f"CREATE TABLE IF NOT EXISTS {name} AS SELECT * FROM '{name}.parquet';" for name in TABLES)
         print(f"load: {measured(cluster.command('sql', load, '--data', str(data)), cluster.log)[0].seconds:.1f} s")
         if not compare(cluster, data, arguments):

@@ -8,13 +8,14 @@
 #   scripts/bench.sh --curve | --small | --two-clients | --start | --catch-up | --storage | --formats | --h2o |
 #                    --events | --http | --scale | --profile
 #   scripts/bench.sh --tpch [--scale 10] [--memory-mib 512] [--kill] [--seed 7] [--queries 1,9]    SQL against DuckDB
+#   scripts/bench.sh --meters [--scale 0.1] [--runs 3] [--minutes 60]    views of streams; see results/meters.md
 #   BENCH_DIR=/elsewhere scripts/bench.sh          BENCH_BIN=DIR: programs built before
 #   BENCH_MEASURES='jobs start' scripts/bench.sh --storage    only these methods of bench/storage.py
 #   BENCH_MEASURES=against BENCH_AGAINST=DIR scripts/bench.sh --events    by turns with the programs in DIR
 #
-# Datasets, clusters and results are kept in target/bench. Needs Python 3 with venv; installs DuckDB
-# and Polars from PyPI into a virtual environment there. --profile needs perf, and installs inferno
-# from crates.io. Stops every process it starts.
+# Datasets, clusters and results are kept in target/bench. Needs Python 3 with venv; installs DuckDB,
+# Polars and chDB from PyPI into a virtual environment there. --profile needs perf, and installs
+# inferno from crates.io. Stops every process it starts.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -49,10 +50,13 @@ if [[ ! -x $python ]]; then
     mkdir -p "$work"
     python3 -m venv "$work/venv"
 fi
-if [[ " $* " != *" --events "* ]] && ! "$python" -c 'import duckdb, polars' 2>/dev/null; then
+script=bench/bench.py
+if [[ " $* " == *" --meters "* ]]; then
+    script=bench/meters.py
+    "$python" -c 'import chdb, duckdb' 2>/dev/null || "$python" -m pip install -q chdb==4.6.0 duckdb==2.0.1
+elif [[ " $* " != *" --events "* ]] && ! "$python" -c 'import duckdb, polars' 2>/dev/null; then
     "$python" -m pip install -q duckdb==2.0.1 polars==2.2.0
 fi
-script=bench/bench.py
 if [[ " $* " == *" --tpch "* ]]; then
     script=bench/queries.py
 fi
