@@ -314,3 +314,57 @@ fn a_query_shows_its_rows_as_text_with_a_chart_and_can_be_cancelled() {
     cluster.await_state(&job, "cancelled");
     check_console(&browser);
 }
+
+#[test]
+fn views_are_charted_with_their_largest_keys_and_a_search() {
+    let cluster = Cluster::up(1);
+    let Some(browser) = Browser::start(&cluster) else { return };
+    let sql = |text: &str| drop(cluster.cortado(&["sql", text]).run().ok());
+    let shows = |selector: &str, texts: &str| {
+        let all = format!("[...document.querySelectorAll('{selector}')]");
+        let visible = format!("{all}.filter((of) => of.checkVisibility())");
+        let joined = format!("{visible}.map((of) => of.textContent).join('|')");
+        browser.wait_until(texts, 40, &format!("{joined} === {}", json!(texts)));
+    };
+    let choose = |field: &str, value: &str| {
+        let _ = browser.run(&format!(
+            "const field = document.getElementById('sums-{field}');
+             field.value = {};
+             for (const name of ['input', 'change']) field.dispatchEvent(new Event(name));",
+            json!(value)
+        ));
+    };
+    let sale = |id: u8, shop: &str, paid: f64| {
+        json!({ "id": id, "time": "2025-03-01T10:30:00Z", "shop": shop, "paid": paid }).to_string()
+    };
+    sql("CREATE STREAM events (id text, time timestamp, shop text, paid decimal(9, 2), PRIMARY KEY (id))
+         WITH (time = 'time')");
+    browser.open(&format!("http://{}/#events", cluster.http("node-1").addr()));
+    shows("h2", "Views|Publishers and open windows|Dead letters");
+    shows("#sums-note", "The stream has no view. CREATE MATERIALIZED VIEW makes one.");
+
+    sql(r#"CREATE MATERIALIZED VIEW hourly AS
+           SELECT date_trunc('hour', time) AS hour, shop AS "a ""shop""", sum(paid) AS paid, count(*) AS sales
+           FROM events GROUP BY ALL;
+           CREATE MATERIALIZED VIEW totals AS
+           SELECT paid < 0 AS refund, sum(paid) AS paid FROM events GROUP BY ALL"#);
+    let sales = (1..=9).map(|n| sale(n, &format!("s{n}"), n.into()));
+    let refund = sale(10, "<b>'", -20.25);
+    cluster.publish_lines("first", &sales.chain([refund]).collect::<Vec<_>>());
+    shows("#matrix-title", "2025-03-01 10:00: 24.75 paid");
+    shows("#matrix tbody th", "<b>'|s3|s4|s5|s6|s7|s8|s9|all others");
+    shows("#matrix td", "-20.25|3|4|5|6|7|8|9|3");
+    check_access(&browser, &["events"]);
+
+    choose("search", "<b>'");
+    shows("#matrix td", "-20.25");
+    choose("search", "s1");
+    choose("value", "sales");
+    shows("#matrix tr > *", "a \"shop\"|sales|s1|1");
+    cluster.publish_lines("second", &[sale(11, "s1", 0.5)]);
+    shows("#matrix td", "2");
+
+    choose("view", "totals");
+    shows("#sums-largest span, #matrix td", "false|45.50|true|-20.25");
+    check_console(&browser);
+}

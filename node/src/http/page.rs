@@ -54,10 +54,12 @@ static FILES: LazyLock<Vec<(&str, Answer)>> = LazyLock::new(|| {
         "source.js",
         "sql.js",
         "stats.js",
+        "sums.js",
         "tabs.js",
         "theme.js",
         "timeline.js",
         "token.js",
+        "views.js",
         "windows.js",
     ]
     .map(answer)

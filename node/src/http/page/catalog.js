@@ -1,22 +1,22 @@
-// What a query can read: stored tables, and the reader's files on the asked node.
+// What a query can read: stored tables, views, and the reader's files on the asked node.
 
 import { ask } from './api.js';
 import { byId, el, keyed, text } from './dom.js';
 import { bytes, count } from './format.js';
-import { sql } from './sql.js';
+import { quoted, sql } from './sql.js';
 import { hasToken } from './token.js';
 
 const FILES = 200;
 const TIMEOUT_MS = 3000;
 
-const quoted = (name, quote) => quote + name.replaceAll(quote, quote + quote) + quote;
-
 async function sources() {
-  const { rows } = await sql('SHOW TABLES', AbortSignal.timeout(TIMEOUT_MS));
+  const show = async (what) => (await sql(`SHOW ${what}`, AbortSignal.timeout(TIMEOUT_MS))).rows;
+  const [rows, views] = await Promise.all(['TABLES', 'VIEWS'].map(show));
   // The role reader has no datasets.
   const datasets = hasToken() ? await ask('/api/v1/datasets').catch(() => []) : [];
   const files = datasets.flatMap((of) => of.files.map((file) => [`${of.dataset}/${file.name}`, "'", bytes(file.bytes)]));
-  return [...rows.map(([name, , size]) => [name, '"', count(size, 'row')]), ...files.slice(0, FILES)];
+  const tables = rows.map(([name, , size]) => [name, '"', count(size, 'row')]);
+  return [...tables, ...views.map(([name, stream]) => [name, '"', `view of ${stream}`]), ...files.slice(0, FILES)];
 }
 
 /** Lists them; `chosen` gets a name as SQL spells it. Returns false if it should be tried again. */

@@ -3,17 +3,21 @@
 import { ask } from './api.js';
 import { showAlerts } from './alerts.js';
 import { drawChart, startChart } from './chart.js';
-import { byId, el, keyed, options, soon, text } from './dom.js';
+import { byId, el, hide, keyed, options, soon, text } from './dom.js';
 import { Feed, firstOf, kindOf } from './feed.js';
 import { decimal, number } from './format.js';
 import { showLetters, startLetters } from './letters.js';
 import { loadMetrics, showMetrics, startMetrics } from './metrics.js';
 import { showPublishers } from './publishers.js';
 import { goTo, place } from './tabs.js';
+import { ViewChart } from './views.js';
 import { showWindows } from './windows.js';
 
 let streams = [];
 let feed = null;
+/** The chart of the views, if the stream was made by SQL. */
+let views = null;
+let job = null;
 let status = null;
 let problem = '';
 let rate = { at: 0, received: 0, perSecond: NaN };
@@ -53,7 +57,10 @@ function draw() {
   text(byId('stream-state'), state());
   drawTiles();
   if (!feed) return;
-  drawChart(feed);
+  for (const part of document.querySelectorAll('[data-plan]')) hide(part, part.dataset.plan !== (views ? 'sql' : 'toml'));
+  hide(byId('chart-body'), views !== null && !views.hasWindow());
+  if (views) views.draw();
+  else drawChart(feed.series());
   showWindows(feed);
   showPublishers(feed, status);
   showAlerts(feed);
@@ -67,7 +74,10 @@ function choose(name, output = null) {
   const stream = streams.find((one) => one.stream === name);
   if (!stream) return;
   feed?.leave();
-  const outputs = stream.outputs ?? [];
+  views?.close();
+  views = stream.views ? new ViewChart(name, changed) : null;
+  job = stream.job;
+  const outputs = stream.outputs.filter((one) => !views || kindOf(one) === 'dead');
   const windows = outputs.filter((one) => kindOf(one) === 'window');
   const own = output ?? firstOf(outputs);
   status = null;
@@ -87,9 +97,9 @@ async function learn() {
   const here = place();
   const wanted = here.view === 'events' ? here.what : '';
   const names = streams.map(({ stream }) => stream);
-  if (feed && names.includes(feed.stream) && (!wanted || wanted === feed.stream)) return;
-  const name = names.includes(wanted) ? wanted : names.includes('events') ? 'events' : names[0];
-  if (name && name !== feed?.stream) choose(name);
+  const name = [wanted, feed?.stream, 'events'].find((one) => names.includes(one)) ?? names[0];
+  // A stream that was dropped and created again has another job.
+  if (name && streams[names.indexOf(name)].job !== job) choose(name);
 }
 
 export const events = {
@@ -116,7 +126,7 @@ export const events = {
       const mine = feed;
       if (mine) {
         const asked = ask(`/api/v1/streams/${encodeURIComponent(mine.stream)}/status`);
-        const [found] = await Promise.all([asked, mine.round(), loadMetrics(mine)]);
+        const [found] = await Promise.all([asked, mine.round(), views ? views.round() : loadMetrics(mine)]);
         if (mine === feed) {
           status = found;
           measure(found.events.received);

@@ -2,8 +2,9 @@
 // that a page holds one connection for itself: browsers open six to a node, for all its pages together.
 
 import { ask, baseUrl, rows } from './api.js';
+import { time } from './format.js';
 import { Source } from './source.js';
-import { countsOf } from './stats.js';
+import { countsOf, dimensionNames, totalOf } from './stats.js';
 
 const KEPT_WINDOWS = 600;
 const KEPT_ROWS = 500;
@@ -42,6 +43,7 @@ export class Feed {
     this.ended = false;
     this.open = false;
     this.version = 0;
+    this.dimension = 0;
   }
 
   path(output) {
@@ -49,7 +51,7 @@ export class Feed {
   }
 
   async enter() {
-    if (this.open) return;
+    if (this.open || !this.output) return;
     this.open = true;
     try {
       const data = await ask(`/data?stream=${encodeURIComponent(this.stream)}`);
@@ -120,6 +122,7 @@ export class Feed {
     delete row.event_ids;
     this.windows.set(row.window_start, {
       row, counts, ms: Date.parse(row.window_start), end: Date.parse(row.window_end),
+      tick: time(row.window_start), span: `${time(row.window_start)} to ${time(row.window_end)}`, total: totalOf(row),
       revised: known ? known.revised + 1 : 0, before: known ? known.row.total : null,
     });
     this.version += 1;
@@ -136,6 +139,16 @@ export class Feed {
       this.sortedVersion = this.version;
     }
     return this.inOrder;
+  }
+
+  /** The windows for `drawChart`. */
+  series() {
+    const windows = this.sorted();
+    const levels = windows.length ? dimensionNames(windows.at(-1).row) : [];
+    return {
+      id: this, title: 'Events in each window', unit: 'events', empty: 'No window has been closed yet.',
+      windows, levels, dimensions: levels, dimension: this.dimension, split: (at) => (this.dimension = at),
+    };
   }
 
   /** Asks for new alerts and dead letters. */

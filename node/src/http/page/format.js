@@ -2,7 +2,8 @@
 
 const whole = new Intl.NumberFormat(undefined, { maximumFractionDigits: 0 });
 const tenth = new Intl.NumberFormat(undefined, { maximumFractionDigits: 1 });
-const short = new Intl.NumberFormat(undefined, { notation: 'compact', maximumFractionDigits: 1 });
+const short = new Intl.NumberFormat(undefined, { notation: 'compact', maximumSignificantDigits: 3 });
+const precise = new Intl.NumberFormat(undefined, { maximumSignificantDigits: 14 });
 const percents = new Intl.NumberFormat(undefined, { style: 'percent', minimumFractionDigits: 1, maximumFractionDigits: 1 });
 const tiny = new Intl.NumberFormat(undefined, { notation: 'scientific', maximumFractionDigits: 1 });
 const digits = new Intl.NumberFormat(undefined, { maximumSignificantDigits: 2 });
@@ -13,7 +14,8 @@ const exact = new Intl.DateTimeFormat(undefined, {
 const dated = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
 
 export const number = (value) => (Number.isFinite(value) ? whole.format(value) : '–');
-export const compact = (value) => (Number.isFinite(value) ? short.format(value) : '–');
+export const amount = (value) => (Number.isInteger(value) ? whole : precise).format(value);
+export const compact = (value) => (value && Math.abs(value) < 0.001 ? tiny : short).format(value);
 export const decimal = (value) => (Number.isFinite(value) ? tenth.format(value) : '–');
 export const percent = (value) => (Number.isFinite(value) ? percents.format(value) : '–');
 

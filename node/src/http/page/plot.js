@@ -9,18 +9,22 @@ const [labels, values] = [byId('plot-label'), byId('plot-value')];
 
 let shown = null;
 
-function draw() {
-  const rows = shown.rows.slice(0, BARS);
-  const numbers = rows.map((row) => Number(row[values.value]));
+/** Fills a list with bars. Each row has a label and a number, both as text. */
+export function drawPlot(list, rows) {
+  const numbers = rows.map(([, value]) => Number(value) || 0);
   const [low, high] = [Math.min(0, ...numbers), Math.max(0, ...numbers)];
   const share = (length) => `${100 * (length / (high - low || 1))}%`;
-  byId('plot').replaceChildren(...rows.map((row, at) => {
-    const [label, value] = [labels, values].map((of) => spelled(row[of.value], shown.columns[of.value]));
+  list.replaceChildren(...rows.map(([label, value], at) => {
     const bar = el('div', { 'data-colour': numbers[at] < 0 ? 1 : 0 });
     style(bar, 'margin-left', share(Math.min(0, numbers[at]) - low));
     style(bar, 'width', share(Math.abs(numbers[at])));
     return el('li', {}, el('span', { title: label }, label), bar, el('span', { class: 'n' }, value));
   }));
+}
+
+function draw() {
+  const texts = (row) => [labels, values].map((of) => spelled(row[of.value], shown.columns[of.value]));
+  drawPlot(byId('plot'), shown.rows.slice(0, BARS).map(texts));
   text(byId('plot-note'), shown.row_count > BARS ? `The first ${BARS} of ${number(shown.row_count)} rows.` : '');
 }
 

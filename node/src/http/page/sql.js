@@ -14,6 +14,9 @@ export async function sql(body, signal) {
   throw Object.assign(new Error(problem.error), problem, { status: answer.status });
 }
 
+/** A name, or with single quotes a path, as SQL spells it. */
+export const quoted = (name, quote = '"') => quote + name.replaceAll(quote, quote + quote) + quote;
+
 export const isNumber = ({ type }) => /^(bigint|decimal|double)/.test(type);
 
 /** A value as CSV has it: parsing JSON drops the last zeros of a decimal. */
