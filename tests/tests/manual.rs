@@ -1,4 +1,4 @@
-//! The manual is true: its links resolve, its tutorial runs, its plans parse, and its limits are the constants.
+//! The manual is true: its links resolve, its guides run, its plans parse, and its limits are the constants.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -66,7 +66,17 @@ fn links_resolve() {
 
 #[test]
 fn the_tutorial_runs_and_prints_what_it_shows() {
-    let (page, folder) = (read("docs/tutorial.md"), tempfile::tempdir().unwrap());
+    run_guide("docs/tutorial.md");
+}
+
+#[test]
+fn the_metering_guide_runs_and_prints_what_it_shows() {
+    run_guide("docs/metering.md");
+}
+
+/// Runs the commands of a page in one shell, and looks for each line of output that the page shows.
+fn run_guide(page: &str) {
+    let (page, folder) = (read(page), tempfile::tempdir().unwrap());
     let path =
         format!("{}:{}", program().parent().unwrap().display(), std::env::var("PATH").unwrap());
     // The cluster stops also if a command fails.
