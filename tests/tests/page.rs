@@ -340,7 +340,7 @@ fn views_are_charted_with_their_largest_keys_and_a_search() {
     sql("CREATE STREAM events (id text, time timestamp, shop text, paid decimal(9, 2), PRIMARY KEY (id))
          WITH (time = 'time')");
     browser.open(&format!("http://{}/#events", cluster.http("node-1").addr()));
-    shows("h2", "Views|Publishers and open windows|Dead letters");
+    shows("h2", "Views|Publishers|Dead letters");
     shows("#sums-note", "The stream has no view. CREATE MATERIALIZED VIEW makes one.");
 
     sql(r#"CREATE MATERIALIZED VIEW hourly AS

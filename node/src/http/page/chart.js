@@ -119,14 +119,14 @@ function drawGrid(y, bottom, isWhole) {
 }
 
 function drawAxis(distance) {
-  const step = Math.max(1, Math.ceil(Math.max(110, 10 * (shown[0]?.tick.length ?? 0)) / distance));
+  const step = Math.max(1, Math.ceil(Math.max(110, 11 * (shown[0]?.tick.length ?? 0)) / distance));
   const ticks = shown.map((window, at) => ({ window, at })).filter(({ at }) => (shown.length - 1 - at) % step === 0);
   keyed(parts.axis, ticks, ({ window }) => window.ms,
     () => svg('text', { y: HEIGHT - 5 }),
     (node, { window, at }) => {
       const middle = places[at].x + places[at].wide / 2;
-      const end = middle > width - 55 ? 'end' : middle < LEFT + 30 ? 'start' : 'middle';
-      set(node, 'x', (end === 'end' ? width : middle).toFixed(1));
+      const end = middle > width - 65 ? 'end' : 'middle';
+      set(node, 'x', (end === 'end' ? width : Math.max(middle, 65)).toFixed(1));
       set(node, 'text-anchor', end);
       text(node, window.tick);
     });
@@ -216,7 +216,8 @@ export function drawChart(next) {
   set(byId('chart'), 'width', width);
   const stacks = sums.map(stackOf);
   const reach = (sign) => Math.max(0, ...stacks.map((stack) => add(stack.map((value) => Math.max(0, sign * value)))));
-  scale(Math.max(reach(1), reach(-1)) || 1);
+  const isWhole = stacks.flat().every(Number.isInteger);
+  scale(Math.max(reach(1), reach(-1), isWhole ? 4 : 0));
   const bottom = reach(-1) ? -top : 0;
   const y = (value) => HEIGHT - BOTTOM - ((value - bottom) / (top - bottom)) * (HEIGHT - BOTTOM - TOP);
   // Windows stand at equal distances; a gap in time is as wide as one window at least.
@@ -228,7 +229,7 @@ export function drawChart(next) {
   });
   const wide = (width - LEFT) / Math.max(series.room ?? most, slot + 1);
   places = slots.map((place) => ({ x: width - (slot - place + 1) * wide, wide: Math.max(1, wide - (wide > 5 ? 2 : 0.5)) }));
-  drawGrid(y, bottom, stacks.flat().every(Number.isInteger));
+  drawGrid(y, bottom, isWhole);
   drawBars(stacks, y);
   drawAxis(wide);
   drawLegend(all);

@@ -39,8 +39,11 @@ function measure(received) {
 function drawTiles() {
   const counts = { ...(status?.events ?? feed?.totals ?? {}), rate: rate.perSecond };
   keyed(byId('totals'), TILES, ([name]) => name,
-    ([name, label]) => el('div', { 'data-count': name }, el('dt', {}, label), el('dd', {}, '–')),
-    (tile, [name]) => text(tile.lastChild, name === 'rate' ? decimal(counts.rate) : number(counts[name])));
+    ([name]) => el('div', { 'data-count': name }, el('dt'), el('dd')),
+    (tile, [name, label]) => {
+      text(tile.firstChild, views && name === 'open' ? 'not in views yet' : label);
+      text(tile.lastChild, name === 'rate' ? decimal(counts.rate) : number(counts[name]));
+    });
 }
 
 function state() {
@@ -48,8 +51,8 @@ function state() {
   if (!feed) return 'No stream yet. Start one with: cortado events start';
   if (!status) return 'Asking for its state.';
   const what = status.ended ? 'has ended' : status.stopping ? 'is to end' : 'runs';
-  return `The stream ${what}; ${status.coordinator} coordinates it. `
-    + `${number(status.open_windows)} windows open, ${number(status.closed_windows)} closed.`;
+  const windows = views ? '' : ` ${number(status.open_windows)} windows open, ${number(status.closed_windows)} closed.`;
+  return `The stream ${what}; ${status.coordinator} coordinates it.${windows}`;
 }
 
 function draw() {

@@ -19,7 +19,9 @@ export async function viewsOf(stream, signal) {
 export async function describe(view, signal) {
   const types = new Map((await sql(`DESCRIBE ${quoted(view.name)}`, signal)).rows);
   const values = JSON.parse(view.values).filter((name) => isNumber({ type: types.get(name) }));
-  const keys = JSON.parse(view.keys).filter((name) => name !== view.window);
+  // Times come last, because they usually follow from the window, as `window_end` does.
+  const isTime = (name) => Number(['date', 'timestamp'].includes(types.get(name)));
+  const keys = JSON.parse(view.keys).sort((a, b) => isTime(a) - isTime(b));
   return { ...view, types, keys, values: [...values, ROWS] };
 }
 

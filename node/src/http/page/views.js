@@ -111,6 +111,7 @@ export class ViewChart {
     if (!this.view || !view.keys.includes(keyField.value)) searchField.value = '';
     Object.assign(this, { view, dimension: 0, shown: null });
     options(valueField, view.values);
+    valueField.selectedIndex = 0;
     options(keyField, view.keys);
   }
 
