@@ -28,7 +28,9 @@ const SMALL_ANSWER: usize = 1 << 20;
 /// Answers that are read ahead.
 const AHEAD: usize = 2;
 /// Requests under way at the same time.
-const AT_ONCE: usize = 8;
+pub(crate) const AT_ONCE: usize = 8;
+/// Number of attempts if windows are retired during a second count.
+const TRIES: usize = 5;
 
 /// The plan of a stream, as it was submitted.
 ///
@@ -267,6 +269,27 @@ pub async fn all_events(
         }
         tokio::time::sleep(POLL_EVERY).await;
     }
+}
+
+/// Repeats an attempt until no window is retired during it. The attempt gets the status of the stream.
+pub(crate) async fn between_retirements<T>(
+    cluster: &Cluster,
+    job: JobId,
+    attempt: impl AsyncFn(&StreamStatus) -> Result<T, Error>,
+) -> Result<T, Error> {
+    let retired = |status: &StreamStatus| status.retired.map(|retired| retired.before_ms);
+    let mut before = stream::status(cluster, job).await?;
+    for _ in 0..TRIES {
+        // A retirement may also show as an error of the attempt.
+        let result = attempt(&before).await;
+        let after = stream::status(cluster, job).await?;
+        if retired(&after) == retired(&before) {
+            return result;
+        }
+        before = after;
+    }
+    let message = "windows are retired faster than they can be counted: is 'retention' too short?";
+    Err(Error::Incomplete(message.to_owned()))
 }
 
 /// Counts all events of a stream a second time, at least those that a cut includes.

@@ -29,6 +29,7 @@ pub mod stream;
 mod timing;
 mod upload;
 pub mod verify;
+mod views;
 
 pub use cortado_dataset as dataset;
 

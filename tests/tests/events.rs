@@ -18,6 +18,7 @@ mod reload;
 mod retention;
 mod rolling;
 mod status;
+mod views;
 
 fn start(cluster: &Cluster) -> String {
     cluster.start_stream(&short_windows())

@@ -17,7 +17,7 @@ use super::second_count::{self, Selection};
 use super::{audit_command, audit_export, dead_letters, publish_command};
 use crate::publish::now_ms;
 use crate::stream::{self, POLL_EVERY, StreamSource};
-use crate::{Cluster, Error};
+use crate::{Cluster, Error, history, views};
 
 /// How long events are counted for the rates of `events status`.
 const COUNTED_FOR: Duration = Duration::from_secs(2);
@@ -163,8 +163,12 @@ async fn stop(cluster: &Cluster, name: &str, wait: bool, output: Output) -> Resu
 /// there is nothing to wait for.
 async fn status(cluster: &Cluster, name: &str, over: Duration) -> Result<Stream, Error> {
     let job = stream::find(cluster, name).await?;
-    let report =
-        async || Ok::<_, Error>(Stream::new(name, job, &stream::status(cluster, job).await?));
+    let has_columns = history::plan(cluster, job).await?.has_columns();
+    let report = async || {
+        let report = Stream::new(name, job, &stream::status(cluster, job).await?);
+        let views = if has_columns { Some(views::list(cluster, job).await?) } else { None };
+        Ok::<_, Error>(report.with_views(views))
+    };
     let (first, began) = (report().await?, Instant::now());
     if over.is_zero() || first.ended {
         return Ok(first);
@@ -183,6 +187,11 @@ async fn metrics(
     wanted: &MetricFilter,
     output: Output,
 ) -> Result<(), Error> {
+    if history::plan(cluster, job).await?.has_columns() {
+        let message = "a stream with columns has views instead of metrics: `cortado events status` lists them, and \
+                       `cortado sql \"SELECT * FROM VIEW\"` shows one";
+        return Err(Error::BadInput(message.to_owned()));
+    }
     let rows = latest_metrics(stream::all_rows(cluster, job, name).await?, wanted);
     output.show(&rows, |rows| {
         if rows.is_empty() {

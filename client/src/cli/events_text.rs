@@ -1,6 +1,6 @@
 //! The status of a stream, as text.
 
-use cortado_report::{Publisher, Stream};
+use cortado_report::{Publisher, Stream, View};
 use cortado_stream::parse_time;
 
 use super::output::{fit, grouped, table};
@@ -14,6 +14,9 @@ const DAY_MS: i64 = 86_400_000;
 /// The text of `events status`, at a time in milliseconds since the Unix epoch.
 pub(super) fn status(stream: &Stream, now_ms: i64) -> String {
     let mut text: String = lines(stream).iter().map(|line| fit(line) + "\n").collect();
+    if let Some(all) = &stream.views {
+        text.push_str(&format!("\n{}\n", views(all)));
+    }
     if !stream.publishers.is_empty() {
         text.push('\n');
         text.push_str(&publishers(stream, now_ms));
@@ -38,15 +41,19 @@ fn lines(stream: &Stream) -> Vec<String> {
         0 => String::new(),
         retired => format!(", {} too late for retired windows", grouped(retired)),
     };
+    let (windows, open) = match stream.views {
+        Some(_) => ("panes", "not in the views yet"),
+        None => ("windows", "in open windows"),
+    };
     let mut lines = vec![
         format!("the stream {state}"),
         format!("watermark: {watermark}"),
         format!(
-            "windows: {} open, {} closed, {} rows published",
+            "{windows}: {} open, {} closed, {} rows published",
             stream.open_windows, stream.closed_windows, stream.published
         ),
         format!(
-            "events: {} received, {} counted, {} duplicates, {} dead letters, {} in open windows{retired}",
+            "events: {} received, {} counted, {} duplicates, {} dead letters, {} {open}{retired}",
             grouped(events.received),
             grouped(events.counted),
             grouped(events.duplicates),
@@ -125,6 +132,28 @@ fn held_back(stream: &Stream) -> Option<String> {
         ),
         None => format!("open windows wait for {names}: no event has come for {since}"),
     })
+}
+
+fn views(views: &[View]) -> String {
+    if views.is_empty() {
+        return "no views: CREATE MATERIALIZED VIEW adds one".to_owned();
+    }
+    let row = |of: &View| {
+        let filling = |batches| format!("filling, {} batches left", grouped(batches));
+        let from = of.complete_from.as_deref().max(of.expired_before.as_deref());
+        vec![
+            of.name.clone(),
+            of.filling.map_or_else(|| "ready".to_owned(), filling),
+            from.unwrap_or("-").to_owned(),
+            grouped(of.failed),
+            of.error.clone().unwrap_or_default(),
+        ]
+    };
+    table(
+        &["VIEW", "STATE", "COMPLETE FROM", "FAILED", "ERROR"],
+        &[3],
+        views.iter().map(row).collect(),
+    )
 }
 
 fn publishers(stream: &Stream, now_ms: i64) -> String {

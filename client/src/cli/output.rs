@@ -7,9 +7,9 @@ use std::path::Path;
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 pub(super) use cortado_report::grouped;
-use cortado_report::{escaped, escaped_inline};
+use cortado_report::{Content, escaped, escaped_inline};
 use serde::Serialize;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::Error;
 
@@ -69,8 +69,11 @@ impl Output {
     }
 
     /// Prints a row as JSON, on one line. For people, long lists and texts are shortened.
-    pub(super) fn row(self, row: Map<String, Value>) -> Result<(), Error> {
-        let row = Value::Object(row);
+    pub(super) fn row(self, row: Content) -> Result<(), Error> {
+        let row = match row {
+            Content::Fields(fields) => Value::Object(fields),
+            Content::Verbatim(json) => return self.line(&json),
+        };
         let whole = self.json || !io::stdout().is_terminal();
         self.value(&if whole { row } else { shortened(&row) })
     }

@@ -15,7 +15,7 @@ use crate::dataset::Charset;
 use crate::generate::events::{Bursts, EventOptions};
 use crate::job::new_job_id;
 use crate::publish::{Input, Options, Source, Synthetic, now_ms, publish};
-use crate::{Cluster, Error, Observer, Progress, stream};
+use crate::{Cluster, Error, Observer, Progress, history, stream};
 
 /// The totals of a publisher, for its last line.
 #[derive(Default)]
@@ -147,6 +147,13 @@ pub(super) async fn run(
     let options =
         Options { publisher: publisher.clone(), backfill: arguments.backfill, disorder_ms, source };
     let job = stream::find(&cluster, &arguments.stream.stream).await?;
+    if matches!(options.source, Source::Synthetic(_))
+        && history::plan(&cluster, job).await?.has_columns()
+    {
+        let message = "synthetic events are for the plan `events`, and this stream has columns of its own: name your \
+                       events with --from FILE, or --from - for standard input";
+        return Err(Error::BadInput(message.to_owned()));
+    }
     if !named {
         output::note(&format!("publisher {publisher}"));
     }

@@ -1,5 +1,8 @@
 //! `cortado events check`, `trace` and `replay`: a second count of a stream's events.
 
+mod views;
+
+use std::fmt::Display;
 use std::io::Write;
 use std::ops::Range;
 use std::path::Path;
@@ -10,6 +13,7 @@ use cortado_protocol::stream::StreamStatus;
 use cortado_stream::{Comparison, Difference, Recount, Recounted, StreamPlan, time_text};
 use serde_json::{Map, Value, json};
 
+use self::views::{Source, Totals};
 use super::output::{self, Output, grouped};
 use crate::history::{Published, Stood};
 use crate::{Cluster, Error, history, stream};
@@ -19,16 +23,11 @@ const ALL: Range<i64> = i64::MIN..i64::MAX;
 /// Differences that are printed.
 const SHOWN: usize = 10;
 
-/// Number of attempts if windows are retired during a second count.
-const TRIES: usize = 5;
-
 /// A second count, and what it is compared with.
 struct SecondCount<'p> {
     count: Recounted<'p>,
     published: Published,
     stood: Stood,
-    /// The status of the stream after the count.
-    status: StreamStatus,
 }
 
 /// Counts the windows of a stream that start in a range a second time, without those that are retired.
@@ -38,31 +37,18 @@ async fn count_again<'p>(
     plan: &'p StreamPlan,
     (range, traced): (Range<i64>, Option<&str>),
 ) -> Result<SecondCount<'p>, Error> {
-    let mut before = stream::status(cluster, job).await?;
-    for _ in 0..TRIES {
-        let retired = before.retired.map(|retired| retired.before_ms);
-        let from = retired.map_or(range.start, |retired| retired.max(range.start));
-        let counted = async {
-            let published = history::published(cluster, job, plan).await?;
-            let count = Recount::new(plan, from..range.end.max(from));
-            let count = match traced {
-                Some(metric) => count.trace(metric),
-                None => count,
-            };
-            let (count, stood) = history::recount(cluster, job, &published.cut, count).await?;
-            Ok::<_, Error>((published, count, stood))
+    let attempt = async |status: &StreamStatus| {
+        let from = status.retired.map_or(range.start, |retired| retired.before_ms.max(range.start));
+        let published = history::published(cluster, job, plan).await?;
+        let count = Recount::new(plan, from..range.end.max(from));
+        let count = match traced {
+            Some(metric) => count.trace(metric),
+            None => count,
         };
-        // Events may be retired during the count, which is an error of the count then.
-        let counted = counted.await;
-        let status = stream::status(cluster, job).await?;
-        if status.retired.map(|retired| retired.before_ms) == retired {
-            let (published, count, stood) = counted?;
-            return Ok(SecondCount { count, published, stood, status });
-        }
-        before = status;
-    }
-    let message = "windows are retired faster than they can be counted: is 'retention' too short?";
-    Err(Error::Incomplete(message.to_owned()))
+        let (count, stood) = history::recount(cluster, job, &published.cut, count).await?;
+        Ok(SecondCount { count, published, stood })
+    };
+    history::between_retirements(cluster, job, attempt).await
 }
 
 /// Reports events that are not kept any more.
@@ -88,33 +74,46 @@ pub(super) async fn check(
     let mut text = counts_text(&status);
     if !only_counts {
         let plan = history::plan(cluster, job).await?;
-        let counted = count_again(cluster, job, &plan, (ALL, None)).await?;
-        let SecondCount { count, published, stood, status: after } = counted;
-        let compared = count.compare(&published.rows);
-        wrong.extend(compared.differences.iter().map(tell));
+        let (Totals { counted, cut, stood }, differences, summary) = if plan.has_columns() {
+            let compared = Source { cluster, job, plan: &plan }.compare(None, false).await?;
+            value["views"] = compared.json();
+            let (differences, summary) = (compared.differences(), compared.text());
+            (compared.totals, differences, summary)
+        } else {
+            let SecondCount { count, published, stood } =
+                count_again(cluster, job, &plan, (ALL, None)).await?;
+            let compared = count.compare(&published.rows);
+            if status.ended && compared.open > 0 {
+                let open = grouped(compared.open);
+                wrong.push(format!("the stream has ended, and {open} events are in no window"));
+            }
+            value["windows"] = compared.windows.into();
+            value["metrics"] = compared.metrics.into();
+            let summary =
+                format!("{}, as of cut {}", compared_text(&compared), published.cut.hash_text());
+            (
+                Totals { counted: compared.counted, cut: published.cut, stood },
+                compared.differences,
+                summary,
+            )
+        };
+        wrong.extend(differences.iter().map(tell));
         if stood.lost > 0 {
             let lost = grouped(stood.lost);
             wrong.push(format!(
                 "{lost} events are on no disk any more: of batches that were never acknowledged"
             ));
         }
-        if after.ended && compared.open > 0 {
-            let open = grouped(compared.open);
-            wrong.push(format!("the stream has ended, and {open} events are in no window"));
-        }
-        let retired = after.retired.map_or(0, |retired| retired.counted);
-        if after.ended && compared.counted + retired != after.events.counted {
-            let said = after.events.counted.saturating_sub(retired);
-            let (found, said) = (grouped(compared.counted), grouped(said));
+        let retired = stood.status.retired.map_or(0, |retired| retired.counted);
+        if status.ended && counted + retired != status.events.counted {
+            let (found, said) =
+                (grouped(counted), grouped(status.events.counted.saturating_sub(retired)));
             wrong.push(format!("{found} events count, and the stream says {said}"));
         }
-        let cut = published.cut.hash_text();
-        value["windows"] = compared.windows.into();
-        value["metrics"] = compared.metrics.into();
-        value["recounted"] = compared.counted.into();
-        value["cut"] = cut.as_str().into();
-        value["differences"] = differences_json(&compared);
-        text.push_str(&format!("\n{}, as of cut {cut}", compared_text(&compared)));
+        value["recounted"] = counted.into();
+        value["cut"] = cut.hash_text().into();
+        value["differences"] = differences_json(&differences);
+        text.push_str(&format!("\n{summary}"));
         if retired > 0 {
             let retired = grouped(retired);
             text.push_str(&format!("\n{retired} more events count in windows that are retired"));
@@ -159,15 +158,16 @@ fn compared_text(compared: &Comparison) -> String {
 
 fn tell(difference: &Difference) -> String {
     let Difference { what, published, recounted } = difference;
-    format!("{what}: published {published}, counted {recounted}")
+    let plain = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    format!("{what}: published {}, counted {}", plain(published), plain(recounted))
 }
 
-fn differences_json(compared: &Comparison) -> Value {
+fn differences_json(differences: &[Difference]) -> Value {
     let one = |difference: &Difference| {
         let Difference { what, published, recounted } = difference;
         json!({ "what": what, "published": published, "recounted": recounted })
     };
-    compared.differences.iter().map(one).collect()
+    differences.iter().map(one).collect()
 }
 
 fn verdict(wrong: &[String]) -> Result<(), Error> {
@@ -181,7 +181,7 @@ fn verdict(wrong: &[String]) -> Result<(), Error> {
     Err(Error::Incomplete(message))
 }
 
-/// Prints the events that a metric counts.
+/// Prints the events that a metric, or a row of a view, counts.
 pub(super) async fn trace(
     cluster: &Arc<Cluster>,
     job: JobId,
@@ -189,8 +189,11 @@ pub(super) async fn trace(
     output: Output,
 ) -> Result<(), Error> {
     let plan = history::plan(cluster, job).await?;
+    if plan.has_columns() {
+        return Source { cluster, job, plan: &plan }.trace(metric, output).await;
+    }
     let counted = count_again(cluster, job, &plan, (ALL, Some(metric))).await?;
-    let SecondCount { count, published, stood, .. } = counted;
+    let SecondCount { count, published, stood } = counted;
     let of = |row: &&cortado_stream::RowAt| row.row.get("metric_id") == Some(&metric.into());
     let Some(row) = published.rows.iter().find(of) else {
         let message = format!("there is no metric '{metric}': cortado events metrics lists them");
@@ -251,33 +254,46 @@ pub(super) async fn replay(
             plan.span_of(times.0, times.1)
         }
     };
-    let counted = count_again(cluster, job, &plan, (range.clone(), None)).await?;
-    let SecondCount { count, published, stood, .. } = counted;
-    tell_gone(&stood);
-    let compared = count.compare(&published.rows);
-    if let Some(path) = out {
-        let write = |rows: &mut dyn Iterator<Item = (String, Map<String, Value>)>| {
-            let mut file = std::io::BufWriter::new(std::fs::File::create(path)?);
-            for (output, mut row) in rows {
-                row.insert("output".into(), output.into());
-                writeln!(file, "{}", Value::Object(row))?;
-            }
-            file.flush()
-        };
-        write(&mut count.rows()).map_err(|source| Error::io("write", path, source))?;
-    }
     let end =
         |ms| if ms == i64::MIN || ms == i64::MAX { Value::Null } else { time_text(ms).into() };
-    let value = json!({
-        "from": end(range.start), "to": end(range.end), "windows": compared.windows,
-        "metrics": compared.metrics, "counted": compared.counted, "open": compared.open,
-        "differences": differences_json(&compared),
-    });
-    output.show(&value, |_| match compared.open {
-        0 => compared_text(&compared),
-        open => {
-            format!("{}; {} events are in no window yet", compared_text(&compared), grouped(open))
-        }
-    })?;
-    verdict(&compared.differences.iter().map(tell).collect::<Vec<_>>())
+    let (mut value, text, differences) = if plan.has_columns() {
+        let compared = Source { cluster, job, plan: &plan }
+            .compare(Some(range.clone()), out.is_some())
+            .await?;
+        tell_gone(&compared.totals.stood);
+        out.map_or(Ok(()), |path| write_rows(path, compared.rows.iter()))?;
+        (json!({ "views": compared.json() }), compared.text(), compared.differences())
+    } else {
+        let SecondCount { count, published, stood } =
+            count_again(cluster, job, &plan, (range.clone(), None)).await?;
+        tell_gone(&stood);
+        let named = |(output, mut row): (String, Map<_, _>)| {
+            row.insert("output".into(), output.into());
+            Value::Object(row)
+        };
+        out.map_or(Ok(()), |path| write_rows(path, count.rows().map(named)))?;
+        let compared = count.compare(&published.rows);
+        let mut text = compared_text(&compared);
+        let Comparison { windows, metrics, counted, open, differences } = compared;
+        text.extend((open > 0).then(|| format!("; {} events are in no window yet", grouped(open))));
+        (
+            json!({ "windows": windows, "metrics": metrics, "counted": counted, "open": open }),
+            text,
+            differences,
+        )
+    };
+    value["from"] = end(range.start);
+    value["to"] = end(range.end);
+    value["differences"] = differences_json(&differences);
+    output.show(&value, |_| text)?;
+    verdict(&differences.iter().map(tell).collect::<Vec<_>>())
+}
+
+fn write_rows(path: &Path, mut rows: impl Iterator<Item = impl Display>) -> Result<(), Error> {
+    let mut write = || {
+        let mut file = std::io::BufWriter::new(std::fs::File::create(path)?);
+        rows.try_for_each(|row| writeln!(file, "{row}"))?;
+        file.flush()
+    };
+    write().map_err(|source| Error::io("write", path, source))
 }

@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use cortado_protocol::Edge;
 use cortado_protocol::stream::{Cursor, Place, Row};
+use cortado_stream::ViewRow;
 use serde_json::{Map, Value};
 
 use crate::text::{metric_key, object_of, rank_of};
 
-/// Windows, metrics and alerts whose last revision is remembered.
+/// Rows whose last revision is remembered.
 const REMEMBERED: usize = 10_000;
 
 /// A row for a reader.
@@ -20,7 +21,29 @@ pub struct Line {
     /// The position of a reader that has this row.
     pub cursor: String,
     /// The row, with its cursor in it.
-    pub row: Map<String, Value>,
+    pub row: Content,
+}
+
+/// What a row says.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Content {
+    /// The fields of a window, a metric, an alert or a dead letter.
+    Fields(Map<String, Value>),
+    /// The JSON of a view's row. A [`Value`] would round its numbers.
+    Verbatim(String),
+}
+
+impl Content {
+    fn with_cursor(mut self, cursor: &str) -> Self {
+        match &mut self {
+            Self::Fields(fields) => drop(fields.insert("cursor".into(), cursor.into())),
+            Self::Verbatim(json) => {
+                json.pop();
+                json.extend([",\"cursor\":\"", cursor, "\"}"]);
+            }
+        }
+        self
+    }
 }
 
 /// Makes lines of answers.
@@ -41,56 +64,79 @@ impl News {
 
     /// The lines of an answer, which began where the one before ended.
     pub fn take(&mut self, rows: Vec<Row>, end: &Cursor) -> Vec<Line> {
-        let news = merged(rows).into_iter().filter_map(|(row, mut line)| {
-            self.at.advance(row.edge, row.batch, row.row + 1);
-            if !self.is_news(&line) {
-                return None;
-            }
-            let cursor = self.at.to_text();
-            line.insert("cursor".into(), cursor.as_str().into());
-            let place = Place { edge: row.edge, batch: row.batch, position: row.row };
-            Some(Line { place, cursor, row: line })
+        let news = merged(rows).into_iter().filter_map(|Parsed { place, revision, content }| {
+            self.at.advance(place.edge, place.batch, place.position + 1);
+            revision.is_none_or(|revision| self.is_news(revision)).then(|| {
+                let cursor = self.at.to_text();
+                Line { place, row: content.with_cursor(&cursor), cursor }
+            })
         });
         let news = news.collect();
         self.at = end.clone();
         news
     }
 
-    /// Whether a row is news: of a window, a metric or an alert only a newer revision is.
-    fn is_news(&mut self, line: &Map<String, Value>) -> bool {
-        let text = |field: &str| line.get(field)?.as_str().map(str::to_owned);
-        // A roll-up may have a key with the name `alert_id`.
-        let metric = line.contains_key("metric_id").then(|| metric_key(line));
-        let of = metric.or_else(|| ["alert_id", "window_start"].into_iter().find_map(text));
-        let Some(of) = of.filter(|_| line.contains_key("revision")) else { return true };
+    /// Whether a row is news: of several revisions, only a newer one is.
+    fn is_news(&mut self, Revision { of, rank }: Revision) -> bool {
         if self.ranks.len() >= REMEMBERED {
             self.ranks.clear();
         }
-        let rank = rank_of(line);
-        if self.ranks.get(&of).is_some_and(|(revision, cut)| (*revision, &**cut) >= rank) {
-            return false;
+        let is_news = self.ranks.get(&of).is_none_or(|known| *known < rank);
+        if is_news {
+            self.ranks.insert(of, rank);
         }
-        self.ranks.insert(of, (rank.0, rank.1.to_owned()));
-        true
+        is_news
     }
 }
 
-/// A row with its fields.
-type Parsed = (Row, Map<String, Value>);
+/// What a row is a revision of, and its [rank](rank_of).
+struct Revision {
+    of: String,
+    rank: (u64, String),
+}
+
+impl Revision {
+    /// The revision of a window, a metric or an alert.
+    fn of(fields: &Map<String, Value>) -> Option<Self> {
+        let text = |field: &str| fields.get(field)?.as_str().map(str::to_owned);
+        // A roll-up may have a key with the name `alert_id`.
+        let metric = fields.contains_key("metric_id").then(|| metric_key(fields));
+        let of = metric.or_else(|| ["alert_id", "window_start"].into_iter().find_map(text))?;
+        let (revision, cut) = rank_of(fields);
+        fields.contains_key("revision").then(|| Self { of, rank: (revision, cut.to_owned()) })
+    }
+}
+
+/// A row of an answer.
+struct Parsed {
+    place: Place,
+    revision: Option<Revision>,
+    content: Content,
+}
+
+impl Parsed {
+    fn new(row: Row) -> Option<Self> {
+        let place = Place { edge: row.edge, batch: row.batch, position: row.row };
+        if let Some(ViewRow { key, revision, cut, .. }) = ViewRow::parse(&row.json) {
+            let revision = Some(Revision { of: key, rank: (revision, cut) });
+            return Some(Self { place, revision, content: Content::Verbatim(row.json) });
+        }
+        let fields = object_of(&row)?;
+        Some(Self { place, revision: Revision::of(&fields), content: Content::Fields(fields) })
+    }
+}
 
 /// Merges the rows of an answer's edges by revision: of two coordinators one after the other, the second one's
 /// rows may come first in an answer. The rows of one edge keep their order, because a cursor behind a row is
 /// behind all earlier rows of its edge. Their revisions may fall, for example from one day's row to another's.
 fn merged(rows: Vec<Row>) -> Vec<Parsed> {
     let mut edges: BTreeMap<Edge, VecDeque<Parsed>> = BTreeMap::new();
-    for row in rows {
-        if let Some(line) = object_of(&row) {
-            edges.entry(row.edge).or_default().push_back((row, line));
-        }
+    for row in rows.into_iter().filter_map(Parsed::new) {
+        edges.entry(row.place.edge).or_default().push_back(row);
     }
     let next = || {
         let waiting = edges.values_mut().filter(|rows| !rows.is_empty());
-        waiting.min_by_key(|rows| rows.front().map(|(_, line)| rank_of(line).0))?.pop_front()
+        waiting.min_by_key(|rows| Some(rows.front()?.revision.as_ref()?.rank.0))?.pop_front()
     };
     std::iter::from_fn(next).collect()
 }
@@ -115,7 +161,11 @@ mod tests {
         end.advance(edge("b"), 2, 0);
         let mut news = News::after(Cursor::default());
         let lines = news.take(vec![row("a", 0, 5), row("b", 0, 3), row("b", 1, 5)], &end);
-        let revisions: Vec<_> = lines.iter().map(|line| line.row["revision"].as_u64()).collect();
+        let revision = |line: &Line| match &line.row {
+            Content::Fields(fields) => fields["revision"].as_u64(),
+            Content::Verbatim(_) => None,
+        };
+        let revisions: Vec<_> = lines.iter().map(revision).collect();
         assert_eq!(revisions, [Some(3), Some(5)]);
         let cursor = Cursor::from_text(&lines[0].cursor).unwrap();
         assert_eq!((cursor.of(edge("b")), cursor.of(edge("a"))), ((0, 1), (0, 0)));
@@ -135,6 +185,21 @@ mod tests {
         let mut is_news = |row: Row| !news.take(vec![row], &Cursor::default()).is_empty();
         assert!(is_news(row(0, "12")) && is_news(row(1, "53")));
         assert!(!is_news(row(2, "53")) && !is_news(row(3, "12")));
+    }
+
+    #[test]
+    fn rows_of_a_view_are_told_apart_by_their_key_and_keep_their_digits() {
+        let edge = Edge::output("a".parse().unwrap(), 1);
+        let members = |key, revision| {
+            let columns = r#""window_start":"t","sum":9007199254740993.10"#;
+            format!(r#"{columns},"key":"{key}","revision":{revision},"cut":"c","state":"open""#)
+        };
+        let rows = (0..).zip([members("v/a", 2), members("v/a", 1), members("v/b", 1)]);
+        let rows =
+            rows.map(|(row, members)| Row { edge, batch: 0, row, json: format!("{{{members}}}") });
+        let lines = News::after(Cursor::default()).take(rows.collect(), &Cursor::default());
+        let last = format!(r#"{{{},"cursor":"{}"}}"#, members("v/b", 1), lines[1].cursor);
+        assert_eq!((lines.len(), &lines[1].row), (2, &Content::Verbatim(last)));
     }
 
     /// The rows of one batch.

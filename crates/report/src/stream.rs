@@ -6,6 +6,7 @@ use std::time::Duration;
 use cortado_protocol::JobId;
 use cortado_protocol::job::{JobState, ListedJob};
 use cortado_protocol::stream::{EventCounts, PublisherStatus, Refusal, StreamStatus};
+use cortado_protocol::view::ViewStatus;
 use cortado_stream::time_text;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -60,6 +61,40 @@ pub struct Stream {
     pub stall: Option<Stall>,
     /// Its publishers.
     pub publishers: Vec<Publisher>,
+    /// Its materialized views; null if it has no columns.
+    pub views: Option<Vec<View>>,
+}
+
+/// A materialized view.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct View {
+    /// Its name, which is also the name of its output.
+    pub name: String,
+    /// Batches from which it still has to be filled; null if it is filled.
+    pub filling: Option<u64>,
+    /// It lacks earlier events, which were retired when it was created (RFC 3339).
+    pub complete_from: Option<String>,
+    /// It has dropped the windows that end by then (RFC 3339).
+    pub expired_before: Option<String>,
+    /// Events that it leaves out, because one of its expressions fails for them.
+    pub failed: u64,
+    /// Why it fails for one of them.
+    pub error: Option<String>,
+}
+
+impl From<ViewStatus> for View {
+    fn from(
+        ViewStatus { name, filling, from_ms, expired_ms, failed, error, .. }: ViewStatus,
+    ) -> Self {
+        Self {
+            name,
+            filling,
+            complete_from: time(from_ms),
+            expired_before: time(expired_ms),
+            failed,
+            error,
+        }
+    }
 }
 
 /// What holds a stream up.
@@ -160,6 +195,8 @@ pub struct StreamName {
     pub state: &'static str,
     /// Its outputs.
     pub outputs: Vec<String>,
+    /// Those of them that are views; null if it has no columns.
+    pub views: Option<Vec<String>>,
 }
 
 fn time(ms: Option<i64>) -> Option<String> {
@@ -204,7 +241,14 @@ impl Stream {
                 why: of.why,
             }),
             publishers: status.publishers.iter().map(|of| Publisher::new(status, of)).collect(),
+            views: None,
         }
+    }
+
+    /// Adds the views, if the stream has columns.
+    #[must_use]
+    pub fn with_views(self, views: Option<Vec<ViewStatus>>) -> Self {
+        Self { views: views.map(|views| views.into_iter().map(View::from).collect()), ..self }
     }
 
     /// Adds how many events came in a second, by an earlier report.
@@ -294,6 +338,7 @@ pub fn streams(jobs: &[ListedJob]) -> Vec<StreamName> {
         job: status.job,
         state: status.state.name(),
         outputs: Vec::new(),
+        views: None,
     };
     names.into_iter().filter_map(|name| Some((name, of_name(jobs, name)?))).map(named).collect()
 }

@@ -35,6 +35,7 @@ mod plan;
 mod publish;
 mod reason;
 mod recount;
+pub mod recount_views;
 mod retirement;
 mod rows;
 mod scan;
@@ -47,6 +48,7 @@ mod texts;
 mod time;
 mod totals;
 mod view_fold;
+mod view_row;
 pub mod views;
 mod windows;
 
@@ -86,6 +88,7 @@ pub use tag::tag;
 pub use texts::SharedTexts;
 pub use time::{parse_time, time_text};
 pub use view_fold::fold_views;
+pub use view_row::ViewRow;
 pub use windows::{IdSpan, Wanted, WantedWindow, fold_windows, part_of};
 
 /// The plan of the events of public safety.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::stream::{Cursor, Place, Row, RowPages, StreamRequest, StreamResponse};
 use cortado_protocol::{JobId, frame};
-use cortado_report::{Line, News, has_lists, strip_lists, text_of};
+use cortado_report::{Content, Line, News, has_lists, strip_lists, text_of};
 use serde_json::{Map, Value};
 use tokio::sync::watch;
 
@@ -44,7 +44,13 @@ impl Sent {
 
     /// Makes a row, and returns its fields without the lists of events.
     fn split(line: Line) -> (Self, Map<String, Value>) {
-        let Line { place, cursor, mut row } = line;
+        let Line { place, cursor, row } = line;
+        let mut row = match row {
+            Content::Fields(fields) => fields,
+            Content::Verbatim(json) => {
+                return (Self { place, cursor, json, brief: None }, Map::new());
+            }
+        };
         let text = |row: &Map<_, _>| serde_json::to_string(row).expect("rows serialize to memory");
         let whole = has_lists(&row).then(|| text(&row));
         strip_lists(&mut row);

@@ -14,9 +14,8 @@ use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::stream::{Cursor, Place, StreamRequest, StreamResponse, StreamStatus};
-use cortado_report::{
-    Line, MetricFilter, News, Stream, StreamName, latest_metrics, object_of, strip_lists,
-};
+use cortado_protocol::view::{ViewRequest, ViewResponse, ViewStatus};
+use cortado_report::{MetricFilter, News, Stream, StreamName, latest_metrics, object_of};
 use cortado_stream::StreamPlan;
 use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
@@ -24,7 +23,7 @@ use serde_json::{Map, Value, json};
 use utoipa::{IntoParams, ToSchema};
 
 use super::answer::{Answer, Problem, Refused};
-use super::feed::{Item, latest, rows};
+use super::feed::{Item, Sent, latest, rows};
 use super::names::find;
 use super::reader::Reader;
 use super::site::{Shown, Site};
@@ -56,6 +55,30 @@ pub(super) async fn status_of(site: &Site, job: JobId) -> Result<StreamStatus, R
     }
 }
 
+/// The views of a stream; `None` if it has no columns.
+async fn views(site: &Arc<Site>, job: JobId) -> Result<Option<Vec<ViewStatus>>, Refused> {
+    if !plan(site, job).await?.has_columns() {
+        return Ok(None);
+    }
+    match site.ask(ClientRequest::Stream(job, StreamRequest::View(ViewRequest::List))).await? {
+        (ClientResponse::Stream(StreamResponse::View(ViewResponse::Views(views))), _) => {
+            Ok(Some(views))
+        }
+        (other, _) => Err(Refused::unexpected(&other)),
+    }
+}
+
+/// The names of a stream's outputs, and of the views among them.
+async fn outputs(
+    site: &Arc<Site>,
+    job: JobId,
+) -> Result<(Vec<String>, Option<Vec<String>>), Refused> {
+    let (plan, views) = (plan(site, job).await?, views(site, job).await?);
+    let views: Option<Vec<_>> =
+        views.map(|views| views.into_iter().map(|view| view.name).collect());
+    Ok((views.iter().flatten().cloned().chain(plan.outputs().map(str::to_owned)).collect(), views))
+}
+
 /// The streams, by name, with their outputs.
 #[utoipa::path(get, path = "/api/v1/streams", tag = "streams", responses(
     (status = 200, body = [StreamName]),
@@ -71,10 +94,8 @@ pub(super) async fn streams(
     let ask = async move {
         let mut all = seen_streams(&of, &caller).await?;
         for stream in &mut all {
-            // If the plan can't be read now, the outputs are not known.
-            if let Ok(plan) = plan(&of, stream.job).await {
-                stream.outputs = plan.outputs().map(str::to_owned).collect();
-            }
+            // If the stream does not answer now, its outputs are not known.
+            (stream.outputs, stream.views) = outputs(&of, stream.job).await.unwrap_or_default();
         }
         Ok(Answer::json(&all))
     };
@@ -109,8 +130,10 @@ pub(super) async fn status(
 ) -> Result<Response, Refused> {
     let job = find(&site, &caller, &name, Right::Look).await?;
     let of = Arc::clone(&site);
-    let ask =
-        async move { Ok(Answer::json(&Stream::new(&name, job, &status_of(&of, job).await?))) };
+    let ask = async move {
+        let stream = Stream::new(&name, job, &status_of(&of, job).await?);
+        Ok(Answer::json(&stream.with_views(views(&of, job).await?)))
+    };
     site.answer(&format!("status {job}"), &headers, ask).await
 }
 
@@ -239,7 +262,7 @@ pub(super) struct From {
 #[utoipa::path(get, path = "/api/v1/streams/{name}/{output}", tag = "streams",
     params(
         ("name" = String, Path, description = "the stream's name"),
-        ("output" = String, Path, description = "for example `analytics.window`"),
+        ("output" = String, Path, description = "for example `analytics.window`, or the name of a view"),
         From,
     ),
     responses(
@@ -261,9 +284,9 @@ pub(super) async fn output(
 ) -> Result<Response, Refused> {
     let Query(from) = from.map_err(|error| Refused::bad(error.body_text()))?;
     let job = find(&site, &caller, &name, Right::Look).await?;
-    let plan = plan(&site, job).await?;
-    if plan.outputs().all(|known| known != output) {
-        let names = plan.outputs().collect::<Vec<_>>().join(", ");
+    let (outputs, _) = outputs(&site, job).await?;
+    if !outputs.contains(&output) {
+        let names = outputs.join(", ");
         return Err(Refused::not_found(format!("there is no output '{output}': expected {names}")));
     }
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());
@@ -360,11 +383,8 @@ async fn lines(
                 return Ok::<_, std::io::Error>(None);
             }
             let mut text = String::new();
-            for Line { mut row, .. } in news.take(answer.rows, &answer.cursor) {
-                if is_brief {
-                    strip_lists(&mut row);
-                }
-                text.push_str(&Value::Object(row).to_string());
+            for line in news.take(answer.rows, &answer.cursor) {
+                text.push_str(Sent::new(line).text(is_brief));
                 text.push('\n');
             }
             Ok(Some((text, (news, answer.cursor, None))))

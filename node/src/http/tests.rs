@@ -2,7 +2,7 @@
 
 use cortado_protocol::Edge;
 use cortado_protocol::stream::{Cursor, Place};
-use cortado_report::Line;
+use cortado_report::{Content, Line};
 use serde_json::{Map, json};
 
 use super::feed::{Feed, Gap, Item, Next};
@@ -15,7 +15,7 @@ fn line(batch: u64, start: &str, revision: u64, ids: usize) -> Line {
     let ids: Vec<_> = (0..ids).map(|n| format!("{n:036}")).collect();
     let row = json!({ "window_start": start, "revision": revision, "event_ids": ids });
     let row: Map<_, _> = row.as_object().unwrap().clone();
-    Line { place, cursor: cursor.to_text(), row }
+    Line { place, cursor: cursor.to_text(), row: Content::Fields(row) }
 }
 
 #[tokio::test]

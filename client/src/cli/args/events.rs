@@ -66,7 +66,7 @@ Examples:
   cortado events tail analytics.window
   cortado events tail deadletter.validation --no-follow")]
     Tail {
-        /// Name of the output
+        /// Name of the output, or of a view
         output: String,
         /// Go on behind the line with this cursor
         #[arg(long, value_name = "CURSOR", value_parser = cursor)]
@@ -77,7 +77,7 @@ Examples:
         #[command(flatten)]
         stream: StreamArgument,
     },
-    /// Show publishers, rates, windows and counts, and what the stream waits for
+    /// Show publishers, rates, windows, views and counts, and what the stream waits for
     Status {
         /// Count for this time how many events come in a second. By default 2s, and with --json 0s, which
         /// leaves the rates out
@@ -128,7 +128,7 @@ Examples:
         list: DeadArguments,
     },
     /// Check that every event received is counted, a copy, a dead letter or in an open window, and that
-    /// windows and metrics are what a second count of all events gives (exit code 4 if not)
+    /// windows, metrics and views are what a second count of all events gives (exit code 4 if not)
     Check {
         /// Only add up the counts, without reading all events
         #[arg(long)]
@@ -136,12 +136,13 @@ Examples:
         #[command(flatten)]
         stream: StreamArgument,
     },
-    /// Print the ids of the events that a metric counts, one a line
+    /// Print the ids of the events that a metric or a row of a view counts, one a line
     #[command(after_help = "\
 Examples:
-  cortado events trace metrics.daily/2026-11-30/norte")]
+  cortado events trace metrics.daily/2026-11-30/norte
+  cortado events trace totals/acme --stream usage")]
     Trace {
-        /// The `metric_id` of a row
+        /// The `metric_id` of a row, or the `key` of a view's row
         metric: String,
         #[command(flatten)]
         stream: StreamArgument,

@@ -1,0 +1,226 @@
+//! The second count of a stream with columns.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use cortado_engine::FinalError;
+use cortado_engine::view::View;
+use cortado_protocol::stream::StreamStatus;
+use cortado_protocol::view::ViewStatus;
+use cortado_protocol::{JobId, frame};
+use cortado_stream::recount_views::{
+    Extent, KeptEvents, LastRows, Partials, RecountedView, Verdict,
+};
+use cortado_stream::{Cut, Difference, StreamPlan};
+use serde_json::{Value, json};
+
+use crate::cli::output::{self, Output, grouped};
+use crate::history::{self, Stood};
+use crate::{Cluster, Error, stream, views};
+
+/// A stream with columns.
+#[derive(Clone, Copy)]
+pub(super) struct Source<'s> {
+    pub(super) cluster: &'s Arc<Cluster>,
+    pub(super) job: JobId,
+    pub(super) plan: &'s StreamPlan,
+}
+
+/// A view with its rows.
+struct Published {
+    status: ViewStatus,
+    view: View,
+    rows: LastRows,
+    /// See [`ViewStatus::published`].
+    settled: Cut,
+}
+
+/// What a second count says of the whole stream.
+pub(super) struct Totals {
+    /// The kept events that count, and their cut.
+    pub(super) counted: u64,
+    pub(super) cut: Cut,
+    pub(super) stood: Stood,
+}
+
+/// The comparison of all views.
+pub(super) struct Compared {
+    pub(super) totals: Totals,
+    verdicts: Vec<(String, Verdict)>,
+    /// The rows of the second count, if they are wanted.
+    pub(super) rows: Vec<String>,
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "an argument of map_err")]
+fn failed(error: FinalError) -> Error {
+    Error::Incomplete(format!("a view can't be counted a second time: {error}"))
+}
+
+fn extent(status: &StreamStatus, times: Option<Range<i64>>) -> Extent {
+    let retired_ms =
+        status.retired.filter(|retired| retired.counted > 0).map(|retired| retired.before_ms);
+    Extent { times, retired_ms, has_ended: status.ended }
+}
+
+impl Source<'_> {
+    async fn published(self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<Published>, Error> {
+        let (Self { cluster, job, .. }, mut all) = (self, Vec::new());
+        for status in views::list(cluster, job).await?.into_iter().filter(|of| is_wanted(&of.name))
+        {
+            let view = views::open(cluster, job, status.id).await?;
+            let rows = views::last_rows(cluster, job, &status.name).await?;
+            // A view that has published nothing has no such cut.
+            let settled = frame::from_postcard(&status.published).unwrap_or_default();
+            all.push(Published { status, view, rows, settled });
+        }
+        Ok(all)
+    }
+
+    /// Reads all events once, and shows `visit` the second count of each view. `take_id` gets the id of each event.
+    async fn recount(
+        self,
+        published: &[Published],
+        mut take_id: impl FnMut(String),
+        mut visit: impl FnMut(RecountedView<'_, '_>) -> Result<(), FinalError>,
+    ) -> Result<Totals, Error> {
+        let Self { cluster, job, plan } = self;
+        let cuts = views::cuts(cluster, job, published.iter().map(|of| &of.rows)).await?;
+        let mut least = Cut::default();
+        cuts.values().chain(published.iter().map(|of| &of.settled)).for_each(|cut| least.join(cut));
+        let columns =
+            plan.columns_in(&stream::schemas(cluster, job).await?.1).map_err(Error::BadInput)?;
+        let partials = published.iter().map(|of| Partials::new(&of.view, &columns));
+        let mut partials: Vec<_> = partials.collect::<Result<_, _>>().map_err(failed)?;
+        let mut kept = KeptEvents::default();
+        let reading =
+            history::all_events(cluster, job, (Cut::default(), &least), |publisher, events, _| {
+                kept.add(publisher.edge(), &events);
+                partials.iter_mut().try_for_each(|of| of.add(&events)).map_err(failed)?;
+                events.into_iter().for_each(|event| take_id(event.id));
+                Ok(())
+            });
+        let stood = reading.await?;
+        let events =
+            &kept.finish(plan.horizon_ms(), stood.status.retired.map(|retired| retired.before_ms));
+        for (Published { status, rows, settled, .. }, partials) in published.iter().zip(&partials) {
+            visit(RecountedView {
+                name: &status.name,
+                events,
+                partials,
+                rows,
+                settled,
+                cuts: &cuts,
+            })
+            .map_err(failed)?;
+        }
+        Ok(Totals { counted: events.counted(), cut: least, stood })
+    }
+
+    /// Compares the rows of all views, or those with an event of these times.
+    pub(super) async fn compare(
+        self,
+        times: Option<Range<i64>>,
+        wants_rows: bool,
+    ) -> Result<Compared, Error> {
+        let attempt = async |status: &StreamStatus| {
+            let (extent, published) =
+                (extent(status, times.clone()), self.published(|_| true).await?);
+            let (mut verdicts, mut rows) = (Vec::new(), Vec::new());
+            let visit = |view: RecountedView<'_, '_>| {
+                verdicts.push((view.name.to_owned(), view.compare(&extent)?));
+                if wants_rows {
+                    rows.append(&mut view.json_rows(&extent)?);
+                }
+                Ok(())
+            };
+            let totals = self.recount(&published, drop, visit).await?;
+            for (Published { status, .. }, (name, verdict)) in published.iter().zip(&mut verdicts) {
+                if extent.has_ended
+                    && extent.retired_ms.is_none()
+                    && status.failed != verdict.failed
+                {
+                    let (published, recounted) = (status.failed.into(), verdict.failed.into());
+                    verdict.wrong.push(Difference {
+                        what: format!("the failed events of {name}"),
+                        published,
+                        recounted,
+                    });
+                }
+            }
+            Ok(Compared { totals, verdicts, rows })
+        };
+        history::between_retirements(self.cluster, self.job, attempt).await
+    }
+
+    /// Prints the events that the last row of a key counts.
+    pub(super) async fn trace(self, key: &str, output: Output) -> Result<(), Error> {
+        let name = key.split_once('/').map_or(key, |(name, _)| name);
+        let attempt = async |status: &StreamStatus| {
+            let published = self.published(|view| view == name).await?;
+            if !published.iter().any(|view| view.rows.has(key)) {
+                return Err(Error::NotFound(format!(
+                    "no row has the key '{key}': `cortado events tail VIEW` prints the rows of a view with their keys"
+                )));
+            }
+            let (mut ids, mut traced) = (Vec::new(), Default::default());
+            let visit = |view: RecountedView<'_, '_>| {
+                view.trace(key, &extent(status, None)).map(|of| traced = of)
+            };
+            self.recount(&published, |id| ids.push(id), visit).await?;
+            let (events, is_whole): (Vec<usize>, bool) = traced;
+            Ok((events.into_iter().map(|event| ids[event].clone()).collect::<Vec<_>>(), is_whole))
+        };
+        let (mut ids, is_whole) =
+            history::between_retirements(self.cluster, self.job, attempt).await?;
+        ids.sort_unstable();
+        if !is_whole {
+            output::note("the row may count more events: their time of retention is over");
+        }
+        if output.json {
+            return output
+                .show(&json!({ "key": key, "complete": is_whole, "event_ids": ids }), |_| {
+                    String::new()
+                });
+        }
+        output.bytes(ids.into_iter().map(|id| id + "\n").collect::<String>().as_bytes())
+    }
+}
+
+impl Compared {
+    pub(super) fn differences(&self) -> Vec<Difference> {
+        self.verdicts
+            .iter()
+            .flat_map(|(_, of)| of.wrong.iter().chain(&of.missing))
+            .cloned()
+            .collect()
+    }
+
+    pub(super) fn json(&self) -> Value {
+        let view = |(name, of): &(String, Verdict)| json!({ "name": name, "rows": of.compared, "skipped": of.skipped, "pending": of.pending, "failed": of.failed });
+        self.verdicts.iter().map(view).collect()
+    }
+
+    /// A line for each view, and one for the stream.
+    pub(super) fn text(&self) -> String {
+        let line = |(name, of): &(String, Verdict)| {
+            let remarks = [
+                (of.skipped, "rows were skipped because events of their windows are retired"),
+                (of.pending, "rows wait for their next revision"),
+                (of.failed, "events fail"),
+            ];
+            let remarks = remarks.into_iter().filter(|(count, _)| *count > 0);
+            let remarks: String =
+                remarks.map(|(count, what)| format!(", {} {what}", grouped(count))).collect();
+            format!(
+                "view {name}: {} rows were counted a second time{remarks}\n",
+                grouped(of.compared)
+            )
+        };
+        let lines: String = self.verdicts.iter().map(line).collect();
+        format!(
+            "{lines}{} events count, {} differences",
+            grouped(self.totals.counted),
+            self.differences().len()
+        )
+    }
+}

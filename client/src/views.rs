@@ -1,0 +1,85 @@
+//! Reads the views of a stream with columns: their states, their definitions and their published rows.
+
+use std::collections::HashMap;
+
+use bytes::Bytes;
+use cortado_engine::view::View;
+use cortado_protocol::JobId;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::stream::{Cursor, StreamRequest, StreamResponse};
+use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse, ViewStatus};
+use cortado_stream::Cut;
+use cortado_stream::recount_views::LastRows;
+use futures_util::{StreamExt, TryStreamExt};
+
+use crate::cluster::unexpected;
+use crate::history::AT_ONCE;
+use crate::{Cluster, Error, stream};
+
+async fn ask(
+    cluster: &Cluster,
+    job: JobId,
+    request: ViewRequest,
+) -> Result<(ClientResponse, Bytes), Error> {
+    cluster.request(&ClientRequest::Stream(job, StreamRequest::View(request))).await
+}
+
+/// The views of a stream.
+pub(crate) async fn list(cluster: &Cluster, job: JobId) -> Result<Vec<ViewStatus>, Error> {
+    match ask(cluster, job, ViewRequest::List).await?.0 {
+        ClientResponse::Stream(StreamResponse::View(ViewResponse::Views(views))) => Ok(views),
+        other => Err(unexpected(&other)),
+    }
+}
+
+/// A view as the engine computes it.
+pub(crate) async fn open(cluster: &Cluster, job: JobId, view: ViewId) -> Result<View, Error> {
+    match ask(cluster, job, ViewRequest::Definition(view)).await? {
+        (ClientResponse::Stream(StreamResponse::View(ViewResponse::Definition)), tail) => {
+            View::open(&tail).map_err(Error::BadInput)
+        }
+        (other, _) => Err(unexpected(&other)),
+    }
+}
+
+/// The last row of each key among the present rows of a view.
+pub(crate) async fn last_rows(
+    cluster: &Cluster,
+    job: JobId,
+    name: &str,
+) -> Result<LastRows, Error> {
+    // A busy view may publish faster than it is read.
+    let latest = ClientRequest::Stream(job, StreamRequest::Latest { windows: 0 });
+    let end = match cluster.request(&latest).await?.0 {
+        ClientResponse::Stream(StreamResponse::Rows { cursor, .. }) => cursor,
+        other => return Err(unexpected(&other)),
+    };
+    let (mut rows, mut cursor) = (LastRows::default(), Cursor::default());
+    loop {
+        let answer = stream::rows(cluster, job, name, cursor.clone()).await?;
+        answer.rows.iter().try_for_each(|row| rows.add(row)).map_err(Error::Incomplete)?;
+        if std::mem::replace(&mut cursor, answer.cursor) == cursor || cursor.reaches(&end) {
+            return Ok(rows);
+        }
+    }
+}
+
+/// The cuts of rows, by their hashes.
+pub(crate) async fn cuts(
+    cluster: &Cluster,
+    job: JobId,
+    rows: impl Iterator<Item = &LastRows>,
+) -> Result<HashMap<String, Cut>, Error> {
+    let wanted: HashMap<_, _> = rows.flat_map(LastRows::cuts).collect();
+    let cuts = wanted.into_iter().map(async |(hash, batch)| {
+        let cut = stream::cut(cluster, job, batch).await?;
+        if cut.hash_text() != hash {
+            return Err(Error::Incomplete(format!(
+                "rows name the cut {hash}, and were published with {}",
+                cut.hash_text()
+            )));
+        }
+        Ok((hash.to_owned(), cut))
+    });
+    futures_util::stream::iter(cuts).buffer_unordered(AT_ONCE).try_collect().await
+}
