@@ -104,7 +104,7 @@ pub enum PlantedBug {
 
 impl PlantedBug {
     /// All planted faults.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 15] = [
         Self::AcknowledgeBeforeFsync,
         Self::SkipDuplicateCheck,
         Self::ForgetHandoff,
@@ -118,6 +118,8 @@ impl PlantedBug {
         Self::IgnoreTouches,
         Self::LosePiece,
         Self::RepeatPiece,
+        Self::IgnoreDisplaced,
+        Self::SkipBarrier,
     ];
 }
 

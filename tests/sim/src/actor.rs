@@ -1,4 +1,5 @@
-//! The clients of the simulated cluster: one with a job, a session of SQL, the owner of a stream, a publisher.
+//! The clients of the simulated cluster: one with a job, a session of SQL, the owner of a stream, a publisher, an
+//! analyst of views.
 
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use cortado_protocol::{Edge, JobId, NodeId};
 
 use crate::client::{Sent, SimClient};
 use crate::sql::Session;
-use crate::stream::{SimPublisher, StreamOwner};
+use crate::stream::{Analyst, Journal, SimPublisher, StreamOwner};
 
 /// See the module's description.
 pub(crate) enum Actor {
@@ -19,6 +20,7 @@ pub(crate) enum Actor {
     Session(Box<Session>),
     Owner(Box<StreamOwner>),
     Publisher(Box<SimPublisher>),
+    Analyst(Box<Analyst>),
 }
 
 impl Actor {
@@ -28,6 +30,7 @@ impl Actor {
             Self::Job(client) => client.data.spec.job,
             Self::Session(session) => session.jobs.last().copied().unwrap_or_default(),
             Self::Owner(owner) => owner.job(),
+            Self::Analyst(analyst) => analyst.job,
             Self::Publisher(publisher) => publisher.job(),
         }
     }
@@ -45,7 +48,15 @@ impl Actor {
         match self {
             Self::Job(client) => Some(client),
             Self::Session(session) => session.client(),
-            Self::Owner(_) | Self::Publisher(_) => None,
+            Self::Owner(_) | Self::Publisher(_) | Self::Analyst(_) => None,
+        }
+    }
+
+    /// The journal of an analyst.
+    pub(crate) fn journal(&mut self) -> Option<&mut Journal> {
+        match self {
+            Self::Analyst(analyst) => Some(&mut analyst.journal),
+            _ => None,
         }
     }
 
@@ -62,7 +73,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.life,
             Self::Session(session) => session.life,
-            Self::Owner(_) => 0,
+            Self::Owner(_) | Self::Analyst(_) => 0,
             Self::Publisher(publisher) => publisher.life,
         }
     }
@@ -72,7 +83,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.acknowledged.len(),
             Self::Session(session) => session.acknowledged,
-            Self::Owner(_) => 0,
+            Self::Owner(_) | Self::Analyst(_) => 0,
             Self::Publisher(publisher) => publisher.acknowledged(),
         }
     }
@@ -83,6 +94,7 @@ impl Actor {
             Self::Job(client) => client.poll(now, live),
             Self::Session(session) => session.poll(now, live),
             Self::Owner(owner) => owner.poll(now),
+            Self::Analyst(analyst) => analyst.poll(now, live),
             Self::Publisher(publisher) => publisher.poll(now, live),
         }
     }
@@ -92,6 +104,7 @@ impl Actor {
             Self::Job(client) => client.on_response(now, response, tail),
             Self::Session(session) => session.on_response(now, response, tail),
             Self::Owner(owner) => owner.on_response(now, response, &tail),
+            Self::Analyst(analyst) => analyst.on_response(now, response, tail),
             Self::Publisher(publisher) => publisher.on_response(now, response, &tail),
         }
     }
@@ -100,7 +113,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.on_batch_reply(now, reply),
             Self::Session(session) => session.on_batch_reply(now, reply),
-            Self::Owner(_) => {}
+            Self::Owner(_) | Self::Analyst(_) => {}
             Self::Publisher(publisher) => publisher.on_batch_reply(now, reply),
         }
     }
@@ -140,6 +153,7 @@ impl Actor {
             Self::Job(client) => client.is_over(),
             Self::Session(session) => session.is_over(),
             Self::Owner(owner) => owner.is_over(),
+            Self::Analyst(analyst) => analyst.is_over(),
             Self::Publisher(publisher) => publisher.is_over(),
         }
     }
@@ -149,6 +163,7 @@ impl Actor {
             Self::Job(client) => client.failure(),
             Self::Session(session) => session.failed.as_deref(),
             Self::Owner(owner) => owner.failed.as_deref(),
+            Self::Analyst(analyst) => analyst.failed.as_deref(),
             Self::Publisher(publisher) => publisher.failed.as_deref(),
         }
     }
@@ -158,7 +173,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.resume(),
             Self::Session(session) => session.resume(),
-            Self::Owner(_) => false,
+            Self::Owner(_) | Self::Analyst(_) => false,
             Self::Publisher(publisher) => publisher.resume(),
         }
     }
@@ -167,7 +182,9 @@ impl Actor {
     pub(crate) fn took(&self) -> Duration {
         match self {
             Self::Job(client) => client.took(),
-            Self::Session(_) | Self::Owner(_) | Self::Publisher(_) => Duration::ZERO,
+            Self::Session(_) | Self::Owner(_) | Self::Publisher(_) | Self::Analyst(_) => {
+                Duration::ZERO
+            }
         }
     }
 
@@ -176,7 +193,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.result().is_some(),
             Self::Owner(owner) => owner.is_over(),
-            Self::Session(_) | Self::Publisher(_) => false,
+            Self::Session(_) | Self::Publisher(_) | Self::Analyst(_) => false,
         }
     }
 
@@ -196,6 +213,7 @@ impl Actor {
             Self::Job(client) => client.describe(),
             Self::Session(session) => session.describe(),
             Self::Owner(owner) => owner.describe(),
+            Self::Analyst(analyst) => analyst.describe(),
             Self::Publisher(publisher) => publisher.describe(),
         }
     }
@@ -213,7 +231,7 @@ impl Actor {
         let client = match self {
             Self::Job(client) => client,
             Self::Owner(owner) => return owner.compare(),
-            Self::Session(_) | Self::Publisher(_) => return Ok(()),
+            Self::Session(_) | Self::Publisher(_) | Self::Analyst(_) => return Ok(()),
         };
         let expected = client.data.answer(durability);
         let expected: Vec<u8> =

@@ -8,8 +8,10 @@ use cortado_core::Config;
 use cortado_engine::Durability;
 use cortado_membership::ring;
 use cortado_protocol::{Coverage, Edge, JobId, META_SLOT};
+use cortado_stream::key_of;
 
 use crate::actor::Actor;
+use crate::checked::Checked;
 use crate::event::Event;
 use crate::scenario::Outcome;
 use crate::world::World;
@@ -169,18 +171,25 @@ impl World {
 
     pub(crate) fn compare(self) -> Result<Outcome, String> {
         let Config { replicas, min_copies, .. } = self.config;
+        let mut views = Checked::default();
         for (number, client) in self.clients.iter().enumerate() {
             let compared = client.compare(Durability { replicas, min_copies });
             compared.map_err(|differs| format!("client {number}: {differs}"))?;
             if let Actor::Owner(owner) = client {
-                owner.rows().try_for_each(|row| self.webhook.check("rows", &row))?;
+                owner.rows().try_for_each(|row| self.webhook.check(key_of("rows", &row), &row))?;
                 self.clients.iter().try_for_each(|of| of.compare_sealed(owner))?;
+                for other in &self.clients {
+                    if let Actor::Analyst(analyst) = other {
+                        views += analyst.compare(owner, &self.webhook)?;
+                    }
+                }
             }
         }
         let is_aborted = |of: &&Actor| matches!(of, Actor::Job(client) if client.is_aborted());
         Ok(Outcome {
             aborted: self.clients.iter().filter(is_aborted).count(),
             statements: self.history.borrow().statements,
+            views,
             trace: self.trace.finish(),
             took: self.now,
             seen: self.seen,

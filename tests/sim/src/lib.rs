@@ -10,6 +10,7 @@
 
 mod actor;
 mod agenda;
+mod checked;
 mod checks;
 mod client;
 mod copies;
@@ -32,9 +33,10 @@ mod upgrade;
 mod versions;
 mod world;
 
+pub use checked::Checked;
 pub use data::Dataset;
 pub use scale::{Phase, run_at_scale};
-pub use scenario::{Fault, Lasting, Outcome, Retention, Scenario, Spilling, Strike};
+pub use scenario::{Fault, Lasting, Outcome, Retention, Scenario, Spilling, Strike, Views};
 pub use scratch::BadScratch;
 pub use shrink::{Shrunk, shrink};
 pub use sql::Statements;

@@ -12,6 +12,7 @@ use rand::{RngExt, SeedableRng};
 
 use crate::versions::Upgraded;
 
+use crate::checked::Checked;
 use crate::scratch::BadScratch;
 use crate::sql::Statements;
 
@@ -118,10 +119,21 @@ pub struct Spilling {
     pub output_part: usize,
 }
 
+/// What is particular to a stream with columns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Views {
+    /// See [`cortado_core::Budget::round_part`]. With few bytes, the states of views are flushed and compacted often.
+    pub round_part: usize,
+    /// How long publishers wait before they begin, so that views can be created first.
+    pub head_start: Duration,
+    /// The pause between two batches of a publisher.
+    pub pace: Duration,
+}
+
 /// A fault that comes during a task of a stage, or right after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Strike {
-    /// One of [`Strike::STAGES`], or `window`.
+    /// One of [`Strike::STAGES`], `window`, or a task of views.
     pub stage: &'static str,
     /// So many such tasks begin first.
     pub after: u32,
@@ -162,7 +174,9 @@ pub struct Scenario {
     pub quick: bool,
     /// Publishers of one stream, if there is one.
     pub publishers: usize,
-    /// Whether they come one after the other, with few batches each.
+    /// Whether the stream has columns and views instead of windows.
+    pub views: Option<Views>,
+    /// Whether the publishers come one after the other, with few batches each.
     pub short: bool,
     /// How it forgets.
     pub retention: Retention,
@@ -246,6 +260,7 @@ impl Scenario {
             begin: Duration::from_millis(50)..Duration::from_millis(1_500),
             quick: false,
             publishers: 0,
+            views: None,
             short: false,
             retention: Retention::None,
             leaving: (0, 0),
@@ -313,7 +328,7 @@ impl Scenario {
             publishers: 0,
             queues: None,
             crowded: None,
-            ..Self::drawn(seed)
+            ..Self::without_views(seed)
         }
     }
 
@@ -321,6 +336,42 @@ impl Scenario {
     /// of faults, so that rare combinations come up).
     #[must_use]
     pub fn drawn(seed: u64) -> Self {
+        // A prime, so that the choice is independent of those by other remainders.
+        if seed % 29 >= 23 { Self::with_views(seed) } else { Self::without_views(seed) }
+    }
+
+    /// The cluster, the faults and the publishers of a seed, and a stream with columns as the only work.
+    #[must_use]
+    pub fn with_views(seed: u64) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0x71_e355);
+        let base = Self::base(seed);
+        let publishers = short(seed).filter(|_| base.short).unwrap_or(rng.random_range(1..=4));
+        let mut drawn =
+            Self { publishers, clients: 0, job_ttl: None, upgrade: None, ..base }.under_load(seed);
+        let round_part = [300, 1 << 10, 4 << 10, 2 << 20][rng.random_range(0..4)];
+        // Each entry waits for a sync, and small ones would be fewer than the load needs.
+        let is_heavy = drawn.crowded.is_some() || drawn.lasting.is_some();
+        let round_part = if is_heavy { 16 * round_part } else { round_part }.min(2 << 20);
+        if round_part < 64 << 10 {
+            drawn.sync_ms = drawn.sync_ms.min(15);
+        }
+        let head_start = Duration::from_millis(rng.random_range(0..2_500));
+        let pace = Duration::from_millis([0, 50, 200, 500][rng.random_range(0..4)]);
+        let stretch = rng.random_range(1..=3);
+        drawn.faults.iter_mut().for_each(|(at, _)| *at = head_start + *at * stretch);
+        for strike in drawn.strikes.iter_mut().filter(|strike| strike.stage != "scan") {
+            (strike.stage, strike.after) =
+                (["fold_views", "publish"][rng.random_range(0..2)], rng.random_range(0..30));
+        }
+        Self { views: Some(Views { round_part, head_start, pace }), ..drawn }
+    }
+
+    fn without_views(seed: u64) -> Self {
+        Self::base(seed).under_load(seed).with_sessions(seed)
+    }
+
+    /// What all drawn scenarios start from.
+    fn base(seed: u64) -> Self {
         let rng = &mut StdRng::seed_from_u64(seed ^ 0xd1a1_5eed);
         let nodes = rng.random_range(1..=9);
         let mut kinds: Vec<_> = Fault::ALL.into_iter().filter(|_| rng.random_bool(0.4)).collect();
@@ -359,7 +410,7 @@ impl Scenario {
             0 => 0,
             drawn => short.unwrap_or(drawn),
         };
-        let drawn = Self {
+        Self {
             beyond_end,
             job_ttl,
             spilling: spilling(seed),
@@ -392,8 +443,7 @@ impl Scenario {
             faults,
             cancels,
             ..calm
-        };
-        drawn.under_load(seed).with_sessions(seed)
+        }
     }
 
     /// The same with sessions of SQL in place of most jobs, in every second run without a stream or an upgrade.
@@ -626,6 +676,8 @@ pub struct Outcome {
     pub aborted: usize,
     /// What the sessions of SQL have done.
     pub statements: Statements,
+    /// What was compared with the model of views.
+    pub views: Checked,
     /// Frames sent between nodes.
     pub frames: u64,
     /// The longest time from a client's first question to its result.

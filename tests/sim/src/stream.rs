@@ -10,8 +10,10 @@ mod letters;
 mod model;
 mod opening;
 mod owner;
+mod plans;
 mod publisher;
 mod schemas;
+mod views;
 mod webhook;
 
 pub(crate) use clock::Clock;
@@ -19,4 +21,5 @@ pub(crate) use feed::Feed;
 pub(crate) use lasting::Progress;
 pub(crate) use owner::StreamOwner;
 pub(crate) use publisher::SimPublisher;
+pub(crate) use views::{Analyst, Journal};
 pub(crate) use webhook::Webhook;

@@ -9,7 +9,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::version::Protocols;
-use cortado_protocol::{Edge, META_SLOT, frame};
+use cortado_protocol::{Edge, META_SLOT, Rules, frame};
 use cortado_stream::{DeadLetters, Summary};
 
 use crate::event::Event;
@@ -46,7 +46,11 @@ impl World {
     pub(crate) fn name_rules(&mut self, node: usize, request: ClientRequest) -> ClientRequest {
         let Some(process) = &self.nodes[node].process else { return request };
         let chosen = &mut self.upgraded.chosen;
-        let mut rules = |of| *chosen.entry(of).or_insert_with(|| process.core.versions().rules());
+        // Columns need the newest rules.
+        let in_force = || {
+            self.scenario.views.map_or_else(|| process.core.versions().rules(), |_| Rules::NEWEST)
+        };
+        let mut rules = |of| *chosen.entry(of).or_insert_with(in_force);
         match request {
             ClientRequest::Submit(spec) => ClientRequest::submit(rules((spec.job, None)), spec),
             ClientRequest::Stream(job, StreamRequest::PutSchemas { set, files }) => {

@@ -26,7 +26,7 @@ use crate::net::Net;
 use crate::node::{SimNode, SimRecords};
 use crate::scenario::{Fault, Outcome, Scenario, Spilling};
 use crate::sql::{History, Session};
-use crate::stream::{Clock, Feed, Progress, SimPublisher, StreamOwner, Webhook};
+use crate::stream::{Analyst, Clock, Feed, Progress, SimPublisher, StreamOwner, Webhook};
 use crate::versions::{OLD, Upgraded};
 
 /// A simulated cluster with its clients.
@@ -88,7 +88,7 @@ fn memory(scenario: &Scenario) -> Budget {
         output_part: usual.output_part,
     });
     Budget {
-        round_part,
+        round_part: scenario.views.map_or(round_part, |views| views.round_part),
         fold,
         operators,
         outputs,
@@ -101,7 +101,7 @@ fn memory(scenario: &Scenario) -> Budget {
     }
 }
 
-/// The clients of a stream: its publishers, those that send dead letters again, and its owner.
+/// The clients of a stream: its publishers, those that send dead letters again, its analyst, and its owner.
 fn of_stream(seed: u64, scenario: &Scenario, job: JobId) -> Vec<Actor> {
     let feed = |number| {
         let wrong = scenario.wrong_clocks.then(|| Clock::drawn(seed, number));
@@ -113,7 +113,9 @@ fn of_stream(seed: u64, scenario: &Scenario, job: JobId) -> Vec<Actor> {
     let publisher = |(number, feed): (usize, &Feed)| {
         let leaves = (number < leaving).then_some(after);
         let begins = if scenario.short { number as u32 * SHORT } else { Duration::ZERO };
-        let publisher = SimPublisher::new(job, feed.clone(), leaves, begins);
+        let begins = begins + scenario.views.map_or(Duration::ZERO, |views| views.head_start);
+        let publisher = SimPublisher::new(job, feed.clone(), leaves, begins)
+            .paced(scenario.views.map(|views| views.pace));
         publisher.resting(scenario.rests).watching(!scenario.schemas.is_empty())
     };
     let mut publishers: Vec<_> = feeds.iter().enumerate().map(publisher).collect();
@@ -130,9 +132,15 @@ fn of_stream(seed: u64, scenario: &Scenario, job: JobId) -> Vec<Actor> {
     let mut owner =
         StreamOwner::new(job, feeds, 8, scenario.retention, leaving.min(scenario.publishers));
     owner.progress = progress;
+    let mut analyst = None;
+    if scenario.views.is_some() {
+        let ending = Rc::default();
+        owner = owner.with_columns(Rc::clone(&ending));
+        analyst = Some(Actor::Analyst(Box::new(Analyst::new(seed, job, scenario, ending))));
+    }
     let owner = Actor::Owner(Box::new(owner.reloading(scenario.schemas.clone())));
     let publishers = publishers.into_iter().map(|of| Actor::Publisher(Box::new(of)));
-    publishers.chain([owner]).collect()
+    publishers.chain(analyst).chain([owner]).collect()
 }
 
 impl World {
@@ -503,6 +511,9 @@ impl World {
                 self.plan_at(at, Event::Ack { from, to: node, conn, next });
             }
             Effect::Append { ticket, group, reserved, bytes, head } => {
+                if let Some(journal) = self.clients.iter_mut().find_map(Actor::journal) {
+                    journal.note(&bytes);
+                }
                 self.append(node, ticket, group, reserved, (&bytes, head));
             }
             Effect::Forget(group) => self.forget(node, group),
@@ -562,6 +573,9 @@ impl World {
             let (edge, number) = (self.clients[client].edge(reply.table), reply.number);
             self.promise(node, EntryKey { job, edge, number });
             self.count_during_upgrade(edge);
+            if let Some(journal) = self.clients.iter_mut().find_map(Actor::journal) {
+                journal.acknowledged.push((edge, number));
+            }
         }
         let (delay, life) = (self.delay(100, 2_000), self.clients[client].life());
         self.plan(delay, Event::BatchAnswer { client, life, reply });

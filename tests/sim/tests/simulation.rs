@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cortado_core::PlantedBug;
 use cortado_protocol::Rules;
-use sim::{Fault, Lasting, Outcome, Retention, Scenario, Statements, Strike, World};
+use sim::{Checked, Fault, Lasting, Outcome, Retention, Scenario, Statements, Strike, World};
 
 const LIMIT: Duration = Duration::from_secs(180);
 
@@ -69,6 +69,17 @@ fn windows_close_and_are_retired_under_lasting_bad_input_while_a_node_is_away() 
             Scenario { publishers: 2, lasting, retention, absence: true, ..Scenario::calm(3, 0) },
         );
     }
+}
+
+#[test]
+fn views_are_the_models_under_mixed_faults() {
+    let mut all = Checked::default();
+    for seed in 0..40 {
+        all += run(seed, Scenario::with_views(seed)).views;
+    }
+    let Checked { rows, deletions, snapshots, queries, scans, too_late } = all;
+    assert!(rows > 1_000 && snapshots > 100 && queries > 100, "{all:?}");
+    assert!(deletions > 0 && scans > 0 && too_late > 0, "{all:?}");
 }
 
 /// Each run also checks that no old node is sent a new message or record.
@@ -223,6 +234,8 @@ fn found_at(bug: PlantedBug) -> u64 {
         PlantedBug::FinishWithGap => 12,
         PlantedBug::DropCancel => 4,
         PlantedBug::ExpireAlone => 59,
+        PlantedBug::IgnoreDisplaced => 23,
+        PlantedBug::SkipBarrier => 24,
         PlantedBug::DropLate => 38,
         PlantedBug::ReuseNumbers => 93,
         PlantedBug::IgnoreTouches => 712,

@@ -30,9 +30,12 @@ struct Flags {
     /// With the faults of each seed, one job whose files and headers fill a frame.
     #[arg(long, conflicts_with = "one")]
     large: bool,
-    /// Only the seeds that have a stream, about a quarter.
+    /// Only the seeds that have a stream, about two fifths.
     #[arg(long, conflicts_with_all = ["one", "large"])]
     streams: bool,
+    /// With the faults of each seed, a stream with columns and views. A fifth of the seeds have one anyway.
+    #[arg(long, conflicts_with_all = ["one", "large", "streams", "sql", "nodes"])]
+    views: bool,
     /// Only the seeds that run SQL.
     #[arg(long, conflicts_with_all = ["one", "large", "streams"])]
     sql: bool,
@@ -59,6 +62,7 @@ impl Flags {
     fn command_for(&self, seed: u64) -> String {
         let mut command = format!("cargo run --release -p sim -- --seeds {seed}..{}", seed + 1);
         command.extend(self.large.then_some(" --large"));
+        command.extend(self.views.then_some(" --views"));
         command.extend(self.one.map(|fault| format!(" --one {fault:?}")));
         command.extend(self.plant.map(|bug| format!(" --plant {bug:?}")));
         command
@@ -138,7 +142,7 @@ fn main() -> ExitCode {
     };
     let (mut seen, mut traces) = (BTreeMap::<_, u32>::new(), DefaultHasher::new());
     let (mut acknowledged, mut virtual_time) = (0, Duration::ZERO);
-    let mut statements = sim::Statements::default();
+    let (mut statements, mut views) = (sim::Statements::default(), sim::Checked::default());
     for outcome in outcomes.values() {
         for (fault, count) in &outcome.seen {
             *seen.entry(*fault).or_default() += count;
@@ -147,10 +151,11 @@ fn main() -> ExitCode {
         virtual_time += outcome.took;
         acknowledged += outcome.acknowledged;
         statements += outcome.statements;
+        views += outcome.views;
     }
     println!(
         "{} seeds passed in {virtual_time:.0?} of virtual time, {acknowledged} batches \
-         acknowledged; all that happened hashes to {:016x}; faults: {seen:?}; {statements:?}",
+         acknowledged; all that happened hashes to {:016x}; faults: {seen:?}; {statements:?}; views: {views:?}",
         outcomes.len(),
         traces.finish()
     );
@@ -249,6 +254,7 @@ fn run(seed: u64, flags: &Flags, limit: Duration) -> Result<Outcome, Failure> {
     let drawn = match flags.one {
         Some(fault) => Scenario::one(fault),
         None if flags.large => Scenario::large(seed),
+        None if flags.views => Scenario::with_views(seed),
         None => Scenario::drawn(seed),
     };
     let mut scenario = Scenario { planted: flags.plant, ..drawn };

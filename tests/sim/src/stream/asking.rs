@@ -15,6 +15,8 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(12);
 pub(super) struct Asking {
     asked_at: Option<Duration>,
     pub(super) rest_until: Duration,
+    /// The reason of the last "not now", for a failing run's report.
+    pub(super) refusal: String,
 }
 
 impl Asking {
@@ -45,6 +47,7 @@ impl Asking {
                 if matches!(error.kind, ErrorKind::Unavailable | ErrorKind::NotFound) =>
             {
                 self.rest_until = now + Duration::from_millis(200);
+                self.refusal.clone_from(&error.message);
                 Ok(false)
             }
             ClientResponse::Error(error) => Err(error.message.clone()),

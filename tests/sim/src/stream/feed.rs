@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::job::BatchHeader;
-use cortado_protocol::stream::{Publisher, Seal, StreamHeader};
+use cortado_protocol::stream::{Place, Publisher, Seal, StreamHeader};
 use cortado_protocol::{Edge, content_hash};
 use cortado_stream::{parse_time, time_text};
 use rand::rngs::StdRng;
@@ -65,7 +65,12 @@ pub(super) enum Line {
     Event { id: u64, content: u64, at_ms: i64 },
     /// It can't be read.
     Bad,
+    /// It has a value that does not fit its column.
+    Misfit,
 }
+
+/// The text of [`Line::Misfit`]. If it were taken for an event, it would displace others with its id.
+const MISFIT: &str = r#"{"id":"e9","at":"2023-11-14T22:13:20Z","key":"k0","n":1.5}"#;
 
 /// Dead letters in a batch, if they are sent again.
 const LETTERS: usize = 7;
@@ -101,12 +106,14 @@ impl Line {
                 format!("{{\"id\":\"e{id}\",\"at\":\"{at}\",\"key\":\"{key}\",\"n\":{content}}}")
             }
             Self::Bad => "{\"id\":".to_owned(),
+            Self::Misfit => MISFIT.to_owned(),
         }
     }
 
     /// Reads what [`Line::text`] wrote; `None` if it did not.
     fn read(text: &str) -> Option<Self> {
         let line = match serde_json::from_str::<Value>(text) {
+            Ok(_) if text == MISFIT => Self::Misfit,
             Ok(event) => Self::Event {
                 id: event["id"].as_str()?.strip_prefix('e')?.parse().ok()?,
                 content: event["n"].as_u64()?,
@@ -131,6 +138,7 @@ impl Feed {
         let mut batches: Vec<(Vec<Line>, i64)> = Vec::new();
         for batch in first..count {
             let line = |rng: &mut StdRng| match rng.random_range(0..20) {
+                0 if scenario.views.is_some() && rng.random() => Line::Misfit,
                 0 => Line::Bad,
                 kind => {
                     let id = batch * 6 + rng.random_range(0..disorder);
@@ -306,6 +314,14 @@ impl Feed {
     /// Its batches, without the one that ends it: the lines of each, and the promise that no older ones follow.
     pub(super) fn batches(&self) -> &[(Vec<Line>, i64)] {
         &self.batches[..self.end() as usize]
+    }
+
+    /// The lines of its batches.
+    pub(super) fn lines(&self) -> impl Iterator<Item = (Place, &Line)> {
+        let edge = self.edge();
+        (0..).zip(self.batches()).flat_map(move |(batch, (lines, _))| {
+            (0..).zip(lines).map(move |(position, line)| (Place { edge, batch, position }, line))
+        })
     }
 
     fn sent_at_ms(&self) -> i64 {

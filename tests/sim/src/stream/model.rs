@@ -37,18 +37,13 @@ impl Model {
         let mut model = Self::default();
         let mut events: BTreeMap<u64, BTreeMap<(i64, Place), u64>> = BTreeMap::new();
         for (of, feed) in feeds.iter().enumerate() {
-            let edge = feed.edge();
-            let batches = (0..).zip(feed.batches()).filter(|(batch, _)| counts(of, *batch));
-            for (batch, (lines, _)) in batches {
-                for (position, line) in (0..).zip(lines) {
-                    let origin = Place { edge, batch, position };
-                    match line {
-                        Line::Event { id, content, at_ms } if feed.is_valid(line) => {
-                            model.valid.insert(origin, (format!("e{id}"), line.text()));
-                            events.entry(*id).or_default().insert((*at_ms, origin), *content);
-                        }
-                        _ => drop(model.bad.insert((origin.to_text(), line.text()))),
+            for (origin, line) in feed.lines().filter(|(place, _)| counts(of, place.batch)) {
+                match line {
+                    Line::Event { id, content, at_ms } if feed.is_valid(line) => {
+                        model.valid.insert(origin, (format!("e{id}"), line.text()));
+                        events.entry(*id).or_default().insert((*at_ms, origin), *content);
                     }
+                    _ => drop(model.bad.insert((origin.to_text(), line.text()))),
                 }
             }
         }

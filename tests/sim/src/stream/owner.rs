@@ -1,6 +1,8 @@
 //! The owner of a stream.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -17,50 +19,9 @@ use serde_json::Value;
 use super::asking::Asking;
 use super::feed::Feed;
 use super::lasting::Progress;
-use super::schemas;
+use super::{plans, schemas};
 use crate::client::Sent;
 use crate::scenario::Retention;
-
-const PLAN: &str = r#"
-name = "sim"
-[stream]
-id = "id"
-time = "at"
-lateness = "300ms"
-idle = "4s"
-skew = "30d"
-seal = "6s"
-horizon = "2100ms"
-[[windows]]
-output = "rows"
-every = "1s"
-group_by = ["key"]
-ids = true
-[[rollups]]
-output = "sums"
-every = "5s"
-per = ["key"]
-by = "n"
-[[webhooks]]
-output = "rows"
-webhook = "http://webhook"
-retry = "linear"
-first = "200ms"
-attempts = 3
-"#;
-
-/// What a stream keeps that forgets: what is young, or as little as it may.
-const RETENTION: &str = "retention = \"2500ms\"\n[[windows]]";
-const LITTLE: &str = "retention = \"90s\"\nretention_bytes = 2_000\n[[windows]]";
-
-const ALERTS: &str = r#"
-[[alerts]]
-output = "alerts"
-window = "rows"
-history = 4
-least = 1
-probability = 0.1
-"#;
 
 /// How long the owner of a stream that forgets waits for that before it ends the stream.
 const LINGER: Duration = Duration::from_secs(5);
@@ -79,6 +40,16 @@ enum Owning {
     /// Asks how the stream stood at its end.
     Last,
     Over,
+}
+
+/// How the owner of a stream with columns agrees with its analyst on the end of the stream.
+#[derive(Default)]
+pub(crate) struct Ending {
+    /// All publishers have ended, or have gone for good.
+    pub(super) is_due: Cell<bool>,
+    /// The analyst has seen the rows of their events.
+    pub(super) is_allowed: Cell<bool>,
+    pub(super) has_come: Cell<bool>,
 }
 
 /// A client that makes the stream, reads it and ends it.
@@ -121,6 +92,8 @@ pub(crate) struct StreamOwner {
     seals: BTreeMap<Edge, Seal>,
     /// The publisher whose events are read.
     reads: usize,
+    /// Only a stream with columns has it.
+    ending: Option<Rc<Ending>>,
     pub(crate) failed: Option<String>,
 }
 
@@ -147,6 +120,7 @@ impl StreamOwner {
             read: vec![0; feeds.len()],
             events: BTreeMap::new(),
             reads: 0,
+            ending: None,
             lost: 0,
             feeds,
             slots,
@@ -166,6 +140,15 @@ impl StreamOwner {
     /// The same, but it puts further schema sets in force at these times.
     pub(crate) fn reloading(self, reloads: Vec<Duration>) -> Self {
         Self { reloads, ..self }
+    }
+
+    /// The same, of a stream with columns. Of the outputs, it reads only the dead letters.
+    pub(crate) fn with_columns(self, ending: Rc<Ending>) -> Self {
+        Self { ending: Some(ending), output: 1, ended: [true, false, true], ..self }
+    }
+
+    pub(super) fn has_columns(&self) -> bool {
+        self.ending.is_some()
     }
 
     pub(crate) fn job(&self) -> JobId {
@@ -220,14 +203,10 @@ impl StreamOwner {
         let request = match &self.step {
             Owning::Submit => {
                 let (job, slots, tables) = (self.job, self.slots, Vec::new());
-                let plan_toml = match self.retention {
-                    Retention::Time => PLAN.replace("[[windows]]", RETENTION),
-                    Retention::Bytes => PLAN.replace("[[windows]]", LITTLE),
-                    Retention::None => format!("{PLAN}{ALERTS}"),
-                };
-                let plan_toml = match self.reloads.is_empty() {
-                    true => plan_toml,
-                    false => schemas::with_schemas(&plan_toml),
+                let has_schemas = !self.reloads.is_empty();
+                let plan_toml = match self.has_columns() {
+                    true => plans::with_columns(self.retention, has_schemas),
+                    false => plans::with_windows(self.retention, has_schemas),
                 };
                 let plan_name = "sim".to_owned();
                 let owner = String::new();
@@ -306,7 +285,11 @@ impl StreamOwner {
                 if !all_ended {
                     self.ended_at = None;
                 }
-                self.step = match all_ended && !(lingers && now < since + LINGER) {
+                let is_allowed = self.ending.as_ref().is_none_or(|ending| {
+                    ending.is_due.set(all_ended);
+                    ending.is_allowed.get()
+                });
+                self.step = match all_ended && is_allowed && !(lingers && now < since + LINGER) {
                     true => Owning::Stop,
                     false => Owning::Events,
                 };
@@ -336,6 +319,7 @@ impl StreamOwner {
             }
             (Owning::Last, ClientResponse::Stream(StreamResponse::Status(status))) => {
                 (self.end, self.step) = (Some(*status), Owning::Events);
+                self.ending.iter().for_each(|ending| ending.has_come.set(true));
                 if self.has_all_events() {
                     self.step = Owning::Over;
                 }
@@ -361,7 +345,9 @@ impl StreamOwner {
                     }
                 }
                 (self.cursors[which], self.ended[which]) = (cursor, ended);
-                self.output = (which + 1) % OUTPUTS.len();
+                if !self.has_columns() {
+                    self.output = (which + 1) % OUTPUTS.len();
+                }
                 self.asking.rest_until = now + Duration::from_millis(150);
                 self.step = if self.stopping { Owning::Events } else { Owning::Look };
             }

@@ -60,6 +60,8 @@ pub(crate) struct SimPublisher {
     pub(super) set: u32,
     /// Whether it looks for newer ones, and goes on in the next generation then. It takes its time.
     pub(super) watches: bool,
+    /// The pause between two batches, if it has one of its own.
+    pace: Option<Duration>,
     next_at: Duration,
     look_at: Duration,
     pub(crate) failed: Option<String>,
@@ -79,6 +81,7 @@ impl SimPublisher {
             letters: None,
             set: 0,
             watches: false,
+            pace: None,
             next_at: Duration::ZERO,
             look_at: Duration::ZERO,
             job,
@@ -114,6 +117,11 @@ impl SimPublisher {
     /// The same, of a stream whose schemas may change.
     pub(crate) fn watching(self, watches: bool) -> Self {
         Self { watches, ..self }
+    }
+
+    /// The same, with a pause between two batches.
+    pub(crate) fn paced(self, pace: Option<Duration>) -> Self {
+        Self { pace, ..self }
     }
 
     pub(crate) fn job(&self) -> JobId {
@@ -164,7 +172,8 @@ impl SimPublisher {
         self.feed.learned.is_away.store(false, Relaxed);
         let edge = self.edge();
         // Answers for the earlier edge are dropped.
-        let fresh = Self::new(self.job, next, None, self.begins).watching(self.watches);
+        let fresh =
+            Self::new(self.job, next, None, self.begins).watching(self.watches).paced(self.pace);
         let fresh = Self { life: self.life + 1, ..fresh };
         let Self { acknowledged, before, opened, .. } = std::mem::replace(self, fresh);
         (self.before, self.opened) = (before, opened);
@@ -185,7 +194,7 @@ impl SimPublisher {
             true => Self::replaying(job, feed, self.begins),
             false => Self::new(job, feed, self.leaves, self.begins),
         };
-        let fresh = fresh.watching(self.watches);
+        let fresh = fresh.watching(self.watches).paced(self.pace);
         *self = Self { life: self.life + 1, acknowledged, before, opened, ..fresh };
         true
     }
@@ -276,7 +285,7 @@ impl SimPublisher {
             self.todo.remove(&number);
             self.in_flight.insert(number, now);
             self.feed.learned.sent.fetch_max(number + 1, Relaxed);
-            if let Some(pace) = self.feed.pace().or(self.watches.then_some(PACE)) {
+            if let Some(pace) = self.feed.pace().or(self.pace).or(self.watches.then_some(PACE)) {
                 self.next_at = now + pace;
             }
             let tries = self.tries.entry(number).or_default();

@@ -3,12 +3,7 @@
 use cortado_protocol::stream::SchemaFile;
 
 /// The file that the plan names as the schema of an event.
-const ENVELOPE: &str = "event.json";
-
-/// A plan's text, with schemas.
-pub(super) fn with_schemas(plan: &str) -> String {
-    plan.replace("[[windows]]", &format!("[schemas]\nenvelope = \"{ENVELOPE}\"\n[[windows]]"))
-}
+pub(super) const ENVELOPE: &str = "event.json";
 
 /// The files of a schema set.
 pub(super) fn files(set: u32) -> Vec<SchemaFile> {

@@ -45,12 +45,11 @@ impl Webhook {
     }
 
     /// Whether a row that was published was taken, or refused as often as the plan says.
-    pub(crate) fn check(&self, output: &str, row: &str) -> Result<(), String> {
+    pub(crate) fn check(&self, key: Option<String>, row: &str) -> Result<(), String> {
         if let Some(violation) = &self.violation {
             return Err(violation.clone());
         }
-        let key = cortado_stream::key_of(output, row).unwrap_or_default();
-        match self.sent.get(&key) {
+        match key.and_then(|key| self.sent.get(&key)) {
             Some(sent) if sent.is_taken || sent.refused >= ATTEMPTS => Ok(()),
             _ => Err(format!("a row was not delivered: {row}")),
         }

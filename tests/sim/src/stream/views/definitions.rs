@@ -1,0 +1,107 @@
+//! The views of a simulated stream.
+
+/// What a view groups by, beside its window.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Grouping {
+    Nothing,
+    /// The key of the events.
+    Key,
+    /// Their content. Most groups have one event then, and lose it if that is displaced.
+    Content,
+}
+
+/// When a view exists.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Life {
+    Always,
+    AddedLater,
+    Dropped,
+}
+
+/// A view. All views have the same aggregates.
+#[derive(Clone, Copy)]
+pub(super) struct Definition {
+    pub(super) name: &'static str,
+    /// The length of its windows.
+    pub(super) window_ms: Option<i64>,
+    /// The time between two windows, if they overlap.
+    slide_ms: Option<i64>,
+    pub(super) grouping: Grouping,
+    /// Whether its filter divides by zero for some events, and rejects others.
+    pub(super) fails: bool,
+    pub(super) retention_ms: Option<i64>,
+    pub(super) has_webhook: bool,
+    pub(super) life: Life,
+}
+
+/// A view by second and key. It is also the query over the stream itself.
+pub(super) const SECONDS: Definition = Definition {
+    name: "seconds",
+    window_ms: Some(1_000),
+    slide_ms: None,
+    grouping: Grouping::Key,
+    fails: false,
+    retention_ms: None,
+    has_webhook: false,
+    life: Life::Always,
+};
+
+/// A run has some of these.
+pub(super) const ALL: [Definition; 11] = [
+    SECONDS,
+    Definition { name: "wide", window_ms: Some(5_000), ..SECONDS },
+    Definition { name: "sliding", window_ms: Some(4_500), slide_ms: Some(1_500), ..SECONDS },
+    Definition { name: "totals", window_ms: None, ..SECONDS },
+    Definition { name: "sparse", window_ms: Some(2_000), grouping: Grouping::Content, ..SECONDS },
+    Definition { name: "failing", fails: true, window_ms: Some(500), ..SECONDS },
+    Definition { name: "added", window_ms: Some(2_000), life: Life::AddedLater, ..SECONDS },
+    Definition {
+        name: "added_total",
+        window_ms: None,
+        grouping: Grouping::Nothing,
+        life: Life::AddedLater,
+        ..SECONDS
+    },
+    Definition { name: "dropped", life: Life::Dropped, ..SECONDS },
+    Definition { name: "archive", retention_ms: Some(400 * 86_400_000), ..SECONDS },
+    Definition { name: "hooked", grouping: Grouping::Nothing, has_webhook: true, ..SECONDS },
+];
+
+impl Definition {
+    /// Its query.
+    pub(super) fn sql(&self) -> String {
+        let interval = |ms: i64| format!("INTERVAL '{ms} milliseconds'");
+        let (window, from) = match (self.window_ms.map(interval), self.slide_ms.map(interval)) {
+            (None, _) => (String::new(), "sim".to_owned()),
+            (Some(length), None) => (
+                format!("date_bin({length}, ts, TIMESTAMP '1970-01-01 00:00:00') AS since, "),
+                "sim".to_owned(),
+            ),
+            (Some(length), Some(slide)) => {
+                ("window_start AS since, ".to_owned(), format!("hop(sim, ts, {slide}, {length})"))
+            }
+        };
+        let group = match self.grouping {
+            Grouping::Nothing => "",
+            Grouping::Key => "who, ",
+            Grouping::Content => "n AS who, ",
+        };
+        let filter = if self.fails { "WHERE 12 % (n % 7) = 0" } else { "" };
+        format!(
+            "SELECT {window}{group}count(*) AS events, sum(n * 1000000000000.000001) AS price, \
+             count(DISTINCT n % 5) AS kinds, arg_max(n, ts) AS newest FROM {from} {filter} GROUP BY ALL"
+        )
+    }
+
+    /// The starts of the windows that hold a time.
+    pub(super) fn windows_of(&self, at_ms: i64) -> Vec<Option<i64>> {
+        let Some(length) = self.window_ms else { return vec![None] };
+        let slide = self.slide_ms.unwrap_or(length);
+        (0..length / slide).map(|back| Some((at_ms.div_euclid(slide) - back) * slide)).collect()
+    }
+
+    /// Whether an event with this content passes its filter; `None` if the filter fails.
+    pub(super) fn accepts(&self, content: u64) -> Option<bool> {
+        if self.fails { 12_u64.checked_rem(content % 7).map(|rest| rest == 0) } else { Some(true) }
+    }
+}

@@ -1,0 +1,113 @@
+//! What nodes have written about a stream. Retention drops these records within seconds, and the model needs all of
+//! them: the cuts of rows, the cuts of retirements, the seals, and the rows that no reader was quick enough for.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use cortado_protocol::entry::{Entry, EntryHead};
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::stream::{Cursor, Row, RowPages, Seal};
+use cortado_protocol::{Edge, META_SLOT, frame};
+use cortado_stream::{Checkpoint, Cut, Fence, OutputBatch, OutputEntry};
+
+use super::model::Retirements;
+
+/// See the module's description.
+#[derive(Default)]
+pub(crate) struct Journal {
+    outputs: BTreeMap<(Edge, u64), OutputEntry>,
+    pub(super) seals: BTreeMap<Edge, Seal>,
+    /// The acknowledged batches, in the order of their acknowledgements.
+    pub(crate) acknowledged: Vec<(Edge, u64)>,
+}
+
+/// The checkpoints that have taken effect, the newest one first.
+pub(super) struct Checkpoints(Vec<(Checkpoint, Fence)>);
+
+impl Journal {
+    /// A node appends a record to its log.
+    pub(crate) fn note(&mut self, record: &Bytes) {
+        let Ok(EntryHead { key, .. }) = EntryHead::decode(record) else { return };
+        let meta = || Entry::decode(record).ok()?.delta(META_SLOT);
+        let place = (key.edge, key.number);
+        if key.edge.is_output() && !self.outputs.contains_key(&place) {
+            self.outputs
+                .extend(meta().and_then(|meta| Some((place, OutputEntry::decode(&meta).ok()?))));
+        } else if key.edge == Edge::JOB
+            && let Some(Ok(JobEntry::Seal { edge, seal })) =
+                meta().map(|meta| frame::from_postcard(&meta))
+        {
+            self.seals.insert(edge, seal);
+        }
+    }
+
+    /// The cut of the entry that has a row.
+    pub(super) fn cut_of(&self, row: &Row) -> Option<&Cut> {
+        self.outputs.get(&(row.edge, row.batch)).map(|entry| &entry.batch.cut)
+    }
+
+    /// The checkpoints on which the last one before `limit_ms` builds.
+    pub(super) fn checkpoints(&self, limit_ms: i64) -> Checkpoints {
+        let (mut written, mut states) = (BTreeMap::new(), BTreeMap::<Edge, Vec<u8>>::new());
+        for (&(edge, number), OutputEntry { batch, part }) in &self.outputs {
+            let round = match part {
+                None => batch.retired.is_some().then(|| batch.clone()),
+                Some(part) => {
+                    let state = states.entry(edge).or_default();
+                    state.extend_from_slice(&part.state);
+                    (part.more == 0)
+                        .then(|| OutputBatch::decode(&std::mem::take(state)).ok())
+                        .flatten()
+                }
+            };
+            if let Some((fence, checkpoint)) =
+                round.and_then(|round| Fence::of(&round).zip(round.retired))
+            {
+                written.insert((checkpoint.before_ms, edge, number), (*checkpoint, fence));
+            }
+        }
+        let mut chain: Vec<(Checkpoint, Fence)> = Vec::new();
+        for ((before_ms, edge, number), checkpoint) in written.into_iter().rev() {
+            if chain
+                .last()
+                .map_or(before_ms < limit_ms, |(_, next)| !next.bars(edge, number, before_ms))
+            {
+                chain.push(checkpoint);
+            }
+        }
+        Checkpoints(chain)
+    }
+
+    /// The rows of an output that retention has dropped.
+    pub(super) fn dropped_rows(&self, output: &str, Checkpoints(chain): &Checkpoints) -> Vec<Row> {
+        let mut pages = RowPages::default();
+        for gone in chain.first().into_iter().flat_map(|(newest, _)| &newest.outputs) {
+            for (&(edge, batch), entry) in
+                self.outputs.range((gone.edge, 0)..(gone.edge, gone.floor))
+            {
+                if chain.iter().any(|(_, fence)| fence.bars(edge, batch, entry.batch.oldest_ms)) {
+                    continue;
+                }
+                let rows = OutputEntry { batch: entry.batch.clone(), part: None }.into_rows();
+                let rows = (0..)
+                    .zip(rows.expect("nodes write rows that can be read"))
+                    .filter(|(_, row)| row.output == output);
+                let rows = rows.map(|(row, of)| Row { edge, batch, row, json: of.json });
+                pages.add(rows.collect(), &Cursor::default());
+            }
+        }
+        pages.take()
+    }
+}
+
+impl Checkpoints {
+    /// When panes of this length were retired. Of several checkpoints within a pane, the first one has done that.
+    pub(super) fn retirements(&self, pane_ms: i64) -> Retirements {
+        let mut retirements = Retirements::new();
+        for (checkpoint, _) in &self.0 {
+            retirements
+                .insert(checkpoint.before_ms.div_euclid(pane_ms) * pane_ms, checkpoint.cut.clone());
+        }
+        retirements
+    }
+}

@@ -1,0 +1,102 @@
+//! What a session does with the engine: it defines views, computes queries over their pages, and plans jobs.
+
+use bytes::Bytes;
+use cortado_engine::sql::{Catalog, Prepared, Query, StreamCut, StreamTable, Work, prepare};
+use cortado_engine::view::{Draft, View};
+use cortado_engine::{Durability, Plan, Recompute};
+use cortado_protocol::JobId;
+use cortado_protocol::view::{KeyRange, Snapshot, ViewSpec};
+use cortado_stream::{StreamPlan, time_text};
+use rand::RngExt;
+use rand::rngs::StdRng;
+
+use super::definitions::{Definition, Grouping, SECONDS};
+use super::rows::{self, Group, Table};
+use crate::data::{Dataset, SLOTS};
+use crate::scenario::Retention;
+use crate::stream::clock::START_MS;
+use crate::stream::feed::key_of;
+use crate::stream::plans;
+
+/// The name by which queries know a view.
+const VIEW: &str = "v";
+const WEBHOOK: &str = "webhook = 'http://webhook'\nretry = 'linear'\nfirst = '200ms'\nattempts = 3";
+
+/// Which rows of a view a query wants.
+#[derive(Default)]
+pub(super) struct Filter {
+    who: Option<String>,
+    /// The first window.
+    since_ms: Option<i64>,
+}
+
+impl Filter {
+    pub(super) fn drawn(rng: &mut StdRng, view: &Definition) -> Self {
+        Self {
+            who: (view.grouping == Grouping::Key).then(|| key_of(rng.random_range(0..3))),
+            since_ms: view.window_ms.map(|_| START_MS + 500 * rng.random_range(-2..12)),
+        }
+    }
+
+    pub(super) fn accepts(&self, group: &Group) -> bool {
+        self.who.as_ref().is_none_or(|who| *who == group.who) && group.since_ms >= self.since_ms
+    }
+}
+
+fn catalog_of(job: JobId, cut: StreamCut) -> Catalog {
+    let plan =
+        StreamPlan::parse(&plans::with_columns(Retention::None, false)).expect("the plan is valid");
+    let (columns, time) = (plan.columns().typed(), plan.columns().time().map(str::to_owned));
+    let stream =
+        StreamTable { job, slots: SLOTS, cut, ..StreamTable::unplaced("sim", columns, time) };
+    Catalog { streams: [(stream.name.clone(), stream)].into(), ..Catalog::default() }
+}
+
+fn prepared(sql: String, catalog: &Catalog) -> Prepared {
+    let work = Work::Reports(vec![("result.csv".to_owned(), Query::new(sql))]);
+    prepare("sql", &work, catalog).expect("the query is valid")
+}
+
+/// What creates a view of the stream with this id.
+pub(super) fn spec(stream: JobId, view: &Definition, refresh_ms: u64) -> ViewSpec {
+    let draft = Draft::new(&Query::new(view.sql()), &catalog_of(stream, StreamCut::default()));
+    ViewSpec {
+        name: view.name.to_owned(),
+        definition: draft
+            .expect("the view is valid")
+            .define(Vec::<&[u8]>::new())
+            .expect("it joins no table"),
+        retention_ms: view.retention_ms,
+        refresh_ms,
+        webhook: view.has_webhook.then(|| WEBHOOK.to_owned()),
+    }
+}
+
+/// The plan of a query over a view, and the rows that it needs.
+pub(super) fn over_view(spec: &ViewSpec, filter: &Filter) -> (Plan, KeyRange) {
+    let table = View::open(&spec.definition).expect("the view is valid").table(VIEW);
+    let mut sql = format!("SELECT * FROM {VIEW} WHERE true");
+    sql.extend(filter.who.as_ref().map(|who| format!(" AND who = '{who}'")));
+    sql.extend(filter.since_ms.map(|ms| format!(" AND since >= '{}'", time_text(ms))));
+    let plan =
+        prepared(sql, &Catalog { views: [(VIEW.to_owned(), table)].into(), ..Catalog::default() })
+            .plan;
+    let range = plan.key_range(VIEW).expect("the query needs rows");
+    (plan, range)
+}
+
+/// Computes such a query.
+pub(super) fn select(plan: &Plan, pages: Vec<Bytes>) -> Result<Table, String> {
+    let spec = Dataset::of(JobId::default(), ("sql", ""), Vec::new(), 0).spec;
+    let files = Recompute::new(plan, &spec).and_then(|mut query| {
+        pages.into_iter().try_for_each(|page| query.add_page(VIEW, page))?;
+        query.finish(Durability { replicas: 1, min_copies: 1 })
+    });
+    rows::of_csv(&files.map_err(|error| error.to_string())?[0].bytes)
+}
+
+/// A job that computes [`SECONDS`] from the events of a snapshot.
+pub(super) fn scan(job: JobId, stream: JobId, snapshot: &Snapshot) -> Dataset {
+    let text = prepared(SECONDS.sql(), &catalog_of(stream, snapshot.into())).text;
+    Dataset::of(job, ("sql", &text), Vec::new(), 0)
+}
