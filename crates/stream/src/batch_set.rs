@@ -19,20 +19,22 @@ pub(crate) fn insert(set: &mut BatchSet, (edge, number): Batch) {
     set.entry(edge).or_default().insert(number);
 }
 
-pub(crate) fn extend<'m>(
-    set: &mut BatchSet,
-    more: impl IntoIterator<Item = (&'m Edge, &'m Coverage)>,
-) {
+/// Adds batches to a set.
+pub fn extend<'m>(set: &mut BatchSet, more: impl IntoIterator<Item = (&'m Edge, &'m Coverage)>) {
     more.into_iter().for_each(|(edge, numbers)| set.entry(*edge).or_default().union(numbers));
 }
 
-pub(crate) fn minus(set: &BatchSet, other: &BatchSet) -> BatchSet {
+/// The batches of a set that another one lacks.
+#[must_use]
+pub fn minus(set: &BatchSet, other: &BatchSet) -> BatchSet {
     let none = Coverage::default();
     let rest =
         set.iter().map(|(edge, numbers)| (*edge, numbers.minus(other.get(edge).unwrap_or(&none))));
     rest.filter(|(_, numbers)| !numbers.is_empty()).collect()
 }
 
-pub(crate) fn intersects(set: &BatchSet, other: &BatchSet) -> bool {
+/// Whether two sets have a batch in common.
+#[must_use]
+pub fn intersects(set: &BatchSet, other: &BatchSet) -> bool {
     set.iter().any(|(edge, numbers)| other.get(edge).is_some_and(|of| !numbers.and(of).is_empty()))
 }

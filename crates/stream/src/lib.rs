@@ -11,7 +11,7 @@
 //! arrived, were mapped or folded has no effect.
 
 mod alerts;
-mod batch_set;
+pub mod batch_set;
 mod compressed;
 mod counting;
 mod cut;

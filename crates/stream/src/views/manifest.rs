@@ -16,6 +16,7 @@ use super::folded::Counts;
 use super::run::{Run, Void};
 use super::sweep::Progress;
 use super::tree::Tree;
+use crate::batch_set;
 use crate::cut::Cut;
 use crate::plan::{StreamPlan, start_of};
 
@@ -145,10 +146,8 @@ impl Manifest {
 
     /// Takes in a fold of these batches of the first [`Refold`].
     pub fn refolded(&mut self, batches: &BatchSet, absorbed: Absorbed) {
-        for (edge, left) in
-            self.refolds.front_mut().into_iter().flat_map(|refold| &mut refold.batches)
-        {
-            *left = left.minus(batches.get(edge).unwrap_or(&Coverage::default()));
+        if let Some(refold) = self.refolds.front_mut() {
+            refold.batches = batch_set::minus(&refold.batches, batches);
         }
         self.add_runs(absorbed);
         self.end_refolds();
@@ -161,11 +160,8 @@ impl Manifest {
     }
 
     fn end_refolds(&mut self) {
-        self.refolds.retain(|of| {
-            !(of.views.is_empty()
-                || of.panes.is_empty()
-                || of.batches.values().all(Coverage::is_empty))
-        });
+        self.refolds
+            .retain(|of| !(of.views.is_empty() || of.panes.is_empty() || of.batches.is_empty()));
     }
 
     /// Voids the panes with displaced events in all views, and has them folded again. No aggregate has to subtract.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::views::{Counts, Manifest};
-use cortado_stream::{Cut, StreamPlan};
+use cortado_stream::{Cut, StreamPlan, batch_set};
 
 use super::views::Live;
 use super::{Published, State};
@@ -64,11 +64,7 @@ impl State {
         batches: &BatchSet,
         cut: &Cut,
     ) -> BatchSet {
-        let is_met = |of: &BatchSet| {
-            of.iter().any(|(edge, of)| {
-                batches.get(edge).is_some_and(|numbers| !numbers.and(of).is_empty())
-            })
-        };
+        let is_met = |of: &BatchSet| batch_set::intersects(of, batches);
         let (mut near, mut next) = (Vec::new(), i64::MIN);
         for pane in panes.iter().filter(|pane| self.batches_in(**pane).is_some_and(is_met)) {
             let from = next.max(pane.saturating_sub(plan.reach_ms() - 1));
@@ -132,7 +128,7 @@ impl State {
 
 fn union<'b>(sets: impl Iterator<Item = &'b BatchSet>, cut: &Cut) -> BatchSet {
     let mut all = BatchSet::new();
-    sets.flatten().for_each(|(edge, numbers)| all.entry(*edge).or_default().union(numbers));
+    batch_set::extend(&mut all, sets.flatten());
     all.retain(|edge, numbers| {
         *numbers = numbers.and(&Coverage::range(0, cut.of(*edge)));
         !numbers.is_empty()

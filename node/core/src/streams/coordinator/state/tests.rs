@@ -270,7 +270,7 @@ fn the_state_from_a_checkpoint_equals_the_state_from_all_entries() {
         let counts = state.counts();
         assert_eq!((counts.received, counts.counted, counts.open), (210, 190, 10));
         assert_eq!((counts.dead, counts.retired), (1, 10));
-        assert_eq!((state.window_counts(), state.rows), ((1, 19), 19));
+        assert_eq!((state.window_counts(&plan), state.rows), ((1, 19), 19));
         let dead = state.dead_by_reason();
         assert_eq!((dead.len(), dead["schema"], dead["retired"]), (Reason::ALL.len() + 2, 1, 0));
         assert_eq!(dead.values().sum::<u64>(), counts.dead);

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, frame};
-use cortado_stream::Cut;
 use cortado_stream::views::{Absorbed, FoldRequest, Refold, Scope, Tree};
+use cortado_stream::{Cut, batch_set};
 
 use super::Maintenance;
 use crate::config::PlantedBug;
@@ -91,9 +91,8 @@ impl Maintenance<'_> {
         let (panes, target) = (self.stream.state.unfolded_panes(), &self.live.target);
         let new = self.new_batches(&panes);
         let (batches, bytes) = self.first_of(&new);
-        let first_left = |edge| {
-            new.get(&edge)?.minus(batches.get(&edge).unwrap_or(&Coverage::default())).iter().next()
-        };
+        let left = batch_set::minus(&new, &batches);
+        let first_left = |edge| left.get(&edge)?.iter().next();
         let cut = Cut::new(
             target.generation(),
             target.over(),
