@@ -40,6 +40,8 @@ pub struct Manifest {
     displaced: BTreeSet<i64>,
     /// A repair comes first.
     pub refolds: VecDeque<Refold>,
+    /// The start of the oldest pane that was retired.
+    oldest_ms: Option<i64>,
     /// Compactions may have joined earlier panes to coarse ones.
     coarse_before_ms: Option<i64>,
     /// Its cut and progress when it was last written.
@@ -65,10 +67,10 @@ pub struct Refold {
 type BatchesOf<'b> = &'b dyn Fn(&BTreeSet<i64>) -> BatchSet;
 
 impl Manifest {
-    /// Earlier events are retired.
+    /// Earlier events are retired, if there were any.
     #[must_use]
     pub fn retired_ms(&self) -> Option<i64> {
-        Some(self.progress.final_ms).filter(|at| *at > i64::MIN)
+        self.oldest_ms.map(|_| self.progress.final_ms)
     }
 
     /// A stamp above all earlier ones.
@@ -235,6 +237,8 @@ impl Manifest {
     /// Retires the events before a time. `cut` has the same batches as its own.
     pub fn retire(&mut self, retired_ms: i64, cut: Cut) {
         (self.progress.final_ms, self.cut) = (retired_ms, cut);
+        self.oldest_ms =
+            self.oldest_ms.or(self.panes.range(..retired_ms).next().map(|(start, _)| *start));
         self.panes = self.panes.split_off(&retired_ms);
         self.trees.values_mut().for_each(|tree| tree.retire(retired_ms));
     }
@@ -276,7 +280,7 @@ impl Manifest {
             name: name.to_owned(),
             filling,
             from_ms: *from_ms,
-            expired_ms: *expired_ms,
+            expired_ms: expired_ms.filter(|at| self.oldest_ms.is_some_and(|oldest| oldest < *at)),
             published,
             failed,
             error,

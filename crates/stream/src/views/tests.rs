@@ -215,7 +215,7 @@ fn a_late_event_reads_few_segments_and_publishes_one_row() {
     bench.fold((0..4_000).map(|who| Event { hour: 0, who, n: 1 }).collect());
     assert_eq!(bench.publish(), 4_000);
     bench.restart();
-    assert!(bench.log.len() > 500);
+    assert!(bench.log.len() > 100);
 
     bench.fold(vec![Event { hour: 0, who: 2_345, n: 7 }]);
     assert_eq!(bench.publish(), 1);

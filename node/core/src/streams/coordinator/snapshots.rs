@@ -146,7 +146,9 @@ impl Stream {
             cut: cut.hash_text(),
             batches: cut.batches(),
             kept: self.state.kept_batches(cut),
-            from_ms: manifest.retired_ms(),
+            from_ms: manifest.retired_ms().or_else(|| {
+                (self.state.counts().retired > 0).then_some(manifest.progress.final_ms)
+            }),
             counted: panes.values().map(|pane| pane.counted.unsigned_abs()).sum(),
             schema_set: log.newest_set().unwrap_or(0),
             ended: false,

@@ -283,7 +283,9 @@ fn rows_that_are_missing_here_are_fetched_and_delivered_before_a_stream_ends() {
     let of = (job, attempt, META_SLOT);
     let next = bench.streams.on_output(&bench.facts, &mut bench.out, of, (0, 1), &Bytes::new());
     assert!(matches!(next, Next::Nothing));
-    let Some(Out::Run(_, _, Purpose::Deliver(..))) = bench.out.next() else { panic!("it is read") };
+    let Some(Out::Run(_, _, Purpose::Deliver(_, number))) = bench.out.next() else {
+        panic!("it is read")
+    };
     // The row is sent, and the stream waits for the answer.
     let row = |json: &str| Row { edge, batch: 0, row: 0, json: json.to_owned() };
     let rows = vec![row("{\"window_start\":\"x\",\"cut\":\"a\"}")];
@@ -291,7 +293,7 @@ fn rows_that_are_missing_here_are_fetched_and_delivered_before_a_stream_ends() {
     cursor.advance(edge, 1, 0);
     let read = StreamOutput::Rows { rows, cursor, ended: false, gone: 0 };
     let (facts, out) = (&bench.facts, &mut bench.out);
-    bench.streams.on_delivery_rows(facts, out, (job, 0), TaskOutput::Stream(read));
+    bench.streams.on_delivery_rows(facts, out, (job, number), TaskOutput::Stream(read));
     let sent = std::iter::from_fn(|| bench.out.next()).find_map(|out| match out {
         Out::Effect(Effect::Deliver { ticket, key, .. }) => Some((ticket, key)),
         _ => None,
