@@ -3,31 +3,18 @@
 use std::io::Write;
 use std::path::Path;
 
-use cortado_engine::Type;
 use cortado_engine::csv::ResultRow;
+use cortado_engine::view::is_text_in_json;
 use serde_json::json;
 
 use crate::Error;
 use crate::report::Report;
 
-/// Most digits that every program keeps of a number: those that a double holds.
-const SAFE_DIGITS: usize = 15;
-
-/// How the values of a column are written.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Style {
-    /// As they are in the CSV.
-    Literal,
-    /// The same, unless a number has too many digits.
-    Exact,
-    Text,
-}
-
 /// Writes the rows of a report. A column of numbers is one of texts if any of them has more digits than a double
 /// holds: most programs would round it unseen.
 pub struct JsonRows<'r> {
     report: &'r Report<'r>,
-    styles: Vec<Style>,
+    texts: Vec<bool>,
 }
 
 impl<'r> JsonRows<'r> {
@@ -36,7 +23,7 @@ impl<'r> JsonRows<'r> {
     /// # Errors
     /// If it can't be read.
     pub fn of(report: &'r Report<'r>) -> Result<Self, Error> {
-        Ok(Self { report, styles: styles(report)? })
+        Ok(Self { report, texts: texts(report)? })
     }
 
     /// Writes each row as an object on a line (NDJSON). `to` names the destination in errors.
@@ -72,12 +59,12 @@ impl<'r> JsonRows<'r> {
     fn fill(&self, line: &mut Vec<u8>, row: &ResultRow, keys: &[String], [open, close]: [&str; 2]) {
         line.clear();
         line.extend_from_slice(open.as_bytes());
-        for (at, style) in self.styles.iter().enumerate() {
+        for (at, is_text) in self.texts.iter().enumerate() {
             line.extend((at > 0).then_some(b','));
             line.extend_from_slice(keys.get(at).map_or(&[], String::as_bytes));
             match self.report.value(row, at) {
                 None => line.extend_from_slice(b"null"),
-                Some(value) if *style != Style::Text => line.extend_from_slice(value),
+                Some(value) if !is_text => line.extend_from_slice(value),
                 Some(value) => serde_json::to_writer(&mut *line, &String::from_utf8_lossy(value))
                     .expect("a text serializes to memory"),
             }
@@ -86,32 +73,15 @@ impl<'r> JsonRows<'r> {
     }
 }
 
-fn styles(report: &Report<'_>) -> Result<Vec<Style>, Error> {
-    let style = |ty: Type| match ty {
-        Type::Int | Type::Decimal(_) => Style::Exact,
-        Type::Float | Type::Bool => Style::Literal,
-        Type::Text
-        | Type::Uuid
-        | Type::Date
-        | Type::Timestamp
-        | Type::Time
-        | Type::YearMonth
-        | Type::YearHalf => Style::Text,
-    };
-    let mut styles: Vec<_> = report.columns.iter().map(|(_, column)| style(column.ty)).collect();
-    let mut rows = report.rows()?;
+/// For each column, whether its values are written as texts.
+fn texts(report: &Report<'_>) -> Result<Vec<bool>, Error> {
+    let (mut texts, mut rows) = (vec![false; report.columns.len()], report.rows()?);
     while let Some(row) = rows.read()? {
-        for (style, value) in styles.iter_mut().zip(row.fields().map(Option::unwrap_or_default)) {
-            if *style == Style::Exact && value.len() > SAFE_DIGITS && digits(value) > SAFE_DIGITS {
-                *style = Style::Text;
-            }
+        for ((is_text, (_, column)), value) in
+            texts.iter_mut().zip(&report.columns).zip(row.fields())
+        {
+            *is_text = *is_text || is_text_in_json(column.ty, value.unwrap_or_default());
         }
     }
-    Ok(styles)
-}
-
-/// Digits of a number without zeros in front.
-fn digits(number: &[u8]) -> usize {
-    let digits = number.iter().filter(|byte| byte.is_ascii_digit());
-    digits.skip_while(|byte| **byte == b'0').count()
+    Ok(texts)
 }

@@ -6,6 +6,7 @@ use cortado_engine::sql::{self, ColumnChange};
 use super::{Session, Turn};
 use crate::answer::Answer;
 use crate::kind::Kind;
+use crate::listener::Event;
 use crate::rows::Rows;
 use crate::streams::{self, NewStream, Started};
 use crate::views::directory::NamedView;
@@ -28,6 +29,13 @@ impl Session {
             && !self.may_create(turn, Kind::Stream, name, statement.if_not_exists).await?
         {
             return Ok(Answer::Unchanged);
+        }
+        if statement.primary_key.is_empty()
+            && !statement.options.iter().any(|option| option.key == "id")
+        {
+            let warning = "the stream has no PRIMARY KEY, so an event that is sent twice counts twice; the option \
+                           id = false says that this is meant";
+            turn.listener.tell(Event::Warning(warning));
         }
         match streams::start(&*port, NewStream { name, text: &text, schemas: &[] }).await? {
             Started::New(_) | Started::Running(_) => {
