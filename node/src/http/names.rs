@@ -61,7 +61,10 @@ pub(super) async fn listed_now(
 
 fn pick(all: &[ListedJob], asker: Asker<'_>, name: &str) -> Result<ListedJob, Refused> {
     let stream = match asker {
-        Asker::Caller(caller, _) => newest(all, name, &caller.name),
+        // The list has the streams of all clients, and an admin's stream must not hide a client's own.
+        Asker::Caller(caller, _) => {
+            newest(all, &caller.stream_name(name), "").or_else(|| newest(all, name, &caller.name))
+        }
         Asker::Publisher => newest(all, name, "").filter(|stream| stream.plan == name),
     };
     let stream =

@@ -159,10 +159,10 @@ fn bad_values_are_reported_and_count_once_their_column_is_corrected() {
 fn clients_have_their_own_names_and_readers_query_only_views() {
     let mut meter = filled();
     let (admin, total) = (meter.token.clone(), "SELECT sum(tokens) FROM hourly");
-    let of_alice = "SELECT sum(tokens) FROM \"alice:hourly\"";
+    let of_alice = "SELECT sum(tokens) FROM \"Alice:hourly\"";
     assert_eq!(meter.rows(total), json!([[127]]));
 
-    meter.token = meter.cluster.token("alice", "client");
+    meter.token = meter.cluster.token("Alice", "client");
     assert!(meter.ask(total).json_error().contains("there is no table 'hourly'"));
     assert_eq!(meter.ask("DROP STREAM usage CASCADE").status, 400);
     meter.rows(&format!("{}; {HOURLY}", usage("retention = '90d'")));
@@ -176,7 +176,7 @@ fn clients_have_their_own_names_and_readers_query_only_views() {
     for (token, refusal) in [(meter.cluster.token("page", "reader"), 403), (String::new(), 401)] {
         meter.token = token;
         assert_eq!([meter.rows(total), meter.rows(of_alice)], [json!([[127]]), json!([[5]])]);
-        assert_eq!(meter.rows("SHOW VIEWS")[0][0], "alice:hourly");
+        assert_eq!(meter.rows("SHOW VIEWS")[0][0], "Alice:hourly");
         for statement in
             ["FROM usage", "DROP MATERIALIZED VIEW hourly", "ALTER STREAM usage DROP COLUMN price"]
         {
@@ -184,7 +184,7 @@ fn clients_have_their_own_names_and_readers_query_only_views() {
         }
     }
     meter.token = admin;
-    meter.rows("DROP STREAM \"alice:usage\" CASCADE");
+    meter.rows("DROP STREAM \"Alice:usage\" CASCADE");
     assert_eq!((meter.ask(of_alice).status, meter.rows(total)), (400, json!([[127]])));
 
     meter.cluster.cortado(&["events", "start"]).run().ok();

@@ -40,15 +40,15 @@ fn a_view_outlives_the_events_and_answers_say_what_they_lack() {
 
 #[test]
 fn a_stream_beyond_its_quota_refuses_events_and_counts_the_acknowledged_ones() {
-    let meter = Meter::up(1, &[&usage("quota_bytes = 1048576"), HOURLY]);
-    let mut acknowledged = 0;
-    let refusal = wait_for("a refusal", 60, || {
-        let ids = acknowledged..acknowledged + 500;
-        let answer =
-            meter.try_post(&Vec::from_iter(ids.map(|id| prompt(id, "11-05T10:00", "acme", 1))));
-        acknowledged += if answer.status == 200 { 500 } else { 0 };
-        (answer.status != 200).then_some(answer)
+    let meter = Meter::up(1, &[&usage("quota_bytes = 1000"), HOURLY]);
+    let acknowledged = 100;
+    meter.post(&Vec::from_iter((0..acknowledged).map(|id| prompt(id, "11-05T10:00", "acme", 1))));
+    wait_for("the stream to be full", 20, || {
+        meter.events(&["status", "--json"]).stdout.contains("quota_bytes").then_some(())
     });
-    assert!(refusal.status == 503 && refusal.json_error().contains("quota"), "{refusal:?}");
+    let more =
+        meter.write("more.ndjson", &prompt(acknowledged, "11-05T10:00", "acme", 1).to_string());
+    let publish = ["events", "publish", "--stream", "usage", "--from", &more, "--timeout", "2"];
+    meter.cluster.cortado(&publish).run().exits(5, &["quota_bytes"]);
     assert_eq!(meter.rows("SELECT calls FROM hourly"), json!([[acknowledged]]));
 }
