@@ -5,6 +5,7 @@
 
 use bytes::Bytes;
 use cortado_protocol::job::JobEntry;
+use cortado_protocol::stream::Cursor;
 use cortado_protocol::{Coverage, Edge, JobId, Slot};
 use cortado_stream::views::Tree;
 use cortado_stream::{EncodedRound, OutputBatch};
@@ -236,7 +237,12 @@ impl Maintenance<'_> {
         self.live.manifest.add_view(view.id, outlives_ms, &|panes| state.batches_of(panes, &cut));
         self.live.growth = None;
         if view.webhook.is_some() {
-            state.take_delivered(&[(view.spec.name.clone(), state.latest(0))]);
+            // An earlier coordinator may have published rows of the view, but none of these is retired.
+            let mut start = Cursor::default();
+            for (edge, held) in self.facts.ledger.edges(self.job, Edge::is_output) {
+                start.advance(edge, held.floor(), 0);
+            }
+            state.take_delivered(&[(view.spec.name.clone(), start)]);
         }
     }
 
