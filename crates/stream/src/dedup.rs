@@ -15,7 +15,7 @@ mod run;
 mod sighting;
 mod slot_ids;
 
-pub(crate) use history::{History, Outcome, Role};
+pub(crate) use history::{History, Outcome, Role, Seen};
 pub(crate) use operator::Dedup;
 pub(crate) use run::{Run, merged};
 pub(crate) use sighting::Sighting;

@@ -9,7 +9,7 @@ use cortado_protocol::frame;
 use super::request::Request;
 use super::texts::EventTexts;
 use crate::cut::Cut;
-use crate::dedup::{Dedup, History, Outcome, Sighting};
+use crate::dedup::{Dedup, History, Outcome, Seen, Sighting};
 use crate::event::SEPARATOR;
 use crate::plan::{StreamPlan, WindowKey};
 use crate::text_list::TextList;
@@ -79,6 +79,7 @@ impl<'p> Parts<'p> {
                     .iter()
                     .filter_map(|of| Some((of, request.window_of(kind, &of.event)?)));
                 let Some((first, window)) = wanted.next() else { continue };
+                self.touch(window, of_window, history);
                 let Some(number) = first.subject() else { continue };
                 events.clear();
                 events.push(first.event);
@@ -90,7 +91,6 @@ impl<'p> Parts<'p> {
                 }
                 if history.events.len() > 1 {
                     self.judge(&copies, original);
-                    self.touch(&copies, history);
                 }
             }
         }
@@ -141,26 +141,21 @@ impl<'p> Parts<'p> {
         }
     }
 
-    /// Notes the later windows with an event that one of the new copies precedes within the horizon.
-    fn touch(&mut self, &Copies { kind, window, events, .. }: &Copies<'_>, history: History<'_>) {
-        let (wanted, horizon_ms) =
-            (&self.request.wanted.windows[window], self.request.plan.horizon_ms());
-        let mut key = wanted.key;
-        let first_after = |key| {
-            let end_ms = self.request.plan.end_of(key);
-            let later =
-                history.events.get(history.events.partition_point(|of| of.event.at_ms < end_ms))?;
-            Some(&later.event).filter(|later| self.request.key_of(kind, later) > key)
-        };
-        while let Some(later) = first_after(key) {
-            key = self.request.key_of(kind, later);
-            for new in
-                events.iter().filter(|of| of.reaches(later, horizon_ms) && !wanted.had(&of.place))
-            {
-                self.touches
-                    .entry((window, key))
-                    .or_default()
-                    .include(new.place.edge, new.place.batch + 1);
+    /// Notes the later windows with an event that a new one of this window precedes within the horizon.
+    fn touch(&mut self, window: usize, of_window: &[Seen], history: History<'_>) {
+        let (request, wanted) = (self.request, &self.request.wanted.windows[window]);
+        let key_of = |of: &Seen| request.key_of(wanted.key.0.into(), &of.event);
+        let end_ms = request.plan.end_of(wanted.key);
+        let later = &history.events[history.events.partition_point(|of| of.event.at_ms < end_ms)..];
+        for first in later.chunk_by(|a, b| key_of(a) == key_of(b)).map(|of| &of[0]) {
+            let reaches = |of: &&Seen| of.event.reaches(&first.event, request.plan.horizon_ms());
+            if !of_window.last().is_some_and(|last| reaches(&last)) {
+                return;
+            }
+            let own = of_window.iter().filter(reaches).filter(|of| of.subject().is_some());
+            for new in own.map(|of| of.event.place).filter(|place| !wanted.had(place)) {
+                let cut = self.touches.entry((window, key_of(first))).or_default();
+                cut.include(new.edge, new.batch + 1);
             }
         }
     }
