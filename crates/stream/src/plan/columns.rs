@@ -68,10 +68,15 @@ impl Column {
         &self.table.name
     }
 
-    /// Its type, as the plan spells it.
+    /// Its type, as SQL spells it.
     #[must_use]
     pub fn spelling(&self) -> &str {
-        &self.table.ty
+        match self.ty() {
+            Type::Int => "bigint",
+            Type::Float => "double",
+            Type::Bool => "boolean",
+            _ => &self.table.ty,
+        }
     }
 
     /// Where events have its value.
