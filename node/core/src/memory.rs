@@ -3,7 +3,8 @@
 //! configuration holds the limits.
 //!
 //! Long tasks get half of the node's memory, shared by those that run at once. A quarter is for the
-//! exchange between stages, and for what coordinators know of streams. An eighth is for the plans
+//! exchange between stages, and for what coordinators and the owners of slots know of streams.
+//! An eighth is for the plans
 //! and file lists of all jobs, a sixteenth for the index of the log. The rest is left to batches in
 //! progress and queues, which have a least size: without it nothing would pass. Batches have a limit of
 //! their own ([`cortado_engine::MAP_BYTES`]), which must be the same on all nodes.
@@ -23,8 +24,10 @@ const TASK: usize = 512 << 10;
 /// Limits in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
-    /// For one fold of a stream's windows.
+    /// For one fold of a stream.
     pub fold: usize,
+    /// For the id indexes of all streams. Beyond it, their filters shrink.
+    pub ids: usize,
     /// For one task of a job. Beyond it, the task spills.
     pub operators: usize,
     /// For what the stages of all jobs exchange, and for the outputs that wait to be sent to one peer.
@@ -73,6 +76,7 @@ impl Budget {
         let part = memory / 16;
         Self {
             fold: memory / 2 / folds.max(1),
+            ids: memory / 8,
             operators: memory / 2 / folds.max(1),
             outputs: part,
             output_part: CHUNK_BYTES,

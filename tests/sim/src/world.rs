@@ -90,6 +90,7 @@ fn memory(scenario: &Scenario) -> Budget {
     Budget {
         round_part: scenario.views.map_or(round_part, |views| views.round_part),
         fold,
+        ids: fold.min(operators) / 2,
         operators,
         outputs,
         output_part,

@@ -85,12 +85,6 @@ impl Column {
         self.field.name()
     }
 
-    /// Whether an event without a value is a dead letter.
-    #[must_use]
-    pub fn is_required(&self) -> bool {
-        self.table.required
-    }
-
     pub(crate) fn ty(&self) -> Type {
         self.reader.ty()
     }
@@ -261,7 +255,7 @@ impl Columns {
             }
             let (column, path) = (|| of.name().to_owned(), || of.field.path().to_vec());
             match of.read(event, buffer) {
-                Some(Value::Null) if of.is_required() => {
+                Some(Value::Null) if of.table.required => {
                     return Err(Defect::NoValue { column: column(), path: path() });
                 }
                 Some(_) => {}

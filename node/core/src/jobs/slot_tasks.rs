@@ -63,6 +63,10 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
+    fn fold(&self) -> Option<&Fold> {
+        if let Self::Fold(fold) = self { Some(fold) } else { None }
+    }
+
     /// Whether the specification must be known.
     fn needs_plan(&self) -> bool {
         !matches!(self, Self::Events | Self::Gather)
@@ -139,11 +143,7 @@ impl SlotWork {
         let mut gaps =
             if skips && has_plan && slots != SlotSet::META { Vec::new() } else { missing(wanted) };
         let lacks_plan = self.kind.needs_plan() && !has_plan;
-        let definitions = match &self.kind {
-            Kind::Fold(fold) => fold.target(facts, job).err(),
-            _ => None,
-        };
-        let of_log = |coverage| EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage };
+        let definitions = self.kind.fold().and_then(|fold| fold.target(facts, job).err());
         let log = facts.ledger.edge(job, Edge::JOB);
         if lacks_plan && log.is_none_or(|log| log.slots(JobEntry::SPEC, false).is_empty()) {
             gaps.push(of_log(Coverage::range(0, JobEntry::NUMBERS)));
@@ -566,7 +566,7 @@ fn sources(facts: &Facts, job: JobId, slots: SlotSet) -> VecDeque<NodeId> {
 }
 
 /// Batches whose events are wanted although they are retired here. A fold of other windows does not need
-/// them, but a reader and a view have to learn that they are gone.
+/// them, but a reader and a view have to learn that they are gone. The same holds for views that are dropped.
 fn retired_of(facts: &Facts, work: &SlotWork) -> Vec<EdgeCoverage> {
     let wanted = work
         .needs
@@ -576,7 +576,13 @@ fn retired_of(facts: &Facts, work: &SlotWork) -> Vec<EdgeCoverage> {
         let retired = Coverage::range(0, facts.ledger.floor(work.job, *edge));
         EdgeCoverage { edge: *edge, slots: work.slots, coverage: coverage.and(&retired) }
     });
-    retired.filter(|part| !part.coverage.is_empty()).collect()
+    let dropped = work.kind.fold().map(|fold| of_log(fold.dropped(facts, work.job)));
+    retired.chain(dropped).filter(|part| !part.coverage.is_empty()).collect()
+}
+
+/// Some entries of the job log.
+fn of_log(coverage: Coverage) -> EdgeCoverage {
+    EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage }
 }
 
 fn send_output(out: &mut Outbox, key: WorkKey, job: JobId, slot: Slot, bytes: &Bytes) {

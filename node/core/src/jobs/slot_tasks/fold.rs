@@ -32,6 +32,16 @@ impl Fold {
         }
     }
 
+    /// The numbers of the entries of those of its views that are dropped here.
+    pub(super) fn dropped(&self, facts: &Facts, job: JobId) -> Coverage {
+        let mut numbers = Coverage::default();
+        if let (Self::Views(request), Some(log)) = (self, facts.jobs.get(job)) {
+            let dropped = request.views.iter().filter(|id| log.stream().views.is_gone(**id));
+            dropped.for_each(|id| _ = numbers.insert(JobEntry::number_of_view(*id)));
+        }
+        numbers
+    }
+
     /// What the fold computes, or the numbers of the entries of the job log that this node lacks for it.
     pub(super) fn target(&self, facts: &Facts, job: JobId) -> Result<Target, Coverage> {
         let request = match self {
@@ -105,7 +115,7 @@ impl IdCache {
         self.0.insert(job, Cached { ids: Arc::clone(&ids), used: now, horizon });
         let (batches, entries) =
             (needs.iter().cloned().collect(), facts.located(job, needs.iter(), slots));
-        let ids_memory = memory / 2 / self.0.len();
+        let ids_memory = facts.config.memory.ids / self.0.len();
         Some(FoldTask { plan, slots, target, ids, batches, entries, memory, ids_memory, now })
     }
 

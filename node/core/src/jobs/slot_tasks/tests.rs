@@ -1,12 +1,17 @@
 //! Slot tasks alone. Node `b` wants batches 0 and 1 of the meta slot from `a`, one of three nodes.
 
+use cortado_protocol::entry::{Entry, Source};
+use cortado_protocol::view::{ViewId, ViewSpec};
 use cortado_protocol::{EntryKey, META_SLOT};
+use cortado_stream::views::{FoldRequest, Scope};
 
 use super::*;
 use crate::facts::tests::facts_of;
 use crate::jobs::log::up_to;
 use crate::outbox::Out;
-use crate::testing::{node, reach, restore, sent};
+use crate::storage::record::RecordRef;
+use crate::streams::task::slots::FoldTask;
+use crate::testing::{node, reach, restore, sent, spec_of};
 
 const JOB: JobId = JobId(1);
 
@@ -123,4 +128,80 @@ fn nothing_stays_of_a_job_that_is_done() {
     bench.finish();
     bench.tasks.forget(JOB);
     assert!(bench.tasks.sent.is_empty());
+}
+
+impl Bench {
+    /// This node has a stream with columns and three batches, which are these records.
+    fn with_stream() -> (Self, Vec<Bytes>) {
+        let (facts, out) = (facts_of(&["a", "b", "c"]), Outbox::new(1));
+        let mut bench = Self { facts, out, tasks: SlotTasks::default() };
+        let plan = "name = 's'\n[stream]\nid = 'i'\ntime = 't'\n[[columns]]\nname = 't'\ntype = 'timestamp'";
+        let spec = JobSpec { plan_toml: plan.to_owned(), tables: Vec::new(), ..spec_of(JOB) };
+        bench.apply(JobEntry::spec(Rules::V2, spec));
+        bench.apply(JobEntry::schemas(Rules::V2, 0, Vec::new()));
+        let records = [0, 1, 2].map(|offset: u32| {
+            let key = EntryKey { job: JOB, edge: Edge::publisher("p", 0), number: offset.into() };
+            let entry = Entry::new(key, Source::default(), SlotSet::first(1), &[]);
+            let _ =
+                bench.facts.ledger.restore(&entry.head, RecordRef { segment: 1, offset, len: 1 });
+            entry.encode()
+        });
+        (bench, records.into())
+    }
+
+    fn apply(&mut self, entry: JobEntry) {
+        self.facts.jobs.apply(JOB, Duration::ZERO, 0, entry);
+    }
+
+    /// Node `c` asks to fold a batch, in the attempt with its number. The earlier batches are near.
+    fn fold(&mut self, batch: u64, views: &[ViewId], schema_set: u32) {
+        let from = |first| [(Edge::publisher("p", 0), Coverage::range(first, batch + 1))].into();
+        let (cut, scope, views) = (Default::default(), Scope::New { from_ms: 0 }, views.to_vec());
+        let request =
+            FoldRequest { cut, batches: from(batch), near: from(0), scope, views, schema_set };
+        let (kind, needs) =
+            wanted_of(node("c"), Work::Views, (&[], &frame::to_postcard(&request))).unwrap();
+        let wanted = SlotRequest { job: JOB, slots: SlotSet::first(1), needs, kind };
+        self.tasks.start(&self.facts, &mut self.out, (node("c"), batch), wanted, 0);
+    }
+
+    fn next_fold(&mut self) -> Option<FoldTask> {
+        std::iter::from_fn(|| self.out.next()).find_map(|out| {
+            let Out::Run(_, task, _) = out else { return None };
+            if let Task::Fold(task) = *task { Some(task) } else { None }
+        })
+    }
+}
+
+#[test]
+fn folds_take_turns_and_locate_only_the_batches_that_the_index_lacks() {
+    let (mut bench, records) = Bench::with_stream();
+    bench.fold(1, &[], 0);
+    let first = bench.next_fold().unwrap();
+    bench.fold(2, &[], 0);
+    assert!(first.entries.len() == 2 && bench.next_fold().is_none());
+    let output = crate::jobs::task::execute(Task::Fold(first), &records);
+    bench.tasks.on_task(&bench.facts, &mut bench.out, (node("c"), 1), 0, output);
+    assert_eq!(bench.next_fold().unwrap().entries.len(), 1);
+    let lost_ids = TaskOutput::Unreadable(Vec::new());
+    bench.tasks.on_task(&bench.facts, &mut bench.out, (node("c"), 2), 0, lost_ids);
+    assert_eq!(bench.next_fold().unwrap().entries.len(), 3);
+}
+
+#[test]
+fn a_fold_fetches_its_definitions_from_the_coordinator_and_is_given_back_if_its_view_is_dropped() {
+    let ((mut bench, _), view) = (Bench::with_stream(), ViewId(5));
+    bench.fold(0, &[view], 1);
+    let [(to, PeerMessage::Fetch { round, ref wanted, .. })] = sent(&mut bench.out)[..] else {
+        panic!("no fetch")
+    };
+    let numbers = [JobEntry::number_of_set(1), JobEntry::number_of_view(view)];
+    assert!(to == node("c") && wanted[0].coverage.iter().eq(numbers));
+    bench.apply(JobEntry::schemas(Rules::V2, 1, Vec::new()));
+    bench.apply(JobEntry::View(view, ViewSpec::default()));
+    bench.tasks.fetched(&bench.facts, &mut bench.out, to, round);
+    assert!(bench.next_fold().is_some());
+    bench.apply(JobEntry::DropView(view));
+    bench.fold(1, &[view], 1);
+    assert!(bench.missing().contains(numbers[1]));
 }
