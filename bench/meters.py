@@ -122,7 +122,7 @@ class Bench:
         if older:
             yield Figure("in the views ÷ the older built-in stream", rate, median(older))
             yield Figure("the built-in stream ÷ the older one", median(built_in), median(older))
-        yield Figure("CPU time of the nodes until they are idle, µs an event", median(cpu))
+        yield Figure("CPU time of the nodes until all rows are published, µs an event", median(cpu))
 
     def month(self) -> Iterator[Figure]:
         usage = Usage(self.scaled(10_000_000))

@@ -91,20 +91,21 @@ class Meter:
         october = f"{window} >= '2025-10-01' AND {window} < '2025-11-01'"
         return self.query(f"SELECT sum(tokens), sum(calls) FROM {view} WHERE subject = $1 AND {october}", subject)
 
-    def catch_up(self) -> None:
-        """Waits until the views have all acknowledged events, as every query does."""
-        self.month("monthly", "")
+    def catch_up(self) -> int:
+        """Waits until the views have all acknowledged batches, as every query does. Returns their number."""
+        return int(self.request("sql", b"SELECT * FROM monthly WHERE subject = ''")["cuts"][0]["batches"])
 
     def settle(self) -> None:
-        """Also waits until the nodes have used less than a fifth of a core for two seconds."""
-        self.catch_up()
+        """Also waits until all rows are published, and the nodes use less than a fifth of a core."""
+        batches = self.catch_up()
         deadline = time.monotonic() + PATIENCE_SECONDS
         while time.monotonic() < deadline:
+            is_published = all(view["published_batches"] >= batches for view in self.status()["views"])
             before = self.cluster.cpu()
-            time.sleep(2)
-            if self.cluster.cpu() - before < 0.4:
+            time.sleep(0.5)
+            if is_published and self.cluster.cpu() - before < 0.1:
                 return
-        raise SystemExit(f"the nodes are still busy {PATIENCE_SECONDS} s after the last event")
+        raise SystemExit(f"the nodes have not finished their work {PATIENCE_SECONDS} s after the last event")
 
     def footprints(self) -> list[Footprint]:
         check("the processes of the nodes", self.cluster.pids(), self.pids)
