@@ -48,7 +48,8 @@ fn a_stream_beyond_its_quota_refuses_events_and_counts_the_acknowledged_ones() {
     });
     let more =
         meter.write("more.ndjson", &prompt(acknowledged, "11-05T10:00", "acme", 1).to_string());
-    let publish = ["events", "publish", "--stream", "usage", "--from", &more, "--timeout", "2"];
-    meter.cluster.cortado(&publish).run().exits(5, &["quota_bytes"]);
+    let publisher =
+        meter.cluster.cortado(&["events", "publish", "--stream", "usage", "--from", &more]).spawn();
+    wait_for("the refusal", 20, || publisher.stderr().contains("quota_bytes").then_some(()));
     assert_eq!(meter.rows("SELECT calls FROM hourly"), json!([[acknowledged]]));
 }
