@@ -22,7 +22,7 @@ fn a_view_outlives_the_events_and_answers_say_what_they_lack() {
     };
     lacks("brief", 6, "the view 'brief' lacks the windows that end by 2024-11-1");
     lacks("usage", 4, "the stream 'usage' lacks the events before 2024-11-1");
-    meter.csv(&view("later", "400d"));
+    meter.sql(&view("later", "1d")).run().exits(0, &["retention is shorter than its stream's"]);
     lacks("later", 4, "retired when it was created");
     for (from, tokens) in [
         ("hourly", 7),

@@ -103,7 +103,9 @@ impl Session {
                 cut: StreamCut::default(),
             };
             sources.catalog.streams.insert(name.to_owned(), table);
-            sources.streams.insert(name.to_owned(), StreamSource { stream, schema_set });
+            let source =
+                StreamSource { stream, schema_set, retention_ms: schema.plan.retention_ms() };
+            sources.streams.insert(name.to_owned(), source);
             return Ok(true);
         }
         let Some(named) = directory.view(name).await? else { return Ok(false) };

@@ -17,6 +17,7 @@ use crate::answer::Answer;
 use crate::kind::Kind;
 use crate::listener::Event;
 use crate::rows::Rows;
+use crate::sources::StreamSource;
 use crate::views::directory::NamedView;
 use crate::views::{options, requests};
 
@@ -44,13 +45,20 @@ impl Session {
         let (port, _) = self.backend.streams().await?;
         let planned = self.plan(turn, Lookup::Fresh, |catalog| Draft::new(&new.query, catalog));
         let (draft, sources) = planned.await?.ok_or_else(not_planned)?;
-        let stream = &sources.streams.get(draft.stream()).ok_or_else(not_planned)?.stream;
+        let StreamSource { stream, retention_ms, .. } =
+            sources.streams.get(draft.stream()).ok_or_else(not_planned)?;
         port.caller().may_with(Right::Change, &stream.listed.owner)?;
         let name = stream.name_of(&new.name);
         if !self.may_create(turn, Kind::View, &name, new.if_not_exists).await? {
             return Ok(Answer::Unchanged);
         }
         stream.check_running()?;
+        if spec.retention_ms.is_some_and(|own| retention_ms.is_none_or(|of_stream| own < of_stream))
+        {
+            let warning = "the view's retention is shorter than its stream's; it keeps each window at least as long \
+                           as the stream keeps the window's events";
+            turn.listener.tell(Event::Warning(warning));
+        }
         let spec = ViewSpec { definition: self.define(turn, draft).await?, ..spec };
         requests::record(&*port, stream.job(), ViewRequest::Create(spec)).await?;
         for table in sources.catalog.stored.keys() {
