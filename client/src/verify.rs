@@ -81,6 +81,13 @@ pub fn recompute(
             spec.job, table.name
         )));
     }
+    let streams = plan.streams().iter().map(|stream| &stream.name);
+    if let Some(name) = streams.chain(plan.views().iter().map(|view| &view.name)).next() {
+        return Err(Error::BadInput(format!(
+            "job {} reads '{name}', whose events only the cluster has: verify it without --recompute",
+            spec.job
+        )));
+    }
     let mut computed = Recompute::new(plan, spec).map_err(failed)?;
     for (index, (schema, table)) in (0..).zip(plan.tables().iter().zip(&spec.tables)) {
         let mut reader = TableReader::new(root, spec.job, index, schema, table);

@@ -30,7 +30,9 @@ mod unit;
 pub(crate) use aggregate::{
     Aggregate, AggregateKind, Outcome, RowOrder, Spread, State, parse_aggregate,
 };
-pub(crate) use compile::{BIN_ORIGIN, Compiled, Compiler, Names, parse_sql, spelling_of};
+pub(crate) use compile::casts::spelling_of;
+pub(crate) use compile::times::BIN_ORIGIN;
+pub(crate) use compile::{Compiled, Compiler, Names, parse_sql};
 pub(crate) use eval::Evaluation;
 pub(crate) use function::{Function, Unit};
 pub(crate) use parse::{is_operator, on_large_stack};

@@ -1,6 +1,6 @@
 //! Compiles SQL expressions into typed nodes. The plan's parser calls it.
 
-mod casts;
+pub(super) mod casts;
 mod choices;
 mod conditions;
 mod constants;
@@ -8,12 +8,10 @@ mod numbers;
 mod patterns;
 mod syntax;
 mod texts;
-mod times;
+pub(super) mod times;
 
 use sqlparser::ast::{BinaryOperator, Expr, UnaryOperator, Value};
 
-pub(crate) use self::casts::spelling_of;
-pub(crate) use self::times::BIN_ORIGIN;
 use super::constant::Constant;
 use super::function::Function;
 pub(crate) use super::parse::parse_sql;

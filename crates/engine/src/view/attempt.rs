@@ -17,6 +17,9 @@ use crate::spill::Space;
 use crate::stages::dataflow::{Dataflow, Does, Operator};
 use crate::stages::lower::lost_column;
 
+/// Most bytes of the texts that one run computes.
+const COMPUTED_BYTES: usize = 32 << 20;
+
 /// See the module's description.
 pub(super) struct Attempt<'v> {
     dataflow: &'v Dataflow,
@@ -27,11 +30,13 @@ pub(super) struct Attempt<'v> {
     pub(super) failed: Vec<bool>,
     /// Why the first one has.
     pub(super) error: Option<String>,
+    /// Bytes of the texts that this run has computed.
+    computed: usize,
 }
 
 /// What an operator has made.
-pub(super) struct Made {
-    pub(super) chunks: Vec<Chunk>,
+struct Made {
+    chunks: Vec<Chunk>,
     /// The column with the numbers of the events. The rows of tables have none, and must not fail.
     event: Option<usize>,
 }
@@ -41,9 +46,21 @@ pub(super) fn numbers(chunk: &Chunk, column: usize) -> impl ExactSizeIterator<It
     chunk.vectors[column].plain().unwrap_or_default().iter().map(|number| *number as usize)
 }
 
+pub(super) fn halves(chunk: &Chunk) -> Vec<Chunk> {
+    let rows: Vec<_> = (0..chunk.rows as u32).collect();
+    rows.chunks(chunk.rows.div_ceil(2).max(1)).map(|half| chunk.gather(half)).collect()
+}
+
 impl<'v> Attempt<'v> {
     pub(super) fn new(dataflow: &'v Dataflow, definition: &'v Definition) -> Self {
-        Self { dataflow, definition, probers: BTreeMap::new(), failed: Vec::new(), error: None }
+        Self {
+            dataflow,
+            definition,
+            probers: BTreeMap::new(),
+            failed: Vec::new(),
+            error: None,
+            computed: 0,
+        }
     }
 
     pub(super) fn fail(&mut self, event: usize, why: impl FnOnce() -> String) {
@@ -57,8 +74,19 @@ impl<'v> Attempt<'v> {
         chunk.select(&rows)
     }
 
-    /// The rows of an operator. The last column of the events has their numbers.
-    pub(super) fn run(&mut self, operator: &Operator, events: &Chunk) -> Result<Made, FinalError> {
+    /// The rows of an operator; `None` if their texts take too much memory. The last column of the events has their
+    /// numbers.
+    pub(super) fn run(
+        &mut self,
+        operator: &Operator,
+        events: &Chunk,
+    ) -> Result<Option<Vec<Chunk>>, FinalError> {
+        self.computed = 0;
+        let made = self.make(operator, events);
+        if self.computed > COMPUTED_BYTES { Ok(None) } else { made.map(|made| Some(made.chunks)) }
+    }
+
+    fn make(&mut self, operator: &Operator, events: &Chunk) -> Result<Made, FinalError> {
         let (Operator { fields, does }, mut chunks) = (operator, Vec::new());
         let mut collect = |chunk| {
             chunks.push(chunk);
@@ -77,7 +105,7 @@ impl<'v> Attempt<'v> {
                 table.pick(fields)?.emit_by(CHUNK_ROWS, &mut collect)?;
             }
             (_, [input]) => {
-                return self.run(input, events).and_then(|input| self.step(does, input));
+                return self.make(input, events).and_then(|input| self.step(does, input));
             }
             _ => return Err(FinalError::Spec(lost_column())),
         }
@@ -113,7 +141,9 @@ impl<'v> Attempt<'v> {
                     }
                 }
                 Ok(None) => open.extend(self.narrow(does, chunk, before, &too_many_matches())),
-                Err(FinalError::Query(why)) => open.extend(self.narrow(does, chunk, before, &why)),
+                Err(FinalError::Query(why)) if self.computed <= COMPUTED_BYTES => {
+                    open.extend(self.narrow(does, chunk, before, &why))
+                }
                 Err(error) => return Err(error),
             }
         }
@@ -132,11 +162,7 @@ impl<'v> Attempt<'v> {
             _ => Vec::new(),
         };
         if !fails.contains(&true) {
-            let rows: Vec<_> = (0..chunk.rows as u32).collect();
-            return rows
-                .chunks(chunk.rows.div_ceil(2).max(1))
-                .map(|half| chunk.gather(half))
-                .collect();
+            return halves(&chunk);
         }
         for (event, _) in numbers(&chunk, event).zip(fails).filter(|(_, fails)| *fails) {
             self.fail(event, || why.to_owned());
@@ -168,7 +194,13 @@ impl<'v> Attempt<'v> {
             Does::Filter(_, kept, conditions) => {
                 emit(chunk.pick(kept).select(&passing(conditions, chunk)?))
             }
-            Does::Project(_, kept, computed) => project((kept, computed), chunk, emit),
+            Does::Project(_, kept, computed) => project((kept, computed), chunk, &mut |chunk| {
+                self.computed += chunk.vectors[kept.len()..]
+                    .iter()
+                    .map(|vector| vector.texts.len())
+                    .sum::<usize>();
+                if self.computed > COMPUTED_BYTES { Err(too_long()) } else { emit(chunk) }
+            }),
             Does::BroadcastJoin { built: (_, exchange), .. } => self
                 .probers
                 .get_mut(exchange)
@@ -198,4 +230,10 @@ fn too_many_matches() -> String {
 
 pub(super) fn too_many_rows() -> FinalError {
     FinalError::Query("the view's tables make too many rows; name the stream first, and join each table by its key".to_owned())
+}
+
+pub(super) fn too_long() -> FinalError {
+    FinalError::Query(
+        "the texts that the view computes are too long; shorten them with left(x, n)".to_owned(),
+    )
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use super::attempt::{Attempt, numbers, too_many_rows};
+use super::attempt::{Attempt, halves, numbers, too_long, too_many_rows};
 use super::definition::{BODY_BYTES, Definition};
 use super::key;
 use super::planner::ViewPlan;
@@ -23,6 +23,8 @@ const RUN: usize = 64;
 
 /// Takes the key of a row, a pane, and the state of some events of both.
 pub type EmitState<'e> = &'e mut dyn FnMut(&[u8], i64, &[u8]);
+
+type VisitRows<'r, 'v> = &'r mut dyn FnMut(&mut Folder<'v>, Chunk) -> Result<(), FinalError>;
 
 /// Runs a view's query up to its partial aggregates.
 pub struct Folder<'v> {
@@ -49,7 +51,7 @@ impl<'v> Folder<'v> {
         {
             self.build(table, room)?;
             let mut rows = Builder::new(&table.fields);
-            for chunk in self.attempt.run(table, &Chunk::default())?.chunks {
+            for chunk in self.attempt.run(table, &Chunk::default())?.ok_or_else(too_long)? {
                 let at_once = chunk.rows_within(COPY_BYTES);
                 chunk.emit_by(at_once, &mut |chunk| {
                     rows.append(&chunk);
@@ -102,20 +104,29 @@ impl<'v> Folder<'v> {
     fn for_rows(
         &mut self,
         events: &EventChunk,
-        visit: &mut dyn FnMut(&mut Self, Chunk) -> Result<(), FinalError>,
+        visit: VisitRows<'_, 'v>,
     ) -> Result<(), FinalError> {
         let mut numbered = events.pick(&self.plan.inputs)?;
         numbered.vectors.push(Rc::new(Vector::numbers((0..numbered.rows as i64).collect())));
         self.attempt.failed = vec![false; numbered.rows];
-        let event = self.plan.arguments.roots.len();
         let at_once = if self.attempt.probers.is_empty() { CHUNK_ROWS } else { JOINED_EVENTS };
-        numbered.emit_by(at_once, &mut |events| {
-            let chunks = self.attempt.run(&self.plan.rows, &events)?.chunks;
-            chunks.iter().for_each(|chunk| self.check_texts(chunk, event));
-            chunks.into_iter().try_for_each(|chunk| {
-                let chunk = self.attempt.survivors(chunk, event);
-                visit(self, chunk)
-            })
+        numbered.emit_by(at_once, &mut |events| self.run(&events, visit))
+    }
+
+    fn run(&mut self, events: &Chunk, visit: VisitRows<'_, 'v>) -> Result<(), FinalError> {
+        let Some(chunks) = self.attempt.run(&self.plan.rows, events)? else {
+            if events.rows > 1 {
+                return halves(events).iter().try_for_each(|half| self.run(half, visit));
+            }
+            numbers(events, self.plan.inputs.len())
+                .for_each(|event| self.attempt.fail(event, || too_long().to_string()));
+            return Ok(());
+        };
+        let event = self.plan.arguments.roots.len();
+        chunks.iter().for_each(|chunk| self.check_texts(chunk, event));
+        chunks.into_iter().try_for_each(|chunk| {
+            let chunk = self.attempt.survivors(chunk, event);
+            visit(self, chunk)
         })
     }
 

@@ -131,3 +131,10 @@ fn joins_have_limits() {
         assert!(with_rates(rates).unwrap_err().message.contains("Join a smaller table"));
     }
 }
+
+#[test]
+fn events_whose_texts_do_not_fit_in_memory_together_still_count() {
+    let query = "SELECT count(repeat(model, tokens)) AS n FROM usage";
+    let bench = Bench::new(query, &vec![format!(",,{},16", "m".repeat(1_000)); 2_500]);
+    assert_eq!((bench.rows(), bench.error), ("n\n2500\n".to_owned(), None));
+}

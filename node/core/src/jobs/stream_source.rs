@@ -103,3 +103,93 @@ pub(crate) fn weigh(stream: &StreamTable, by_slot: &mut [u64]) {
     let events = (stream.cut.counted / u64::from(stream.slots.max(1))).clamp(1, u32::MAX.into());
     by_slot.iter_mut().take(stream.slots.into()).for_each(|bytes| *bytes += events * EVENT_BYTES);
 }
+
+#[cfg(test)]
+mod tests {
+    use cortado_protocol::entry::{Entry, Source};
+    use cortado_protocol::job::JobSpec;
+    use cortado_protocol::stream::Floors;
+    use cortado_protocol::{EntryKey, JobId};
+
+    use super::*;
+    use crate::facts::tests::facts_of;
+    use crate::outbox::Outbox;
+    use crate::storage::record::RecordRef;
+    use crate::testing::{restore, spec_of};
+
+    const JOB: JobId = JobId(1);
+
+    fn edge() -> Edge {
+        Edge::publisher("p", 0)
+    }
+
+    /// A stream of `me` with one batch.
+    fn stream() -> StreamTable {
+        let mut stream = StreamTable::unplaced("s", Vec::new(), None);
+        stream.cut.kept.push((edge(), Coverage::range(0, 1)));
+        StreamTable { job: JOB, owner: "me".to_owned(), slots: 4, ..stream }
+    }
+
+    /// A node with the log of that stream.
+    fn with_log() -> Facts {
+        let mut facts = facts_of(&["a"]);
+        facts.jobs.apply(
+            JOB,
+            facts.now,
+            0,
+            JobEntry::Spec(JobSpec { tables: Vec::new(), ..spec_of(JOB) }),
+        );
+        for number in [JobEntry::SPEC, JobEntry::number_of_set(0)] {
+            restore(&mut facts, EntryKey { job: JOB, edge: Edge::JOB, number });
+        }
+        facts
+    }
+
+    fn lack(stream: &StreamTable, facts: &Facts) -> Option<Lack> {
+        StreamBatches::of(stream, SlotSet::ALL).unwrap().lack(facts)
+    }
+
+    fn is_lost(stream: &StreamTable, facts: &Facts, why: &str) -> bool {
+        matches!(lack(stream, facts), Some(Lack::Lost(message)) if message.contains(why))
+    }
+
+    #[test]
+    fn a_scan_fetches_the_log_and_then_the_batches() {
+        let fetches = |facts: &Facts, edge| matches!(lack(&stream(), facts), Some(Lack::Gaps(JOB, gaps)) if gaps.iter().all(|gap| gap.edge == edge));
+        let mut facts = with_log();
+        assert!(fetches(&facts_of(&["a"]), Edge::JOB) && fetches(&facts, edge()));
+        let batch = Entry::new(
+            EntryKey { job: JOB, edge: edge(), number: 0 },
+            Source::default(),
+            SlotSet::first(4),
+            &[],
+        );
+        facts.ledger.restore(&batch.head, RecordRef { segment: 2, offset: 0, len: 1 });
+        assert!(lack(&stream(), &facts).is_none());
+    }
+
+    #[test]
+    fn a_plan_that_names_another_owner_or_other_slots_reads_nothing() {
+        for stream in [
+            StreamTable { owner: "you".to_owned(), ..stream() },
+            StreamTable { slots: 2, ..stream() },
+        ] {
+            assert!(is_lost(&stream, &with_log(), "is no stream of"));
+        }
+    }
+
+    #[test]
+    fn a_scan_fails_if_its_events_are_gone() {
+        let mut facts = with_log();
+        let floors = Floors {
+            before_ms: 0,
+            checkpoint: (edge(), 0),
+            generation: 0,
+            floors: vec![(edge(), 1)],
+        };
+        facts.ledger.retire(&mut Outbox::new(1), JOB, &floors);
+        assert!(is_lost(&stream(), &facts, "retired"));
+        facts.jobs.apply(JOB, facts.now, 0, JobEntry::Cancel);
+        assert!(is_lost(&stream(), &facts, "dropped"));
+    }
+}
