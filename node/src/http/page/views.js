@@ -8,6 +8,7 @@ import { describe, ROWS, sumsOf, viewsOf } from './sums.js';
 
 /** The pause after a refresh, as a multiple of its duration: an open page must not keep the cluster busy. */
 const REST = 9;
+const LONGEST_REST_MS = 120_000;
 const TIMEOUT_MS = 120_000;
 const TYPING_MS = 250;
 
@@ -77,11 +78,11 @@ export class ViewChart {
     this.request = request;
     try {
       this.note = await this.load(AbortSignal.any([request.signal, AbortSignal.timeout(TIMEOUT_MS)]));
-      this.dueMs = performance.now() + REST * (performance.now() - began);
     } catch (error) {
       if (request.signal.aborted) return;
       this.note = `The chart is not up to date: ${error.message}`;
     }
+    this.dueMs = performance.now() + Math.min(REST * (performance.now() - began), LONGEST_REST_MS);
     this.request = null;
     this.changed();
   }
