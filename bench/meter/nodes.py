@@ -19,6 +19,8 @@ from .usage import Rows, check
 NODES = 3
 MEMORY_MIB = 1024
 PATIENCE_SECONDS = 300
+# More than the coordinator's longest pause between two publications.
+PAUSE_SECONDS = 65
 PLAN = Path(__file__).parents[2] / "plans/meter.sql"
 
 
@@ -98,9 +100,13 @@ class Meter:
     def settle(self) -> None:
         """Also waits until all rows are published, and the nodes use less than a fifth of a core."""
         batches = self.catch_up()
+        first_seen: dict[tuple[int, ...], float] = {}
         deadline = time.monotonic() + PATIENCE_SECONDS
         while time.monotonic() < deadline:
-            is_published = all(view["published_batches"] >= batches for view in self.status()["views"])
+            published = tuple(view["published_batches"] for view in self.status()["views"])
+            # A last batch that changes no row causes no publication.
+            unchanged = time.monotonic() - first_seen.setdefault(published, time.monotonic())
+            is_published = min(published) >= batches or unchanged > PAUSE_SECONDS
             before = self.cluster.cpu()
             time.sleep(0.5)
             if is_published and self.cluster.cpu() - before < 0.1:
