@@ -526,6 +526,7 @@ impl World {
             Effect::Deliver { ticket, job, key, body, .. } => {
                 // The webhook may accept a row although the node does not receive the answer.
                 let result = self.webhook.take(&mut self.rng, &key, &body).map_err(Into::into);
+                tracing::trace!("node-{} delivers {key}: {result:?}", node + 1);
                 let delay = self.delay(100, 200_000);
                 self.plan(delay, Event::Delivered { node, boot, ticket, job, result });
             }

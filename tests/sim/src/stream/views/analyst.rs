@@ -176,7 +176,7 @@ impl Analyst {
             asking: Asking::default(),
             asked: (Duration::ZERO, 0),
             curiosity: [0.0, 0.3, 1.0][rng.random_range(0..3)],
-            scans: rng.random_range(0..1),
+            scans: rng.random_range(0..3),
             rng,
             has_bad_scratch: scenario.bad_scratch.is_some(),
             failed: None,

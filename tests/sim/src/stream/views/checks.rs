@@ -61,9 +61,9 @@ impl Analyst {
                 .published(view)
                 .map_err(|wrong| format!("view {name}: {wrong}; {:?}", view.status))?;
             if view.definition.has_webhook {
-                view.rows
-                    .iter()
-                    .try_for_each(|row| webhook.check(key_of_view(&row.json), &row.json))?;
+                view.rows.iter().try_for_each(|row| {
+                    webhook.check(key_of_view(&row.json), &format!("{row:?}"))
+                })?;
             }
         }
         Ok(checker.checked)

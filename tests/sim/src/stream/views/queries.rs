@@ -47,8 +47,13 @@ fn catalog_of(job: JobId, cut: StreamCut) -> Catalog {
     let plan =
         StreamPlan::parse(&plans::with_columns(Retention::None, false)).expect("the plan is valid");
     let (columns, time) = (plan.columns().typed(), plan.columns().time().map(str::to_owned));
-    let stream =
-        StreamTable { job, slots: SLOTS, cut, ..StreamTable::unplaced("sim", columns, time) };
+    let stream = StreamTable {
+        job,
+        owner: format!("owner of {job}"),
+        slots: SLOTS,
+        cut,
+        ..StreamTable::unplaced("sim", columns, time)
+    };
     Catalog { streams: [(stream.name.clone(), stream)].into(), ..Catalog::default() }
 }
 
