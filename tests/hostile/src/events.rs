@@ -15,7 +15,7 @@ use cortado_stream::{
 
 const SLOTS: usize = 2;
 
-fn header() -> StreamHeader {
+pub(crate) fn header() -> StreamHeader {
     StreamHeader {
         publisher: "p".to_owned(),
         generation: 0,

@@ -15,6 +15,7 @@
 //! | [`plan::check`] | a user, a client | plans |
 //! | [`sql::check`] | a user, a client | statements; the planner and the operators run them |
 //! | [`events::check`] | publishers, users, nodes | events, schemas and plans of streams, deltas, summaries, outputs |
+//! | [`views::check`] | publishers, clients, nodes, a disk | events with columns, definitions of views, partial states, segments, manifests |
 //! | [`ledger::check`] | a node, a disk | deltas, whole batches, summaries, pieces of stages, receipts |
 //! | [`certificate::check`] | any program | the name in a certificate |
 #![expect(clippy::unwrap_used, reason = "a check fails by panicking")]
@@ -31,9 +32,10 @@ mod pieces;
 pub mod plan;
 mod sample;
 pub mod sql;
+pub mod views;
 
 pub use pieces::Pieces;
-pub use sample::{messages, only_batch, replies, requests, responses};
+pub use sample::{messages, only_batch, replies, requests, responses, snapshot, view_spec};
 
 /// A check and its samples.
 pub struct Check {
@@ -58,4 +60,5 @@ pub const CHECKS: &[Check] = &[
     Check { name: "peer_frames", run: frames::peer, samples: frames::peer_samples },
     Check { name: "plan", run: plan::check, samples: plan::samples },
     Check { name: "sql", run: sql::check, samples: sql::samples },
+    Check { name: "views", run: views::check, samples: views::samples },
 ];

@@ -3,6 +3,7 @@
 //! The golden files (`tests/golden`) hold the bytes of these messages: add samples, and change none.
 
 mod variants;
+mod views;
 
 use std::sync::LazyLock;
 
@@ -32,11 +33,14 @@ use cortado_protocol::stream::{
     Cursor, Floors, Place, Publisher, PublisherStatus, Refusal, SchemaFile, Seal, StreamRequest,
     StreamResponse, StreamStatus, WebhookStatus,
 };
+use cortado_protocol::view::ViewId;
 use cortado_protocol::{
     Coverage, Edge, EntryKey, JobId, LogId, META_SLOT, NodeId, PROTOCOL_VERSION, Rules, Slot,
     SlotSet, content_hash,
 };
 use cortado_stream::{IdSpan, Wanted, WantedWindow};
+
+pub use self::views::{snapshot, view_spec};
 
 pub(crate) const JOB: JobId = JobId((7 << 76) | (2 << 62) | 7);
 pub(crate) const SLOTS: u8 = 4;
@@ -164,6 +168,8 @@ fn log_entries() -> Vec<Entry> {
         JobEntry::Stop,
         JobEntry::Pardon(vec![4, 5]),
         JobEntry::Claim(6),
+        JobEntry::View(ViewId(2), view_spec()),
+        JobEntry::DropView(ViewId(2)),
         JobEntry::Failure("no".to_owned()),
         JobEntry::Schemas { set: 0, files: schemas() },
         JobEntry::SchemasUnder { rules: Rules::V2, set: 1, files: schemas() },
@@ -220,7 +226,8 @@ fn stream_requests() -> Vec<ClientRequest> {
         StreamRequest::Latest { windows: 120 },
         StreamRequest::Deliver(Place { edge: Edge::output(node("a"), 1), batch: 2, position: 3 }),
     ];
-    all.map(|request| ClientRequest::Stream(JOB, request)).into()
+    let all = all.into_iter().chain(views::requests().map(StreamRequest::View));
+    all.map(|request| ClientRequest::Stream(JOB, request)).collect()
 }
 
 fn done() -> Manifest {
@@ -409,6 +416,14 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
             to_postcard(&(spec(), vec![(3_u32, schemas())])),
         ),
         empty(PeerMessage::Access(access())),
+        (work(Work::Views), to_postcard(&crate::views::request())),
+        empty(PeerMessage::AskHeld { job, round: 2 }),
+        empty(PeerMessage::Held {
+            job,
+            round: 2,
+            ends: vec![(Edge::publisher("p", 1), 3)],
+            retired_ms: Some(-4),
+        }),
     ]);
     all.extend(variants::messages(job).into_iter().map(empty));
     let ask = |(id, request)| {
@@ -602,6 +617,7 @@ pub fn responses() -> Vec<ClientResponse> {
     ]
     .into_iter()
     .chain(variants::responses(JOB))
+    .chain(views::responses().map(|of| ClientResponse::Stream(StreamResponse::View(of))))
     .collect()
 }
 

@@ -4,10 +4,13 @@ use cortado_engine::sql::{
     self, Catalog, FileTable, Parameter, Statement, Target, Unprepared, Work,
 };
 use cortado_engine::stages::{Deltas, Stages, compute_all};
+use cortado_engine::view::{Draft, View};
 use cortado_engine::{FinalError, Plan, Space, map_batch};
 use cortado_protocol::META_SLOT;
+use cortado_stream::{StreamPlan, plan_of};
 
 use crate::sample::only_batch;
+use crate::views;
 
 /// The name, the type and the value of a column.
 type Column = (&'static str, &'static str, &'static str);
@@ -63,6 +66,16 @@ pub fn check(bytes: &[u8]) {
             Statement::CreateTable { name, query, .. } => {
                 Work::Load(Target { name, ..Target::default() }, query)
             }
+            Statement::CreateStream(stream) => {
+                plan_of(&stream)
+                    .iter()
+                    .for_each(|plan| assert!(StreamPlan::parse(plan).unwrap().has_columns()));
+                continue;
+            }
+            Statement::CreateView(view) => {
+                maintain(&view.query);
+                continue;
+            }
             _ => continue,
         };
         match sql::prepare("sql", &work, &catalog()) {
@@ -73,6 +86,16 @@ pub fn check(bytes: &[u8]) {
             Err(Unprepared::Wrong(error)) => refused(error),
             Err(_) => {}
         }
+    }
+}
+
+/// A view that a client defines is accepted by nodes, and can be maintained.
+fn maintain(query: &sql::Query) {
+    let catalog = Catalog { streams: [views::stream()].into(), ..Catalog::default() };
+    if let Ok(Ok(definition)) =
+        Draft::new(query, &catalog).map(|draft| draft.define(Vec::<&[u8]>::new()))
+    {
+        views::count_twice(&View::open(&definition).unwrap(), &views::SAMPLE.delta);
     }
 }
 
@@ -112,13 +135,17 @@ fn run(plan: &Plan) {
     }
 }
 
-/// The queries of `tests/sql/`, and a load.
+/// The queries of `tests/sql/`, a load, a stream and a view.
 #[must_use]
 pub fn samples() -> Vec<Vec<u8>> {
     let records = SCRIPTS.iter().flat_map(|script| script.split("\nquery\n").skip(1));
     let queries = records.filter_map(|record| Some(record.split_once("\n----")?.0));
     queries
         .chain(["CREATE TABLE t AS SELECT *, $1 AS note FROM 'staff.csv' WHERE id > 0"])
+        .chain([
+            "CREATE STREAM s (id text, ts timestamp AS (a.b), PRIMARY KEY (id)) WITH (time = 'ts')",
+            &views::statement(),
+        ])
         .map(Vec::from)
         .collect()
 }

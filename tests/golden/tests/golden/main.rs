@@ -10,3 +10,4 @@ mod rules;
 mod sql;
 mod tails;
 mod values;
+mod views;

@@ -7,6 +7,7 @@ use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::job::{JobEntry, Manifest, ResultFile, TableTotal};
 use cortado_protocol::stream::{Cursor, Publisher, Seal, StreamResponse, StreamStatus};
+use cortado_protocol::view::ViewId;
 use cortado_protocol::{Coverage, Edge, EntryKey, META_SLOT, Rules, Slot, SlotSet};
 use cortado_stream::{
     Checkpoint, CodedLetter, Defect, GoneOutput, GoneSource, GoneSpan, LateBatch, OutputBatch,
@@ -44,7 +45,7 @@ fn entries_have_their_released_bytes() {
     golden.check();
 }
 
-fn job_entries() -> [JobEntry; 16] {
+fn job_entries() -> [JobEntry; 18] {
     let files = vec![ResultFile { name: "q.csv".to_owned(), bytes: 10, rows: 2 }];
     let tables = vec![TableTotal { batches: 5, rows: 6, bytes: 7, rejects: 8 }];
     let name = "p".to_owned();
@@ -69,6 +70,8 @@ fn job_entries() -> [JobEntry; 16] {
         JobEntry::Pardon(vec![4, 5]),
         JobEntry::Claim(6),
         JobEntry::Failure("no".to_owned()),
+        JobEntry::View(ViewId(2), hostile::view_spec()),
+        JobEntry::DropView(ViewId(2)),
     ]
 }
 
@@ -91,6 +94,8 @@ fn the_codes_of_dead_letters_have_their_released_bytes() {
         Defect::IdField { path: vec![field()], limit: 5 },
         Defect::NoTime { path: vec![field()] },
         Defect::TimeFormat { path: vec![field()], format: Some("%s".to_owned()) },
+        Defect::NoValue { column: "n".to_owned(), path: vec![field()] },
+        Defect::Value { column: "n".to_owned(), path: vec![field()], ty: "int".to_owned() },
     ];
     for defect in defects {
         golden.value("CodedLetter", &CodedLetter { position: 20, defect, raw: "{}".into() });
@@ -164,6 +169,7 @@ fn output_batch() -> OutputBatch {
         late: vec![(publisher(), LateBatch { number: 10, windows: [-11, 12].into() })],
         outputs: vec![(output(), 13)],
         delivered: vec![("alerts".to_owned(), cursor())],
+        attachment: None,
     }
 }
 

@@ -1,0 +1,111 @@
+//! What streams with columns store and send. Compressed bytes may change with zstd, so samples have the plain ones.
+
+use bytes::Bytes;
+use cortado_protocol::Coverage;
+use cortado_protocol::frame::from_postcard;
+use cortado_protocol::view::{BatchSet, ViewId};
+use cortado_stream::views::{FoldRequest, Folded, Manifest, Pinned, Scope};
+use cortado_stream::{
+    Attachment, Compressed, EncodedRound, OutputBatch, OutputEntry, delta_identity,
+};
+use golden::{Format, Golden};
+use hostile::views::SAMPLE;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use crate::values::{cut, output, publisher};
+
+/// Makes a value whose fields are private.
+fn of_json<T: DeserializeOwned>(fields: Value) -> T {
+    serde_json::from_value(fields).expect("the sample has all fields")
+}
+
+fn batches(end: u64) -> BatchSet {
+    [(publisher(), Coverage::range(1, end))].into()
+}
+
+fn counts() -> Value {
+    json!({ "-2": { "counted": 3, "duplicates": -4, "conflicts": 5 } })
+}
+
+#[test]
+fn a_view_makes_its_released_bytes_of_a_batch() {
+    let mut golden = Golden::of_version(Format::Rules, 2, "views");
+    golden.text("definition", SAMPLE.definition.escape_ascii());
+    golden.text("columns", &SAMPLE.columns);
+    golden.text("identity of the delta", delta_identity(&SAMPLE.delta).unwrap());
+    golden.bytes("answer of the slot", &SAMPLE.answer);
+    for (first, records) in from_postcard::<Vec<(Bytes, Bytes)>>(&SAMPLE.segment).unwrap() {
+        golden.bytes("first key of a block", &first);
+        golden.bytes("records of a block", &zstd::decode_all(&records[..]).unwrap());
+    }
+    golden.bytes("page", &SAMPLE.page);
+    SAMPLE.rows.iter().for_each(|row| golden.text("row", row));
+    golden.check();
+}
+
+#[test]
+fn folds_have_their_released_bytes() {
+    let mut golden = Golden::new(Format::Protocol, "views");
+    for scope in [Scope::New { from_ms: -2 }, Scope::Panes([3].into())] {
+        let request = FoldRequest {
+            cut: cut(),
+            batches: batches(4),
+            near: batches(5),
+            scope,
+            schema_set: 6,
+            views: vec![ViewId(7)],
+        };
+        golden.value("Work Views", &request);
+    }
+    let place = |batch| json!({ "edge": publisher(), "batch": batch, "position": 6 });
+    let folded: Folded = of_json(json!({
+        "counts": counts(),
+        "conflicts": [{ "origin": place(7), "id": "a", "counts": place(8), "is_news": true }],
+        "displaced": [9],
+        "views": [{ "partials": [10], "failed": { "11": 12 }, "error": "no" }],
+    }));
+    golden.value("Folded", &folded);
+    golden.check();
+}
+
+fn manifest() -> Manifest {
+    let progress = json!({ "stamp": 6, "closed_ms": 7, "final_ms": -8 });
+    let run = json!({
+        "id": 9, "logged": [[output(), Coverage::range(1, 3)]], "bytes": 10, "until_ms": 11,
+        "bounds": { "windows": [12, 13], "panes": [14, 15], "stamp": 16 },
+        "voids": [{ "panes": { "start": 17, "end": 18 }, "stamp": 19 }],
+    });
+    let tree = json!({
+        "runs": [run], "published": progress, "published_cut": cut(), "failed": { "20": 21 }, "error": "no",
+        "from_ms": 22, "outlives_ms": 23, "expired_ms": 24,
+    });
+    of_json(json!({
+        "cut": cut(), "progress": progress, "panes": counts(), "trees": { "2": tree }, "displaced": [25],
+        "refolds": [{ "views": [2], "cut": cut(), "panes": [26], "batches": batches(27), "is_repair": true }],
+        "coarse_before_ms": 28, "rows": 29, "oldest_ms": 30, "history": [[cut(), progress]],
+    }))
+}
+
+#[test]
+fn what_a_coordinator_stores_of_views_has_its_released_bytes() {
+    let mut golden = Golden::new(Format::Payloads, "views");
+    golden.value("Manifest", &manifest());
+    let views = manifest().trees.iter().map(|(id, tree)| (*id, tree.readable())).collect();
+    golden.value("Pinned", &Pinned { snapshot: hostile::snapshot(), cut: cut(), views });
+    let compressed = || of_json::<Compressed>(json!("zstd"));
+    for attachment in [
+        Attachment::Segment("blocks".into()),
+        Attachment::Rows { view: ViewId(2), output: "hourly".to_owned(), rows: compressed() },
+        Attachment::Conflicts { is_last: true },
+        Attachment::Manifest { checkpoint_ms: Some(3), manifest: compressed() },
+        Attachment::End(compressed()),
+    ] {
+        let name = golden.examine("OutputBatch with", &attachment);
+        let batch = OutputBatch { attachment: Some(attachment), ..OutputBatch::new(cut(), 7) };
+        let entry = EncodedRound::new(batch.clone(), usize::MAX).entries.remove(0);
+        golden.bytes(&name, &entry);
+        assert_eq!(OutputEntry::decode(&entry).unwrap().batch, batch);
+    }
+    golden.check();
+}
