@@ -225,7 +225,12 @@ async fn tail(
 ) -> Result<(), Error> {
     let mut news = News::after(cursor.clone());
     loop {
-        let answer = stream::rows(cluster, job, name, cursor.clone()).await?;
+        let answer = match stream::rows(cluster, job, name, cursor.clone()).await {
+            Err(Error::NotFound(why)) if cursor != Cursor::default() => {
+                return Err(Error::NotFound(format!("'{name}' or its stream was dropped: {why}")));
+            }
+            answer => answer?,
+        };
         let more = answer.cursor != cursor;
         if answer.gone > 0 && cursor != Cursor::default() {
             let gone = grouped(answer.gone);

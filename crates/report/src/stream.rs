@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cortado_protocol::JobId;
 use cortado_protocol::job::{JobState, ListedJob};
 use cortado_protocol::stream::{EventCounts, PublisherStatus, Refusal, StreamStatus};
 use cortado_protocol::view::ViewStatus;
-use cortado_stream::time_text;
+use cortado_protocol::{JobId, frame};
+use cortado_stream::{Cut, time_text};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -72,6 +72,8 @@ pub struct View {
     pub name: String,
     /// Batches from which it still has to be filled; null if it is filled.
     pub filling: Option<u64>,
+    /// Batches of the cut as of which all its rows are published.
+    pub published_batches: u64,
     /// It lacks earlier events, which were retired when it was created (RFC 3339).
     pub complete_from: Option<String>,
     /// It has dropped the windows that end by then (RFC 3339).
@@ -84,11 +86,13 @@ pub struct View {
 
 impl From<ViewStatus> for View {
     fn from(
-        ViewStatus { name, filling, from_ms, expired_ms, failed, error, .. }: ViewStatus,
+        ViewStatus { name, filling, from_ms, expired_ms, published, failed, error, .. }: ViewStatus,
     ) -> Self {
         Self {
             name,
             filling,
+            published_batches: frame::from_postcard::<Cut>(&published)
+                .map_or(0, |cut| cut.batches()),
             complete_from: time(from_ms),
             expired_before: time(expired_ms),
             failed,

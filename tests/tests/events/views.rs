@@ -7,9 +7,9 @@ use tests::cluster::{Cluster, path_text, wait_for};
 
 use super::status;
 
-/// Twice this price has more digits than a float holds.
-const PRICE: &str = "900719925474.099301";
-const TWICE: &str = "\"price\":1801439850948.198602,";
+/// A float would drop the zeros of twice this price.
+const PRICE: &str = "0.000005";
+const TWICE: &str = "\"price\":0.000010,";
 
 fn metered(nodes: usize, options: &str) -> Cluster {
     let cluster = Cluster::up(nodes);
@@ -67,7 +67,7 @@ fn rows_of_views_are_checked_and_traced_after_a_displacement_and_a_killed_coordi
     let trace = |key: &str| cluster.cortado(&["events", "trace", key]).run();
     assert_eq!([trace(&kept).ok().stdout, trace(&displaced).ok().stdout], ["1\n2\n", "3\n"]);
     assert_eq!(checked(&cluster, &["events", "check"])["hourly"], json!([2, 0]));
-    trace("hourly/nobody").exits(2, &["no row has the key"]);
+    trace("hourly/nobody").exits(3, &["no row has the key"]);
 
     cluster.kill(status(&cluster)["coordinator"].as_str().unwrap());
     cluster.publish_lines("second", &[event("3", "09:00", "d", "5")]);
@@ -117,6 +117,7 @@ fn each_view_is_an_output_whose_rows_keep_their_digits() {
     assert_eq!(http.get("/api/v1/streams").json()[0]["views"], json!(["hourly", "rests"]));
 
     let views = &status(&cluster)["views"];
+    assert!(views[0]["published_batches"].as_u64() > Some(0), "{views}");
     assert_eq!([&views[0]["failed"], &views[1]["failed"]], [0, 1]);
     assert_eq!(http.get("/api/v1/streams/events/status").json()["views"], *views);
     let text = cluster.cortado(&["events", "status"]).run().ok().stdout;

@@ -80,7 +80,7 @@ impl<'r> RecountedView<'r, '_> {
         let (whole, nothing) = (self.events.cut(), Cut::default());
         let settled = if extent.has_ended { whole } else { self.settled };
         let groups = self.groups(extent.times.as_ref())?;
-        let mut verdict = self.without_events(&groups, extent);
+        let mut verdict = self.check_keys(&groups, extent);
         verdict.failed =
             self.partials.failed.iter().filter(|event| self.events.counts(**event, whole)).count()
                 as u64;
@@ -110,7 +110,7 @@ impl<'r> RecountedView<'r, '_> {
     }
 
     /// What can be said of rows without counting: that no event has their key, or that they are not final in the end.
-    fn without_events(&self, groups: &[Group<'_>], extent: &Extent) -> Verdict {
+    fn check_keys(&self, groups: &[Group<'_>], extent: &Extent) -> Verdict {
         let mut verdict = Verdict::default();
         if extent.times.is_some() {
             return verdict;
