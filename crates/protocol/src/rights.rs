@@ -142,7 +142,7 @@ impl ClientRequest {
                 | StreamRequest::View(
                     ViewRequest::List
                     | ViewRequest::Definition(_)
-                    | ViewRequest::Snapshot(_)
+                    | ViewRequest::Snapshot { .. }
                     | ViewRequest::Page(_),
                 )
                 | StreamRequest::Latest { .. } => Right::Look,

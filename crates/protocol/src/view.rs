@@ -51,7 +51,13 @@ pub enum ViewRequest {
     Definition(ViewId),
     /// Asks for a snapshot in which these views can be read, unless they are dropped or still filling. Answered by
     /// [`ViewResponse::Snapshot`], or after some seconds by "unavailable" with the reason.
-    Snapshot(Vec<ViewId>),
+    Snapshot {
+        /// A random number of the query. A repeated request waits only for the batches that the first one found, so
+        /// it gets its answer although the views never catch up with the publishers.
+        query: u64,
+        /// The views.
+        views: Vec<ViewId>,
+    },
     /// Answered by [`ViewResponse::Page`] or [`ViewResponse::Expired`].
     Page(PageRequest),
 }

@@ -10,6 +10,7 @@ use super::requests as views;
 use crate::Error;
 use crate::listener::{Event, Listener};
 use crate::requests::Requests;
+use crate::terms::new_job_id;
 
 /// Pause between two looks at a view that is being filled.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
@@ -22,13 +23,10 @@ pub(crate) async fn take(
     listener: &dyn Listener,
 ) -> Result<Option<Snapshot>, Error> {
     loop {
-        let snapshot = match views::ask(
-            cluster,
-            stream.job(),
-            ViewRequest::Snapshot(wanted.to_vec()),
-        )
-        .await
-        {
+        // The last bits of a new id are random.
+        let request =
+            ViewRequest::Snapshot { query: new_job_id().0 as u64, views: wanted.to_vec() };
+        let snapshot = match views::ask(cluster, stream.job(), request).await {
             Ok(Some((ViewResponse::Snapshot(snapshot), _))) => *snapshot,
             Ok(Some(_)) => return Err(Error::unexpected()),
             Ok(None) => return Ok(None),

@@ -4,7 +4,7 @@
 //! because a copy that is handed off meanwhile may be in no answer of one round. Queries that come at one time share
 //! their rounds.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use cortado_protocol::peer::PeerMessage;
@@ -21,6 +21,8 @@ use crate::outbox::Outbox;
 const PATIENCE: Duration = Duration::from_millis(2_500);
 /// Time for which queries wait for a missing batch before its publisher is sealed.
 const GAP_PATIENCE: Duration = Duration::from_secs(2);
+/// How often the members are asked.
+const ROUNDS: u8 = 2;
 /// Most queries that wait.
 const QUERIES: usize = 1_024;
 
@@ -36,6 +38,7 @@ pub(crate) struct Held {
 /// A request for a snapshot.
 pub(super) struct Query {
     pub(super) origin: Origin,
+    id: u64,
     pub(super) views: Vec<ViewId>,
     since: Duration,
     /// The rounds that began after it came, and have ended.
@@ -48,6 +51,8 @@ pub(super) struct Query {
 #[derive(Default)]
 pub(super) struct Queries {
     all: Vec<Query>,
+    /// Overdue queries that had passed the barrier, oldest first. Their clients ask again.
+    passed: VecDeque<Query>,
     /// The number of the round in progress, and the members that have answered.
     round: u64,
     answered: BTreeSet<NodeId>,
@@ -66,7 +71,7 @@ pub(crate) fn held_here(facts: &Facts, job: JobId, round: u64) -> PeerMessage {
 impl Query {
     /// What it has to include, once that is known.
     pub(super) fn needs(&self) -> Option<&Held> {
-        (self.rounds >= 2).then_some(&self.held)
+        (self.rounds >= ROUNDS).then_some(&self.held)
     }
 
     pub(super) fn is_overdue(&self, now: Duration) -> bool {
@@ -80,19 +85,45 @@ impl Queries {
     }
 
     /// Adds a query; returns whether there is room.
-    pub(super) fn add(&mut self, facts: &Facts, origin: Origin, views: Vec<ViewId>) -> bool {
-        let rounds =
-            if facts.config.planted == Some(PlantedBug::SkipBarrier) { u8::MAX } else { 0 };
-        let has_room = self.all.len() < QUERIES;
-        self.all.extend(has_room.then(|| Query {
+    pub(super) fn add(
+        &mut self,
+        facts: &Facts,
+        origin: Origin,
+        id: u64,
+        views: Vec<ViewId>,
+    ) -> bool {
+        if self.all.len() >= QUERIES {
+            return false;
+        }
+        let earlier = self
+            .passed
+            .iter()
+            .position(|query| query.id == id)
+            .and_then(|at| self.passed.remove(at));
+        let has_passed = earlier.is_some() || facts.config.planted == Some(PlantedBug::SkipBarrier);
+        let (rounds, held) = (
+            if has_passed { ROUNDS } else { 0 },
+            earlier.map(|query| query.held).unwrap_or_default(),
+        );
+        self.all.push(Query {
             origin,
+            id,
             views,
             since: facts.now,
             rounds,
             is_in_round: false,
-            held: Held::default(),
-        }));
-        has_room
+            held,
+        });
+        true
+    }
+
+    /// Keeps the barrier of an overdue query. One with batches that were not `read` is taken anew, since their only
+    /// holder may be gone.
+    pub(super) fn keep(&mut self, query: Query, read: &Cut) {
+        if query.needs().is_some_and(|held| read.reaches(&held.ends)) {
+            self.passed.drain(..self.passed.len().saturating_sub(QUERIES));
+            self.passed.push_back(query);
+        }
     }
 
     /// Begins a round if queries need one, and notes which batches beyond those that were `read` they wait for.
@@ -159,5 +190,58 @@ impl Queries {
     /// Removes some queries.
     pub(super) fn take(&mut self, mut which: impl FnMut(&Query) -> bool) -> Vec<Query> {
         self.all.extract_if(.., |query| which(query)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::facts::tests::facts_of;
+
+    fn cut(batches: u64) -> Cut {
+        [(Edge::publisher("p", 0), batches)].into_iter().collect()
+    }
+
+    /// Node `a` of three with W = 2, and a query with the id 7.
+    fn begin() -> (Facts, Outbox, Queries) {
+        let (mut facts, mut queries) = (facts_of(&["a", "b", "c"]), Queries::default());
+        facts.roster.see(Duration::ZERO, &facts.members.clone(), 0);
+        assert!(queries.add(&facts, (facts.config.node, 1), 7, Vec::new()));
+        (facts, Outbox::new(1), queries)
+    }
+
+    fn answer(facts: &Facts, out: &mut Outbox, queries: &mut Queries, answers: &[(&str, u64)]) {
+        queries.go_on(facts, out, JobId(1), &Cut::default());
+        for (node, batches) in answers {
+            queries.heard(
+                facts,
+                node.parse().unwrap(),
+                queries.round,
+                &Held { ends: cut(*batches), retired_ms: None },
+            );
+        }
+    }
+
+    #[test]
+    fn a_query_waits_for_what_two_of_three_members_hold_in_two_rounds() {
+        let (facts, mut out, mut queries) = begin();
+        answer(&facts, &mut out, &mut queries, &[("a", 3), ("b", 5)]);
+        answer(&facts, &mut out, &mut queries, &[("a", 3), ("a", 3)]);
+        assert!(!queries.need_only(&cut(9)));
+        answer(&facts, &mut out, &mut queries, &[("c", 4)]);
+        assert!(queries.need_only(&cut(5)) && !queries.need_only(&cut(4)));
+    }
+
+    #[test]
+    fn only_a_repeated_request_keeps_its_barrier() {
+        let (facts, mut out, mut queries) = begin();
+        (0..ROUNDS).for_each(|_| answer(&facts, &mut out, &mut queries, &[("a", 5), ("b", 5)]));
+        let overdue = queries.take(|_| true).remove(0);
+        queries.keep(overdue, &cut(9));
+
+        queries.add(&facts, (facts.config.node, 2), 8, Vec::new());
+        assert!(!queries.need_only(&cut(9)));
+        queries.add(&facts, (facts.config.node, 3), 7, Vec::new());
+        assert!(queries.need_only(&cut(5)) && !queries.need_only(&cut(4)));
     }
 }

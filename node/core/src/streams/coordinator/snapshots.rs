@@ -106,7 +106,7 @@ impl Stream {
         if self.queries.is_empty() {
             return;
         }
-        let log = facts.jobs[job].stream();
+        let (log, read) = (facts.jobs[job].stream(), self.state.cut());
         let ready = self.queries.take(|query| obstacle(&self.state, log, query).is_none());
         let is_wanted = |view| ready.iter().any(|query| query.views.contains(&view));
         if !ready.is_empty()
@@ -130,8 +130,9 @@ impl Stream {
                 ClientResponse::error(ErrorKind::Unavailable, message),
                 Bytes::new(),
             );
+            self.queries.keep(query, &read);
         }
-        self.queries.go_on(facts, out, job, &self.state.cut());
+        self.queries.go_on(facts, out, job, &read);
     }
 
     /// The stream as it is folded, with some of its views.

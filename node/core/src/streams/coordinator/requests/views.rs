@@ -64,7 +64,7 @@ impl Streams {
                 Some(task) => run(out, job, task, Purpose::Rows(origin)),
                 None => super::now(response(ViewResponse::Expired)),
             },
-            ViewRequest::List | ViewRequest::Snapshot(_) if log.is_done() => {
+            ViewRequest::List | ViewRequest::Snapshot { .. } if log.is_done() => {
                 let edges = facts.ledger.edges(job, Edge::is_output);
                 let ends = edges.filter_map(|(edge, held)| {
                     facts.located_at(job, edge, held.meta().end().checked_sub(1)?)
@@ -85,10 +85,10 @@ impl Streams {
                     &manifest,
                 ))))
             }
-            ViewRequest::Snapshot(mut wanted) => {
+            ViewRequest::Snapshot { query, views: mut wanted } => {
                 wanted.truncate(VIEWS);
                 let stream = self.with_columns(log, job)?;
-                if !stream.queries.add(facts, origin, wanted) {
+                if !stream.queries.add(facts, origin, query, wanted) {
                     return Err(ClientError::new(
                         ErrorKind::Unavailable,
                         "many queries wait: try again",
