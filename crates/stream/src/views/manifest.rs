@@ -234,13 +234,14 @@ impl Manifest {
         }
     }
 
-    /// Retires the events before a time. `cut` has the same batches as its own.
-    pub fn retire(&mut self, retired_ms: i64, cut: Cut) {
+    /// Retires the events before a time. Those before `aged_ms` are older than the retention; a limit of bytes may
+    /// retire later ones, which shortens the life of no view. `cut` has the same batches as its own.
+    pub fn retire(&mut self, retired_ms: i64, aged_ms: i64, cut: Cut) {
         (self.progress.final_ms, self.cut) = (retired_ms, cut);
         self.oldest_ms =
             self.oldest_ms.or(self.panes.range(..retired_ms).next().map(|(start, _)| *start));
         self.panes = self.panes.split_off(&retired_ms);
-        self.trees.values_mut().for_each(|tree| tree.retire(retired_ms));
+        self.trees.values_mut().for_each(|tree| tree.retire(retired_ms, aged_ms));
     }
 
     /// It is about to be written.

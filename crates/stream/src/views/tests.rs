@@ -196,7 +196,7 @@ proptest! {
                 Action::Fold(events) => bench.fold(events),
                 Action::Displace(at) => bench.displace(at),
                 Action::Compact(flush) => bench.compact(flush),
-                Action::RetireDay(day) => bench.manifest.retire(bench.manifest.progress.final_ms.max(day * 24 * HOUR), Cut::default()),
+                Action::RetireDay(day) => bench.manifest.retire(bench.manifest.progress.final_ms.max(day * 24 * HOUR), i64::MAX, Cut::default()),
                 Action::Restart => bench.restart(),
                 Action::Publish => _ = bench.publish(),
             }
@@ -231,4 +231,12 @@ fn a_missing_segment_gives_no_smaller_answer() {
     let reading =
         Reading { view: &bench.view, load: &|_, _| Err(TreeError::Missing), step_bytes: 100 };
     assert_eq!(view.page(&KeyRange::ALL, &[], reading).unwrap_err(), TreeError::Missing);
+}
+
+#[test]
+fn events_that_are_retired_early_do_not_shorten_a_view() {
+    let mut manifest = Manifest::default();
+    manifest.add_view(VIEW, 10 * HOUR, &|_| BatchSet::new());
+    manifest.retire(96 * HOUR, 24 * HOUR, Cut::default());
+    assert_eq!(manifest.trees[&VIEW].readable().expired_ms, Some(14 * HOUR));
 }

@@ -79,9 +79,10 @@ impl Tree {
         self.failed.retain(|pane, _| !void.panes.contains(pane));
     }
 
-    /// The events before this time are retired.
-    pub(super) fn retire(&mut self, retired_ms: i64) {
-        self.expired_ms = Some(retired_ms.saturating_sub(self.outlives_ms));
+    /// See [`Manifest::retire`](super::Manifest::retire).
+    pub(super) fn retire(&mut self, retired_ms: i64, aged_ms: i64) {
+        self.expired_ms =
+            self.expired_ms.max(Some(aged_ms.min(retired_ms).saturating_sub(self.outlives_ms)));
         let failed =
             self.failed.extract_if(..retired_ms, |_, _| true).map(|(_, events)| events).sum();
         self.failed.insert(RETIRED, failed);

@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{NodeId, frame};
+use cortado_stream::Cut;
 
 use super::Core;
 use crate::jobs::purpose::{Asked, Fetch};
@@ -93,14 +94,7 @@ impl Core {
                 self.out.send(from, held_here(&self.facts, job, round))
             }
             PeerMessage::Held { job, round, ends, retired_ms } => {
-                self.streams.on_held(
-                    &self.facts,
-                    from,
-                    job,
-                    round,
-                    &Held { ends: ends.into_iter().collect(), retired_ms },
-                );
-                self.drive_stream(job);
+                self.on_held(from, job, round, &Held { ends: Cut::from_iter(ends), retired_ms });
             }
             PeerMessage::Retire { job, before_ms, generation } => {
                 self.on_retire(from, job, (before_ms, generation));

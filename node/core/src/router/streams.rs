@@ -1,15 +1,19 @@
 //! Streams: their coordinator, and the clients that ask about them.
 
 use cortado_protocol::stream::StreamRequest;
-use cortado_protocol::{Coverage, Edge, JobId, SlotSet};
+use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
 
 use super::Core;
+use crate::clients::answers;
 use crate::effect::NotTaken;
 use crate::jobs::purpose::Origin;
 use crate::jobs::slot_tasks::{Kind, SlotRequest};
+use crate::jobs::task::TaskOutput;
 use crate::storage::replicate::Asker;
 use crate::streams::coordinator;
+use crate::streams::coordinator::barrier::Held;
 use crate::streams::coordinator::requests::Answer;
+use crate::streams::task::StreamOutput;
 
 impl Core {
     /// Carries out what streams returned.
@@ -45,6 +49,27 @@ impl Core {
     pub(super) fn on_committed(&mut self, job: JobId, batches: Vec<(Edge, Coverage)>) {
         let next = self.streams.on_committed(&self.facts, &mut self.out, job, batches);
         self.lead_streams(next);
+    }
+
+    /// A member says which batches of a stream it holds.
+    pub(super) fn on_held(&mut self, from: NodeId, job: JobId, round: u64, held: &Held) {
+        self.streams.on_held(&self.facts, from, job, round, held);
+        self.drive_stream(job);
+    }
+
+    /// The views of a stream that has ended were read for a client.
+    pub(super) fn on_ended_views(
+        &mut self,
+        of: (Origin, JobId),
+        is_list: bool,
+        output: TaskOutput,
+    ) {
+        match output {
+            TaskOutput::Stream(StreamOutput::End(end)) => {
+                self.streams.on_ended_views(&self.facts, &mut self.out, of, end, is_list)
+            }
+            failed => answers::on_rows(&mut self.out, of.0, failed),
+        }
     }
 
     /// Performs the steps of a stream that are possible now.

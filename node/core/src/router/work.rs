@@ -12,7 +12,6 @@ use crate::clients::answers::{self, answer};
 use crate::jobs::purpose::{Purpose, WorkKey};
 use crate::jobs::slot_tasks::{self, SlotRequest};
 use crate::jobs::task::TaskOutput;
-use crate::streams::task::StreamOutput;
 
 impl Core {
     /// A coordinator requests work on slots. If the batches are dropped, it receives the reason instead.
@@ -145,16 +144,9 @@ impl Core {
                 answers::on_stream_summary(&mut self.out, origin, output);
             }
             Purpose::Rows(origin) => answers::on_rows(&mut self.out, origin, output),
-            Purpose::EndedViews { origin, job, is_list } => match output {
-                TaskOutput::Stream(StreamOutput::End(end)) => self.streams.on_ended_views(
-                    &self.facts,
-                    &mut self.out,
-                    (origin, job),
-                    end,
-                    is_list,
-                ),
-                failed => answers::on_rows(&mut self.out, origin, failed),
-            },
+            Purpose::EndedViews { origin, job, is_list } => {
+                self.on_ended_views((origin, job), is_list, output)
+            }
             Purpose::Deliver(job, webhook) => {
                 let of = (job, webhook);
                 self.streams.on_delivery_rows(&self.facts, &mut self.out, of, output);

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use cortado_engine::mebi;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::crash::Crash;
@@ -27,27 +26,16 @@ use crate::outbox::Outbox;
 use crate::streams::log::StoredSet;
 use crate::streams::task::{OutputRun, RowsWanted, StreamTask};
 
+mod answer;
 mod views;
+
+pub(crate) use answer::Answer;
+use answer::{not_ended, now};
 
 /// Most publishers of a stream of which anything is kept, in all generations.
 const PUBLISHERS: usize = 10_000;
 /// Most entries that are searched for the pieces of one row.
 const PIECES: u64 = 1_024;
-
-/// The answer to a request.
-#[must_use]
-pub(crate) enum Answer {
-    /// The answer is known now, with its tail.
-    Now(Box<ClientResponse>, Bytes),
-    /// A task will answer.
-    Later,
-    /// The job's status, once this entry of the job log is durable.
-    Record(Box<JobEntry>),
-}
-
-fn now(response: ClientResponse) -> Answer {
-    Answer::Now(Box::new(response), Bytes::new())
-}
 
 impl Streams {
     /// Handles a request of a client about a stream that this node coordinates.
@@ -389,9 +377,4 @@ fn put(
         Ok(_) => Ok(JobEntry::schemas(rules, set, files)),
         Err(error) => refuse(ErrorKind::BadInput, error.to_string()),
     }
-}
-
-/// Refuses requests after the stream's end.
-fn not_ended(log: &JobLog) -> Result<(), ClientError> {
-    log.ended().map_or(Ok(()), Err)
 }

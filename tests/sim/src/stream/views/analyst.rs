@@ -111,8 +111,10 @@ pub(crate) struct Analyst {
     phase: Phase,
     steps: VecDeque<Step>,
     asking: Asking,
-    /// When the present request was sent, and how many batches were acknowledged by then.
+    /// When the present snapshot was first asked for, and how many batches were acknowledged by then.
     asked: (Duration, usize),
+    /// The number of that query, until it is answered.
+    query: Option<u64>,
     rng: StdRng,
     /// The share of its turns with a snapshot. Snapshots hurry the stream, so some runs have none while events come.
     curiosity: f64,
@@ -175,6 +177,7 @@ impl Analyst {
             steps: VecDeque::new(),
             asking: Asking::default(),
             asked: (Duration::ZERO, 0),
+            query: None,
             curiosity: [0.0, 0.3, 1.0][rng.random_range(0..3)],
             scans: rng.random_range(0..3),
             rng,
@@ -279,11 +282,18 @@ impl Analyst {
             Some(Step::Pages(paging)) => {
                 StreamRequest::View(ViewRequest::Page(paging.request.clone()))
             }
-            Some(Step::Snapshot) => StreamRequest::View(ViewRequest::Snapshot(
-                self.existing().map(|(_, view)| view.id()).collect(),
-            )),
+            Some(Step::Snapshot) => {
+                // A repeated request is the same query.
+                if self.query.is_none() {
+                    self.asked = (now, self.journal.acknowledged.len());
+                }
+                let query = *self.query.get_or_insert(now.as_nanos() as u64);
+                StreamRequest::View(ViewRequest::Snapshot {
+                    query,
+                    views: self.existing().map(|(_, view)| view.id()).collect(),
+                })
+            }
         };
-        self.asked = (now, self.journal.acknowledged.len());
         self.asking.ask(now, ClientRequest::Stream(self.job, request))
     }
 
@@ -344,6 +354,7 @@ impl Analyst {
                 Ok(self.views[view].status.is_none().then_some(Step::Identify(view)))
             }
             (Step::Snapshot, ViewResponse::Snapshot(snapshot)) => {
+                self.query = None;
                 let cut = frame::from_postcard(&tail).map_err(|error| error.to_string())?;
                 let is_ready = |view: &Followed| {
                     snapshot.views.iter().any(|of| of.id == view.id() && of.filling.is_none())

@@ -15,7 +15,7 @@ use cortado_protocol::{Coverage, Edge, JobId};
 use cortado_stream::views::Pinned;
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 
-use super::{Answer, not_ended};
+use super::answer::{Answer, not_ended, now};
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
 use crate::jobs::purpose::{Origin, Purpose};
@@ -62,7 +62,7 @@ impl Streams {
             }
             ViewRequest::Page(page) => match self.page(facts, job, page) {
                 Some(task) => run(out, job, task, Purpose::Rows(origin)),
-                None => super::now(response(ViewResponse::Expired)),
+                None => now(response(ViewResponse::Expired)),
             },
             ViewRequest::List | ViewRequest::Snapshot { .. } if log.is_done() => {
                 let edges = facts.ledger.edges(job, Edge::is_output);
@@ -80,10 +80,7 @@ impl Streams {
             ViewRequest::List => {
                 let manifest =
                     self.with_columns(log, job)?.state.manifest().cloned().unwrap_or_default();
-                super::now(response(ViewResponse::Views(snapshots::statuses(
-                    log.stream(),
-                    &manifest,
-                ))))
+                now(response(ViewResponse::Views(snapshots::statuses(log.stream(), &manifest))))
             }
             ViewRequest::Snapshot { query, views: mut wanted } => {
                 wanted.truncate(VIEWS);

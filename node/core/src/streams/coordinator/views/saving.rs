@@ -120,7 +120,8 @@ impl Stream {
     pub(in crate::streams::coordinator) fn retire_views(&mut self, batch: &mut OutputBatch) {
         if let (Some(live), Some(left)) = (&mut self.state.views.live, &batch.retired) {
             let mut manifest = live.manifest.clone();
-            manifest.retire(self.plan.last_end_by(left.before_ms), left.cut.clone());
+            let aged_ms = batch.until_ms.saturating_sub(self.plan.retention_ms().unwrap_or(0));
+            manifest.retire(self.plan.last_end_by(left.before_ms), aged_ms, left.cut.clone());
             live.edge = Some(self.edge);
             batch.attachment = Some(attach(live, manifest, Some(left.before_ms)));
         }

@@ -1,0 +1,27 @@
+//! The ways in which a stream's coordinator answers a client.
+
+use bytes::Bytes;
+use cortado_protocol::client::{ClientError, ClientResponse};
+use cortado_protocol::job::JobEntry;
+
+use crate::jobs::log::JobLog;
+
+/// The answer to a request.
+#[must_use]
+pub(crate) enum Answer {
+    /// The answer is known now, with its tail.
+    Now(Box<ClientResponse>, Bytes),
+    /// A task will answer.
+    Later,
+    /// The job's status, once this entry of the job log is durable.
+    Record(Box<JobEntry>),
+}
+
+pub(super) fn now(response: ClientResponse) -> Answer {
+    Answer::Now(Box::new(response), Bytes::new())
+}
+
+/// Refuses requests after the stream's end.
+pub(super) fn not_ended(log: &JobLog) -> Result<(), ClientError> {
+    log.ended().map_or(Ok(()), Err)
+}
