@@ -273,7 +273,8 @@ impl Manifest {
         let filling = fill.map(|fill| fill.batches.values().map(Coverage::count).sum());
         let filling = if tree.is_some() { filling } else { Some(self.cut.batches()) };
         let Tree { from_ms, expired_ms, failed, error, published_cut, .. } = tree.unwrap_or(&new);
-        let published = frame::to_postcard(published_cut);
+        let is_told = self.is_exact(id) && tree.is_some_and(|tree| !tree.has_news(tree.published));
+        let published = frame::to_postcard(if is_told { &self.cut } else { published_cut });
         let failed = failed.values().sum();
         let error = error.clone().filter(|_| failed > 0);
         ViewStatus {
