@@ -55,6 +55,7 @@ pub struct Known {
 
 /// The outcome of a round.
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "one is made for each round, and not kept")]
 pub enum Made {
     /// It can be published.
     Batch(OutputBatch),

@@ -70,7 +70,7 @@ fn count(setting: &Setting) -> Result<u32, SqlError> {
 }
 
 fn unknown(setting: &Setting) -> SqlError {
-    let advice = match nearest(&setting.key, KEYS.into_iter()) {
+    let advice = match nearest(&setting.key, KEYS) {
         Some(near) => format!("did you mean {near}?"),
         None => format!("expected {}", KEYS.join(", ")),
     };

@@ -54,7 +54,7 @@ impl<'d> Dedup<'d> {
         index: &mut IdIndex,
         scratch: &dyn Scratch,
     ) -> BatchSet {
-        self.events.sort_unstable_by(|a, b| a.event.cmp(&b.event));
+        self.events.sort_unstable_by_key(|seen| seen.event);
         let new = minus(&self.known, index.batches());
         let of_new =
             self.events.iter().map(|of| of.event).filter(|of| contains(&new, batch_of(of.place)));
@@ -95,7 +95,7 @@ impl<'d> Dedup<'d> {
 
     /// Puts the events in order. A segment that fails halfway leaves some of them twice.
     pub(crate) fn sort(&mut self) {
-        self.events.sort_by(|a, b| a.event.cmp(&b.event));
+        self.events.sort_by_key(|seen| seen.event);
         self.events.dedup_by(|a, b| a.event == b.event);
     }
 
