@@ -1,7 +1,5 @@
 //! Answers while nodes die: they include every acknowledged event, or there are none.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use serde_json::{Value, json};
 
 use super::meter::{HOURLY, Meter, prompt, usage};

@@ -1,7 +1,5 @@
 //! What views compute, and how queries read them.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use serde_json::json;
 use tests::cluster::path_text;
 

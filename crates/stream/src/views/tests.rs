@@ -78,7 +78,7 @@ impl Bench {
         for &Event { hour, who, n } in events {
             rows.push(
                 hour * HOUR,
-                [Value::Null, Value::Number(who.into()), Value::Number(n.into())].into_iter(),
+                [Value::Null, Value::Number(who.into()), Value::Number(n.into())],
             );
         }
         self.view

@@ -379,7 +379,7 @@ impl Streams {
             TaskOutput::Stream(StreamOutput::Views(round, change)) => {
                 stream.on_view_task(facts, job, round, change)
             }
-            TaskOutput::Stream(StreamOutput::Output(round)) => stream.write(job, round),
+            TaskOutput::Stream(StreamOutput::Output(round)) => stream.write(job, *round),
             TaskOutput::Stream(StreamOutput::Touched(touches, making)) => {
                 stream.leave_out(facts, out, job, (&touches, making));
             }

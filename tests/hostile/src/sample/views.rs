@@ -50,7 +50,7 @@ pub(super) fn requests() -> [ViewRequest; 6] {
         ViewRequest::Drop(view),
         ViewRequest::List,
         ViewRequest::Definition(view),
-        ViewRequest::Snapshot(vec![view]),
+        ViewRequest::Snapshot { query: 7, views: vec![view] },
         ViewRequest::Page(PageRequest { snapshot: 6, view, range, from: vec![7] }),
     ]
 }

@@ -111,13 +111,13 @@ impl Stream {
         &mut self,
         facts: &Facts,
         job: JobId,
-        round: Option<EncodedRound>,
+        round: Option<Box<EncodedRound>>,
         change: Change,
     ) {
         let Some(live) = &mut self.state.views.live else { return };
         live.outcome = Some(change);
         match round {
-            Some(round) => self.write(job, round),
+            Some(round) => self.write(job, *round),
             None => self.commit_view_step(facts, job),
         }
     }

@@ -27,7 +27,7 @@ pub enum StreamOutput {
     /// Of [`super::StreamTask::Published`], if its entries have no whole round.
     Unfinished(Vec<Unfinished>),
     /// Of [`super::StreamTask::Publish`] and [`super::StreamTask::Late`].
-    Output(EncodedRound),
+    Output(Box<EncodedRound>),
     /// Of [`super::StreamTask::Publish`], if the round may affect windows outside of it: all windows that may be
     /// affected, and the input of the round.
     Touched(Vec<Touch>, Box<Making>),
@@ -43,7 +43,7 @@ pub enum StreamOutput {
         gone: u64,
     },
     /// Of a step of the views: what has to be written, and what changes once that is durable.
-    Views(Option<EncodedRound>, Change),
+    Views(Option<Box<EncodedRound>>, Change),
     /// Rows of a view for a client.
     Page(Page),
     /// The views of a stream that has ended, if it had columns.

@@ -94,7 +94,7 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
             let merged = segments.read(records, |reading| compaction.step(reading))?;
             let logged = merged.segments.iter().filter(|_| compaction.is_logged);
             let round = attached(&pattern, logged.cloned().map(Attachment::Segment));
-            Ok(StreamOutput::Views(round, Change::Merged(merged)))
+            Ok(StreamOutput::Views(round.map(Box::new), Change::Merged(merged)))
         }
         ViewTask::Sweep(segments, sweep, pattern) => {
             let StoredView { id, spec, .. } = &*segments.view;
@@ -110,7 +110,7 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
                 rows: Compressed::of(&rows),
             };
             let (round, rows) = (attached(&pattern, entries.map(entry)), swept.rows.len() as u64);
-            Ok(StreamOutput::Views(round, Change::Swept { next: swept.next, rows }))
+            Ok(StreamOutput::Views(round.map(Box::new), Change::Swept { next: swept.next, rows }))
         }
         ViewTask::Page(segments, view, PageRequest { range, from, .. }) => segments
             .read(records, |reading| view.page(&range, &from, reading))
@@ -150,5 +150,5 @@ fn absorbed(
         attachment: Some(Attachment::Conflicts { is_last: more == 0 }),
         ..pattern.clone()
     }));
-    Ok(StreamOutput::Views(round, Change::Absorbed(absorbed)))
+    Ok(StreamOutput::Views(round.map(Box::new), Change::Absorbed(absorbed)))
 }
