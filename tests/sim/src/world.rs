@@ -240,6 +240,8 @@ impl World {
         if let Some((at, pause)) = self.scenario.upgrade {
             self.plan(at, Event::Upgrade(pause));
         }
+        // With the smallest budgets, a view takes a round trip for every few rows.
+        let limit = if self.scenario.views.is_some() { 3 * limit } else { limit };
         while !self.clients.iter().all(Actor::is_over) {
             self.step()?;
             if let Some(message) = self.clients.iter().find_map(Actor::failure) {

@@ -82,6 +82,11 @@ fn views_are_the_models_under_mixed_faults() {
     assert!(deletions > 0 && scans > 0 && too_late > 0, "{all:?}");
 }
 
+#[test]
+fn views_close_although_the_clock_of_their_coordinator_is_behind() {
+    assert!(run(162, Scenario::with_views(162)).views.rows > 0);
+}
+
 /// Each run also checks that no old node is sent a new message or record.
 #[test]
 fn a_rolling_upgrade_of_five_nodes_under_uploads_and_a_stream_gives_the_models_answers() {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge};
@@ -32,6 +33,11 @@ impl State {
         self.dirty = self.windows.keys().copied().collect();
         self.settle(&manifest, [])?;
         Ok(Some(Box::new(Live { manifest, ..Live::default() })))
+    }
+
+    /// The latest time on the clocks of the publishers.
+    pub(crate) fn clock_ms(&self, now: Duration) -> Option<i64> {
+        self.sources.values().filter_map(|source| source.clock_ms(now)).max()
     }
 
     /// The panes with batches that are not folded, and the retired ones that still decide what counts in others.

@@ -110,6 +110,12 @@ impl Source {
         !self.ended && (now >= self.active_at + idle || is_left_behind)
     }
 
+    /// About what the publisher's clock shows now, if a batch was read.
+    pub(super) fn clock_ms(&self, now: Duration) -> Option<i64> {
+        let silent_ms = now.saturating_sub(self.heard_at).as_millis() as i64;
+        (self.sent_at_ms < i64::MAX).then(|| self.sent_at_ms.saturating_add(silent_ms))
+    }
+
     /// How long its low watermark has stood still.
     pub(in crate::streams::coordinator) fn still_for(&self, now: Duration) -> Duration {
         now.saturating_sub(self.grown_at)

@@ -30,11 +30,12 @@ impl Maintenance<'_> {
             || self.is_hurried()
             || self.stream.queries.need_only(&read);
         if is_wanted && self.has_reached_target() && !self.live.manifest.is_repairing() {
-            // Silent publishers close no window that is still running.
+            // Silent publishers close no window that is still running. This node's clock may be behind theirs.
+            let clock_ms =
+                self.stream.state.clock_ms(self.facts.now).max(Some(self.facts.wall_ms as i64));
             let watermark =
                 self.stream.state.watermark(self.log, &self.stream.plan, self.facts.now);
-            (self.live.target, self.live.closing_ms) =
-                (read, watermark.min(Some(self.facts.wall_ms as i64)));
+            (self.live.target, self.live.closing_ms) = (read, watermark.min(clock_ms));
         }
         if !self.has_reached_target()
             && self.new_batches(&self.stream.state.unfolded_panes()).is_empty()
