@@ -459,8 +459,10 @@ impl World {
         let Some(process) = &mut self.nodes[node].process else { return };
         let mut effects = Vec::new();
         process.core.handle(now, unix_ms, input, &mut effects);
+        // The rows of a view fill a whole answer to their reader.
+        let largest = if self.scenario.views.is_some() { LARGEST + (1 << 20) } else { LARGEST };
         for (queue, bytes, limit) in process.core.queues() {
-            if bytes > limit + LARGEST {
+            if bytes > limit + largest {
                 let id = self.nodes[node].id;
                 self.violation = Some(format!("{id}: {bytes} bytes in '{queue}', at most {limit}"));
             }
