@@ -91,7 +91,7 @@ fn views_close_although_the_clock_of_their_coordinator_is_behind() {
 #[test]
 fn a_rolling_upgrade_of_five_nodes_under_uploads_and_a_stream_gives_the_models_answers() {
     let (ms, mut with_both_rules) = (Duration::from_millis, 0);
-    for seed in 0..10 {
+    for seed in 0..25 {
         let scenario = Scenario {
             upgrade: Some((ms(1_500), ms(700))),
             begin: ms(500)..ms(900),

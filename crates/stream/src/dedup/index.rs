@@ -11,7 +11,7 @@ use cortado_protocol::view::BatchSet;
 use super::filter::Filter;
 use super::run::{Run, merged};
 use super::sighting::{IdHash, Sighting};
-use crate::batch_set::{extend, intersects};
+use crate::batch_set::{batch_of, contains, extend, intersects, minus};
 
 /// Most sightings that stay in memory.
 const RECENT: usize = 16 << 10;
@@ -43,6 +43,9 @@ pub(crate) struct IdIndex {
     /// The newest sightings and their batches. They are sorted before each use.
     recent: Vec<Sighting>,
     recent_batches: BatchSet,
+    /// Those of them that no fold has needed since `aged`.
+    unneeded: BatchSet,
+    aged: Duration,
     segments: Vec<Segment>,
     /// The batches of both.
     batches: BatchSet,
@@ -66,13 +69,21 @@ impl IdIndex {
     /// A fold begins that needs these batches.
     pub(super) fn begin(&mut self, near: &BatchSet, now: Duration, memory: usize) {
         (self.used, self.memory) = (now, memory);
+        self.unneeded = minus(&self.unneeded, near);
         let needed = self.segments.iter_mut().filter(|of| intersects(&of.batches, near));
         needed.for_each(|segment| segment.used = now);
         self.shrink();
     }
 
-    /// Drops the segments that no fold has needed since this time.
+    /// Drops the sightings that no fold has needed since this time.
     pub(super) fn drop_cold(&mut self, since: Duration) {
+        if self.aged < since {
+            self.recent.retain(|of| !contains(&self.unneeded, batch_of(of.place)));
+            self.recent_batches = minus(&self.recent_batches, &self.unneeded);
+            (self.unneeded, self.aged) = (self.recent_batches.clone(), self.used);
+            self.recount();
+        }
+
         if self.segments.extract_if(.., |segment| segment.used < since).count() > 0 {
             self.recount();
         }
