@@ -46,7 +46,7 @@ fn a_node_with_1024_files_refuses_readers_and_goes_on_storing() {
 
     // These events fill the log's first segment, so the node opens another file.
     let first = cluster.segments("node-1");
-    cluster.publish_plain("p", 0, 150);
+    cluster.publish_plain("p", 0, 750);
     assert_ne!(cluster.segments("node-1"), first);
     assert!(readers[0].any(|line| line.contains("window_start")));
 }

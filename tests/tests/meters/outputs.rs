@@ -14,7 +14,7 @@ fn readers_and_a_webhook_follow_a_running_hour() {
         "A".repeat(32)
     );
     let meter =
-        Meter::up(1, &[&usage("idle = '1s'"), &HOURLY.replace("retention = '400d'", &options)]);
+        Meter::up(1, &[&usage("idle = '1h'"), &HOURLY.replace("retention = '400d'", &options)]);
     let delivered = |tokens: u32, state: &str| -> Value {
         wait_for(&format!("the {state} row with {tokens} tokens"), 20, || {
             let mut rows = webhook.taken().into_iter().map(|(_, row)| row);
@@ -33,14 +33,24 @@ fn readers_and_a_webhook_follow_a_running_hour() {
         headers["authorization"] == "Bearer 7" && headers["webhook-signature"].starts_with("v1,")
     );
 
-    wait_for("the publisher to be idle", 20, || {
-        let publisher = meter.events(&["status", "--json"]).json()["publishers"][0].take();
-        (publisher["idle"] == true || publisher["ended"] == true).then_some(())
-    });
     let rows = meter.events(&["tail", "hourly", "--no-follow", "--json"]).json_lines();
-    assert!(rows.len() >= 2 && rows.iter().all(|row| row["state"] != "final"), "{rows:?}");
+    assert!(rows.len() >= 2 && rows.iter().all(|row| row["state"] == "open"), "{rows:?}");
     meter.post(&[prompt(3, "11-30T23:30", "birch", 1)]);
     delivered(15, "closed");
     meter.events(&["stop", "--wait"]);
     delivered(15, "final");
+}
+
+#[test]
+fn silence_closes_past_windows_but_no_running_one() {
+    let century = "CREATE MATERIALIZED VIEW century AS
+                   SELECT date_bin(INTERVAL '36500 days', time) AS start, sum(tokens) AS tokens FROM usage GROUP BY ALL";
+    let meter = Meter::up(1, &[&usage("idle = '100ms'"), HOURLY, century]);
+    let last = |view| meter.events(&["tail", view, "--no-follow", "--json"]).json_lines().pop();
+    meter.post(&[prompt(1, "11-30T21:05", "acme", 10)]);
+    wait_for("the closed hour", 20, || last("hourly").filter(|row| row["state"] == "closed"));
+
+    meter.post(&[prompt(2, "11-30T21:06", "acme", 5)]);
+    let row = wait_for("the new total", 20, || last("century").filter(|row| row["tokens"] == 15));
+    assert_eq!(row["state"], "open");
 }
