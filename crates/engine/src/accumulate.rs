@@ -152,7 +152,12 @@ impl Accumulator {
     }
 
     /// Adds a value to a group; `key` is its place in the order.
-    fn add<'a>(&mut self, group: usize, value: Cell<'a>, key: impl FnOnce() -> Cell<'a>) {
+    pub(crate) fn add<'a>(
+        &mut self,
+        group: usize,
+        value: Cell<'a>,
+        key: impl FnOnce() -> Cell<'a>,
+    ) {
         let empty = self.counts[group] == 0;
         match (&mut self.states, value) {
             (States::Sums(sums), Cell::Number(number)) => sums.add(group, 0, number),

@@ -15,6 +15,7 @@ mod items;
 mod load;
 mod nodes;
 mod parameters;
+mod percentile;
 mod query;
 mod scope;
 mod select;
@@ -45,8 +46,18 @@ const COLUMNS: usize = 1_024;
 
 /// Makes the logical plan of a job. Call it within [`crate::expr::on_large_stack`].
 pub(crate) fn bind(work: &Work, catalog: &Catalog) -> Result<Logical, Unprepared> {
+    bind_for(work, catalog, false)
+}
+
+/// Like [`bind`], for the query of a view. All its aggregates have states that can be merged.
+pub(crate) fn bind_view(query: &Query, catalog: &Catalog) -> Result<Logical, Unprepared> {
+    bind_for(&Work::Reports(vec![(String::new(), query.clone())]), catalog, true)
+}
+
+fn bind_for(work: &Work, catalog: &Catalog, is_view: bool) -> Result<Logical, Unprepared> {
     let mut binder = Binder {
         catalog,
+        is_view,
         plan: Logical::default(),
         reads: Vec::new(),
         parameters: Vec::new(),
@@ -68,6 +79,7 @@ pub(crate) fn bind(work: &Work, catalog: &Catalog) -> Result<Logical, Unprepared
 /// What all queries of a job share.
 struct Binder<'c> {
     catalog: &'c Catalog,
+    is_view: bool,
     plan: Logical,
     /// Every column that an expression has named. Those since the start of a subquery tell what it depends on.
     reads: Vec<Read>,

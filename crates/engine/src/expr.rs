@@ -28,7 +28,8 @@ mod time_pattern;
 mod unit;
 
 pub(crate) use aggregate::{
-    Aggregate, AggregateKind, Outcome, RowOrder, Spread, State, parse_aggregate,
+    Aggregate, AggregateKind, Nearest, Outcome, Rank, RowOrder, Selection, Spread, State,
+    parse_aggregate,
 };
 pub(crate) use compile::casts::spelling_of;
 pub(crate) use compile::times::BIN_ORIGIN;

@@ -13,6 +13,7 @@ mod counter;
 mod definition;
 mod draft;
 mod folder;
+mod histogram;
 mod json;
 mod key;
 mod merger;

@@ -65,6 +65,8 @@ fn views_that_are_added_later_have_all_events() {
     let total =
         "SELECT count(DISTINCT subject) AS subjects, arg_max(tokens, time) AS latest FROM usage";
     assert_eq!(view("total", total), ["2,64"]);
+    let typical = "SELECT median(tokens) AS p50, quantile_disc(tokens, 0.9) AS p90 FROM usage";
+    assert_eq!(view("typical", typical), ["8.0,64"]);
 
     meter.csv("CREATE TABLE tiers AS SELECT 'acme' AS subject, 'gold' AS tier");
     let by_tier =
@@ -75,6 +77,7 @@ fn views_that_are_added_later_have_all_events() {
     let both =
         meter.ask("SELECT n, (SELECT sum(n) FROM monthly) FROM by_tier WHERE tier = 'gold'").json();
     assert_eq!((&both["rows"], both["cuts"].as_array().unwrap().len()), (&json!([[223, 255]]), 1));
+    assert_eq!(meter.csv("FROM typical"), ["12.0,128"]);
     let shown = meter.rows("SHOW VIEWS")[2].take();
     let expected =
         ["hourly", "usage", "hour", r#"["subject","model"]"#, r#"["tokens","calls"]"#, "ready"];

@@ -1,16 +1,15 @@
-//! Binds aggregates, over groups or over windows. `DISTINCT` and percentiles number the rows with a window function
-//! first, so they spill like a sort.
+//! Binds aggregates, over groups or over windows. `DISTINCT` numbers the rows with a window function first, so it
+//! spills like a sort. A view never has all rows at once, and selects the values from a histogram instead.
 
-use sqlparser::ast::{Expr, Spanned};
+use sqlparser::ast::Expr;
 
 use super::call::Call;
 use super::error::{Binding, refuse, wrong};
 use super::expression::Block;
 use super::query::keys_of;
 use super::windowing::Over;
-use crate::expr::{AggregateKind, Arithmetic, Comparison, Compiled, NodeId, Op, RowOrder};
+use crate::expr::{AggregateKind, Comparison, NodeId, Op, RowOrder, Selection};
 use crate::logical::{Bound, Frame, SortKey, WindowFunction};
-use crate::number::power_of_ten;
 use crate::types::{ColumnType, Type};
 
 /// How a call is bound.
@@ -110,6 +109,9 @@ impl Block<'_, '_> {
             AggregateKind::Count if call.is_distinct && over.is_none() => {
                 return Ok(self.reduce(AggregateKind::CountDistinct, Some(value), None));
             }
+            _ if call.is_distinct && self.selects(over) => {
+                return Ok(self.reduce_selected(kind, value, Selection::Distinct));
+            }
             _ if call.is_distinct => value = self.once(value, over),
             _ => {}
         }
@@ -117,7 +119,7 @@ impl Block<'_, '_> {
     }
 
     /// An argument, which is null in the rows that `FILTER` leaves out.
-    fn filtered(
+    pub(super) fn filtered(
         &mut self,
         value: NodeId,
         filter: Option<NodeId>,
@@ -133,7 +135,12 @@ impl Block<'_, '_> {
         Ok(filter.map_or(value, |filter| self.binder.plan.scalars.only_if(filter, value)))
     }
 
-    fn reduce(&mut self, kind: AggregateKind, arg: Option<NodeId>, over: Option<&Over>) -> NodeId {
+    pub(super) fn reduce(
+        &mut self,
+        kind: AggregateKind,
+        arg: Option<NodeId>,
+        over: Option<&Over>,
+    ) -> NodeId {
         let scalars = &mut self.binder.plan.scalars;
         match over {
             Some(over) => {
@@ -143,15 +150,34 @@ impl Block<'_, '_> {
         }
     }
 
+    /// Whether an aggregate selects its values itself.
+    pub(super) fn selects(&self, over: Option<&Over>) -> bool {
+        self.binder.is_view && over.is_none()
+    }
+
+    pub(super) fn reduce_selected(
+        &mut self,
+        kind: AggregateKind,
+        arg: NodeId,
+        selection: Selection,
+    ) -> NodeId {
+        self.grouping.add_selected(&mut self.binder.plan.scalars, kind, arg, selection)
+    }
+
     /// A function over the rows that an aggregate sees, in the partitions and the order of `inner`.
-    fn below(&mut self, function: WindowFunction, mut inner: Over, over: Option<&Over>) -> NodeId {
+    pub(super) fn below(
+        &mut self,
+        function: WindowFunction,
+        mut inner: Over,
+        over: Option<&Over>,
+    ) -> NodeId {
         inner.partition.splice(..0, over.iter().flat_map(|over| over.partition.iter().copied()));
         let windows = if over.is_some() { &mut self.windows } else { &mut self.grouping.windows };
         windows.add(&mut self.binder.plan.scalars, function, inner)
     }
 
     /// The value in one of the rows that have it, and null in the others.
-    fn once(&mut self, value: NodeId, over: Option<&Over>) -> NodeId {
+    pub(super) fn once(&mut self, value: NodeId, over: Option<&Over>) -> NodeId {
         let equals = Over { partition: vec![value], order: Vec::new(), frame: Frame::WHOLE };
         let number = self.below(WindowFunction::RowNumber, equals, over);
         let one = self.binder.constant(1, Type::Int);
@@ -179,95 +205,10 @@ impl Block<'_, '_> {
         let order = Some(RowOrder { node, ty, descending });
         Ok(self.grouping.add(&mut self.binder.plan.scalars, kind, Some(value), order))
     }
-
-    fn percentile(
-        &mut self,
-        form: Form,
-        call: &Call<'_>,
-        filter: Option<NodeId>,
-        over: Option<&Over>,
-    ) -> Binding<NodeId> {
-        let ((value, descending), fraction) = match (form, &call.args[..]) {
-            (Form::Median, _) => {
-                ((call.exactly::<1>()?[0], false), self.binder.constant(5, Type::Decimal(1)))
-            }
-            (_, [fraction]) => {
-                (only_key(call, "0.9) WITHIN GROUP (ORDER BY x)")?, self.fraction(fraction)?)
-            }
-            _ => {
-                let [value, fraction] = call.exactly()?;
-                ((value, false), self.fraction(fraction)?)
-            }
-        };
-        let value = self.value(value)?;
-        let interpolates = match form {
-            Form::Percentile { interpolates } => interpolates,
-            _ => self.binder.ty(value).is_number(),
-        };
-        let mut value = self.filtered(value, filter, call, interpolates)?;
-        if call.is_distinct {
-            value = self.once(value, over);
-        }
-        let key = SortKey { column: value, descending, nulls_first: false };
-        self.at_fraction(key, fraction, interpolates, over).map_err(|why| wrong(why, call.at))
-    }
-
-    fn fraction(&mut self, expr: &Expr) -> Binding<NodeId> {
-        let node = self.value(expr)?;
-        let one = self.binder.ty(node).scale().and_then(power_of_ten);
-        match (self.binder.plan.scalars.op(node), one) {
-            (Op::Number(value), Some(one)) if (0..=one).contains(value) => Ok(node),
-            _ => Err(wrong(format!("'{expr}' is no constant from 0 to 1"), expr.span())),
-        }
-    }
-
-    /// The value at a fraction of the way through the values of `key`, which has a node as its column.
-    fn at_fraction(
-        &mut self,
-        key: SortKey,
-        fraction: NodeId,
-        interpolates: bool,
-        over: Option<&Over>,
-    ) -> Compiled {
-        use Arithmetic::{Add, Multiply, Remainder, Subtract};
-        let (value, sorted) = (key.column, Over { order: vec![key], ..Over::ALL });
-        let number = self.below(WindowFunction::RowNumber, sorted.clone(), over);
-        let count = WindowFunction::Aggregate(AggregateKind::Count, Some(value));
-        let count = self.below(count, sorted, over);
-        let (first, last) = match key.descending {
-            true => (AggregateKind::Max, AggregateKind::Min),
-            false => (AggregateKind::Min, AggregateKind::Max),
-        };
-        let pick = |block: &mut Self, kind, op, place| -> Compiled {
-            let is_inside = block.binder.compiler().compare(op, number, place)?;
-            let inside = block.binder.plan.scalars.only_if(is_inside, value);
-            Ok(block.reduce(kind, Some(inside), over))
-        };
-        let calculate = |block: &mut Self, op, l, r| block.binder.compiler().arithmetic(op, l, r);
-        if !interpolates {
-            let place = calculate(self, Multiply, fraction, count)?;
-            return pick(self, first, Comparison::GreaterEqual, place);
-        }
-        let one = self.binder.constant(1, Type::Int);
-        let gaps = calculate(self, Subtract, count, one)?;
-        let passed = calculate(self, Multiply, fraction, gaps)?;
-        let place = calculate(self, Add, passed, one)?;
-        let before = pick(self, last, Comparison::LessEqual, place)?;
-        let behind = pick(self, first, Comparison::GreaterEqual, place)?;
-        let part = calculate(self, Remainder, place, one)?;
-        let part = self.reduce(AggregateKind::Min, Some(part), over);
-        // The gap between two whole numbers may need more than 64 bits.
-        let is_whole = self.binder.ty(behind) == Type::Int;
-        let behind =
-            if is_whole { self.binder.converted(behind, Type::Decimal(0))? } else { behind };
-        let gap = calculate(self, Subtract, behind, before)?;
-        let step = calculate(self, Multiply, gap, part)?;
-        calculate(self, Add, before, step)
-    }
 }
 
 /// The only key of a call's order, and whether it descends.
-fn only_key<'q>(call: &Call<'q>, example: &str) -> Binding<(&'q Expr, bool)> {
+pub(super) fn only_key<'q>(call: &Call<'q>, example: &str) -> Binding<(&'q Expr, bool)> {
     let name = call.name;
     match keys_of(call.order)?[..] {
         [(expr, SortKey { descending, nulls_first: false, .. })] => Ok((expr, descending)),

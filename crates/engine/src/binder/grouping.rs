@@ -7,7 +7,7 @@ use sqlparser::tokenizer::Span;
 use super::error::{Binding, wrong};
 use super::scope::{Read, depends};
 use super::windowing::{Windows, result_type};
-use crate::expr::{Aggregate, AggregateKind, Comparison, NodeId, Op, RowOrder};
+use crate::expr::{Aggregate, AggregateKind, Comparison, NodeId, Op, RowOrder, Selection};
 use crate::logical::{ColumnId, Join, JoinKind, Relation, Scalars};
 use crate::types::{ColumnType, Type};
 
@@ -79,7 +79,7 @@ pub(super) struct Grouping {
 }
 
 impl Grouping {
-    /// The value of an aggregate. Equal ones are computed once.
+    /// The value of an aggregate.
     pub(super) fn add(
         &mut self,
         scalars: &mut Scalars,
@@ -89,10 +89,28 @@ impl Grouping {
     ) -> NodeId {
         let ty = arg.map_or(Type::Int, |arg| scalars.ty(arg));
         let input = ColumnType { ty, nullable: arg.is_some() };
-        let aggregate = Aggregate { kind, arg, order, input, output: result_type(kind, ty) };
+        let output = result_type(kind, ty);
+        self.insert(scalars, Aggregate { kind, arg, order, input, output, selection: None })
+    }
+
+    /// The value of an aggregate over some values of its argument.
+    pub(super) fn add_selected(
+        &mut self,
+        scalars: &mut Scalars,
+        kind: AggregateKind,
+        arg: NodeId,
+        selection: Selection,
+    ) -> NodeId {
+        let input = ColumnType { ty: scalars.ty(arg), nullable: true };
+        let plain = Aggregate::new(kind, arg, None, input);
+        self.insert(scalars, Aggregate { selection: Some(selection), ..plain })
+    }
+
+    /// Equal aggregates are computed once.
+    fn insert(&mut self, scalars: &mut Scalars, aggregate: Aggregate) -> NodeId {
         let known = self.aggregates.iter().find(|(_, other)| *other == aggregate);
         let column = known.map(|(column, _)| *column).unwrap_or_else(|| {
-            let column = scalars.declare(kind.rule().name, aggregate.output.ty);
+            let column = scalars.declare(aggregate.kind.rule().name, aggregate.output.ty);
             self.aggregates.push((column, aggregate));
             column
         });

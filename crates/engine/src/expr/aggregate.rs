@@ -146,6 +146,39 @@ pub(crate) struct Aggregate {
     pub(crate) input: ColumnType,
     /// The type of the result.
     pub(crate) output: ColumnType,
+    /// If it takes only some values of a group. Only views have that; a query finds them by sorting its rows.
+    pub(crate) selection: Option<Selection>,
+}
+
+/// The values of a group that an aggregate takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Selection {
+    /// Each different value, once.
+    Distinct,
+    /// One value.
+    At(Rank),
+}
+
+/// A place among the sorted values of a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Rank {
+    /// The numerator and the denominator of a number from 0 to 1.
+    pub(crate) fraction: (u128, u128),
+    pub(crate) nearest: Nearest,
+    pub(crate) descending: bool,
+    /// Whether equal values count as one.
+    pub(crate) is_distinct: bool,
+}
+
+/// Which value stands for a fraction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Nearest {
+    /// The first value that completes this share of all.
+    Covering,
+    /// The value at or before this share of the way from the first value to the last.
+    Before,
+    /// The value at or behind it.
+    Behind,
 }
 
 /// An order of a group's rows.
@@ -171,7 +204,14 @@ impl Aggregate {
             // A sample of one value has no variance.
             Outcome::Spread(spread) => (Type::Float, input.nullable || spread.sample),
         };
-        Self { kind, arg: Some(arg), order, input, output: ColumnType { ty, nullable } }
+        Self {
+            kind,
+            arg: Some(arg),
+            order,
+            input,
+            output: ColumnType { ty, nullable },
+            selection: None,
+        }
     }
 
     /// The values that it reads.
@@ -190,14 +230,14 @@ pub(crate) fn parse_aggregate(
     let Expr::Function(mut function) = parse_sql(text)? else { return Err(expected()) };
     let name = function.name.to_string().to_ascii_lowercase();
     let mut kind = AggregateKind::named(&name).ok_or_else(expected)?;
-    let int = ColumnType { ty: Type::Int, nullable: false };
+
     if let FunctionArguments::List(list) = &mut function.args
         && kind == AggregateKind::Count
     {
         if matches!(list.args[..], [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)]) {
             list.args.clear();
             plain_arguments(&function).map_err(|_| expected())?;
-            return Ok(Aggregate { kind, arg: None, order: None, input: int, output: int });
+            return Ok(Aggregate::count());
         }
         if list.duplicate_treatment == Some(DuplicateTreatment::Distinct) {
             list.duplicate_treatment = None;

@@ -161,7 +161,14 @@ impl Aggregate {
     /// `count(*)`.
     pub(crate) fn count() -> Self {
         let int = ColumnType { ty: Type::Int, nullable: false };
-        Self { kind: AggregateKind::Count, arg: None, order: None, input: int, output: int }
+        Self {
+            kind: AggregateKind::Count,
+            arg: None,
+            order: None,
+            input: int,
+            output: int,
+            selection: None,
+        }
     }
 
     /// The same aggregate of other nodes, which can be null.

@@ -92,7 +92,7 @@ impl View {
     /// A merger without a state.
     #[must_use]
     pub fn merger(&self) -> Merger<'_> {
-        Merger::new(&self.plan.grouping)
+        Merger::new(&self.plan)
     }
 
     /// The window of a key, as a number that grows with time; `i64::MAX` without a window.

@@ -5,11 +5,14 @@ use std::rc::Rc;
 
 use super::attempt::{Attempt, halves, numbers, too_long, too_many_rows};
 use super::definition::{BODY_BYTES, Definition};
+use super::histogram::Histogram;
 use super::key;
 use super::planner::ViewPlan;
 use super::rules::TEXT_BYTES;
+use crate::batch::VALUE;
 use crate::chunk::{Builder, CHUNK_ROWS, COPY_BYTES, Chunk, EventChunk, Vector, rows_where};
 use crate::error::FinalError;
+use crate::expr::NodeId;
 use crate::group::group_rows;
 use crate::operators::expressions::Evaluated;
 use crate::partial::Grouped;
@@ -155,13 +158,21 @@ impl<'v> Folder<'v> {
             (keys.chain([&by_pane]).collect(), (0..of.chunk.rows as u32).collect());
         let groups = group_rows(&rows, &keys, of.evaluation.texts());
         let grouped = Grouped::new(&rows, &groups.of_row, groups.first_row.len());
-        let partials = grouped.aggregates(&grouping.aggregates, of.evaluation);
+        let partials = grouped.aggregates(self.plan.plain_aggregates(), of.evaluation);
+        let count = |&(node, _)| histograms(of, node, &groups.of_row, groups.first_row.len());
+        let histograms: Vec<_> = self.plan.histograms.iter().map(count).collect();
         let (plain, window) =
             of.chunk.vectors[..grouping.keys.len()].split_at(self.plan.plain_keys());
         let mut key = Vec::new();
         for (run, rows) in groups.first_row.chunks(RUN).enumerate() {
             let states = &mut self.states[..rows.len()];
             partials.iter().for_each(|partial| grouped.encode(partial, run * RUN, states));
+            for by_group in &histograms {
+                by_group[run * RUN..]
+                    .iter()
+                    .zip(&mut *states)
+                    .for_each(|(of, state)| of.encode(state));
+            }
             for (state, row) in states.iter_mut().zip(rows.iter().map(|row| *row as usize)) {
                 plain.iter().for_each(|vector| key::put_value(&mut key, vector.cell(row)));
                 key::put_window(&mut key, window.first().and_then(|vector| vector.cell(row)));
@@ -171,4 +182,13 @@ impl<'v> Folder<'v> {
             }
         }
     }
+}
+
+/// The histogram of an argument in each of so many groups.
+fn histograms(of: &Evaluated<'_>, node: NodeId, of_row: &[u32], groups: usize) -> Vec<Histogram> {
+    let (column, mut all) = (of.evaluation.column(node), vec![Histogram::default(); groups]);
+    for (row, group) in of_row.iter().enumerate().filter(|(row, _)| column.state(*row) == VALUE) {
+        all[*group as usize].add(column.cell(row, of.evaluation.texts()), 1);
+    }
+    all
 }

@@ -1,22 +1,31 @@
 //! Merges the partial states of one row of a view.
 
+use super::histogram::Histogram;
+use super::planner::ViewPlan;
 use crate::accumulate::Accumulator;
-use crate::fold::Grouping;
 use crate::types::ColumnType;
 use crate::wire::{DeltaError, Reader};
 
 /// Merges states in any order, for one row after the other.
 pub struct Merger<'v> {
-    grouping: &'v Grouping,
-    /// Each has one group.
+    plan: &'v ViewPlan,
+    /// Of the plain aggregates, and of those that select. Each has one group.
     states: Vec<Accumulator>,
+    selecting: Vec<Accumulator>,
+    histograms: Vec<Histogram>,
 }
 
 impl<'v> Merger<'v> {
-    pub(super) fn new(grouping: &'v Grouping) -> Self {
-        let mut states: Vec<_> = grouping.aggregates.iter().map(Accumulator::new).collect();
+    pub(super) fn new(plan: &'v ViewPlan) -> Self {
+        let mut states: Vec<_> = plan.grouping.aggregates.iter().map(Accumulator::new).collect();
         states.iter_mut().for_each(|state| state.resize(1));
-        Self { grouping, states }
+        let selecting = states.split_off(plan.plain_aggregates().len());
+        Self {
+            plan,
+            states,
+            selecting,
+            histograms: vec![Histogram::default(); plan.histograms.len()],
+        }
     }
 
     /// Adds a state.
@@ -26,6 +35,9 @@ impl<'v> Merger<'v> {
     pub fn add(&mut self, state: &[u8]) -> Result<(), DeltaError> {
         let mut reader = Reader(state);
         self.states.iter_mut().try_for_each(|state| state.merge(0, &mut reader))?;
+        for (histogram, (_, ty)) in self.histograms.iter_mut().zip(&self.plan.histograms) {
+            histogram.merge(ty.is_text(), &mut reader)?;
+        }
         if reader.is_empty() { Ok(()) } else { Err(DeltaError::Malformed("trailing bytes")) }
     }
 
@@ -35,11 +47,26 @@ impl<'v> Merger<'v> {
             state.encode(0, out);
             state.clear();
         }
+        self.histograms.iter_mut().for_each(|histogram| std::mem::take(histogram).encode(out));
     }
 
     /// Appends the values of the aggregates, and forgets the state.
     pub(super) fn finish(&mut self, out: &mut Vec<u8>) {
-        for (state, aggregate) in self.states.iter_mut().zip(&self.grouping.aggregates) {
+        let aggregates = &self.plan.grouping.aggregates;
+        for (histogram, (node, _)) in self.histograms.iter_mut().zip(&self.plan.histograms) {
+            let histogram = std::mem::take(histogram);
+            for (state, aggregate) in
+                self.selecting.iter_mut().zip(&aggregates[self.states.len()..])
+            {
+                if let Some(selection) =
+                    aggregate.selection.filter(|_| aggregate.arg == Some(*node))
+                {
+                    histogram.select(selection, |value| state.add(0, value, || value));
+                }
+            }
+        }
+        for (state, aggregate) in self.states.iter_mut().chain(&mut self.selecting).zip(aggregates)
+        {
             state.finish(0, ColumnType { nullable: true, ..aggregate.output }, out);
             state.clear();
         }

@@ -6,14 +6,14 @@ use std::collections::BTreeSet;
 
 use super::rules;
 use super::window::Window;
-use crate::binder::bind;
+use crate::binder::bind_view;
 use crate::chunk::Field;
 use crate::expr::{Aggregate, NodeId, on_large_stack};
 use crate::fold::Grouping;
 use crate::logical::{ColumnId, Logical, Output, Relation, Scalars, Side, Table};
 use crate::operators::expressions::Expressions;
 use crate::optimizer::optimize_as_written;
-use crate::sql::{Catalog, Query, SqlError, StreamTable, Unprepared, Work};
+use crate::sql::{Catalog, Query, SqlError, StreamTable, Unprepared};
 use crate::stages::dataflow::{Dataflow, Operator};
 use crate::stages::lower::{lost_column, lower_fragment};
 use crate::types::{ColumnType, Type};
@@ -34,6 +34,9 @@ pub(super) struct ViewPlan {
     pub(super) arguments: Expressions,
     /// Its last key is the window, if there is one.
     pub(super) grouping: Grouping,
+    /// The arguments from which aggregates select, with their types. A state has the states of the other aggregates,
+    /// and then a histogram of each of these.
+    pub(super) histograms: Vec<(NodeId, Type)>,
     pub(super) window: Option<Window>,
     /// For each key, its place among the columns.
     pub(super) keys: Vec<usize>,
@@ -56,7 +59,7 @@ impl ViewPlan {
         let refused = |message: String| Unprepared::from(SqlError::new(message, query.place));
         let plan = || {
             rules::check_text(query).map_err(|error| query.placed(error))?;
-            match bind(&Work::Reports(vec![(String::new(), query.clone())]), catalog) {
+            match bind_view(query, catalog) {
                 Err(Unprepared::NeedsFiles(_)) => Err(refused(rules::FILES.to_owned())),
                 bound => Self::of(bound?).map_err(refused),
             }
@@ -106,12 +109,19 @@ impl ViewPlan {
             rows,
             dataflow,
             arguments,
+            histograms: histograms_of(&grouping),
             grouping,
             window,
             keys,
             results,
             columns,
         })
+    }
+
+    /// The aggregates that have their own states. They come before those that select.
+    pub(super) fn plain_aggregates(&self) -> &[Aggregate] {
+        let all = &self.grouping.aggregates;
+        &all[..all.partition_point(|aggregate| aggregate.selection.is_none())]
     }
 
     /// The number of its keys without the window.
@@ -136,6 +146,7 @@ impl Halves {
         };
         let read = scalars.columns_of(results.iter().copied());
         aggregates.retain(|(id, _)| read.contains(id));
+        aggregates.sort_by_key(|(_, aggregate)| aggregate.selection.is_some());
         // A state is never empty.
         if aggregates.is_empty() {
             aggregates.push((scalars.declare("count", Type::Int), Aggregate::count()));
@@ -199,6 +210,13 @@ impl Halves {
             Grouping { keys, aggregates },
         ))
     }
+}
+
+/// See [`ViewPlan::histograms`]. Their order is stored, so it follows the aggregates, and not the numbers of nodes.
+fn histograms_of(grouping: &Grouping) -> Vec<(NodeId, Type)> {
+    let mut seen = BTreeSet::new();
+    let selected = |of: &Aggregate| Some((of.selection.and(of.arg)?, of.input.ty));
+    grouping.aggregates.iter().filter_map(selected).filter(|(node, _)| seen.insert(*node)).collect()
 }
 
 /// The columns of all scans of a table, with their places in it.

@@ -19,8 +19,7 @@ const RESERVED: [&str; 7] = ["key", "revision", "cut", "state", "cursor", "delet
 
 pub(super) const FILES: &str = "a view can't read files, since only the client has them; store them with CREATE TABLE, and join that";
 const ORDER: &str = "a view keeps all its rows, in no order; write ORDER BY, LIMIT and DISTINCT ON in the query that reads the view";
-const WINDOWS: &str = "a view can't maintain window functions, medians, percentiles, or DISTINCT in an aggregate other than \
-    count, since they need all rows at once; group by the value, and compute them in the query that reads the view";
+const WINDOWS: &str = "a view can't maintain window functions, since they need all rows at once; write them in the query that reads the view";
 const TWICE: &str = "a view takes each event by itself, so it can name one stream, once, and has no subquery that needs other \
     events; make a view for each part, and combine them in a query";
 

@@ -8,7 +8,24 @@ use super::bench::{Bench, catalog, chunk, define};
 use crate::support::{Random, text};
 
 /// Queries, and whether events fail in them.
-const QUERIES: [(&str, bool); 18] = [
+const QUERIES: [(&str, bool); 23] = [
+    (
+        "SELECT subject, median(tokens), count(*), median(model), median(price::double), median(time) FROM usage GROUP BY 1",
+        false,
+    ),
+    (
+        "SELECT time, model, quantile_cont(price, 0.95), quantile_disc(price, 0.3), quantile_disc(tokens, 0), quantile_cont(tokens, 1), median(DISTINCT tokens) FROM usage GROUP BY ALL",
+        false,
+    ),
+    (
+        "SELECT time, percentile_cont(0.2) WITHIN GROUP (ORDER BY tokens DESC), percentile_disc(0.5) WITHIN GROUP (ORDER BY subject DESC) FILTER (WHERE tokens > 0) FROM usage GROUP BY 1",
+        false,
+    ),
+    (
+        "SELECT time, sum(DISTINCT tokens), avg(DISTINCT price), stddev(DISTINCT tokens) FROM usage GROUP BY 1",
+        false,
+    ),
+    ("SELECT median(6 / tokens), median(tokens) FILTER (WHERE false) FROM usage", true),
     (
         "SELECT date_trunc('hour', time) AS hour, subject, model, sum(tokens), count(*) FROM usage WHERE model <> 'c' GROUP BY ALL",
         false,

@@ -29,6 +29,18 @@ fn a_stored_view_keeps_its_keys_states_and_rows() {
 }
 
 #[test]
+fn aggregates_of_one_value_share_its_histogram() {
+    let query = "SELECT median(tokens) AS m, quantile_disc(tokens, 0.9) AS q, sum(DISTINCT tokens) AS s FROM usage";
+    let bench = Bench::new(
+        query,
+        &["7", "1", "", "1", "2"].map(|tokens| format!("2026-11-01 10:15,acme,a,{tokens},")),
+    );
+    assert_eq!(bench.rows(), "m,q,s\n1.5,7,10\n");
+    // The count, and three values (zigzag) with theirs.
+    assert_eq!(Vec::from_iter(bench.states.into_values()), [[4, 3, 2, 2, 4, 1, 14, 1]]);
+}
+
+#[test]
 fn damaged_bytes_are_errors() {
     let Bench { view, states, .. } = folded();
     let (key, state) = states.first_key_value().unwrap();
