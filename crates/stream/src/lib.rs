@@ -30,6 +30,7 @@ mod late;
 mod letters;
 mod map;
 mod outputs;
+mod packed_rows;
 mod parts;
 mod plan;
 mod publish;
@@ -71,6 +72,7 @@ pub use late::{LateEvents, TOO_LATE, late_rows};
 pub use letters::{CodedLetter, DeadLetter, DeadLetters, Kind};
 pub use map::{dead_letters, is_valid, map_events};
 pub use outputs::{Attachment, OutputBatch, OutputRow, PublishedWindow};
+pub use packed_rows::PackedRows;
 pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
 pub use plan::{
     Column, Columns, Field, Json, PlanError, Retry, StreamPlan, Webhook, WindowKey, parse_span,

@@ -10,6 +10,7 @@ use serde_json::{Map, Value};
 
 use crate::compressed::Compressed;
 use crate::cut::Cut;
+use crate::packed_rows::PackedRows;
 use crate::plan::WindowKey;
 use crate::retirement::{Checkpoint, LateBatch};
 
@@ -54,8 +55,8 @@ pub enum Attachment {
         view: ViewId,
         /// Its name.
         output: String,
-        /// A list of JSON objects.
-        rows: Compressed,
+        /// The rows.
+        rows: PackedRows,
     },
     /// The batch's rows are dead letters of conflicts.
     Conflicts {

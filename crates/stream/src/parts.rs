@@ -75,7 +75,7 @@ impl OutputEntry {
             return Ok(self.batch.rows);
         };
         Ok(rows
-            .value::<Vec<_>>()?
+            .unpack()?
             .into_iter()
             .map(|json| OutputRow { output: output.clone(), json })
             .collect())

@@ -6,8 +6,10 @@
 //! state, however large its window is. The [`Manifest`] names the runs, and the cut that they include.
 
 mod absorb;
+mod block;
 mod compaction;
 mod cursor;
+mod fences;
 mod folded;
 mod manifest;
 mod page;

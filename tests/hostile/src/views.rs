@@ -16,7 +16,7 @@ use cortado_stream::views::{
     FoldRequest, Manifest, Pinned, Progress, Reading, Scope, TreeError, absorb,
 };
 use cortado_stream::{
-    Attachment, Columns, Compressed, Cut, EncodedRound, OutputBatch, OutputEntry, SchemaSet,
+    Attachment, Columns, Cut, EncodedRound, OutputBatch, OutputEntry, PackedRows, SchemaSet,
     SlotIds, StreamPlan, ViewRow, Worker, fold_views, map_events, stored_events,
 };
 
@@ -232,7 +232,7 @@ pub fn check(bytes: &[u8]) {
 pub fn samples() -> Vec<Vec<u8>> {
     let Sample { definition, columns, delta, answer, segment, manifest, rows, .. } = &*SAMPLE;
     let attachment =
-        Some(Attachment::Rows { view: ID, output: NAME.to_owned(), rows: Compressed::of(rows) });
+        Some(Attachment::Rows { view: ID, output: NAME.to_owned(), rows: PackedRows::of(rows) });
     let round =
         EncodedRound::new(OutputBatch { attachment, ..OutputBatch::new(cut(), 0) }, STEP_BYTES);
     let binary = [definition, delta, answer, segment, &to_postcard(manifest), &round.entries[0]]

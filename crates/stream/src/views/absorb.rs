@@ -8,10 +8,11 @@ use cortado_protocol::frame;
 use cortado_protocol::stream::Place;
 use cortado_protocol::view::ViewId;
 
+use super::block::Record;
 use super::folded::{Counts, Folded, FoldedView, Partial};
 use super::run::Run;
 use super::scan::Group;
-use super::segment::{Record, SegmentWriter, TreeError};
+use super::segment::{SegmentWriter, TreeError};
 use crate::cut::Cut;
 use crate::outputs::OutputRow;
 use crate::publish::conflict_row;
@@ -94,7 +95,7 @@ fn run_of(view: &View, slots: &[FoldedView], stamp: u64) -> Result<Run, TreeErro
             writer.push(record)
         })?;
     }
-    run.extend(writer.finish(), None);
+    run.extend(writer.finish()?, None);
     Ok(run)
 }
 

@@ -100,7 +100,7 @@ impl Compaction {
                 writer.push(record)
             })?;
         }
-        Ok(Merged { segments: writer.finish(), bounds, next: scan.peek().map(<[u8]>::to_vec) })
+        Ok(Merged { segments: writer.finish()?, bounds, next: scan.peek().map(<[u8]>::to_vec) })
     }
 
     /// Takes in a step. If it is logged, its segments are the entries from this one on.

@@ -44,6 +44,11 @@ pub struct Page {
 }
 
 impl Readable {
+    /// The id and the bytes of each run that is in memory. Snapshots share the runs with equal ids.
+    pub fn resident_runs(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.runs.iter().filter(|run| run.is_resident()).map(|run| (run.id, run.bytes))
+    }
+
     /// The rows of a range from a key on.
     ///
     /// # Errors

@@ -7,7 +7,9 @@ use cortado_engine::view::View;
 use cortado_protocol::{Coverage, Edge};
 use serde::{Deserialize, Serialize};
 
-use super::segment::{Record, TreeError};
+use super::block::Record;
+use super::fences::Fences;
+use super::segment::TreeError;
 
 /// What a task needs to work on the runs of one view.
 #[derive(Clone, Copy)]
@@ -30,6 +32,8 @@ pub struct Run {
     /// Its segments, if it is in memory.
     #[serde(skip)]
     pub(super) resident: Vec<Bytes>,
+    #[serde(skip)]
+    pub(super) fences: Fences,
     pub(super) bytes: u64,
     pub(super) bounds: Bounds,
     /// The log keeps its entries until the events before this time are retired, in milliseconds since the Unix epoch.

@@ -4,9 +4,10 @@ use std::ops::Range;
 
 use cortado_engine::view::Merger;
 
+use super::block::Record;
 use super::cursor::Cursor;
 use super::run::{Reading, Run};
-use super::segment::{Record, TreeError};
+use super::segment::TreeError;
 
 /// Bytes of states beyond which a record takes no more, so that it fits an entry. Only distinct values get there.
 const STATE_BYTES: usize = 4 << 20;

@@ -6,12 +6,13 @@
 use bytes::Bytes;
 use cortado_engine::{DeltaError, FinalError};
 use cortado_protocol::frame::{self, FrameError};
-use serde::{Deserialize, Serialize, Serializer};
+use serde::Serialize;
 
+use super::block::{BlockWriter, Record};
 use crate::compressed::Compressed;
 
-/// Most bytes of records after which a block ends.
-const BLOCK_BYTES: usize = 64 << 10;
+/// Most bytes of keys and states after which a block ends.
+const BLOCK_BYTES: usize = 48 << 10;
 
 /// Why a view's tree can't be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -51,22 +52,6 @@ impl From<FinalError> for TreeError {
     }
 }
 
-/// A [`Partial`](super::Partial) in a run.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) struct Record<'r> {
-    #[serde(serialize_with = "at_once")]
-    pub(super) key: &'r [u8],
-    pub(super) pane: i64,
-    /// The number of the last fold that changed it.
-    pub(super) stamp: u64,
-    #[serde(serialize_with = "at_once")]
-    pub(super) state: &'r [u8],
-}
-
-fn at_once<S: Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::Error> {
-    to.serialize_bytes(bytes)
-}
-
 /// Some consecutive records.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Block {
@@ -94,7 +79,8 @@ pub(super) struct SegmentWriter {
     /// Bytes after which a segment ends.
     limit: usize,
     first: Bytes,
-    records: Vec<u8>,
+    records: BlockWriter,
+    records_bytes: usize,
     blocks: Vec<Block>,
     blocks_bytes: usize,
     segments: Vec<Bytes>,
@@ -106,12 +92,13 @@ impl SegmentWriter {
     }
 
     pub(super) fn push(&mut self, record: &Record<'_>) -> Result<(), TreeError> {
-        if self.records.is_empty() {
+        if self.records_bytes == 0 {
             self.first = Bytes::copy_from_slice(record.key);
         }
-        postcard::to_io(record, &mut self.records)?;
-        if self.records.len() >= BLOCK_BYTES.min(self.limit / 2) {
-            self.end_block();
+        self.records.push(record)?;
+        self.records_bytes += record.key.len() + record.state.len();
+        if self.records_bytes >= BLOCK_BYTES.min(self.limit / 2) {
+            self.end_block()?;
             if self.blocks_bytes >= self.limit {
                 self.end_segment();
             }
@@ -119,14 +106,13 @@ impl SegmentWriter {
         Ok(())
     }
 
-    fn end_block(&mut self) {
-        if !self.records.is_empty() {
-            let block =
-                Block { first: self.first.clone(), records: Compressed::of_bytes(&self.records) };
+    fn end_block(&mut self) -> Result<(), TreeError> {
+        if std::mem::take(&mut self.records_bytes) > 0 {
+            let block = Block { first: self.first.clone(), records: self.records.take()? };
             self.blocks_bytes += block.first.len() + block.records.0.len();
             self.blocks.push(block);
-            self.records.clear();
         }
+        Ok(())
     }
 
     fn end_segment(&mut self) {
@@ -135,9 +121,9 @@ impl SegmentWriter {
         }
     }
 
-    pub(super) fn finish(mut self) -> Vec<Bytes> {
-        self.end_block();
+    pub(super) fn finish(mut self) -> Result<Vec<Bytes>, TreeError> {
+        self.end_block()?;
         self.end_segment();
-        self.segments
+        Ok(self.segments)
     }
 }

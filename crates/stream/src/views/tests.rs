@@ -220,6 +220,11 @@ fn a_late_event_reads_few_segments_and_publishes_one_row() {
     bench.fold(vec![Event { hour: 0, who: 2_345, n: 7 }]);
     assert_eq!(bench.publish(), 1);
     assert!(bench.loads.get() <= 3 + bench.log.len().ilog2() as usize, "{:?}", bench.loads);
+    // The next search knows the fences.
+    bench.loads.set(0);
+    bench.fold(vec![Event { hour: 0, who: 2_345, n: 7 }]);
+    assert_eq!(bench.publish(), 1);
+    assert!(bench.loads.get() <= 2, "{:?}", bench.loads);
 }
 
 #[test]

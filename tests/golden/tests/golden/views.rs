@@ -96,7 +96,11 @@ fn what_a_coordinator_stores_of_views_has_its_released_bytes() {
     let compressed = || of_json::<Compressed>(json!("zstd"));
     for attachment in [
         Attachment::Segment("blocks".into()),
-        Attachment::Rows { view: ViewId(2), output: "hourly".to_owned(), rows: compressed() },
+        Attachment::Rows {
+            view: ViewId(2),
+            output: "hourly".to_owned(),
+            rows: of_json(json!("zstd")),
+        },
         Attachment::Conflicts { is_last: true },
         Attachment::Manifest { checkpoint_ms: Some(3), manifest: compressed() },
         Attachment::End(compressed()),

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use cortado_protocol::view::PageRequest;
 use cortado_protocol::{Edge, Slot};
 use cortado_stream::views::{Compaction, Readable, Reading, Sweep, TreeError, absorb};
-use cortado_stream::{Attachment, Compressed, Cut, EncodedRound, OutputBatch};
+use cortado_stream::{Attachment, Cut, EncodedRound, OutputBatch, PackedRows};
 
 use super::outputs::read;
 use super::values::{Change, StreamOutput};
@@ -107,7 +107,7 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
             let entry = |rows| Attachment::Rows {
                 view: *id,
                 output: spec.name.clone(),
-                rows: Compressed::of(&rows),
+                rows: PackedRows::of(rows),
             };
             let (round, rows) = (attached(&pattern, entries.map(entry)), swept.rows.len() as u64);
             Ok(StreamOutput::Views(round.map(Box::new), Change::Swept { next: swept.next, rows }))
