@@ -216,11 +216,12 @@ impl Facts {
 
     /// Time since the last sign of life of a job, as far as this node knows. It is zero while the
     /// coordinator `works` on the job, however long that takes, while a new entry of the job is
-    /// being written, while it is a stream that runs, and while it is a part of a stored table.
+    /// being written, while it is a stream that runs or has views, and while it is a part of a stored table.
     pub(crate) fn idle(&self, job: JobId, works: bool) -> Option<Duration> {
         let log = self.jobs.get(job)?;
         let is_stored = log.is_done() && job.is_load() && self.dropped_head(job).is_none();
-        let is_alive = works || self.ledger.awaits(job) || log.is_running_stream() || is_stored;
+        let is_kept = is_stored || log.is_running_stream() || log.has_views();
+        let is_alive = works || self.ledger.awaits(job) || is_kept;
         Some(if is_alive { Duration::ZERO } else { self.unseen(log) })
     }
 

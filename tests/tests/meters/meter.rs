@@ -39,7 +39,10 @@ pub(super) struct Meter {
 impl Meter {
     /// Starts a cluster, and runs statements.
     pub(super) fn up(nodes: usize, statements: &[&str]) -> Self {
-        let cluster = Cluster::up(nodes);
+        Self::on(Cluster::up(nodes), statements)
+    }
+
+    pub(super) fn on(cluster: Cluster, statements: &[&str]) -> Self {
         let meter =
             Self { token: cluster.token("billing", "admin"), node: "node-1".into(), cluster };
         meter.csv(&statements.join(";"));

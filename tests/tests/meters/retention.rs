@@ -1,7 +1,7 @@
 //! What a stream keeps, and what its views keep.
 
 use serde_json::json;
-use tests::cluster::wait_for;
+use tests::cluster::{Cluster, wait_for};
 
 use super::meter::{HOURLY, Meter, prompt, usage};
 
@@ -52,4 +52,20 @@ fn a_stream_beyond_its_quota_refuses_events_and_counts_the_acknowledged_ones() {
         meter.cluster.cortado(&["events", "publish", "--stream", "usage", "--from", &more]).spawn();
     wait_for("the refusal", 20, || publisher.stderr().contains("quota_bytes").then_some(()));
     assert_eq!(meter.rows("SELECT calls FROM hourly"), json!([[acknowledged]]));
+}
+
+#[test]
+fn an_ended_stream_with_views_stays_until_it_is_dropped() {
+    let stream = usage("retention = '90d'");
+    let cluster = Cluster::up_with(3, "job_ttl_seconds = 2");
+    let meter = Meter::on(cluster, &[&stream, HOURLY, &stream.replace("usage", "viewless")]);
+    meter.post(&[prompt(1, "11-05T10:00", "acme", 7)]);
+    meter.events(&["stop", "--wait"]);
+    meter.cluster.cortado(&["events", "stop", "--wait", "--stream", "viewless"]).run().ok();
+    wait_for("the stream that ended later to expire", 40, || {
+        (!meter.rows("SHOW STREAMS").to_string().contains("viewless")).then_some(())
+    });
+    assert_eq!(meter.rows("SELECT tokens FROM hourly"), json!([[7]]));
+    meter.csv("DROP STREAM usage CASCADE");
+    assert_eq!(meter.rows("SHOW STREAMS"), json!([]));
 }

@@ -29,7 +29,8 @@
 //! answered once enough members have the proof on disk: with one disk it could be lost.
 //!
 //! A load of a stored table that is done is alive until the table's head is dropped. A node that holds only its
-//! batches may not know that it is done, but each quorum has a member with its manifest, which refuses.
+//! batches may not know that it is done, but each quorum has a member with its manifest, which refuses. In the
+//! same way, a member with the definition of a view keeps a stream that has ended.
 //!
 //! Each process measures elapsed time and uses no wall clock. After a restart it continues from the
 //! last value on disk. Moving a job's entries to another node is no sign of life; the elapsed time

@@ -521,6 +521,11 @@ impl JobLog {
         is_stream && !self.cancelled && self.manifest.is_none()
     }
 
+    /// Whether it is a stream with views that can be read, also after its end.
+    pub(crate) fn has_views(&self) -> bool {
+        self.stream().views.all().next().is_some() && (self.is_done() || self.ended().is_none())
+    }
+
     /// The ends of processes that it is likely to have caused.
     pub(crate) fn blame(&self) -> Option<&Blame> {
         self.blame.as_deref()
