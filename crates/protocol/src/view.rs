@@ -129,7 +129,7 @@ pub struct ViewStatus {
 }
 
 /// A stream as of one cut.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
     /// Names it in requests for pages.
     pub id: u64,

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::version::{Protocols, Terms};
 use cortado_protocol::{LogId, NodeId};
 
-use cortado_stream::Destinations;
+use cortado_stream::{Destinations, Webhook};
 
 use crate::memory::Budget;
 
@@ -56,6 +57,21 @@ pub struct StreamLimits {
     pub quota: Option<u64>,
     /// Where webhooks may go.
     pub webhooks: Destinations,
+}
+
+impl StreamLimits {
+    /// Checks where a webhook goes. `is_admins` says whether its stream is an admin's.
+    pub(crate) fn check_webhook(
+        &self,
+        webhook: &Webhook,
+        is_admins: bool,
+    ) -> Result<(), ClientError> {
+        let (host, port) = webhook.host_and_port();
+        self.webhooks.check_unresolved(host, port, is_admins).map_err(|why| {
+            let message = format!("the webhook of '{}': {why}", webhook.output);
+            ClientError::new(ErrorKind::Forbidden, message)
+        })
+    }
 }
 
 impl Config {

@@ -65,6 +65,11 @@ impl Budget {
         (4 * self.round_part).min(self.streams / 16) as u64
     }
 
+    /// For the runs in memory that snapshots keep.
+    pub(crate) fn view_pins(&self) -> u64 {
+        (self.streams / 8) as u64
+    }
+
     /// For a segment of a view, and for the rows of a page.
     pub(crate) fn view_step(&self) -> usize {
         (self.round_part / 8).max(1)

@@ -30,7 +30,7 @@ use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::BoundPlan;
 use crate::jobs::purpose::{Purpose, WorkKey};
-use crate::jobs::sources::Lack;
+use crate::jobs::sources::{Lack, of_log};
 use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::numbers;
@@ -578,11 +578,6 @@ fn retired_of(facts: &Facts, work: &SlotWork) -> Vec<EdgeCoverage> {
     });
     let dropped = work.kind.fold().map(|fold| of_log(fold.dropped(facts, work.job)));
     retired.chain(dropped).filter(|part| !part.coverage.is_empty()).collect()
-}
-
-/// Some entries of the job log.
-fn of_log(coverage: Coverage) -> EdgeCoverage {
-    EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage }
 }
 
 fn send_output(out: &mut Outbox, key: WorkKey, job: JobId, slot: Slot, bytes: &Bytes) {

@@ -21,6 +21,11 @@ pub(crate) enum Lack {
     Lost(String),
 }
 
+/// Some entries of the job log.
+pub(crate) fn of_log(coverage: Coverage) -> EdgeCoverage {
+    EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage }
+}
+
 /// The batches of one table of a job.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TableBatches {

@@ -9,7 +9,7 @@ use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::{Coverage, Edge, SlotSet};
 
 use crate::facts::Facts;
-use crate::jobs::sources::Lack;
+use crate::jobs::sources::{Lack, of_log};
 use crate::storage::record::Located;
 
 /// The bytes of a file that take about as long to scan as one event.
@@ -44,7 +44,6 @@ impl<'p> StreamBatches<'p> {
                 "the stream '{name}' was dropped before the query had read it"
             )));
         }
-        let of_log = |coverage| EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage };
         let Some(brief) = log.and_then(|log| log.brief.as_ref()) else {
             // With only a part of the log, this node could take an ended stream for a running one.
             return Some(

@@ -121,7 +121,6 @@ impl Streams {
     /// Continues the reads of clients, and counts memory.
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
         self.count_memory(facts);
-        self.pins.expire(facts.now);
         self.reads.tick(facts, out);
         self.take_checked(facts);
     }
@@ -419,6 +418,9 @@ impl Streams {
     /// An entry that a coordinator wrote could not be stored: the same entry is sent again.
     pub(crate) fn entry_failed(&mut self, facts: &Facts, key: EntryKey, error: &ClientError) {
         let Some(stream) = self.all.get_mut(&key.job) else { return };
+        if key.edge == Edge::JOB {
+            stream.new_views.retain(|view, _| JobEntry::number_of_view(*view) != key.number);
+        }
         let again = match &mut stream.step {
             Step::Write { entry, sent, .. } | Step::Record { entry, sent }
                 if entry.head.key == key =>

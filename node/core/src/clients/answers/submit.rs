@@ -173,16 +173,8 @@ fn check_webhooks(
     BoundPlan { spec, stream, .. }: &BoundPlan,
 ) -> Result<(), ClientError> {
     let is_admins = Caller::is_admins_stream(&spec.owner, &spec.plan_name);
-    for webhook in stream.iter().flat_map(|plan| plan.webhooks()) {
-        let (host, port) = webhook.host_and_port();
-        facts.config.streams.webhooks.check_unresolved(host, port, is_admins).map_err(|why| {
-            ClientError::new(
-                ErrorKind::Forbidden,
-                format!("the webhook of '{}': {why}", webhook.output),
-            )
-        })?;
-    }
-    Ok(())
+    let mut webhooks = stream.iter().flat_map(|plan| plan.webhooks());
+    webhooks.try_for_each(|webhook| facts.config.streams.check_webhook(webhook, is_admins))
 }
 
 /// Checks whether there is room for one more job of an owner. The jobs of one owner may take at most

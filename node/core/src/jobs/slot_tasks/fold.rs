@@ -8,7 +8,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, JobId, SlotSet};
 use cortado_stream::views::FoldRequest;
-use cortado_stream::{SlotIds, Wanted};
+use cortado_stream::{SlotIds, Wanted, batch_set};
 
 use crate::facts::Facts;
 use crate::streams::task::slots::{FoldTask, Target};
@@ -91,9 +91,7 @@ impl IdCache {
     ) -> Vec<(Edge, Coverage)> {
         let (mut needs, near) = fold.batches();
         let ids = self.0.get(&job).filter(|_| trusts).and_then(|cached| cached.ids.try_lock().ok());
-        for (edge, numbers) in ids.map(|ids| ids.lacking(slots, &near)).unwrap_or(near) {
-            needs.entry(edge).or_default().union(&numbers);
-        }
+        batch_set::extend(&mut needs, &ids.map(|ids| ids.lacking(slots, &near)).unwrap_or(near));
         needs.into_iter().collect()
     }
 

@@ -57,12 +57,13 @@ impl Streams {
         self.all.values().map(|stream| stream.bytes).sum()
     }
 
-    /// Counts the memory of the streams, if that is due.
+    /// Counts the memory of the streams and frees that of old snapshots, if that is due.
     pub(super) fn count_memory(&mut self, facts: &Facts) {
         if facts.now < self.count_at {
             return;
         }
         self.count_at = facts.now + COUNT_EVERY;
+        self.pins.expire(facts.now, facts.config.memory.view_pins());
         self.all.values_mut().for_each(|stream| stream.bytes = stream.state.bytes());
         let limit = facts.config.memory.streams;
         // While there is room, any stream may use it. Without room, only those above an equal share are held.

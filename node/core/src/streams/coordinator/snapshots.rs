@@ -1,6 +1,7 @@
 //! Snapshots: answers the queries whose batches are folded, and keeps their runs until their pages are read.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -20,6 +21,8 @@ use crate::streams::log::StreamLog;
 
 /// How long a snapshot is kept after its last use.
 const PINNED_FOR: Duration = Duration::from_secs(15);
+/// The same, if the snapshots keep too much memory.
+const IN_USE_FOR: Duration = Duration::from_secs(1);
 /// Most snapshots that are kept.
 const PINS: usize = 1_024;
 
@@ -63,8 +66,21 @@ impl Pins {
         views.get(&view)
     }
 
-    pub(super) fn expire(&mut self, now: Duration) {
-        self.0.retain(|_, (used, _)| now < *used + PINNED_FOR);
+    /// Drops old snapshots, and the least recently used ones whose runs take more than so many bytes of memory. Their
+    /// queries begin again.
+    pub(super) fn expire(&mut self, now: Duration, limit: u64) {
+        let mut pins = Vec::from_iter(std::mem::take(&mut self.0));
+        pins.sort_by_key(|(_, (used, _))| Reverse(*used));
+        let (mut counted, mut bytes) = (BTreeSet::new(), 0);
+        pins.retain(|((job, _), (used, views))| {
+            for (view, readable) in views {
+                let new =
+                    readable.resident_runs().filter(|(run, _)| counted.insert((*job, *view, *run)));
+                bytes += new.map(|(_, bytes)| bytes).sum::<u64>();
+            }
+            now < *used + if bytes > limit { IN_USE_FOR } else { PINNED_FOR }
+        });
+        self.0.extend(pins);
     }
 }
 

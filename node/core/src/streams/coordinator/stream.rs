@@ -74,8 +74,9 @@ pub(super) struct Stream {
     pub(super) own_checkpoint_ms: Option<i64>,
     /// The requests for snapshots.
     pub(super) queries: Queries,
-    /// Views whose entries are being written.
+    /// Views whose entries are being written, and the last id that this coordinator has given to one.
     pub(super) new_views: BTreeMap<ViewId, ViewSpec>,
+    pub(super) last_view: Option<ViewId>,
     /// The deliveries to webhooks.
     pub(super) deliveries: Deliveries,
     /// How long windows wait to be published.
@@ -216,6 +217,7 @@ impl Stream {
             own_checkpoint_ms: None,
             queries: Queries::default(),
             new_views: BTreeMap::new(),
+            last_view: None,
             deliveries: Deliveries::default(),
             close_latency: CloseLatency::default(),
             refusals: Refusals::default(),

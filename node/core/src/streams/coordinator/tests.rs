@@ -1,5 +1,7 @@
 //! When a stream may end, and how clients read its events.
 
+mod views;
+
 use std::collections::BTreeSet;
 
 use cortado_protocol::client::{ClientResponse, ErrorKind};

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::stream::Cursor;
 use cortado_protocol::{Coverage, Edge, JobId, Slot};
-use cortado_stream::views::Tree;
+
 use cortado_stream::{EncodedRound, OutputBatch};
 
 use super::reading;
@@ -178,10 +178,7 @@ impl Maintenance<'_> {
                 return Ok(true);
             }
         }
-        if !self.live.manifest.trees.values().any(Tree::is_crowded)
-            && !self.stream.state.has_letters()
-            && !self.stream.state.has_late()
-        {
+        if self.has_room() && !self.stream.state.has_letters() && !self.stream.state.has_late() {
             self.stream.advanced_at = self.facts.now;
         }
         Ok(false)

@@ -12,7 +12,7 @@ use cortado_protocol::view::{
     DEFINITION_BYTES, PageRequest, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec,
 };
 use cortado_protocol::{Coverage, Edge, JobId};
-use cortado_stream::views::Pinned;
+use cortado_stream::views::{Manifest, Pinned};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 
 use super::answer::{Answer, not_ended, now};
@@ -78,9 +78,10 @@ impl Streams {
                 )
             }
             ViewRequest::List => {
-                let manifest =
-                    self.with_columns(log, job)?.state.manifest().cloned().unwrap_or_default();
-                now(response(ViewResponse::Views(snapshots::statuses(log.stream(), &manifest))))
+                let (manifest, new) =
+                    (self.with_columns(log, job)?.state.manifest(), Manifest::default());
+                let views = snapshots::statuses(log.stream(), manifest.unwrap_or(&new));
+                now(response(ViewResponse::Views(views)))
             }
             ViewRequest::Snapshot { query, views: mut wanted } => {
                 wanted.truncate(VIEWS);
@@ -192,8 +193,9 @@ fn create(
         .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
     check_webhook(facts, log, &spec)?;
     // By the clock it also replaces a view of its name that was never acknowledged, and turns up later.
-    let last = views.last_id().max(stream.new_views.keys().next_back().copied());
+    let last = views.last_id().max(stream.last_view);
     let view = ViewId(last.map_or(0, |last| last.0.saturating_add(1)).max(facts.wall_ms));
+    stream.last_view = Some(view);
     stream.new_views.insert(view, spec.clone());
     Ok(JobEntry::View(view, spec))
 }
@@ -222,8 +224,9 @@ fn check(
             mebi(room)
         ));
     }
-    let files = log.stream().schemas.values().next_back().map_or(&[][..], |set| &set.files);
-    check_inputs(&View::open(definition)?, name, &plan.columns_in(files)?)
+    let newest = log.stream().schemas.values().next_back();
+    let columns = newest.map_or(Ok(plan.columns()), |set| set.columns(plan))?;
+    check_inputs(&View::open(definition)?, name, columns)
 }
 
 fn check_inputs(view: &View, name: &str, columns: &Columns) -> Result<(), String> {
@@ -239,11 +242,7 @@ fn check_webhook(facts: &Facts, log: &JobLog, spec: &ViewSpec) -> Result<(), Cli
         .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
     let is_admins =
         log.brief.as_ref().is_some_and(|of| Caller::is_admins_stream(of.owner(), of.plan_name()));
-    let (host, port) = webhook.host_and_port();
-    let checked = facts.config.streams.webhooks.check_unresolved(host, port, is_admins);
-    checked.map_err(|why| {
-        ClientError::new(ErrorKind::Forbidden, format!("the webhook of '{}': {why}", spec.name))
-    })
+    facts.config.streams.check_webhook(&webhook, is_admins)
 }
 
 /// Lets the schema set with this number keep the columns of the one before it, unless it names others.
@@ -265,6 +264,6 @@ pub(super) fn check_columns(
         return Ok(());
     };
     let columns = plan.columns_in(files)?;
-    plan.columns_in(&before.files)?.check_change(&columns)?;
+    before.columns(plan)?.check_change(&columns)?;
     log.views.all().try_for_each(|view| check_inputs(view.compiled()?, &view.spec.name, &columns))
 }

@@ -77,7 +77,7 @@ impl Maintenance<'_> {
         batches
     }
 
-    fn has_room(&self) -> bool {
+    pub(super) fn has_room(&self) -> bool {
         !self.live.manifest.trees.values().any(Tree::is_crowded)
     }
 
