@@ -15,11 +15,13 @@ use crate::world::World;
 impl World {
     pub(crate) fn probe(&mut self, node: usize) {
         let (now, unix_ms) = (self.now, self.unix_ms(node));
-        if let Some(process) = &mut self.nodes[node].process {
-            process.probe_at = None;
+        // A timer that an earlier one has replaced must plan no further one, or the timers would multiply.
+        if let Some(process) = &mut self.nodes[node].process
+            && process.probe_at.take_if(|at| *at <= now).is_some()
+        {
             process.detector.tick(now, unix_ms);
+            self.carry_detector(node);
         }
-        self.carry_detector(node);
     }
 
     pub(crate) fn datagram(&mut self, from: usize, to: usize, data: &[u8]) {

@@ -485,8 +485,10 @@ impl Scenario {
                 Some(if rng.random() { Lasting::Mixed } else { Lasting::Invalid(pause) });
             // A client would gather dead letters without end.
             self.replays.clear();
-            // Entries of 1 KiB, one for each slow sync, would be fewer than the load needs.
-            self.sync_ms = self.sync_ms.min(if self.crowded.is_some() { 15 } else { u64::MAX });
+            // Entries of 1 KiB, one for each slow sync or round trip, would be fewer than the load needs.
+            if self.crowded.is_some() {
+                (self.sync_ms, self.travel_us) = (self.sync_ms.min(15), self.travel_us.min(20_000));
+            }
             // With the absent node, these would be more than the cluster can bear.
             let loses_copies = |(_, fault): &(_, Fault)| {
                 matches!(fault, Fault::Wipe | Fault::FlipBit | Fault::Drain)
