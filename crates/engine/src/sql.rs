@@ -17,7 +17,7 @@ pub(crate) mod syntax;
 pub use self::catalog::{
     Catalog, FileTable, Load, Parameter, StoredColumn, StoredTable, TABLE_FILE,
 };
-pub use self::definitions::{ColumnChange, NewStream, NewView, Setting, StreamColumn};
+pub use self::definitions::{NewStream, NewView, Setting, StreamChange, StreamColumn};
 pub use self::error::{Place, SqlError, Unprepared};
 pub use self::prepare::{Prepared, prepare};
 pub use self::query::Query;

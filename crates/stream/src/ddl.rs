@@ -1,6 +1,6 @@
 //! What `CREATE STREAM` and `ALTER STREAM` make: a plan, and the files of a schema set.
 
-use cortado_engine::sql::{ColumnChange, NewStream, Parameter, Setting, StreamColumn};
+use cortado_engine::sql::{NewStream, Parameter, Setting, StreamChange, StreamColumn};
 use cortado_engine::view::EventColumn;
 use cortado_protocol::stream::SchemaFile;
 use serde::Serialize;
@@ -49,7 +49,7 @@ pub fn plan_of(new: &NewStream) -> Result<String, String> {
             "id" if new.primary_key.is_empty() && *value == Parameter::Bool(false) => continue,
             "id" => return Err("name the columns of the id in PRIMARY KEY (…)".to_owned()),
             key if TEXTS.contains(&key) => (&mut stream, key, text(key, value)?),
-            key if SIZES.contains(&key) => (&mut stream, key, size(key, value)?),
+            key if SIZES.contains(&key) => (&mut stream, key, size(key, value)?.into()),
             _ => {
                 let known = [&TEXTS[..], &SIZES].concat().join(", ");
                 return Err(format!(
@@ -76,7 +76,7 @@ pub fn plan_of(new: &NewStream) -> Result<String, String> {
     Ok(text)
 }
 
-/// The files of the schema set that follows `files` with a change of the columns. `views` has the name and the
+/// The files of the schema set that follows `files` with a change. `views` has the name and the
 /// inputs of each view of the stream.
 ///
 /// # Errors
@@ -84,7 +84,7 @@ pub fn plan_of(new: &NewStream) -> Result<String, String> {
 pub fn alter(
     plan: &StreamPlan,
     files: &[SchemaFile],
-    change: &ColumnChange,
+    change: &StreamChange,
     views: &[(&str, &[EventColumn])],
 ) -> Result<Vec<SchemaFile>, String> {
     if !plan.has_columns() {
@@ -94,22 +94,32 @@ pub fn alter(
     let mut file = old.to_file();
     let tables = &mut file.columns;
     match change {
-        ColumnChange::Add(column) => tables.push(table_of(column)),
-        ColumnChange::Drop(name) => {
+        StreamChange::Add(column) => tables.push(table_of(column)),
+        StreamChange::Drop(name) => {
             let dropped = tables.remove(place_of(tables, name)?);
             let path = dropped.path.unwrap_or(dropped.name);
             if plan.id_fields().iter().any(|field| field.name() == path) {
                 return Err(format!("the column '{name}' is in the primary key, and must stay"));
             }
         }
-        ColumnChange::Retype { column, ty, format, zone } => {
+        StreamChange::Retype { column, ty, format, zone } => {
             let at = place_of(tables, column)?;
             let (ty, format, zone) = (ty.clone(), format.clone(), zone.clone());
             tables[at] = ColumnTable { ty, format, zone, ..tables[at].clone() };
         }
-        ColumnChange::AllowNull(name) => {
+        StreamChange::AllowNull(name) => {
             let at = place_of(tables, name)?;
             tables[at].required = false;
+        }
+        StreamChange::Set(options) => {
+            for Setting { key, value, .. } in options {
+                if key != "quota_bytes" {
+                    return Err(format!(
+                        "only quota_bytes can change; for another '{key}', create another stream"
+                    ));
+                }
+                file.quota_bytes = Some(size(key, value)?.unsigned_abs());
+            }
         }
     }
     let new = Columns::of_file(file)?;
@@ -147,11 +157,11 @@ fn text(key: &str, value: &Parameter) -> Result<Value, String> {
     }
 }
 
-fn size(key: &str, value: &Parameter) -> Result<Value, String> {
+fn size(key: &str, value: &Parameter) -> Result<i64, String> {
     let bytes = match value {
         Parameter::Number(digits) | Parameter::Text(digits) => digits.replace('_', "").parse().ok(),
         Parameter::Null | Parameter::Bool(_) => None,
     };
-    let bytes = bytes.filter(|bytes| *bytes > 0).map(Value::Integer);
+    let bytes = bytes.filter(|bytes| *bytes > 0);
     bytes.ok_or_else(|| format!("the option '{key}' is a number of bytes, such as 1000000000"))
 }

@@ -39,7 +39,7 @@ fn a_view_outlives_the_events_and_answers_say_what_they_lack() {
 }
 
 #[test]
-fn a_stream_beyond_its_quota_refuses_events_and_counts_the_acknowledged_ones() {
+fn a_stream_beyond_its_quota_refuses_events_until_the_quota_is_raised() {
     let meter = Meter::up(1, &[&usage("quota_bytes = 1000"), HOURLY]);
     let acknowledged = 100;
     meter.post(&Vec::from_iter((0..acknowledged).map(|id| prompt(id, "11-05T10:00", "acme", 1))));
@@ -52,6 +52,11 @@ fn a_stream_beyond_its_quota_refuses_events_and_counts_the_acknowledged_ones() {
         meter.cluster.cortado(&["events", "publish", "--stream", "usage", "--from", &more]).spawn();
     wait_for("the refusal", 20, || publisher.stderr().contains("quota_bytes").then_some(()));
     assert_eq!(meter.rows("SELECT calls FROM hourly"), json!([[acknowledged]]));
+
+    meter.csv("ALTER STREAM usage SET (quota_bytes = 1000000); ALTER STREAM usage ADD region text");
+    publisher.wait().ok();
+    meter.post(&[prompt(acknowledged + 1, "11-05T10:00", "acme", 1)]);
+    assert_eq!(meter.rows("SELECT calls FROM hourly"), json!([[acknowledged + 2]]));
 }
 
 #[test]

@@ -38,7 +38,7 @@ pub struct StreamColumn {
 
 /// What `ALTER STREAM` does.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ColumnChange {
+pub enum StreamChange {
     /// `ADD COLUMN`.
     Add(StreamColumn),
     /// `DROP COLUMN`.
@@ -56,6 +56,8 @@ pub enum ColumnChange {
     },
     /// `ALTER COLUMN column DROP NOT NULL`.
     AllowNull(String),
+    /// `SET (options)`.
+    Set(Vec<Setting>),
 }
 
 /// `CREATE MATERIALIZED VIEW name WITH (options) AS query`.

@@ -7,7 +7,7 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::{IsOptional, Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 
-use super::definitions::{ColumnChange, NewStream, NewView};
+use super::definitions::{NewStream, NewView, StreamChange};
 use super::error::{Place, SqlError};
 use super::query::Query;
 use super::syntax::{self, STATEMENT_BYTES};
@@ -71,7 +71,7 @@ pub enum Statement {
         /// The stream.
         name: String,
         /// What changes.
-        change: ColumnChange,
+        change: StreamChange,
     },
     /// `DROP STREAM name`.
     DropStream {

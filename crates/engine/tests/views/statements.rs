@@ -1,6 +1,6 @@
 //! The statements about streams and views, and what a view refuses.
 
-use cortado_engine::sql::{ColumnChange, Parameter, Query, Statement, parse};
+use cortado_engine::sql::{Parameter, Query, Statement, StreamChange, parse};
 use cortado_engine::view::{Draft, View};
 
 use super::bench::{catalog, define};
@@ -42,11 +42,11 @@ fn a_stream_has_columns_a_key_and_options() {
 fn streams_and_views_are_altered_dropped_and_shown() {
     let alter = |change| Statement::AlterStream { name: "s".into(), change };
     for (text, statement) in [
-        ("ALTER STREAM s DROP COLUMN c", alter(ColumnChange::Drop("c".into()))),
-        ("ALTER STREAM s ALTER c DROP NOT NULL", alter(ColumnChange::AllowNull("c".into()))),
+        ("ALTER STREAM s DROP COLUMN c", alter(StreamChange::Drop("c".into()))),
+        ("ALTER STREAM s ALTER c DROP NOT NULL", alter(StreamChange::AllowNull("c".into()))),
         (
             "ALTER STREAM s ALTER COLUMN c TYPE double",
-            alter(ColumnChange::Retype {
+            alter(StreamChange::Retype {
                 column: "c".into(),
                 ty: "float64".into(),
                 format: None,

@@ -1,7 +1,7 @@
 //! `CREATE STREAM`, `ALTER STREAM`, `DROP STREAM` and `SHOW STREAMS`.
 
 use cortado_engine::Type;
-use cortado_engine::sql::{self, ColumnChange};
+use cortado_engine::sql::{self, StreamChange};
 
 use super::{Session, Turn};
 use crate::answer::Answer;
@@ -51,7 +51,7 @@ impl Session {
     pub(super) async fn alter_stream(
         &mut self,
         name: &str,
-        change: &ColumnChange,
+        change: &StreamChange,
     ) -> Result<Answer, Error> {
         let (port, directory) = self.backend.streams().await?;
         let Some(stream) = directory.stream(name) else {

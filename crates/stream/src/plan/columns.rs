@@ -33,11 +33,12 @@ pub(crate) struct ColumnTable {
     pub(crate) zone: Option<String>,
 }
 
-/// Columns as they are written outside of a plan.
+/// What `ALTER STREAM` can change, as it is written outside of a plan.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ColumnsFile {
     pub(crate) time: Option<String>,
+    pub(crate) quota_bytes: Option<u64>,
     pub(crate) columns: Vec<ColumnTable>,
 }
 
@@ -136,6 +137,7 @@ pub struct Columns {
     all: Arc<[Column]>,
     /// The place of the one with the event's time.
     time: Option<usize>,
+    quota_bytes: Option<u64>,
 }
 
 impl Columns {
@@ -154,7 +156,7 @@ impl Columns {
                 ));
             }
         }
-        Ok(Self { all: all.into(), time })
+        Ok(Self { all: all.into(), time, quota_bytes: None })
     }
 
     /// Reads what [`Columns::to_text`] wrote.
@@ -171,7 +173,9 @@ impl Columns {
         toml::to_string(&self.to_file()).expect("TOML has all types of a column")
     }
 
-    pub(crate) fn of_file(ColumnsFile { time, columns }: ColumnsFile) -> Result<Self, String> {
+    pub(crate) fn of_file(
+        ColumnsFile { time, quota_bytes, columns }: ColumnsFile,
+    ) -> Result<Self, String> {
         if columns.is_empty() {
             return Err("a stream needs at least one column".to_owned());
         }
@@ -180,15 +184,13 @@ impl Columns {
             place
                 .ok_or_else(|| format!("the column '{name}' has the time of events, and must stay"))
         });
-        Self::new(
-            columns.into_iter().map(Column::new).collect::<Result<_, _>>()?,
-            time.transpose()?,
-        )
+        let all = columns.into_iter().map(Column::new).collect::<Result<_, _>>()?;
+        Ok(Self { quota_bytes, ..Self::new(all, time.transpose()?)? })
     }
 
     pub(crate) fn to_file(&self) -> ColumnsFile {
         let columns = self.iter().map(|column| column.table.clone()).collect();
-        ColumnsFile { time: self.time().map(str::to_owned), columns }
+        ColumnsFile { time: self.time().map(str::to_owned), quota_bytes: self.quota_bytes, columns }
     }
 
     /// The columns, in order.
@@ -206,6 +208,12 @@ impl Columns {
     #[must_use]
     pub fn time(&self) -> Option<&str> {
         self.time.map(|at| self.all[at].name())
+    }
+
+    /// The quota that replaces the plan's while these columns are in force, if any.
+    #[must_use]
+    pub fn quota_bytes(&self) -> Option<u64> {
+        self.quota_bytes
     }
 
     pub(crate) fn get(&self, name: &str) -> Option<&Column> {

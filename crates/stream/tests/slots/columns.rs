@@ -103,6 +103,8 @@ fn a_change_that_would_lose_values_or_break_a_view_is_refused() {
         ("DROP COLUMN i", "primary key"),
         ("DROP COLUMN x", "it has t, i, v, p"),
         ("ADD COLUMN v text", "there already"),
+        ("SET (retention = '9d')", "only quota_bytes"),
+        ("SET (quota_bytes = 0)", "number of bytes"),
     ] {
         let error = stream.alter(change, &[&view]).unwrap_err();
         assert!(error.contains(part), "{change}: {error}");

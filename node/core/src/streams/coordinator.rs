@@ -142,7 +142,7 @@ impl Streams {
         stream.state.expect(now, log.stream());
         let suspension =
             log.blame().and_then(Blame::suspension).filter(|_| facts.has_protocol_23());
-        stream.update_held(facts, suspension);
+        stream.update_held(facts, log.stream(), suspension);
         let is_suspended = stream.is_suspended();
         stream.answer_queries(facts, out, job, &mut self.pins);
         if now < stream.resume_at {

@@ -78,6 +78,12 @@ impl StreamLog {
         self.schemas.last_key_value().map(|(set, _)| *set)
     }
 
+    /// The quota that is in force, in the stream with this plan.
+    pub(crate) fn quota_bytes(&self, plan: &StreamPlan) -> Option<u64> {
+        let newest = self.schemas.values().next_back();
+        newest.and_then(|set| set.columns(plan).ok()?.quota_bytes()).or(plan.quota_bytes())
+    }
+
     /// Forgets the publishers that are over; returns their edges.
     pub(crate) fn take_over(&mut self, floors: &Floors) -> Vec<Edge> {
         let over = |edge: &Edge| floors.is_over(*edge);

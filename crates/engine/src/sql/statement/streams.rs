@@ -12,7 +12,7 @@ use sqlparser::tokenizer::{Location, Token};
 use super::{NAME_BYTES, Problem, Reader, Statement};
 use crate::expr::spelling_of;
 use crate::sql::catalog::Parameter;
-use crate::sql::definitions::{ColumnChange, NewStream, NewView, Setting, StreamColumn};
+use crate::sql::definitions::{NewStream, NewView, Setting, StreamChange, StreamColumn};
 use crate::sql::error::Place;
 use crate::sql::syntax::catalog_key;
 use crate::view::ValueReader;
@@ -189,15 +189,19 @@ impl Reader<'_> {
         Ok(parts.join("."))
     }
 
-    fn change(&mut self) -> Result<ColumnChange, Problem> {
-        let (at, action) = (self.here(), self.parser.expect_one_of_keywords(&[ADD, DROP, ALTER])?);
+    fn change(&mut self) -> Result<StreamChange, Problem> {
+        let (at, action) =
+            (self.here(), self.parser.expect_one_of_keywords(&[ADD, DROP, ALTER, SET])?);
+        if action == SET {
+            return self.settings().map(StreamChange::Set);
+        }
         self.takes(&[COLUMN]);
         let name = self.parser.parse_identifier()?.value;
         if action == DROP {
-            return Ok(ColumnChange::Drop(name));
+            return Ok(StreamChange::Drop(name));
         }
         if action == ALTER && self.takes(&[DROP, NOT, NULL]) {
-            return Ok(ColumnChange::AllowNull(name));
+            return Ok(StreamChange::AllowNull(name));
         }
         if action == ALTER && !self.takes(&[TYPE]) && !self.takes(&[SET, DATA, TYPE]) {
             return self.expected("TYPE or DROP NOT NULL");
@@ -205,9 +209,9 @@ impl Reader<'_> {
         let refused = |message: &str| Err(Problem::Other(message.to_owned(), at));
         match self.typed(name)? {
             (_, true) => refused("the primary key of a stream can't change; create another stream"),
-            (column, _) if action == ADD => Ok(ColumnChange::Add(column)),
+            (column, _) if action == ADD => Ok(StreamChange::Add(column)),
             (StreamColumn { name, ty, path: None, not_null: false, format, zone }, _) => {
-                Ok(ColumnChange::Retype { column: name, ty, format, zone })
+                Ok(StreamChange::Retype { column: name, ty, format, zone })
             }
             _ => refused(
                 "TYPE takes only FORMAT and ZONE; for anything else, drop the column and add it again",
@@ -216,18 +220,20 @@ impl Reader<'_> {
     }
 
     fn options(&mut self) -> Result<Vec<Setting>, Problem> {
+        if self.takes(&[WITH]) { self.settings() } else { Ok(Vec::new()) }
+    }
+
+    fn settings(&mut self) -> Result<Vec<Setting>, Problem> {
         let mut options: Vec<Setting> = Vec::new();
-        if self.takes(&[WITH]) {
-            self.list(|reader| {
-                let (at, key) = (reader.here(), reader.dotted(|part| part.value.to_lowercase())?);
-                if options.iter().any(|other| other.key == key) {
-                    return Err(Problem::Other(format!("the option '{key}' is given twice"), at));
-                }
-                reader.parser.expect_token(&Token::Eq)?;
-                options.push(Setting { key, value: reader.literal()?, place: Place::of(at) });
-                Ok(())
-            })?;
-        }
+        self.list(|reader| {
+            let (at, key) = (reader.here(), reader.dotted(|part| part.value.to_lowercase())?);
+            if options.iter().any(|other| other.key == key) {
+                return Err(Problem::Other(format!("the option '{key}' is given twice"), at));
+            }
+            reader.parser.expect_token(&Token::Eq)?;
+            options.push(Setting { key, value: reader.literal()?, place: Place::of(at) });
+            Ok(())
+        })?;
         Ok(options)
     }
 

@@ -13,6 +13,7 @@ use super::Streams;
 use super::stream::{Held, Stream};
 use crate::facts::Facts;
 use crate::outbox::Outbox;
+use crate::streams::log::StreamLog;
 
 /// Pause between two counts of the streams' memory.
 const COUNT_EVERY: Duration = Duration::from_secs(1);
@@ -74,8 +75,13 @@ impl Streams {
 
 impl Stream {
     /// Finds out whether the stream takes events. `suspension` says why it is suspended, if it is.
-    pub(super) fn update_held(&mut self, facts: &Facts, suspension: Option<String>) {
-        let full = || self.lacks_room(facts).map(|why| (StallCause::Full, why));
+    pub(super) fn update_held(
+        &mut self,
+        facts: &Facts,
+        log: &StreamLog,
+        suspension: Option<String>,
+    ) {
+        let full = || self.lacks_room(facts, log).map(|why| (StallCause::Full, why));
         let now = suspension.map(|why| (StallCause::Suspended, why)).or_else(full);
         let before = self.held.take();
         self.held = now.map(|(cause, why)| {
@@ -88,7 +94,7 @@ impl Stream {
         });
     }
 
-    fn lacks_room(&self, facts: &Facts) -> Option<String> {
+    fn lacks_room(&self, facts: &Facts, log: &StreamLog) -> Option<String> {
         if self.bytes > self.share {
             return Some(format!(
                 "its windows take {} of memory at {}, and it may have {}: raise memory_mib of the nodes, or \
@@ -98,14 +104,17 @@ impl Stream {
                 mebi(self.share)
             ));
         }
-        if let Some(quota) =
-            self.plan.quota_bytes().filter(|quota| self.state.kept_bytes() > *quota)
-        {
+        let kept = self.state.kept_bytes();
+        if let Some(quota) = log.quota_bytes(&self.plan).filter(|quota| kept > *quota) {
+            let advice = match self.plan.has_columns() {
+                true => "raise that with ALTER STREAM … SET (quota_bytes = …)",
+                false => "start a stream with a greater quota, or with a retention_bytes below it",
+            };
             return Some(format!(
-                "it keeps more than the {quota} bytes of events that its quota_bytes allows: start a stream with a greater quota, or with a retention_bytes below it"
+                "it keeps more than the {quota} bytes of events that its quota_bytes allows: {advice}"
             ));
         }
-        let (kept, quota) = (self.state.kept_bytes(), facts.config.streams.quota?);
+        let quota = facts.config.streams.quota?;
         (kept > quota).then(|| {
             format!(
                 "it keeps more than the {} MiB of events that stream_quota_mib allows: raise that on the \
