@@ -9,10 +9,11 @@ use cortado_protocol::stream::Place;
 use cortado_protocol::view::ViewId;
 
 use super::block::Record;
+use super::error::TreeError;
 use super::folded::{Counts, Folded, FoldedView, Partial};
 use super::run::Run;
 use super::scan::Group;
-use super::segment::{SegmentWriter, TreeError};
+use super::segment::SegmentWriter;
 use crate::cut::Cut;
 use crate::outputs::OutputRow;
 use crate::publish::conflict_row;

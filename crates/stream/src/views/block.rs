@@ -11,7 +11,7 @@ use std::ops::Range;
 use hashbrown::HashMap;
 use serde::{Deserialize, Serialize, Serializer};
 
-use super::segment::TreeError;
+use super::error::TreeError;
 use crate::compressed::Compressed;
 
 type Time = [i64; 3];

@@ -4,9 +4,10 @@ use bytes::Bytes;
 use cortado_engine::view::View;
 use cortado_protocol::Edge;
 
+use super::error::TreeError;
 use super::run::{Bounds, Reading, Run};
 use super::scan::{Group, Scan};
-use super::segment::{SegmentWriter, TreeError};
+use super::segment::SegmentWriter;
 use crate::plan::start_of;
 
 /// The pane of all retired events. None of them is folded again.

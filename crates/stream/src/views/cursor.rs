@@ -4,8 +4,9 @@ use bytes::Bytes;
 use cortado_protocol::Edge;
 
 use super::block::{BlockReader, Record};
+use super::error::TreeError;
 use super::run::{Reading, Run};
-use super::segment::{Block, TreeError, blocks_of};
+use super::segment::{Block, blocks_of};
 
 /// See the module's description. It reads nothing before the first [`Cursor::seek`].
 pub(super) struct Cursor<'c> {

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
-use super::segment::TreeError;
+use super::error::TreeError;
 
 /// Most bytes that are kept of a key.
 const FENCE_BYTES: usize = 96;

@@ -8,10 +8,10 @@ use cortado_protocol::limits::BATCH_BYTES;
 use cortado_protocol::view::{KeyRange, Snapshot, ViewId};
 use serde::{Deserialize, Serialize};
 
+use super::error::TreeError;
 use super::rows::Rows;
 use super::run::{Reading, Run};
 use super::scan::{Group, Scan};
-use super::segment::TreeError;
 use crate::cut::Cut;
 
 /// A snapshot with the views that can be read in it.

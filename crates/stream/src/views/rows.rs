@@ -2,8 +2,8 @@
 
 use cortado_engine::view::{Merger, View};
 
+use super::error::TreeError;
 use super::scan::Group;
-use super::segment::TreeError;
 
 /// See the module's description.
 pub(super) struct Rows<'v> {

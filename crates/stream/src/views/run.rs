@@ -8,8 +8,8 @@ use cortado_protocol::{Coverage, Edge};
 use serde::{Deserialize, Serialize};
 
 use super::block::Record;
+use super::error::TreeError;
 use super::fences::Fences;
-use super::segment::TreeError;
 
 /// What a task needs to work on the runs of one view.
 #[derive(Clone, Copy)]

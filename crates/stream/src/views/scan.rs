@@ -6,8 +6,8 @@ use cortado_engine::view::Merger;
 
 use super::block::Record;
 use super::cursor::Cursor;
+use super::error::TreeError;
 use super::run::{Reading, Run};
-use super::segment::TreeError;
 
 /// Bytes of states beyond which a record takes no more, so that it fits an entry. Only distinct values get there.
 const STATE_BYTES: usize = 4 << 20;

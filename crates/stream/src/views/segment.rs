@@ -4,53 +4,15 @@
 //! key decompresses one block.
 
 use bytes::Bytes;
-use cortado_engine::{DeltaError, FinalError};
-use cortado_protocol::frame::{self, FrameError};
+use cortado_protocol::frame;
 use serde::Serialize;
 
 use super::block::{BlockWriter, Record};
+use super::error::TreeError;
 use crate::compressed::Compressed;
 
 /// Most bytes of keys and states after which a block ends.
 const BLOCK_BYTES: usize = 48 << 10;
-
-/// Why a view's tree can't be read.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum TreeError {
-    /// This node lacks a segment.
-    #[error("a segment of the view is not on this node")]
-    Missing,
-    /// Stored bytes are not what they should be.
-    #[error("the state of the view can't be read")]
-    Malformed,
-    /// The view's query fails.
-    #[error("{0}")]
-    Query(String),
-}
-
-impl From<FrameError> for TreeError {
-    fn from(_: FrameError) -> Self {
-        Self::Malformed
-    }
-}
-
-impl From<postcard::Error> for TreeError {
-    fn from(_: postcard::Error) -> Self {
-        Self::Malformed
-    }
-}
-
-impl From<DeltaError> for TreeError {
-    fn from(_: DeltaError) -> Self {
-        Self::Malformed
-    }
-}
-
-impl From<FinalError> for TreeError {
-    fn from(error: FinalError) -> Self {
-        Self::Query(error.to_string())
-    }
-}
 
 /// Some consecutive records.
 #[derive(Clone, Debug, Serialize)]

@@ -5,10 +5,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::cursor::Cursor;
+use super::error::TreeError;
 use super::rows::Rows;
 use super::run::{Reading, Run};
 use super::scan::{Group, Scan};
-use super::segment::TreeError;
 use crate::cut::Cut;
 use crate::rows::with_keys;
 
