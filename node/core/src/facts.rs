@@ -317,7 +317,11 @@ impl Facts {
         if let Some(why) = self.agreement.misfit(self.config.node) {
             Err(format!("{} takes no roles: {why}", self.config.node))
         } else if live < needed {
-            Err(format!("waiting for replicas: {live} of {needed}"))
+            let new = self.members.reachable.iter().find(|node| self.roster.is_new(**node));
+            let why = new.map(|node| {
+                format!("; {node} is new, and takes no roles until {needed} older members know it")
+            });
+            Err(format!("waiting for replicas: {live} of {needed}{}", why.unwrap_or_default()))
         } else if self.would_acknowledge_unseen() {
             Err("this node has joined or returned, and waits for an older member".to_owned())
         } else {

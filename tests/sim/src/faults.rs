@@ -122,10 +122,10 @@ impl World {
     }
 
     /// Ends a node once all have the newest protocol in force, and starts it when the stream has shown progress.
-    /// A node whose log is in doubt is in no quorum, so then none stays away.
+    /// A node whose log is in doubt is in no quorum, and a new member takes no roles, so then none stays away.
     pub(crate) fn keep_one_away(&mut self) {
         let cores = || self.nodes.iter().map(|node| node.process.as_ref().map(|of| &of.core));
-        let doubts = cores().flatten().any(Core::doubts_a_log);
+        let doubts = cores().flatten().any(|core| core.doubts_a_log() || core.has_new_member());
         let is_new = |core: &Core| core.versions().rules() == Rules::NEWEST;
         let is_ready = !doubts && cores().all(|core| core.is_some_and(is_new));
         let Some(Actor::Owner(owner)) = self.clients.last_mut() else { return };

@@ -487,7 +487,10 @@ impl Scenario {
             self.replays.clear();
             // Entries of 1 KiB, one for each slow sync or round trip, would be fewer than the load needs.
             if self.crowded.is_some() {
-                (self.sync_ms, self.travel_us) = (self.sync_ms.min(15), self.travel_us.min(20_000));
+                self.sync_ms = self.sync_ms.min(15);
+                if self.lasting == Some(Lasting::Mixed) {
+                    self.travel_us = self.travel_us.min(20_000);
+                }
             }
             // With the absent node, these would be more than the cluster can bear.
             let loses_copies = |(_, fault): &(_, Fault)| {

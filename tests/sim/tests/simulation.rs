@@ -220,6 +220,13 @@ fn a_retirement_that_began_before_an_upgrade_ends_without_all_members() {
 }
 
 #[test]
+fn a_stream_goes_on_once_a_member_that_has_left_and_returned_is_settled() {
+    let (seed, scenario) = (5_918_405, Scenario::drawn(5_918_405));
+    assert!(scenario.absence);
+    assert_eq!(run(seed, scenario).seen.get(&Fault::Drain), Some(&1));
+}
+
+#[test]
 fn the_same_seed_is_the_same_run() {
     let scenario = |seed| Scenario::drawn(seed);
     assert_eq!(run(7, scenario(7)), run(7, scenario(7)));

@@ -153,6 +153,12 @@ impl Core {
         self.facts.peers.is_blank() || !self.facts.peers.lost().is_empty()
     }
 
+    /// Whether a member has joined or returned, and takes no roles yet, for tests.
+    #[must_use]
+    pub fn has_new_member(&self) -> bool {
+        self.facts.roster.has_new()
+    }
+
     /// The current log of a member, as this node knows it, for tests.
     #[must_use]
     pub fn log_of(&self, node: NodeId) -> Option<LogId> {
