@@ -114,6 +114,7 @@ pub(crate) async fn send(
         ),
         pace: Pace::new(cluster.upload_rate(), Instant::now()),
         payloads: HashMap::new(),
+        last: None,
         links: BTreeMap::new(),
         tasks,
         ends: BTreeMap::new(),
@@ -135,7 +136,7 @@ pub(crate) async fn send(
         }
         if upload.ended {
             let status = of_known_job(cluster, || status(cluster, job, Duration::ZERO)).await?;
-            let left = upload.payloads.into_values().collect();
+            let left = upload.payloads.into_values().chain(upload.last).collect();
             return ended(&status).map_or(Ok(Sent::Refused(left)), Err);
         }
         let sent = !reading && upload.schedule.is_idle() && upload.ends.is_empty();
@@ -170,6 +171,9 @@ struct Upload<'a> {
     schedule: Schedule,
     pace: Pace,
     payloads: HashMap<Key, Batch>,
+    /// A publisher's last batch, until all others are durable. A full stream would take it alone, and then seal the
+    /// publisher for its gap.
+    last: Option<Batch>,
     links: BTreeMap<NodeId, Link>,
     /// Links and the pulse; aborted when the upload ends.
     tasks: JoinSet<()>,
@@ -230,6 +234,9 @@ impl Upload<'_> {
 
     /// Sends all batches that the schedule allows.
     fn send(&mut self) {
+        if let Some(last) = self.last.take_if(|_| self.payloads.is_empty()) {
+            self.add(last);
+        }
         if self.queued {
             return;
         }
@@ -274,11 +281,10 @@ impl Upload<'_> {
 
     fn on_read(&mut self, read: Read) -> Result<(), Error> {
         match read {
-            Read::Batch(batch) => {
-                let key = (batch.header.table, batch.header.number);
-                self.schedule.add(key, batch.payload.len());
-                self.payloads.insert(key, batch);
+            Read::Batch(batch) if batch.header.stream.as_ref().is_some_and(|of| of.last) => {
+                self.last = Some(batch)
             }
+            Read::Batch(batch) => self.add(batch),
             Read::Known { bytes } => self.observer.note(Progress::Known { bytes }),
             Read::End { table, batches } if !self.partial.contains(&table) => {
                 self.ends.insert(table, batches);
@@ -288,6 +294,12 @@ impl Upload<'_> {
             Read::Failed(error) => return Err(error),
         }
         Ok(())
+    }
+
+    fn add(&mut self, batch: Batch) {
+        let key = (batch.header.table, batch.header.number);
+        self.schedule.add(key, batch.payload.len());
+        self.payloads.insert(key, batch);
     }
 
     /// Declares the tables that were read completely and whose batches are all durable. A job

@@ -337,6 +337,9 @@ pub enum BatchOutcome {
 }
 
 impl BatchOutcome {
+    /// How the reason of a `Retry` begins if the stream takes no events. Then this attempt has stored nothing.
+    pub const HELD: &str = "the stream takes no events";
+
     /// The outcome as one word.
     #[must_use]
     pub const fn name(&self) -> &'static str {

@@ -237,8 +237,8 @@ impl<P: Port> Live<P> {
     /// Sends a batch until it is durable.
     ///
     /// # Errors
-    /// [`ErrorKind::Unavailable`] if it is not known whether the events count. After any other error they do
-    /// not.
+    /// [`ErrorKind::Unavailable`] if the batch may be sent again later. Then it is not known whether the events count,
+    /// unless the publisher [is still open](Live::is_open). After any other error they do not count.
     pub async fn send(&mut self, events: &Events) -> Result<Stored, ClientError> {
         self.sent_at = Instant::now();
         if self.may_be_too_late(events) {
@@ -272,6 +272,10 @@ impl<P: Port> Live<P> {
                 }
                 Ok(Outcome::Closed) if self.counts(&open).await? => {}
                 Ok(Outcome::Closed) => continue,
+                Ok(Outcome::Held(reason)) => {
+                    self.open = Some(open);
+                    return Err(ClientError::new(ErrorKind::Unavailable, reason));
+                }
                 Err(error) => {
                     self.open = (error.kind != ErrorKind::Unavailable).then_some(open);
                     return Err(error);

@@ -38,7 +38,7 @@ pub trait Port: Sync {
 }
 
 /// What became of a batch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// It is durable.
     Durable {
@@ -47,6 +47,8 @@ pub enum Outcome {
     },
     /// The generation or the stream takes no more batches. A seal says whether this one counts.
     Closed,
+    /// The stream takes no events for now, for this reason. No part of the batch is stored.
+    Held(String),
 }
 
 /// Sends a request until the answer is something else than "not now", or the port's patience is over.

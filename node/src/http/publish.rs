@@ -76,7 +76,7 @@ pub(super) struct How {
         (status = 409, body = Problem, description = "the stream has ended, or is to end"),
         (status = 413, body = Problem, description = "more than the node takes: by default 16 MiB, before and after decompression, and 262,144 events"),
         (status = 415, body = Problem, description = "an unknown media type, charset or content encoding"),
-        (status = 503, body = Problem, description = "the events may not be durable: post them again"),
+        (status = 503, body = Problem, description = "the events may not be durable, or the stream is full: post them again"),
     )
 )]
 pub(super) async fn events(

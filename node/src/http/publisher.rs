@@ -24,6 +24,8 @@ use crate::system::lock::lock;
 const PATIENCE: Duration = Duration::from_secs(30);
 /// Time for a batch with all that it may need first: a generation, or a seal.
 const BATCH_TIME: Duration = Duration::from_secs(40);
+/// How long a batch waits at a stream that takes no events. Meanwhile the mapper asks whether that still holds.
+const HELD_TIME: Duration = Duration::from_millis(500);
 /// How long an answer waits for the coordinator to say whether the stream was cancelled.
 const CONFIRM_TIME: Duration = Duration::from_millis(250);
 /// Shortest and longest pause before a batch is sent again.
@@ -69,7 +71,7 @@ impl Port for InsidePort {
     }
 
     async fn send(&self, header: BatchHeader, payload: Bytes) -> Result<Outcome, ClientError> {
-        let (deadline, mut pause) = (Instant::now() + PATIENCE, PAUSES.0);
+        let (began, mut pause, mut is_held) = (Instant::now(), PAUSES.0, true);
         loop {
             let reason = match self.inside.send(self.job, header.clone(), payload.clone()).await {
                 Ok(BatchOutcome::Durable { rejected, .. }) => {
@@ -83,7 +85,11 @@ impl Port for InsidePort {
                 Ok(BatchOutcome::Retry { reason }) => reason,
                 Err(error) => error.message,
             };
-            if Instant::now() >= deadline {
+            // Any other attempt may have stored a part of the batch.
+            is_held &= reason.starts_with(BatchOutcome::HELD);
+            if is_held && began.elapsed() >= HELD_TIME {
+                return Ok(Outcome::Held(reason));
+            } else if began.elapsed() >= PATIENCE {
                 return Err(ClientError::new(ErrorKind::Unavailable, reason));
             }
             sleep(pause).await;
@@ -168,6 +174,14 @@ impl Publisher {
             let late = |_| Err(ClientError::new(ErrorKind::Unavailable, "no outcome in time"));
             match timeout(BATCH_TIME, self.live.send(events)).await.unwrap_or_else(late) {
                 Ok(stored) => all.push(stored),
+                // Nothing is stored.
+                Err(error)
+                    if all.is_empty()
+                        && self.live.is_open()
+                        && error.kind == ErrorKind::Unavailable =>
+                {
+                    return Err(error.into());
+                }
                 Err(error) => return Err(refusal(error, !all.is_empty())),
             }
         }

@@ -51,12 +51,21 @@ fn a_stream_beyond_its_quota_refuses_events_until_the_quota_is_raised() {
     let publisher =
         meter.cluster.cortado(&["events", "publish", "--stream", "usage", "--from", &more]).spawn();
     wait_for("the refusal", 20, || publisher.stderr().contains("quota_bytes").then_some(()));
+    let refused = meter.try_post(&[prompt(acknowledged + 1, "11-05T10:00", "acme", 1)]);
+    assert_eq!(refused.status, 503);
+    assert!(refused.json_error().starts_with("the stream takes no events: it keeps more than"));
     assert_eq!(meter.rows("SELECT calls FROM hourly"), json!([[acknowledged]]));
 
     meter.csv("ALTER STREAM usage SET (quota_bytes = 1000000); ALTER STREAM usage ADD region text");
     publisher.wait().ok();
     meter.post(&[prompt(acknowledged + 1, "11-05T10:00", "acme", 1)]);
     assert_eq!(meter.rows("SELECT calls FROM hourly"), json!([[acknowledged + 2]]));
+    let status = meter.events(&["status", "--json"]).json();
+    assert_eq!(
+        status["publishers"].as_array().unwrap().len(),
+        2,
+        "a refusal costs no generation: {status}"
+    );
 }
 
 #[test]

@@ -19,6 +19,8 @@ enum Fault {
     Sealed(u64),
     /// Its outcome is unknown, and it may leave a gap.
     Unknown { gap: bool },
+    /// The stream takes no events.
+    Held,
 }
 
 #[derive(Default)]
@@ -75,6 +77,7 @@ impl Port for &Mutex<Stream> {
                 of.beyond_gap = u64::from(gap);
                 Err(ClientError::new(ErrorKind::Unavailable, "no answer"))
             }
+            Some(Fault::Held) => Ok(Outcome::Held("full".into())),
             None => {
                 (of.prefix, of.ended) = (header.number + 1, head.last);
                 durable.push((head.publisher, head.generation, header.number, head.last));
@@ -148,6 +151,16 @@ async fn after_an_unknown_outcome_the_generation_is_ended_or_left_to_its_seal() 
     assert_eq!(stream.lock().unwrap().durable, sent);
     let refused = live(&stream, Naming::Exact).open().await.unwrap_err();
     assert!(refused.message.contains("has a gap"), "{refused}");
+}
+
+#[tokio::test]
+async fn a_full_stream_costs_no_generation() {
+    let stream = Mutex::new(Stream { faults: [Fault::Held].into(), ..Stream::default() });
+    let mut live = live(&stream, Naming::Numbered);
+    let refused = live.send(&event_at(0)).await.err().unwrap();
+    assert_eq!((refused.kind, &*refused.message), (ErrorKind::Unavailable, "full"));
+    live.send(&event_at(0)).await.unwrap();
+    assert_eq!(stream.lock().unwrap().durable, [("p".into(), 0, 0, false)]);
 }
 
 #[tokio::test]

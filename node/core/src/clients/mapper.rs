@@ -115,17 +115,18 @@ impl Mapper {
             return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
         }
         let stale = facts.now >= state.told_at + TRUST_FOR;
-        let mut lacks = false;
-        match &state.known {
+        let is_outdated = match &state.known {
             Some(known) if state.running && known.lacks(&header).is_none() => {
                 map(facts, out, ticket, known, (&caller, header, payload));
+                // The stream may take events again.
+                known.held.is_some()
             }
             known => {
-                lacks = known.is_some();
                 state.waiting.push(Waiting { ticket, caller, header, payload, since });
+                known.is_some()
             }
-        }
-        if stale || lacks {
+        };
+        if stale || is_outdated {
             self.ask_for_job(facts, out, job);
         }
     }

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use cortado_engine::mebi;
+use cortado_protocol::client::BatchOutcome;
 use cortado_protocol::peer::{Admission, PeerMessage, StreamAdmission, StreamNeeds};
 use cortado_protocol::stream::StallCause;
 use cortado_protocol::{Edge, JobId, NodeId, frame};
@@ -42,7 +43,7 @@ impl Streams {
             rules: plan.plan.rules(),
             sets: sets.clone().map(|(number, set)| (*number, set.rules)).collect(),
             publishers: needs.publishers.iter().copied().filter(is_opened).collect(),
-            held: held.map(|held| format!("the stream takes no events: {}", held.why)),
+            held: held.map(|held| format!("{}: {}", BatchOutcome::HELD, held.why)),
         });
         let files: Vec<_> = sets.map(|(number, set)| (number, &set.files)).collect();
         out.send_with(
