@@ -344,7 +344,8 @@ fn views_are_charted_with_their_largest_keys_and_a_search() {
     shows("#sums-note", "The stream has no view. CREATE MATERIALIZED VIEW makes one.");
 
     sql(r#"CREATE MATERIALIZED VIEW hourly AS
-           SELECT date_trunc('hour', time) AS hour, shop AS "a ""shop""", sum(paid) AS paid, count(*) AS sales
+           SELECT date_trunc('hour', time) AS hour, shop AS "a ""shop""", sum(paid) AS paid, count(*) AS sales,
+                  avg(paid) AS mean
            FROM events GROUP BY ALL;
            CREATE MATERIALIZED VIEW totals AS
            SELECT paid < 0 AS refund, sum(paid) AS paid FROM events GROUP BY ALL"#);
@@ -363,6 +364,9 @@ fn views_are_charted_with_their_largest_keys_and_a_search() {
     shows("#matrix tr > *", "a \"shop\"|sales|s1|1");
     cluster.publish_lines("second", &[sale(11, "s1", 0.5)]);
     shows("#matrix td", "2");
+    choose("search", "");
+    choose("value", "mean");
+    shows("#matrix tr > *", "a \"shop\"|mean|s9|9");
 
     choose("view", "totals");
     shows("#sums-largest span, #matrix td", "false|45.50|true|-20.25");

@@ -78,10 +78,28 @@ fn views_that_are_added_later_have_all_events() {
         meter.ask("SELECT n, (SELECT sum(n) FROM monthly) FROM by_tier WHERE tier = 'gold'").json();
     assert_eq!((&both["rows"], both["cuts"].as_array().unwrap().len()), (&json!([[223, 255]]), 1));
     assert_eq!(meter.csv("FROM typical"), ["12.0,128"]);
-    let shown = meter.rows("SHOW VIEWS")[2].take();
-    let expected =
-        ["hourly", "usage", "hour", r#"["subject","model"]"#, r#"["tokens","calls"]"#, "ready"];
-    assert_eq!(shown.as_array().unwrap()[..6], expected);
+    let (shown, sums) = (meter.rows("SHOW VIEWS")[2].take(), r#"["tokens","calls"]"#);
+    let expected = ["hourly", "usage", "hour", r#"["subject","model"]"#, sums, sums, "ready"];
+    assert_eq!(shown.as_array().unwrap()[..7], expected);
+}
+
+#[test]
+fn a_query_reads_only_the_hours_and_keys_that_it_names() {
+    let meter = filled();
+    // Its id counts an hour earlier, in another batch.
+    meter.post(&[prompt(3, "11-30T21:30", "acme", 1_000), prompt(8, "11-30T21:45", "cedar", 128)]);
+    let query = "SELECT sum(tokens) FROM usage WHERE time >= '2024-11-30 21:00' AND time < '2024-11-30 22:30'";
+    assert_eq!(
+        meter.sql(query).run().exits(0, &["complete: 4 rows"]).stdout.lines().last(),
+        Some("168")
+    );
+    assert_eq!(meter.csv("SELECT count(*) FROM usage WHERE time < '2024-10-01'"), ["0"]);
+    assert_eq!(
+        meter.csv("SELECT sum(tokens) FROM hourly WHERE subject IN ('cedar', 'ash', 'birch')"),
+        ["160"]
+    );
+    meter.events(&["stop", "--wait"]);
+    assert_eq!(meter.csv(query), ["168"]);
 }
 
 #[test]

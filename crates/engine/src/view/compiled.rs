@@ -9,6 +9,8 @@ use super::merger::Merger;
 use super::planner::ViewPlan;
 use crate::chunk::Field;
 use crate::error::FinalError;
+use crate::expr::{Aggregate, AggregateKind, Arithmetic, Op};
+use crate::operators::expressions::Expressions;
 use crate::sql::{Query, ViewTable};
 
 /// A materialized view. It has no state: its caller keeps the keys and states that it makes.
@@ -65,6 +67,41 @@ impl View {
     #[must_use]
     pub fn window_column(&self) -> Option<usize> {
         self.plan.keys.get(self.plan.plain_keys()).copied()
+    }
+
+    /// The places of the columns whose values add up over rows: sums, counts, and linear combinations of these.
+    #[must_use]
+    pub fn sum_columns(&self) -> Vec<usize> {
+        let (Expressions { program, roots, .. }, grouping) =
+            (&self.plan.results, &self.plan.grouping);
+        let is_sum = |of: &Aggregate| {
+            matches!(of.kind, AggregateKind::Sum | AggregateKind::Count) && of.selection.is_none()
+        };
+        // The operands of a node come before it.
+        let (mut adds, mut is_constant) = (Vec::<bool>::new(), Vec::<bool>::new());
+        for op in program.nodes.iter().map(|node| &node.op) {
+            is_constant.push(
+                !matches!(op, Op::Column(_)) && op.operands().iter().all(|of| is_constant[*of]),
+            );
+            adds.push(match *op {
+                Op::Column(at) => at
+                    .checked_sub(grouping.keys.len())
+                    .is_some_and(|at| is_sum(&grouping.aggregates[at])),
+                Op::Rescale(of, _) | Op::Float(of) => adds[of],
+                Op::Coalesce(of, other) => adds[of] && program.nodes[other].op == Op::Number(0),
+                Op::Arithmetic(Arithmetic::Add | Arithmetic::Subtract, left, right) => {
+                    adds[left] && adds[right]
+                }
+                Op::Arithmetic(Arithmetic::Multiply, left, right) if is_constant[left] => {
+                    adds[right]
+                }
+                Op::Arithmetic(Arithmetic::Multiply | Arithmetic::Divide, left, right) => {
+                    adds[left] && is_constant[right]
+                }
+                _ => false,
+            });
+        }
+        (0..roots.len()).filter(|at| adds[roots[*at]]).collect()
     }
 
     /// Its entry in a catalog, still without a cut.

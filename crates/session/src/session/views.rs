@@ -22,12 +22,13 @@ use crate::views::directory::NamedView;
 use crate::views::{options, requests};
 
 /// The columns of `SHOW VIEWS`.
-const COLUMNS: [(&str, Type); 10] = [
+const COLUMNS: [(&str, Type); 11] = [
     ("name", Type::Text),
     ("stream", Type::Text),
     ("window", Type::Text),
     ("keys", Type::Text),
     ("values", Type::Text),
+    ("sums", Type::Text),
     ("state", Type::Text),
     ("failed", Type::Int),
     ("error", Type::Text),
@@ -131,6 +132,8 @@ fn row_of(named: NamedView, view: &View) -> Vec<Option<String>> {
             name => values.push(name),
         }
     }
+    let sums: Vec<_> =
+        view.sum_columns().into_iter().map(|at| view.columns()[at].name.clone()).collect();
     let (name, NamedView { stream, status }) = (named.name(), named);
     let expired_ms = status.expired_ms.filter(|_| window.is_some());
     vec![
@@ -139,6 +142,7 @@ fn row_of(named: NamedView, view: &View) -> Vec<Option<String>> {
         window,
         Some(serde_json::Value::from(keys).to_string()),
         Some(serde_json::Value::from(values).to_string()),
+        Some(serde_json::Value::from(sums).to_string()),
         Some(if status.filling.is_some() { "filling" } else { "ready" }.to_owned()),
         Some(status.failed.to_string()),
         status.error,

@@ -15,20 +15,21 @@ export async function viewsOf(stream, signal) {
   return all.filter((view) => view.stream === stream);
 }
 
-/** A view with its `keys`, the `values` that can be summed, and the `types` of its columns. */
+/** A view with its `keys`, its numeric `values`, the `sums` among them, and the `types` of its columns. */
 export async function describe(view, signal) {
   const types = new Map((await sql(`DESCRIBE ${quoted(view.name)}`, signal)).rows);
   const values = JSON.parse(view.values).filter((name) => isNumber({ type: types.get(name) }));
   // Times come last, because they usually follow from the window, as `window_end` does.
   const isTime = (name) => Number(['date', 'timestamp'].includes(types.get(name)));
   const keys = JSON.parse(view.keys).sort((a, b) => isTime(a) - isTime(b));
-  return { ...view, types, keys, values: [...values, ROWS] };
+  return { ...view, types, keys, values: [...values, ROWS], sums: [...JSON.parse(view.sums), ROWS] };
 }
 
 /**
  * Sums a `value` of a `view` by the key `by`, over the rows whose `key` is `search` unless that is empty.
  * The rows are [key, sum] for the largest keys. With a window, they are [key, sum, window] for the newest windows
  * from `since` on, and the key null stands for all other keys.
+ * Averages and the like don't add up: a key gets its greatest value, and a window only the greatest of all keys.
  */
 export async function sumsOf({ view, value, by, key, search }, since, signal) {
   const [conditions, parameters] = [['true'], []];
@@ -39,7 +40,9 @@ export async function sumsOf({ view, value, by, key, search }, since, signal) {
   const asText = (name) => quoted(name) + (view.types.get(name) === 'text' ? '' : '::text');
   if (search) where(`${asText(key)} =`, search);
   const label = by === undefined ? "'total'" : `coalesce(${asText(by)}, 'NULL')`;
-  const sums = `${label} AS k, ${value === ROWS ? 'count(*)' : `sum(${quoted(value)})`} AS v`;
+  const adds = view.sums.includes(value);
+  const amount = value === ROWS ? 'count(*)' : `${adds ? 'sum' : 'max'}(${quoted(value)})`;
+  const sums = `${adds || view.window === null ? label : `arg_max(${label}, ${quoted(value)})`} AS k, ${amount} AS v`;
   if (view.window === null) {
     return run(`SELECT k, v FROM (SELECT ${sums} FROM ${source()} GROUP BY 1) sums ORDER BY abs(v) DESC LIMIT ${LARGEST}`);
   }
@@ -50,7 +53,7 @@ export async function sumsOf({ view, value, by, key, search }, since, signal) {
   const [oldest] = newest.rows.at(-1);
   where(`${window} >=`, oldest);
   where(`${window} <=`, newest.rows[0][0]);
-  const result = await run(`WITH sums AS (SELECT ${sums}, ${window} AS w FROM ${source()} GROUP BY 1, 3),
+  const result = await run(`WITH sums AS (SELECT ${sums}, ${window} AS w FROM ${source()} GROUP BY ${adds ? '1, 3' : '3'}),
     largest AS (SELECT k FROM sums GROUP BY k ORDER BY sum(abs(v)) DESC LIMIT ${COLOURS})
     SELECT largest.k, sum(v), w FROM sums LEFT JOIN largest ON sums.k = largest.k GROUP BY 1, 3 ORDER BY w`);
   // Once the chart is full, later calls need not read older windows.

@@ -126,7 +126,8 @@ export class ViewChart {
     const largest = JSON.stringify(shown?.largest ?? []);
     if (largest !== this.drawn) drawPlot(byId('sums-largest'), shown?.largest ?? []);
     this.drawn = largest;
-    const [what, unit] = valueField.value === ROWS ? ['Rows', 'rows'] : [`Sum of ${valueField.value}`, valueField.value];
+    const { value } = valueField;
+    const [what, unit] = value === ROWS ? ['Rows', 'rows'] : [`${view?.sums.includes(value) ? 'Sum of' : 'Greatest'} ${value}`, value];
     const title = view?.window ? `${what} by ${view.window}` : keys.length ? `${what}: the largest keys` : what;
     drawChart({
       id: shown?.id, title: view ? title : 'Views', unit, empty: 'No windows.', windows: shown?.windows ?? [], room: 12,
