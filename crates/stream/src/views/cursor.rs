@@ -17,6 +17,8 @@ pub(super) struct Cursor<'c> {
     /// The rest of the current segment.
     blocks: std::vec::IntoIter<Block>,
     current: Option<BlockReader>,
+    /// The number of blocks that it has decompressed.
+    pub(super) opened: usize,
 }
 
 impl<'c> Cursor<'c> {
@@ -27,7 +29,7 @@ impl<'c> Cursor<'c> {
             .flat_map(|(edge, numbers)| numbers.iter().map(|number| (*edge, number)));
         let entries: Vec<_> = entries.collect();
         let (next_segment, blocks, current) = Default::default();
-        Self { run, reading, entries, next_segment, blocks, current }
+        Self { run, reading, entries, next_segment, blocks, current, opened: 0 }
     }
 
     /// The current key; `None` at the end.
@@ -75,6 +77,7 @@ impl<'c> Cursor<'c> {
         }
         let below = self.blocks.as_slice().partition_point(|block| *block.first < *target);
         let block = self.blocks.nth(below.saturating_sub(1));
+        self.opened += usize::from(block.is_some());
         self.current = block.map(|block| BlockReader::open(&block.records)).transpose()?;
         Ok(())
     }

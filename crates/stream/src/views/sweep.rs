@@ -15,6 +15,9 @@ use crate::rows::with_keys;
 /// The states of a row, in their order.
 const STATES: [&str; 3] = ["open", "closed", "final"];
 
+/// A step ends when its look-ups have opened so many blocks beyond one of each run. Queries wait for a step.
+const LOOKUP_BLOCKS: usize = 128;
+
 /// How far a view is. Times are milliseconds since the Unix epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
@@ -87,7 +90,9 @@ impl Sweep {
         let mut scan = Scan::new(scanned, &self.from, reading)?;
         let mut others: Vec<_> = others.into_iter().map(|run| Cursor::new(run, reading)).collect();
         let (mut rows, mut group, mut read) = (Rows::new(view), Group::default(), 0);
+        let (mut opened, most_opened) = (0, others.len() + LOOKUP_BLOCKS);
         while read < 8 * reading.step_bytes
+            && opened < most_opened
             && rows.bytes() <= reading.step_bytes
             && scan.next(&mut group)?
         {
@@ -101,6 +106,7 @@ impl Sweep {
                     cursor.seek(&group.key)?;
                     group.take_from(cursor)?;
                 }
+                opened = others.iter().map(|cursor| cursor.opened).sum();
                 rows.push(&group)?;
             }
             read += group.bytes();

@@ -228,6 +228,52 @@ fn a_late_event_reads_few_segments_and_publishes_one_row() {
 }
 
 #[test]
+fn scattered_late_events_are_published_in_short_steps() {
+    let mut bench = Bench::new();
+    bench.fold((0..4_000).map(|who| Event { hour: 0, who, n: 1 }).collect());
+    bench.publish();
+    bench.restart();
+    bench.fold((0..400).map(|nth| Event { hour: 0, who: 10 * nth, n: 1 }).collect());
+    let progress = bench.manifest.progress;
+    bench.tree().begin_sweep(Cut::default(), progress);
+    let sweep = bench.tree().sweep.take().unwrap();
+    // The bytes of this step would allow all rows.
+    let step =
+        bench.read(|reading| sweep.step("totals", Reading { step_bytes: 1 << 20, ..reading }));
+    assert!((64..=129).contains(&step.rows.len()) && step.next.is_some(), "{}", step.rows.len());
+    assert_eq!(bench.publish(), 400);
+}
+
+#[test]
+fn pages_of_several_keys_read_only_their_segments() {
+    let mut bench = Bench::new();
+    for n in [1, 2] {
+        bench.fold((0..4_000).map(|who| Event { hour: 0, who, n }).collect());
+        bench.restart();
+    }
+    let catalog =
+        Catalog { views: [("v".to_owned(), bench.view.table("v"))].into(), ..Catalog::default() };
+    let query = Query::new("SELECT who, n FROM v WHERE who IN (3999, 7, 8, -1, 2000, 4000)");
+    let plan =
+        prepare("sql", &Work::Reports(vec![("r.csv".to_owned(), query)]), &catalog).unwrap().plan;
+    let (range, view) = (plan.key_range("v").unwrap(), bench.tree().readable());
+    let read = |bench: &Bench| {
+        let (mut from, mut rows) = (Some(Vec::new()), 0);
+        while let Some(key) = from {
+            let page =
+                bench.read(|reading| view.page(&range, &key, Reading { step_bytes: 1, ..reading }));
+            (from, rows) = (page.next, rows + 1);
+        }
+        rows
+    };
+    // Such small steps give a page for each row. The first search finds the fences.
+    assert_eq!(read(&bench), 4);
+    bench.loads.set(0);
+    assert_eq!(read(&bench), 4);
+    assert!(bench.loads.get() < 40 && bench.log.len() > 200, "{:?}", bench.loads);
+}
+
+#[test]
 fn a_missing_segment_gives_no_smaller_answer() {
     let mut bench = Bench::new();
     bench.fold(vec![Event { hour: 0, who: 1, n: 1 }]);
