@@ -21,7 +21,7 @@ use crate::types::{ColumnType, Type};
 use crate::wire::{Cell, DeltaError, Reader, put_int, put_too_large, put_uint, signed};
 use crate::{float, nearest, number};
 
-const TOO_MANY: DeltaError = DeltaError::Malformed("count beyond 64 bits");
+pub(crate) const TOO_MANY: DeltaError = DeltaError::Malformed("count beyond 64 bits");
 
 /// The states of one aggregate, indexed by group.
 pub(crate) struct Accumulator {

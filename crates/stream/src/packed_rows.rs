@@ -1,4 +1,4 @@
-//! Published rows of a view, as the log stores them. Member by member, they compress to a third less than row by row.
+//! Published rows of a view, as the log stores them. Member by member, they compress better than row by row.
 //!
 //! A row is cut behind each comma that a quote follows. The n-th *column* has the n-th piece of each row, one a line.
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use ethnum::U256;
 
+use crate::accumulate::TOO_MANY;
 use crate::expr::{Nearest, Rank, Selection};
 use crate::wire::{Cell, DeltaError, Reader, put_uint};
 
@@ -23,7 +24,10 @@ impl Histogram {
         self.total += count;
         match value {
             Cell::Number(number) => *self.numbers.entry(number).or_default() += count,
-            Cell::Text(text) => *self.texts.entry(text.into()).or_default() += count,
+            Cell::Text(text) => match self.texts.get_mut(text) {
+                Some(known) => *known += count,
+                None => _ = self.texts.insert(text.into(), count),
+            },
         }
     }
 
@@ -43,7 +47,7 @@ impl Histogram {
     ) -> Result<(), DeltaError> {
         for _ in 0..reader.uint()? {
             let (value, count) = (reader.cell(is_text)?, reader.uint()?);
-            self.total.checked_add(count).ok_or(DeltaError::Malformed("count beyond 64 bits"))?;
+            self.total.checked_add(count).ok_or(TOO_MANY)?;
             self.add(value, count);
         }
         Ok(())
