@@ -78,7 +78,8 @@ impl Field {
                 None if is_call(text) => {
                     return Err(format!(
                         "'{name}' is a function, and this plan only counts events: expected the name of a \
-                         field. If events have such a key, quote it: '\"{text}\"'"
+                         field. If events have such a key, quote it: '\"{text}\"'. For sums, use CREATE STREAM and \
+                         CREATE MATERIALIZED VIEW in `cortado sql`"
                     ));
                 }
                 None => match text.split_at(text.find('.').unwrap_or(text.len())) {
