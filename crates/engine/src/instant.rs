@@ -70,6 +70,12 @@ pub(crate) const fn from_unix_ms(unix_ms: i64) -> Option<i64> {
     from_parts(unix_ms.div_euclid(86_400_000), unix_ms.rem_euclid(86_400_000) * 1_000_000)
 }
 
+/// The millisecond since 1970-01-01 in which a time lies.
+pub(crate) const fn to_unix_ms(instant: i64) -> i64 {
+    let (day, nanos) = parts(instant);
+    day * 86_400_000 + nanos / 1_000_000
+}
+
 /// Appends a time as `2024-01-01 10:06:50`, with a fraction if it has one.
 pub(crate) fn write(instant: i64, out: &mut Vec<u8>) {
     let (day, nanos) = parts(instant);

@@ -25,7 +25,7 @@ mod types;
 
 use std::sync::Arc;
 
-use cortado_protocol::view::KeyRange;
+use cortado_protocol::view::{ALL_TIMES, KeyRange};
 use cortado_protocol::{Rules, Slot, content_hash};
 pub use document::PlanError;
 pub use files::{Compression, FileOptions, Format};
@@ -213,7 +213,13 @@ impl Plan {
     /// The rows that it needs of the view with this name; `None` if it reads no pages of it.
     #[must_use]
     pub fn key_range(&self, view: &str) -> Option<KeyRange> {
-        self.compiled.key_ranges.get(view).cloned()
+        self.compiled.ranges.keys.get(view).cloned()
+    }
+
+    /// The times of the events that it needs of the stream with this name, in milliseconds since the Unix epoch.
+    #[must_use]
+    pub fn time_range(&self, stream: &str) -> std::ops::Range<i64> {
+        self.compiled.ranges.times.get(stream).cloned().unwrap_or(ALL_TIMES)
     }
 
     /// The table that it loads.

@@ -4,6 +4,7 @@
 //! It then reads views page by page from the coordinator, or names the snapshot's batches in the plan of a job.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -14,6 +15,8 @@ use crate::{Coverage, Edge};
 pub const VIEWS: usize = 32;
 /// Most bytes of [`ViewSpec::definition`].
 pub const DEFINITION_BYTES: usize = 3 << 19;
+/// The times of all events.
+pub const ALL_TIMES: Range<i64> = i64::MIN..i64::MAX;
 
 /// Some batches of each edge.
 pub type BatchSet = BTreeMap<Edge, Coverage>;
@@ -57,6 +60,8 @@ pub enum ViewRequest {
         query: u64,
         /// The views.
         views: Vec<ViewId>,
+        /// The times of the events that the query reads, in milliseconds since the Unix epoch; empty if it reads none.
+        times: Range<i64>,
     },
     /// Answered by [`ViewResponse::Page`] or [`ViewResponse::Expired`].
     Page(PageRequest),
@@ -78,15 +83,18 @@ pub struct PageRequest {
 /// Some rows of a view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyRange {
-    /// Their encoded keys begin with these bytes.
-    pub prefix: Vec<u8>,
+    /// Their encoded keys begin with one of these, which are in ascending order.
+    pub prefixes: Vec<Vec<u8>>,
     /// Their least and their greatest window.
     pub windows: (i64, i64),
 }
 
 impl KeyRange {
     /// All rows.
-    pub const ALL: Self = Self { prefix: Vec::new(), windows: (i64::MIN, i64::MAX) };
+    #[must_use]
+    pub fn all() -> Self {
+        Self { prefixes: vec![Vec::new()], windows: (i64::MIN, i64::MAX) }
+    }
 }
 
 /// A node's answer about views.
@@ -137,11 +145,14 @@ pub struct Snapshot {
     pub cut: String,
     /// The number of batches in the cut.
     pub batches: u64,
-    /// The batches of the cut that decide which events count from `from_ms` on.
+    /// The times that were asked for, as far as their events are kept. They are widened to whole panes, and for a
+    /// stream that has ended, to all panes.
+    pub times: Range<i64>,
+    /// The batches of the cut that decide which events count in these times.
     pub kept: BatchSet,
     /// Earlier events are retired, in milliseconds since the Unix epoch.
     pub from_ms: Option<i64>,
-    /// The number of events that count from then on.
+    /// The number of events that count in `times`.
     pub counted: u64,
     /// The newest schema set, which may change the stream's columns.
     pub schema_set: u32,

@@ -1,6 +1,7 @@
 //! What the names of a statement stand for, and the reading of its streams at one cut each.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -63,7 +64,9 @@ impl Sources {
         let (mut pages, mut taken) = (BTreeMap::new(), Vec::new());
         for (job, stream) in self.all_streams() {
             let wanted: Vec<_> = self.views_of(job).map(|(_, view)| view.id).collect();
-            let snapshot = snapshots::take(port, &stream, &wanted, listener).await?;
+            let snapshot =
+                snapshots::take(port, &stream, &wanted, &self.times_of(job, plan), listener)
+                    .await?;
             let Some(snapshot) = snapshot.filter(|of| self.fits(job, of)) else { return Ok(None) };
             for (name, view) in self.views_of(job) {
                 let Some(range) = plan.key_range(name) else {
@@ -92,6 +95,13 @@ impl Sources {
 
     fn events_of(&self, job: JobId) -> Option<&StreamSource> {
         self.streams.values().find(|of| of.stream.job() == job)
+    }
+
+    /// The times of the events that a plan reads of a stream, under any of its names.
+    fn times_of(&self, job: JobId, plan: &Plan) -> Range<i64> {
+        let names = self.streams.iter().filter(|(_, of)| of.stream.job() == job);
+        let times = names.map(|(name, _)| plan.time_range(name));
+        times.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end)).unwrap_or_default()
     }
 
     /// Whether the names still mean what the catalog says. A newer stream may have the name of an ended one.
@@ -128,8 +138,7 @@ impl Sources {
             let status = snapshot.views.iter().find(|status| status.id == open.id)?;
             Some(gaps::of_view(name, &open.view, status, &plan.key_range(name)?))
         });
-        let of_stream =
-            self.events_of(stream.job()).and_then(|_| gaps::of_stream(&stream.name, snapshot));
+        let of_stream = gaps::of_stream(&stream.name, snapshot, &self.times_of(stream.job(), plan));
         for warning in of_views.flatten().chain(of_stream) {
             listener.tell(Event::Warning(&warning));
         }

@@ -5,6 +5,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_engine::view::{EventChunk, EventColumn};
@@ -31,8 +32,8 @@ pub struct Scan<'s> {
     pub wanted: &'s [EventColumn],
     /// The stream's horizon, in milliseconds.
     pub horizon_ms: i64,
-    /// Earlier events are left out, but may keep others from counting.
-    pub from_ms: i64,
+    /// Events of other times are left out, but may keep these from counting.
+    pub times: &'s Range<i64>,
     /// Bytes of memory for sorting.
     pub memory: usize,
     /// Where the rest is sorted.
@@ -54,7 +55,8 @@ pub fn scan_slot(
         scan.scratch.between()?;
         let repeats = repeats.get(&batch);
         Delta::open(delta)?.for_each(|fact, line| {
-            if fact.at_ms >= scan.from_ms && !repeats.is_some_and(|of| of.has(fact.position)) {
+            if scan.times.contains(&fact.at_ms) && !repeats.is_some_and(|of| of.has(fact.position))
+            {
                 decoder.push(0, fact.at_ms, line)?;
             }
             if decoder.is_full() { emit(decoder.take()) } else { Ok(()) }

@@ -173,7 +173,7 @@ fn manifest_of(view: &View, answer: &Bytes) -> Option<Manifest> {
 fn read(view: &View, manifest: &Manifest, segment: &Bytes) -> (Option<Bytes>, Option<Vec<String>>) {
     let reading = Reading { view, load: &|_, _| Ok(segment.clone()), step_bytes: STEP_BYTES };
     let mut tree = manifest.trees[&ID].clone();
-    let page = tree.readable().page(&KeyRange::ALL, &[], reading).ok();
+    let page = tree.readable().page(&KeyRange::all(), &[], reading).ok();
     tree.begin_sweep(cut(), Progress { final_ms: i64::MAX, ..manifest.progress });
     (
         page.map(|page| page.rows),

@@ -28,6 +28,7 @@ fn a_view_outlives_the_events_and_answers_say_what_they_lack() {
         ("hourly", 7),
         ("brief WHERE hour >= '2024-11-17'", 6),
         ("later WHERE hour >= '2024-11-20'", 4),
+        ("usage WHERE time >= '2024-11-20'", 4),
     ] {
         let answer = total(from);
         assert_eq!(

@@ -1,8 +1,6 @@
 //! What both front ends make: the pipelines that batches are mapped by, and the dataflow behind them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use cortado_protocol::view::KeyRange;
+use std::collections::BTreeSet;
 
 use super::tables::TableSchema;
 use super::types::{Keying, Pipeline, Shape};
@@ -14,7 +12,7 @@ use crate::sql::{StoredTable, StreamTable, Target, ViewTable};
 use crate::stages::dataflow::{Dataflow, Scan, Source};
 use crate::stages::lower::{Mapped, lower};
 use crate::types::{ColumnType, Type};
-use crate::view::ranges::key_ranges;
+use crate::view::ranges::Ranges;
 
 /// See the module's description.
 #[derive(Debug, Default)]
@@ -31,8 +29,8 @@ pub(crate) struct Compiled {
     pub(super) stored: Vec<StoredTable>,
     pub(super) streams: Vec<StreamTable>,
     pub(super) views: Vec<ViewTable>,
-    /// By a view's name, the rows that it needs.
-    pub(super) key_ranges: BTreeMap<String, KeyRange>,
+    /// What it needs of these views and streams.
+    pub(super) ranges: Ranges,
     /// The table that it loads, with all its columns.
     pub(crate) target: Option<Target>,
     pub(crate) results: Vec<ResultFile>,
@@ -90,7 +88,7 @@ impl Compiled {
             self.results.push(ResultFile { name: output.name.clone(), columns, pipelines });
         }
         let dataflow = lower(&mut plan, &|upload| self.scans(tables, upload), self.is_sql)?;
-        let key_ranges = key_ranges(&plan);
+        let ranges = Ranges::of(&plan);
         for table in plan.tables {
             match table {
                 Table::Stored(table) => self.stored.push(table),
@@ -98,7 +96,7 @@ impl Compiled {
                 Table::View(view) => self.views.push(view),
             }
         }
-        Ok(Self { key_ranges, dataflow, ..self })
+        Ok(Self { ranges, dataflow, ..self })
     }
 
     fn going_into(&self, into: usize) -> impl Iterator<Item = usize> {

@@ -1,5 +1,7 @@
 //! The entries of streams and views in a catalog.
 
+use std::ops::Range;
+
 use cortado_protocol::view::Snapshot;
 use cortado_protocol::{Coverage, Edge, JobId};
 use serde::{Deserialize, Serialize};
@@ -48,8 +50,8 @@ pub struct StreamCut {
     pub hash: String,
     /// See [`Snapshot::kept`].
     pub kept: Vec<(Edge, Coverage)>,
-    /// See [`Snapshot::from_ms`].
-    pub from_ms: Option<i64>,
+    /// See [`Snapshot::times`].
+    pub times: Range<i64>,
     /// See [`Snapshot::counted`].
     pub counted: u64,
     /// See [`Snapshot::schema_set`].
@@ -58,11 +60,11 @@ pub struct StreamCut {
 
 impl From<&Snapshot> for StreamCut {
     fn from(snapshot: &Snapshot) -> Self {
-        let Snapshot { from_ms, counted, schema_set, .. } = *snapshot;
+        let Snapshot { counted, schema_set, .. } = *snapshot;
         Self {
             hash: snapshot.cut.clone(),
             kept: snapshot.kept.clone().into_iter().collect(),
-            from_ms,
+            times: snapshot.times.clone(),
             counted,
             schema_set,
         }

@@ -1,68 +1,162 @@
-//! Finds the rows of each view that a query needs, from the conditions on top of its scans.
+//! Finds the rows of views and the events of streams that a query needs, from the conditions on top of its scans.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
-use cortado_protocol::view::KeyRange;
+use cortado_protocol::view::{ALL_TIMES, KeyRange};
 
 use super::key;
-use crate::expr::{Comparison, NodeId, Op};
+use crate::expr::{Comparison, Function, NodeId, Op};
+use crate::instant;
 use crate::logical::{ColumnId, Logical, Relation, Scalars, Table};
-use crate::sql::ViewTable;
-use crate::wire::Cell;
+use crate::sql::{StreamTable, ViewTable};
 
-/// By the name of each view that an optimized plan scans, one range that serves all these scans.
-pub(crate) fn key_ranges(plan: &Logical) -> BTreeMap<String, KeyRange> {
-    let mut ranges = BTreeMap::new();
-    let mut open: Vec<_> = plan.outputs.iter().map(|output| (&output.relation, &[][..])).collect();
-    while let Some((relation, conditions)) = open.pop() {
-        match relation {
-            Relation::Filter { input, conditions } => open.push((input, conditions)),
-            Relation::Stored { table, columns } => {
-                let Table::View(view) = &plan.tables[*table] else { continue };
-                let range = of_scan(view, columns, conditions, &plan.scalars);
-                ranges
-                    .entry(view.name.clone())
-                    .and_modify(|all| widen(all, &range))
-                    .or_insert(range);
+/// Most bytes of the prefixes of one scan. Beyond them, a key does not narrow the scan.
+const PREFIX_BYTES: usize = 64 << 10;
+
+/// Encoded values of one key, or of the first keys.
+type Prefixes = BTreeSet<Vec<u8>>;
+
+/// For each view and stream that an optimized plan scans, by its name, one range that serves all these scans.
+#[derive(Debug, Default)]
+pub(crate) struct Ranges {
+    pub(crate) keys: BTreeMap<String, KeyRange>,
+    /// In milliseconds since the Unix epoch.
+    pub(crate) times: BTreeMap<String, Range<i64>>,
+}
+
+/// A scan, and the conditions that all its rows have to meet.
+struct Filtered<'f> {
+    columns: &'f [(ColumnId, usize)],
+    conditions: &'f [NodeId],
+    scalars: &'f Scalars,
+}
+
+impl Ranges {
+    pub(crate) fn of(plan: &Logical) -> Self {
+        let mut ranges = Self::default();
+        let mut open: Vec<_> =
+            plan.outputs.iter().map(|output| (&output.relation, &[][..])).collect();
+        while let Some((relation, conditions)) = open.pop() {
+            match relation {
+                Relation::Filter { input, conditions } => open.push((input, conditions)),
+                Relation::Stored { table, columns } => {
+                    let scan = Filtered { columns, conditions, scalars: &plan.scalars };
+                    match &plan.tables[*table] {
+                        Table::View(view) => ranges.add_keys(&view.name, scan.keys(view)),
+                        Table::Stream(stream) => ranges.add_times(&stream.name, scan.times(stream)),
+                        Table::Stored(_) => {}
+                    }
+                }
+                _ => open.extend(relation.inputs().into_iter().map(|input| (input, &[][..]))),
             }
-            _ => open.extend(relation.inputs().into_iter().map(|input| (input, &[][..]))),
+        }
+        ranges
+    }
+
+    fn add_keys(&mut self, view: &str, KeyRange { prefixes, windows }: KeyRange) {
+        let all =
+            self.keys.entry(view.to_owned()).or_insert(KeyRange { prefixes: Vec::new(), windows });
+        all.windows = (all.windows.0.min(windows.0), all.windows.1.max(windows.1));
+        all.prefixes.extend(prefixes);
+        all.prefixes.sort_unstable();
+        all.prefixes.dedup_by(|later, earlier| later.starts_with(earlier));
+        if all.prefixes.iter().map(Vec::len).sum::<usize>() > PREFIX_BYTES {
+            all.prefixes = KeyRange::all().prefixes;
         }
     }
-    ranges
+
+    fn add_times(&mut self, stream: &str, times: Range<i64>) {
+        let all = self.times.entry(stream.to_owned()).or_insert(times.clone());
+        *all = all.start.min(times.start)..all.end.max(times.end);
+    }
 }
 
-fn of_scan(
-    view: &ViewTable,
-    columns: &[(ColumnId, usize)],
-    conditions: &[NodeId],
-    scalars: &Scalars,
-) -> KeyRange {
-    let id = |place: usize| columns.iter().find(|(_, other)| *other == place).map(|(id, _)| *id);
-    let fixed =
-        |place: &usize| conditions.iter().find_map(|node| fixed_value(*node, id(*place)?, scalars));
-    let mut range = KeyRange::ALL;
-    for value in view.keys.iter().map_while(fixed) {
-        key::put_value(&mut range.prefix, Some(value));
-    }
-    for (column, (least, most)) in conditions.iter().filter_map(|node| scalars.range(*node)) {
-        if Some(column) == view.window.and_then(id) {
-            range.windows = (range.windows.0.max(least), range.windows.1.min(most));
+impl Filtered<'_> {
+    fn keys(&self, view: &ViewTable) -> KeyRange {
+        let mut prefixes = KeyRange::all().prefixes;
+        for values in view.keys.iter().map_while(|place| self.values(*place)) {
+            let bytes = values.len() * prefixes.iter().map(Vec::len).sum::<usize>()
+                + prefixes.len() * values.iter().map(Vec::len).sum::<usize>();
+            if bytes > PREFIX_BYTES {
+                break;
+            }
+            let longer = |prefix: &Vec<u8>| {
+                Vec::from_iter(values.iter().map(|value| [&prefix[..], value].concat()))
+            };
+            prefixes = prefixes.iter().flat_map(longer).collect();
         }
+        KeyRange { prefixes, windows: self.bounds(view.window) }
     }
-    range
-}
 
-/// The literal to which a condition equates a column.
-fn fixed_value(condition: NodeId, column: ColumnId, scalars: &Scalars) -> Option<Cell<'_>> {
-    let Op::Compare(Comparison::Equal, left, right) = *scalars.op(condition) else { return None };
-    let (_, other) = [(left, right), (right, left)]
-        .into_iter()
-        .find(|(own, _)| scalars.as_column(*own) == Some(column))?;
-    scalars.program.literal(other)
-}
+    fn times(&self, stream: &StreamTable) -> Range<i64> {
+        let place = stream.columns.iter().position(|of| Some(&of.name) == stream.time.as_ref());
+        let (least, greatest) = self.bounds(place);
+        let start = if least == i64::MIN { ALL_TIMES.start } else { instant::to_unix_ms(least) };
+        start..if greatest == i64::MAX { ALL_TIMES.end } else { instant::to_unix_ms(greatest) + 1 }
+    }
 
-fn widen(all: &mut KeyRange, other: &KeyRange) {
-    let shared = all.prefix.iter().zip(&other.prefix).take_while(|(a, b)| a == b).count();
-    all.prefix.truncate(shared);
-    all.windows = (all.windows.0.min(other.windows.0), all.windows.1.max(other.windows.1));
+    fn column(&self, place: usize) -> Option<ColumnId> {
+        self.columns.iter().find(|(_, other)| *other == place).map(|(id, _)| *id)
+    }
+
+    /// The least and the greatest number that the conditions allow in a column.
+    fn bounds(&self, place: Option<usize>) -> (i64, i64) {
+        let column = place.and_then(|place| self.column(place));
+        let ranges = self.conditions.iter().filter_map(|node| self.scalars.range(*node));
+        let own = ranges.filter(|(of, _)| Some(*of) == column);
+        own.fold((i64::MIN, i64::MAX), |all, (_, (least, greatest))| {
+            (all.0.max(least), all.1.min(greatest))
+        })
+    }
+
+    /// The values that the conditions allow in a column, if they list them.
+    fn values(&self, place: usize) -> Option<Prefixes> {
+        let column = self.column(place)?;
+        self.conditions
+            .iter()
+            .filter_map(|node| self.listed(*node, column))
+            .min_by_key(Prefixes::len)
+    }
+
+    /// The literals to which the alternatives of a condition equate a column; `None` if one of them allows other values.
+    fn listed(&self, condition: NodeId, column: ColumnId) -> Option<Prefixes> {
+        let (mut open, mut seen, mut values) = (vec![condition], BTreeSet::new(), Prefixes::new());
+        while let Some(node) = open.pop() {
+            match *self.scalars.op(node) {
+                _ if !seen.insert(node) => {}
+                Op::Or(left, right) => open.extend([left, right]),
+                _ => values.extend(
+                    self.scalars
+                        .conjuncts(node)
+                        .into_iter()
+                        .find_map(|node| self.equated(node, column))?,
+                ),
+            }
+        }
+        Some(values)
+    }
+
+    /// The literals of `column = literal`, or of `column IN (literals)`.
+    fn equated(&self, condition: NodeId, column: ColumnId) -> Option<Prefixes> {
+        let is_column = |node: &NodeId| self.scalars.as_column(*node) == Some(column);
+        let literals = match self.scalars.op(condition) {
+            Op::Compare(Comparison::Equal, left, right) if is_column(left) => {
+                std::slice::from_ref(right)
+            }
+            Op::Compare(Comparison::Equal, left, right) if is_column(right) => {
+                std::slice::from_ref(left)
+            }
+            Op::Call(Function::In, operands) => {
+                operands.split_first().filter(|(value, _)| is_column(value))?.1
+            }
+            _ => return None,
+        };
+        let encoded = |node: &NodeId| {
+            let mut bytes = Vec::new();
+            key::put_value(&mut bytes, Some(self.scalars.program.literal(*node)?));
+            Some(bytes)
+        };
+        literals.iter().map(encoded).collect()
+    }
 }

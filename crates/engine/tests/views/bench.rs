@@ -138,7 +138,7 @@ impl Bench {
         );
         let (range, mut groups) = (plan.key_range("v").unwrap(), self.groups());
         groups.retain(|(key, _)| {
-            key.starts_with(&range.prefix)
+            range.prefixes.iter().any(|prefix| key.starts_with(prefix))
                 && (range.windows.0..=range.windows.1).contains(&View::window_of(key))
         });
         let (mut spec, _) = cut(&plan, 1, &Vec::new(), 1);

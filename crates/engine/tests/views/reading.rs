@@ -61,6 +61,16 @@ fn a_query_fetches_only_the_rows_that_it_needs() {
         ("WHERE d BETWEEN '2026-11-02' AND '2026-11-03'", 8, 8),
         ("WHERE d > '2026-11-04' AND d < '2026-11-02'", 0, 0),
         ("WHERE model = 'b'", 5, 20),
+        ("WHERE subject IN ('other', 'acmes')", 10, 10),
+        (
+            "WHERE subject IN ('1', '2', '3', '4', '5', '6', '7', '8', '9', $1) AND model IN ('b', 'c')",
+            5,
+            5,
+        ),
+        ("WHERE subject = 'other' OR subject = $1 AND model = 'b'", 10, 15),
+        ("WHERE subject IN ('other', model)", 5, 20),
+        ("WHERE subject NOT IN ('other', 'acmes')", 10, 20),
+        ("WHERE subject = 'other' OR subject IS NULL", 5, 20),
         ("WHERE subject = 'acme' OR d = '2026-11-01'", 12, 20),
         (
             "JOIN v w USING (d) WHERE v.subject = $1 AND v.model = 'a' AND w.subject = $1 AND w.model = 'b'",
@@ -75,6 +85,36 @@ fn a_query_fetches_only_the_rows_that_it_needs() {
             "{rest}"
         );
     }
+}
+
+#[test]
+fn a_query_reads_only_the_times_that_it_needs() {
+    let (all, day) = (i64::MIN..i64::MAX, 86_400_000);
+    for (rest, times) in [
+        ("", all.clone()),
+        ("WHERE time >= '1970-01-02' AND time < DATE '1970-01-04'", day..3 * day),
+        ("WHERE time > '1970-01-01 00:00:00.0015' AND tokens > 5", 1..all.end),
+        ("WHERE time <= '1969-12-31 23:59:59.9985'", all.start..-1),
+        ("WHERE time = '9999-12-31'", 2_932_896 * day..2_932_896 * day + 1),
+        ("WHERE time >= '1970-01-02' OR tokens > 5", all.clone()),
+        (
+            "WHERE time >= '1970-01-03' AND tokens > (SELECT max(tokens) FROM usage WHERE time >= '1970-01-02')",
+            day..all.end,
+        ),
+        ("WHERE time >= '1970-01-03' AND tokens > (SELECT max(tokens) FROM usage)", all.clone()),
+    ] {
+        let plan = plan(&format!("SELECT count(*) FROM usage {rest}"), &catalog());
+        assert_eq!(plan.time_range("usage"), times, "{rest}");
+    }
+}
+
+#[test]
+fn only_sums_and_their_multiples_add_up() {
+    let sums = "count(*) AS a, sum(tokens) / 1000 AS b, 0.5 * sum(price) - sum(tokens) AS c, coalesce(sum(tokens), 0) AS d";
+    let others = "avg(tokens) AS e, sum(price) / count(*) AS f, count(DISTINCT model) AS g, sum(DISTINCT tokens) AS h, \
+                  median(tokens) AS i, count(*) + 1 AS j, max(tokens) AS k, tokens";
+    let bench = Bench::new(&format!("SELECT {sums}, {others} FROM usage GROUP BY ALL"), &[",,,1"]);
+    assert_eq!(bench.view.sum_columns(), [0, 1, 2, 3]);
 }
 
 struct TwoEvents;

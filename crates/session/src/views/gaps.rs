@@ -1,5 +1,7 @@
 //! Warnings about the events that an answer does not include.
 
+use std::ops::Range;
+
 use cortado_engine::view::View;
 use cortado_protocol::view::{KeyRange, Snapshot, ViewStatus};
 use cortado_report::grouped;
@@ -37,9 +39,9 @@ pub(crate) fn of_view(
     warnings
 }
 
-/// What the events of a stream lack.
-pub(crate) fn of_stream(name: &str, snapshot: &Snapshot) -> Option<String> {
-    let from = time_text(snapshot.from_ms?);
+/// What the events of a stream lack in these times.
+pub(crate) fn of_stream(name: &str, snapshot: &Snapshot, times: &Range<i64>) -> Option<String> {
+    let from = time_text(snapshot.from_ms.filter(|from| !times.is_empty() && times.start < *from)?);
     Some(format!(
         "the stream '{name}' lacks the events before {from}, which are older than its retention"
     ))

@@ -1,5 +1,6 @@
 //! Takes the snapshot of a stream that a query reads.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use cortado_protocol::view::{Snapshot, ViewId, ViewRequest, ViewResponse, ViewStatus};
@@ -15,17 +16,21 @@ use crate::terms::new_job_id;
 /// Pause between two looks at a view that is being filled.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// A snapshot in which these views are complete; `None` if the stream or one of them was dropped.
+/// A snapshot with the events of these times, in which these views are complete; `None` if the stream or one of them was dropped.
 pub(crate) async fn take(
     cluster: &dyn Requests,
     stream: &NamedStream,
     wanted: &[ViewId],
+    times: &Range<i64>,
     listener: &dyn Listener,
 ) -> Result<Option<Snapshot>, Error> {
     loop {
         // The last bits of a new id are random.
-        let request =
-            ViewRequest::Snapshot { query: new_job_id().0 as u64, views: wanted.to_vec() };
+        let request = ViewRequest::Snapshot {
+            query: new_job_id().0 as u64,
+            views: wanted.to_vec(),
+            times: times.clone(),
+        };
         let snapshot = match views::ask(cluster, stream.job(), request).await {
             Ok(Some((ViewResponse::Snapshot(snapshot), _))) => *snapshot,
             Ok(Some(_)) => return Err(Error::unexpected()),

@@ -59,23 +59,24 @@ impl Readable {
         from: &[u8],
         reading: Reading<'_>,
     ) -> Result<Page, TreeError> {
-        let (view, prefix) = (reading.view, &range.prefix[..]);
+        let (view, mut prefixes) = (reading.view, &range.prefixes[..]);
         let kept = self.expired_ms.map_or(i64::MIN, |at| view.first_open(at));
         let (least, greatest) = (range.windows.0.max(kept), range.windows.1);
         let runs = self.runs.iter().filter(|run| run.bounds.meets((least, greatest)));
-        let mut scan = Scan::new(runs, from.max(prefix), reading)?;
+        let mut scan =
+            Scan::new(runs, prefixes.first().map_or(from, |first| from.max(first)), reading)?;
         let (mut rows, mut group, mut read) = (Rows::new(view), Group::default(), 0);
         while read < 8 * reading.step_bytes
             && rows.bytes() <= reading.step_bytes
+            && scan.skip_to(&mut prefixes)?.is_some()
             && scan.next(&mut group)?
-            && group.key.starts_with(prefix)
         {
             read += group.bytes();
             if group.has_state() && (least..=greatest).contains(&View::window_of(&group.key)) {
                 rows.push(&group)?;
             }
         }
-        let (mut rows, mut next) = (rows.all(), scan.peek().filter(|key| key.starts_with(prefix)));
+        let (mut rows, mut next) = (rows.all(), scan.skip_to(&mut prefixes)?);
         // Expressions may make rows far longer than their states.
         loop {
             match view.page(&rows)? {

@@ -129,13 +129,19 @@ impl<'s> Scan<'s> {
         from: &[u8],
         reading: Reading<'s>,
     ) -> Result<Self, TreeError> {
-        let cursors = runs.into_iter().map(|run| Cursor::new(run, reading)).collect();
-        let mut scan = Self { cursors, order: Vec::new() };
-        for cursor in 0..scan.cursors.len() {
-            scan.cursors[cursor].seek(from)?;
-            scan.enqueue(cursor);
-        }
+        let cursors: Vec<_> = runs.into_iter().map(|run| Cursor::new(run, reading)).collect();
+        let mut scan = Self { order: (0..cursors.len()).collect(), cursors };
+        scan.seek(from)?;
         Ok(scan)
+    }
+
+    /// Moves to the first key that is not below `target`.
+    fn seek(&mut self, target: &[u8]) -> Result<(), TreeError> {
+        for cursor in std::mem::take(&mut self.order) {
+            self.cursors[cursor].seek(target)?;
+            self.enqueue(cursor);
+        }
+        Ok(())
     }
 
     fn enqueue(&mut self, cursor: usize) {
@@ -148,6 +154,24 @@ impl<'s> Scan<'s> {
     /// The next key.
     pub(super) fn peek(&self) -> Option<&[u8]> {
         self.cursors[*self.order.last()?].key()
+    }
+
+    /// Moves to the next key that begins with one of some ascending prefixes, and returns it. Drops the prefixes that
+    /// it has passed.
+    pub(super) fn skip_to(
+        &mut self,
+        prefixes: &mut &[Vec<u8>],
+    ) -> Result<Option<&[u8]>, TreeError> {
+        while let (Some(key), [prefix, later @ ..]) = (self.peek(), *prefixes) {
+            if key.starts_with(prefix) {
+                return Ok(self.peek());
+            } else if key > &prefix[..] {
+                *prefixes = later;
+            } else {
+                self.seek(prefix)?;
+            }
+        }
+        Ok(None)
     }
 
     /// Reads the records of the next key; returns whether there is one.

@@ -2,7 +2,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cortado_engine::sql::{Catalog, Query, StreamTable};
+use cortado_engine::sql::{Catalog, Query, StreamTable, Work, prepare};
 use cortado_engine::view::{Draft, EventRows, Value, View};
 use cortado_protocol::view::{BatchSet, KeyRange, ViewId};
 use cortado_protocol::{Coverage, Edge, frame};
@@ -281,7 +281,7 @@ fn a_missing_segment_gives_no_smaller_answer() {
     let view = bench.tree().readable();
     let reading =
         Reading { view: &bench.view, load: &|_, _| Err(TreeError::Missing), step_bytes: 100 };
-    assert_eq!(view.page(&KeyRange::ALL, &[], reading).unwrap_err(), TreeError::Missing);
+    assert_eq!(view.page(&KeyRange::all(), &[], reading).unwrap_err(), TreeError::Missing);
 }
 
 #[test]

@@ -25,6 +25,7 @@ use cortado_protocol::client::ClientError;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{JobEntry, Manifest};
 use cortado_protocol::peer::{EdgeCoverage, NotStored};
+use cortado_protocol::view::ALL_TIMES;
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, NodeId, Slot, SlotSet, content_hash};
 use cortado_stream::{Attachment, Compressed, OutputBatch, StreamPlan};
 
@@ -489,8 +490,9 @@ impl Stream {
         edges.insert(self.edge, self.state.read_of(self.edge) + 1);
         let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
         batch.end = Some(edges.into_iter().collect());
-        batch.attachment =
-            self.snapshot(log, |_| true).map(|views| Attachment::End(Compressed::of(&views)));
+        batch.attachment = self
+            .snapshot(log, &ALL_TIMES, |_| true)
+            .map(|views| Attachment::End(Compressed::of(&views)));
         batch
     }
 

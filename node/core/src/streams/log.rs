@@ -78,10 +78,14 @@ impl StreamLog {
         self.schemas.last_key_value().map(|(set, _)| *set)
     }
 
+    /// The columns that are in force, in the stream with this plan.
+    pub(crate) fn columns<'c>(&'c self, plan: &'c StreamPlan) -> Result<&'c Columns, String> {
+        self.schemas.values().next_back().map_or(Ok(plan.columns()), |set| set.columns(plan))
+    }
+
     /// The quota that is in force, in the stream with this plan.
     pub(crate) fn quota_bytes(&self, plan: &StreamPlan) -> Option<u64> {
-        let newest = self.schemas.values().next_back();
-        newest.and_then(|set| set.columns(plan).ok()?.quota_bytes()).or(plan.quota_bytes())
+        self.columns(plan).ok().and_then(Columns::quota_bytes).or(plan.quota_bytes())
     }
 
     /// Forgets the publishers that are over; returns their edges.

@@ -34,6 +34,7 @@ pub fn snapshot() -> Snapshot {
         id: 7,
         cut: "ab".to_owned(),
         batches: 8,
+        times: -12..13,
         kept: [(Edge::publisher("p", 1), Coverage::range(1, 3))].into(),
         from_ms: Some(-9),
         counted: 10,
@@ -44,13 +45,14 @@ pub fn snapshot() -> Snapshot {
 }
 
 pub(super) fn requests() -> [ViewRequest; 6] {
-    let (view, range) = (ViewId(2), KeyRange { prefix: vec![3], windows: (-4, 5) });
+    let (view, range) =
+        (ViewId(2), KeyRange { prefixes: vec![vec![3], vec![8]], windows: (-4, 5) });
     [
         ViewRequest::Create(view_spec()),
         ViewRequest::Drop(view),
         ViewRequest::List,
         ViewRequest::Definition(view),
-        ViewRequest::Snapshot { query: 7, views: vec![view] },
+        ViewRequest::Snapshot { query: 7, views: vec![view], times: -8..9 },
         ViewRequest::Page(PageRequest { snapshot: 6, view, range, from: vec![7] }),
     ]
 }

@@ -68,12 +68,11 @@ impl Batches for LoggedBatches<'_> {
             return Ok(());
         };
         let (plan, columns) = self.definitions(records)?;
-        let (horizon_ms, from_ms) = (plan.horizon_ms(), stream.cut.from_ms.unwrap_or(i64::MIN));
         let scan = Scan {
             columns: &columns,
             wanted,
-            horizon_ms,
-            from_ms,
+            horizon_ms: plan.horizon_ms(),
+            times: &stream.cut.times,
             memory: self.memory,
             scratch: self.scratch,
         };

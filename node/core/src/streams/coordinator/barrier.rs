@@ -5,6 +5,7 @@
 //! their rounds.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
 use std::time::Duration;
 
 use cortado_protocol::peer::PeerMessage;
@@ -35,11 +36,19 @@ pub(crate) struct Held {
     pub(crate) retired_ms: Option<i64>,
 }
 
+/// What a query reads.
+#[derive(Default)]
+pub(super) struct Scope {
+    pub(super) views: Vec<ViewId>,
+    /// The times of its events.
+    pub(super) times: Range<i64>,
+}
+
 /// A request for a snapshot.
 pub(super) struct Query {
     pub(super) origin: Origin,
     id: u64,
-    pub(super) views: Vec<ViewId>,
+    pub(super) scope: Scope,
     since: Duration,
     /// The rounds that began after it came, and have ended.
     rounds: u8,
@@ -85,13 +94,7 @@ impl Queries {
     }
 
     /// Adds a query; returns whether there is room.
-    pub(super) fn add(
-        &mut self,
-        facts: &Facts,
-        origin: Origin,
-        id: u64,
-        views: Vec<ViewId>,
-    ) -> bool {
+    pub(super) fn add(&mut self, facts: &Facts, origin: Origin, id: u64, scope: Scope) -> bool {
         if self.all.len() >= QUERIES {
             return false;
         }
@@ -108,7 +111,7 @@ impl Queries {
         self.all.push(Query {
             origin,
             id,
-            views,
+            scope,
             since: facts.now,
             rounds,
             is_in_round: false,
@@ -206,7 +209,7 @@ mod tests {
     fn begin() -> (Facts, Outbox, Queries) {
         let (mut facts, mut queries) = (facts_of(&["a", "b", "c"]), Queries::default());
         facts.roster.see(Duration::ZERO, &facts.members.clone(), 0);
-        assert!(queries.add(&facts, (facts.config.node, 1), 7, Vec::new()));
+        assert!(queries.add(&facts, (facts.config.node, 1), 7, Scope::default()));
         (facts, Outbox::new(1), queries)
     }
 
@@ -239,9 +242,9 @@ mod tests {
         let overdue = queries.take(|_| true).remove(0);
         queries.keep(overdue, &cut(9));
 
-        queries.add(&facts, (facts.config.node, 2), 8, Vec::new());
+        queries.add(&facts, (facts.config.node, 2), 8, Scope::default());
         assert!(!queries.need_only(&cut(9)));
-        queries.add(&facts, (facts.config.node, 3), 7, Vec::new());
+        queries.add(&facts, (facts.config.node, 3), 7, Scope::default());
         assert!(queries.need_only(&cut(5)) && !queries.need_only(&cut(4)));
     }
 }

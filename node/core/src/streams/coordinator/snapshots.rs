@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,6 +10,7 @@ use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::stream::StreamResponse;
 use cortado_protocol::view::{Snapshot, ViewId, ViewResponse, ViewStatus};
 use cortado_protocol::{JobId, frame};
+use cortado_stream::StreamPlan;
 use cortado_stream::views::{Manifest, Pinned, Readable};
 
 use super::barrier::Query;
@@ -41,17 +43,27 @@ impl Pins {
         origins: &[Origin],
     ) {
         let snapshot = Box::new(Snapshot { id: out.fresh_id(), ..pinned.snapshot });
-        self.0.insert((job, snapshot.id), (now, pinned.views));
-        if self.0.len() > PINS
-            && let Some((&oldest, _)) = self.0.iter().min_by_key(|(_, (used, _))| *used)
-        {
-            self.0.remove(&oldest);
-        }
+        self.keep(now, (job, snapshot.id), pinned.views);
         let response =
             ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot)));
         origins.iter().for_each(|origin| {
             out.answer(*origin, response.clone(), frame::to_postcard(&pinned.cut))
         });
+    }
+
+    /// Keeps the views of the snapshot with this id.
+    pub(super) fn keep(
+        &mut self,
+        now: Duration,
+        id: (JobId, u64),
+        views: BTreeMap<ViewId, Readable>,
+    ) {
+        self.0.insert(id, (now, views));
+        if self.0.len() > PINS
+            && let Some((&oldest, _)) = self.0.iter().min_by_key(|(_, (used, _))| *used)
+        {
+            self.0.remove(&oldest);
+        }
     }
 
     pub(super) fn get(
@@ -103,11 +115,17 @@ fn obstacle(state: &State, log: &StreamLog, query: &Query) -> Option<&'static st
         |view: &ViewId| log.views.get(*view).is_some() && !manifest.trees.contains_key(view);
     if !manifest.cut.reaches(&held.ends) {
         Some("not all acknowledged events are counted yet: see `cortado events status`")
-    } else if !query.views.is_empty() && manifest.has_displaced() {
+    } else if !query.scope.views.is_empty() && manifest.has_displaced() {
         Some("an event has displaced a counted one, and its pane is being counted again")
     } else {
-        query.views.iter().any(is_missing).then_some("the view is being created")
+        query.scope.views.iter().any(is_missing).then_some("the view is being created")
     }
+}
+
+/// The times of the panes that have some of these times, without those before `from_ms`.
+fn kept_panes(plan: &StreamPlan, times: &Range<i64>, from_ms: Option<i64>) -> Range<i64> {
+    let start = from_ms.map_or(times.start, |from_ms| from_ms.max(times.start));
+    if start < times.end { plan.span_of(start, times.end - 1) } else { Range::default() }
 }
 
 impl Stream {
@@ -124,17 +142,12 @@ impl Stream {
         }
         let (log, read) = (facts.jobs[job].stream(), self.state.cut());
         let ready = self.queries.take(|query| obstacle(&self.state, log, query).is_none());
-        let is_wanted = |view| ready.iter().any(|query| query.views.contains(&view));
-        if !ready.is_empty()
-            && let Some(pinned) = self.snapshot(log, is_wanted)
-        {
-            pins.answer(
-                facts.now,
-                out,
-                job,
-                pinned,
-                &ready.iter().map(|query| query.origin).collect::<Vec<_>>(),
-            );
+        for alike in ready.chunk_by(|a, b| a.scope.times == b.scope.times) {
+            let is_wanted = |view| alike.iter().any(|query| query.scope.views.contains(&view));
+            if let Some(pinned) = self.snapshot(log, &alike[0].scope.times, is_wanted) {
+                let origins: Vec<_> = alike.iter().map(|query| query.origin).collect();
+                pins.answer(facts.now, out, job, pinned, &origins);
+            }
         }
         for query in self.queries.take(|query| query.is_overdue(facts.now)) {
             let message = format!(
@@ -151,22 +164,26 @@ impl Stream {
         self.queries.go_on(facts, out, job, &read);
     }
 
-    /// The stream as it is folded, with some of its views.
+    /// The stream as it is folded, with the events of some times and with some of its views.
     pub(super) fn snapshot(
         &self,
         log: &StreamLog,
+        times: &Range<i64>,
         is_wanted: impl Fn(ViewId) -> bool,
     ) -> Option<Pinned> {
         let manifest @ Manifest { cut, trees, panes, .. } = self.state.manifest()?;
+        let from_ms = manifest
+            .retired_ms()
+            .or_else(|| (self.state.counts().retired > 0).then_some(manifest.progress.final_ms));
+        let times = kept_panes(&self.plan, times, from_ms);
         let snapshot = Snapshot {
             id: 0,
             cut: cut.hash_text(),
             batches: cut.batches(),
-            kept: self.state.kept_batches(cut),
-            from_ms: manifest.retired_ms().or_else(|| {
-                (self.state.counts().retired > 0).then_some(manifest.progress.final_ms)
-            }),
-            counted: panes.values().map(|pane| pane.counted.unsigned_abs()).sum(),
+            kept: self.state.kept_batches(&self.plan, &times, cut),
+            from_ms,
+            counted: panes.range(times.clone()).map(|(_, pane)| pane.counted.unsigned_abs()).sum(),
+            times,
             schema_set: log.newest_set().unwrap_or(0),
             ended: false,
             views: statuses(log, manifest),

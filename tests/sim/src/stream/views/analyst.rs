@@ -1,6 +1,7 @@
 //! A client that creates and drops views, follows their rows, and queries them. It records all answers.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -51,6 +52,8 @@ pub(super) struct Reading {
     pub(super) asked_at: Duration,
     /// So many batches were acknowledged by then.
     pub(super) acknowledged: usize,
+    /// The times of the events that were asked for.
+    pub(super) times: Range<i64>,
     pub(super) snapshot: Snapshot,
     pub(super) cut: Cut,
     pub(super) answers: Vec<Answer>,
@@ -290,6 +293,7 @@ impl Analyst {
                 let query = *self.query.get_or_insert(now.as_nanos() as u64);
                 StreamRequest::View(ViewRequest::Snapshot {
                     query,
+                    times: queries::times_of(query),
                     views: self.existing().map(|(_, view)| view.id()).collect(),
                 })
             }
@@ -354,7 +358,7 @@ impl Analyst {
                 Ok(self.views[view].status.is_none().then_some(Step::Identify(view)))
             }
             (Step::Snapshot, ViewResponse::Snapshot(snapshot)) => {
-                self.query = None;
+                let times = queries::times_of(self.query.take().ok_or("no query waits")?);
                 let cut = frame::from_postcard(&tail).map_err(|error| error.to_string())?;
                 let is_ready = |view: &Followed| {
                     snapshot.views.iter().any(|of| of.id == view.id() && of.filling.is_none())
@@ -370,6 +374,7 @@ impl Analyst {
                 self.readings.push(Reading {
                     asked_at,
                     acknowledged,
+                    times,
                     snapshot,
                     cut,
                     answers: Vec::new(),

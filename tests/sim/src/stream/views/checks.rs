@@ -83,7 +83,13 @@ impl Checker<'_> {
         }
         let mut retirements = self.retirements.clone();
         retirements.retain(|before_ms, _| Some(*before_ms) <= snapshot.from_ms);
-        let kept = self.model.counted(cut, &retirements, snapshot.from_ms);
+        let mut kept = self.model.counted(cut, &retirements, snapshot.from_ms);
+        let is_left_out =
+            |at_ms: &i64| reading.times.contains(at_ms) && !snapshot.times.contains(at_ms);
+        if kept.iter().any(|event| is_left_out(&event.at_ms)) {
+            return Err(format!("it lacks events of the times {:?}", reading.times));
+        }
+        kept.retain(|event| snapshot.times.contains(&event.at_ms));
         if kept.len() as u64 != snapshot.counted {
             return Err(format!("{} events count", kept.len()));
         }

@@ -1,14 +1,16 @@
 //! What a session does with the engine: it defines views, computes queries over their pages, and plans jobs.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use cortado_engine::sql::{Catalog, Prepared, Query, StreamCut, StreamTable, Work, prepare};
 use cortado_engine::view::{Draft, View};
 use cortado_engine::{Durability, Plan, Recompute};
 use cortado_protocol::JobId;
-use cortado_protocol::view::{KeyRange, Snapshot, ViewSpec};
+use cortado_protocol::view::{ALL_TIMES, KeyRange, Snapshot, ViewSpec};
 use cortado_stream::{StreamPlan, time_text};
-use rand::RngExt;
 use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 
 use super::definitions::{Definition, Grouping, SECONDS};
 use super::rows::{self, Group, Table};
@@ -98,6 +100,13 @@ pub(super) fn select(plan: &Plan, pages: Vec<Bytes>) -> Result<Table, String> {
         query.finish(Durability { replicas: 1, min_copies: 1 })
     });
     rows::of_csv(&files.map_err(|error| error.to_string())?[0].bytes)
+}
+
+/// The times of the events that the query with this number asks for.
+pub(super) fn times_of(query: u64) -> Range<i64> {
+    let rng = &mut StdRng::seed_from_u64(query);
+    let start = START_MS + rng.random_range(-2_000..6_000);
+    if rng.random() { ALL_TIMES } else { start..start + rng.random_range(0..6_000) }
 }
 
 /// A job that computes [`SECONDS`] from the events of a snapshot.

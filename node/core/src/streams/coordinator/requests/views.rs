@@ -21,6 +21,7 @@ use crate::jobs::log::JobLog;
 use crate::jobs::purpose::{Origin, Purpose};
 use crate::jobs::task::Task;
 use crate::outbox::Outbox;
+use crate::streams::coordinator::barrier::Scope;
 use crate::streams::coordinator::stream::Stream;
 use crate::streams::coordinator::{Streams, reading, snapshots};
 use crate::streams::log::StreamLog;
@@ -83,10 +84,10 @@ impl Streams {
                 let views = snapshots::statuses(log.stream(), manifest.unwrap_or(&new));
                 now(response(ViewResponse::Views(views)))
             }
-            ViewRequest::Snapshot { query, views: mut wanted } => {
-                wanted.truncate(VIEWS);
+            ViewRequest::Snapshot { query, mut views, times } => {
+                views.truncate(VIEWS);
                 let stream = self.with_columns(log, job)?;
-                if !stream.queries.add(facts, origin, query, wanted) {
+                if !stream.queries.add(facts, origin, query, Scope { views, times }) {
                     return Err(ClientError::new(
                         ErrorKind::Unavailable,
                         "many queries wait: try again",
@@ -224,9 +225,7 @@ fn check(
             mebi(room)
         ));
     }
-    let newest = log.stream().schemas.values().next_back();
-    let columns = newest.map_or(Ok(plan.columns()), |set| set.columns(plan))?;
-    check_inputs(&View::open(definition)?, name, columns)
+    check_inputs(&View::open(definition)?, name, log.stream().columns(plan)?)
 }
 
 fn check_inputs(view: &View, name: &str, columns: &Columns) -> Result<(), String> {
@@ -260,10 +259,10 @@ pub(super) fn check_columns(
     plan: &StreamPlan,
     files: &[SchemaFile],
 ) -> Result<(), String> {
-    let Some(before) = log.schemas.values().next_back().filter(|_| plan.has_columns()) else {
+    if log.schemas.is_empty() || !plan.has_columns() {
         return Ok(());
-    };
+    }
     let columns = plan.columns_in(files)?;
-    before.columns(plan)?.check_change(&columns)?;
+    log.columns(plan)?.check_change(&columns)?;
     log.views.all().try_for_each(|view| check_inputs(view.compiled()?, &view.spec.name, &columns))
 }

@@ -2,6 +2,7 @@
 //! in step with the views.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -57,9 +58,23 @@ impl State {
         union(panes.iter().filter_map(|pane| self.batches_in(*pane)), cut)
     }
 
-    /// The batches of a cut that decide which events count.
-    pub(crate) fn kept_batches(&self, cut: &Cut) -> BatchSet {
-        union(self.behind.values().chain(self.windows.values().map(|window| &window.batches)), cut)
+    /// The batches of a cut that decide which events count in the panes of these times.
+    pub(crate) fn kept_batches(
+        &self,
+        plan: &StreamPlan,
+        times: &Range<i64>,
+        cut: &Cut,
+    ) -> BatchSet {
+        if times.is_empty() {
+            return BatchSet::new();
+        }
+        union(self.panes_in(times.start.saturating_sub(plan.reach_ms() - 1)..times.end), cut)
+    }
+
+    /// The batches of each pane that starts in these times.
+    fn panes_in(&self, Range { start, end }: Range<i64>) -> impl Iterator<Item = &BatchSet> {
+        let kept = self.windows.range((0, start)..(0, end)).map(|(_, window)| &window.batches);
+        self.behind.range(start..end).map(|(_, batches)| batches).chain(kept)
     }
 
     /// The batches of a cut that may have an event within the horizon of one that `batches` have in these panes.
@@ -75,10 +90,7 @@ impl State {
         for pane in panes.iter().filter(|pane| self.batches_in(**pane).is_some_and(is_met)) {
             let from = next.max(pane.saturating_sub(plan.reach_ms() - 1));
             next = pane.saturating_add(plan.reach_ms());
-            near.extend(self.behind.range(from..next).map(|(_, batches)| batches));
-            near.extend(
-                self.windows.range((0, from)..(0, next)).map(|(_, window)| &window.batches),
-            );
+            near.extend(self.panes_in(from..next));
         }
         union(near.into_iter(), cut)
     }

@@ -3,8 +3,8 @@
 use cortado_engine::sql::{Catalog, Query, StreamTable};
 use cortado_engine::view::{Draft, View};
 use cortado_protocol::Rules;
-use cortado_protocol::view::{BatchSet, Snapshot, ViewId, ViewRequest, ViewSpec};
-use cortado_stream::views::{Folded, FoldedView, Manifest, Partial, Pinned, Readable, absorb};
+use cortado_protocol::view::{BatchSet, ViewId, ViewRequest, ViewSpec};
+use cortado_stream::views::{Folded, FoldedView, Manifest, Partial, Readable, absorb};
 
 use super::*;
 use crate::streams::coordinator::requests::Answer;
@@ -84,13 +84,10 @@ fn snapshots_beyond_their_memory_are_dropped_unless_they_are_in_use() {
     for (runs, expected) in
         [(0, [false, false, false, true]), (2, [false, true, true, true]), (3, [true; 4])]
     {
-        let (mut pins, mut out, job) = (Pins::default(), Outbox::new(1), JobId(1));
-        let ids = [(0, 1), (2, 2), (4, 2), (6, 3)].map(|(second, run)| {
-            let views = [(VIEW, with_run(run))].into();
-            let pinned = Pinned { snapshot: Snapshot::default(), cut: Cut::default(), views };
-            pins.answer(Duration::from_secs(second), &mut out, job, pinned, &[]);
-            out.fresh_id() - 1
-        });
+        let (mut pins, job, ids) = (Pins::default(), JobId(1), [0, 1, 2, 3]);
+        for (id, run) in ids.into_iter().zip([1, 2, 2, 3]) {
+            pins.keep(Duration::from_secs(2 * id), (job, id), [(VIEW, with_run(run))].into());
+        }
         let now = Duration::from_secs(6);
         pins.expire(now, runs * run_bytes);
         assert_eq!(ids.map(|id| pins.get(now, job, id, VIEW).is_some()), expected);
