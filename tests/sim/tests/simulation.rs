@@ -227,6 +227,12 @@ fn a_stream_goes_on_once_a_member_that_has_left_and_returned_is_settled() {
 }
 
 #[test]
+fn a_task_keeps_the_loads_that_it_has_fetched_until_it_has_them_all() {
+    let seed = 5_926_920;
+    assert!(run(seed, Scenario::drawn(seed)).statements.queries > 0);
+}
+
+#[test]
 fn the_same_seed_is_the_same_run() {
     let scenario = |seed| Scenario::drawn(seed);
     assert_eq!(run(7, scenario(7)), run(7, scenario(7)));

@@ -197,6 +197,17 @@ impl SlotTasks {
         !self.all.is_empty() || self.exchange.is_busy()
     }
 
+    /// The slots of a job that some work is going to read. Work on any slot may also read the job log.
+    pub(crate) fn needed(&self, facts: &Facts, job: JobId) -> SlotSet {
+        let reads = |work: &&SlotWork| {
+            work.job == job || work.stage_task(facts).is_some_and(|task| task.reads(job))
+        };
+        let pulling =
+            self.exchange.pulling().filter(|task| task.reads(job)).map(|task| task.partitions);
+        let slots = self.all.values().filter(reads).map(|work| work.slots).chain(pulling);
+        slots.fold(SlotSet::EMPTY, |all, slots| all.or(slots).or(SlotSet::META))
+    }
+
     /// A coordinator requests work. A repeated request does not start it again. `losses` counts how often the
     /// queue to the coordinator was dropped ([`crate::cluster::link::Links::losses`]).
     pub(crate) fn start(

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cortado_protocol::peer::EdgeCoverage;
-use cortado_protocol::{JobId, LogId, NodeId};
+use cortado_protocol::{JobId, LogId, NodeId, SlotSet};
 
 use super::Core;
 use crate::jobs::purpose::Fetch;
@@ -28,7 +28,7 @@ impl Core {
         let job = have.job;
         let Some(slots) = self.handoff.on_have(&self.facts, from, have) else { return };
         if !slots.is_empty() {
-            self.facts.ledger.job_mut(job).drop_slots(slots);
+            self.release(job, slots);
         }
         self.check_drained();
     }
@@ -37,9 +37,19 @@ impl Core {
     pub(super) fn on_have_done(&mut self, from: NodeId, of: (u64, LogId), others: Vec<JobId>) {
         for (job, slots) in self.handoff.on_have_done(&self.facts, &mut self.out, from, of, others)
         {
-            self.facts.ledger.job_mut(job).drop_slots(slots);
+            self.release(job, slots);
         }
         self.check_drained();
+    }
+
+    /// Drops the copies of slots that their owners have, unless work here needs them. Work that fetches the batches
+    /// of several jobs would otherwise lose the first ones while it waits for the last ones.
+    fn release(&mut self, job: JobId, slots: SlotSet) {
+        let needed = slots.and(self.slot_tasks.needed(&self.facts, job));
+        if slots != needed {
+            self.facts.ledger.job_mut(job).drop_slots(slots.minus(needed));
+        }
+        self.handoff.offer_slots(&self.facts, job, needed);
     }
 
     /// A peer wants entries.

@@ -187,11 +187,16 @@ impl Handoff {
         let me = facts.config.node;
         let placement = facts.placement(key.job);
         let held = facts.ledger.edge(key.job, key.edge).map(|edge| edge.slots(key.number, true));
-        let foreign = held.unwrap_or_default().minus(placement.slots_of(me));
+        self.offer_slots(facts, key.job, held.unwrap_or_default().minus(placement.slots_of(me)));
+    }
+
+    /// The owners of these slots of a job get an offer, soon.
+    pub(crate) fn offer_slots(&mut self, facts: &Facts, job: JobId, foreign: SlotSet) {
         if foreign.is_empty() {
             return;
         }
-        for (owner, slots) in &placement.by_owner {
+        self.settled.remove(&job);
+        for (owner, slots) in &facts.placement(job).by_owner {
             if !slots.and(foreign).is_empty() {
                 self.offer_to(facts, *owner);
             }

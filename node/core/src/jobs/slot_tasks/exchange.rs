@@ -57,6 +57,14 @@ impl Exchange {
         self.attempts.values().any(|attempt| !matches!(attempt.state, State::Computed(_)))
     }
 
+    /// The tasks that wait for their pieces.
+    pub(super) fn pulling(&self) -> impl Iterator<Item = &StageTask> {
+        self.attempts.values().filter_map(|attempt| match &attempt.state {
+            State::Pulling(task, _) => Some(task),
+            _ => None,
+        })
+    }
+
     /// Bytes of pieces and outputs in memory.
     pub(crate) fn bytes(&self) -> usize {
         self.evicting

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cortado_engine::Run;
 use cortado_engine::stages::Source;
-use cortado_protocol::SlotSet;
+use cortado_protocol::{JobId, SlotSet};
 
 use crate::config::PlantedBug;
 use crate::facts::Facts;
@@ -35,6 +35,14 @@ impl StageTask {
             Some((*source, StreamBatches::of(self.plan.stream_of(*source)?, self.partitions)?))
         };
         self.plan.stages().reads(self.stage).iter().filter_map(of).collect()
+    }
+
+    /// Whether it reads batches of a job.
+    pub(super) fn reads(&self, job: JobId) -> bool {
+        let is_stream =
+            |source: &Source| self.plan.stream_of(*source).is_some_and(|of| of.job == job);
+        self.sources().iter().any(|(_, of)| of.job == job)
+            || self.plan.stages().reads(self.stage).iter().any(is_stream)
     }
 
     /// What this node lacks of the task's batches. Gaps are those of the first job that has any.
