@@ -475,6 +475,8 @@ pub enum PeerMessage {
         /// Windows that end by this time are retired at the sender.
         retired_ms: Option<i64>,
     },
+    /// The sender has lost its log or a record, and may lack entries that it has acknowledged.
+    LogInDoubt,
 }
 
 impl PeerMessage {
@@ -487,6 +489,7 @@ impl PeerMessage {
                 admission: Admission::RunningUnder(_) | Admission::Stream(_), ..
             } => 23,
             Self::Work { work: Work::Views, .. } | Self::AskHeld { .. } | Self::Held { .. } => 23,
+            Self::LogInDoubt => 23,
             Self::Access(access) => access.since(),
             Self::Keep { fact, .. } => match &**fact {
                 Fact::Access(access) => access.since(),

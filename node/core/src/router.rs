@@ -44,6 +44,7 @@ mod access;
 mod carry_out;
 mod completing;
 mod copies;
+mod damage;
 mod entries;
 mod forgetting;
 #[cfg(test)]
@@ -207,7 +208,11 @@ impl Core {
             }
             Input::Appended(records) => self.on_appended(&records),
             Input::Moved { segment, records } => self.on_moved(segment, &records),
-            Input::Damaged(record, head) => self.facts.ledger.damaged(record, &head),
+            Input::Damaged(record, head) => {
+                if self.facts.ledger.damaged(record, &head) {
+                    self.on_damage();
+                }
+            }
             Input::AppendRefused(ticket) => self.on_append_refused(ticket),
             Input::Certified(node, certificates) => {
                 if self.facts.roster.certified(node, certificates) {

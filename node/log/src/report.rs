@@ -25,6 +25,14 @@ pub struct Report {
     pub quarantined: Vec<String>,
 }
 
+impl Report {
+    /// Whether records that were durable may be lost.
+    #[must_use]
+    pub fn has_lost_records(&self) -> bool {
+        self.damage.iter().any(|damage| damage.end_lost != Some(damage.first_lost))
+    }
+}
+
 /// A range of a segment that can't be read any more.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Damage {

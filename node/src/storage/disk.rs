@@ -215,6 +215,9 @@ impl Disk {
         for damage in &report.damage {
             tracing::error!(?damage, "part of the log is damaged; peers refill it");
         }
+        if report.has_lost_records() {
+            core.log_is_damaged();
+        }
         for file in &report.quarantined {
             tracing::error!(%file, "set aside: not a segment of this log");
         }

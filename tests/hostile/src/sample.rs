@@ -417,6 +417,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         ),
         empty(PeerMessage::Access(access())),
         (work(Work::Views), to_postcard(&crate::views::request())),
+        empty(PeerMessage::LogInDoubt),
         empty(PeerMessage::AskHeld { job, round: 2 }),
         empty(PeerMessage::Held {
             job,

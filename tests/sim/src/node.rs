@@ -158,6 +158,9 @@ impl SimNode {
         let (log, recovery) = opened.ok()?;
         self.log_id = Some(LogId(recovery.log_id));
         core.set_log(LogId(recovery.log_id));
+        if recovery.report.has_lost_records() {
+            core.log_is_damaged();
+        }
         let me = Identity {
             generation,
             leaving: false,

@@ -233,6 +233,13 @@ fn a_task_keeps_the_loads_that_it_has_fetched_until_it_has_them_all() {
 }
 
 #[test]
+fn a_query_waits_for_a_batch_of_which_one_copy_is_damaged_and_the_other_away() {
+    let (seed, mut scenario) = (5_932_876, Scenario::drawn(5_932_876));
+    scenario.faults = [0, 2, 5, 6, 7, 8, 9, 10, 12].map(|at| scenario.faults[at]).to_vec();
+    assert_eq!(run(seed, scenario).seen.get(&Fault::FlipBit), Some(&1));
+}
+
+#[test]
 fn the_same_seed_is_the_same_run() {
     let scenario = |seed| Scenario::drawn(seed);
     assert_eq!(run(7, scenario(7)), run(7, scenario(7)));

@@ -143,6 +143,7 @@ impl Core {
             self.out.send(peer, PeerMessage::InForce(version));
         }
         self.out.send(peer, PeerMessage::Roster(self.facts.roster.news()));
+        self.tell_doubt(peer);
         if !self.facts.access.is_empty() {
             self.out.send(peer, PeerMessage::Access(self.facts.access.clone()));
         }

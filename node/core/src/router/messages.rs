@@ -91,12 +91,14 @@ impl Core {
             // Streams.
             PeerMessage::Committed { job, batches } => self.on_committed(job, batches),
             PeerMessage::AskHeld { job, round } => {
-                self.out.send(from, held_here(&self.facts, job, round))
+                self.tell_doubt(from);
+                self.out.send(from, held_here(&self.facts, job, round));
             }
             PeerMessage::Held { job, round, ends, retired_ms } => {
                 self.on_held(from, job, round, &Held { ends: Cut::from_iter(ends), retired_ms });
             }
             PeerMessage::Retire { job, before_ms, generation } => {
+                self.tell_doubt(from);
                 self.on_retire(from, job, (before_ms, generation));
             }
             PeerMessage::Retiring { job, before_ms, generation, outputs, publishers } => {
@@ -106,6 +108,7 @@ impl Core {
             }
             PeerMessage::Retired { job, floors } => self.on_retired(from, job, floors),
             PeerMessage::Freeze { job, edge, from: first, round } => {
+                self.tell_doubt(from);
                 self.on_freeze(from, job, Question { edge, from: first, round }, &tail);
             }
             PeerMessage::Frozen { job, edge: _, round, held } => {
@@ -125,6 +128,7 @@ impl Core {
             PeerMessage::LogLost => {
                 self.facts.peers.has_lost_log(self.facts.config.node, self.facts.now);
             }
+            PeerMessage::LogInDoubt => self.on_doubt(from),
             PeerMessage::InForce(version) => self.on_in_force(from, version),
             PeerMessage::Unknown => self.on_unknown(from, &tail),
             // The acknowledgement is the answer.

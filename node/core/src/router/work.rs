@@ -107,8 +107,10 @@ impl Core {
     /// count as missing from now on.
     pub(super) fn on_task_done(&mut self, id: u64, output: TaskOutput) {
         let Some(purpose) = self.tasks.remove(&id) else { return };
-        if let TaskOutput::Unreadable(entries) = &output {
-            self.facts.ledger.unreadable(entries);
+        if let TaskOutput::Unreadable(entries) = &output
+            && self.facts.ledger.unreadable(entries)
+        {
+            self.on_damage();
         }
         self.lead_output(purpose, output);
     }

@@ -525,22 +525,24 @@ impl Ledger {
         Some(key)
     }
 
-    /// Removes a damaged record, given with its head, from the index.
-    pub(crate) fn damaged(&mut self, record: RecordRef, head: &[u8]) {
-        if let Ok(head) = EntryHead::decode(head) {
-            self.unreadable(&[(head.key, record, head.slots)]);
-        }
+    /// Removes a damaged record, given with its head, from the index; returns whether it was there.
+    pub(crate) fn damaged(&mut self, record: RecordRef, head: &[u8]) -> bool {
+        EntryHead::decode(head).is_ok_and(|head| self.unreadable(&[(head.key, record, head.slots)]))
     }
 
-    /// Records that can't be read any more count as missing from now on; peers refill them.
-    pub(crate) fn unreadable(&mut self, entries: &[Located]) {
+    /// Records that can't be read any more count as missing from now on; peers refill them. Returns whether the index
+    /// had one of them.
+    pub(crate) fn unreadable(&mut self, entries: &[Located]) -> bool {
+        let mut had_one = false;
         for (key, record, _) in entries {
             let edge = self.known_mut(key.job).and_then(|held| held.edge_of(key.edge));
             // The record may have been dropped or moved meanwhile.
             if edge.is_some_and(|edge| edge.remove(key.number, Location::Durable(*record))) {
                 tracing::error!(?key, ?record, "a record can't be read; peers will refill it");
+                had_one = true;
             }
         }
+        had_one
     }
 }
 
