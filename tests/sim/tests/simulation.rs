@@ -261,9 +261,9 @@ fn found_at(bug: PlantedBug) -> u64 {
         PlantedBug::ExpireAlone => 59,
         PlantedBug::IgnoreDisplaced | PlantedBug::SkipBarrier => 23,
         PlantedBug::DropLate => 38,
-        PlantedBug::ReuseNumbers => 33,
-        PlantedBug::IgnoreTouches => 712,
-        PlantedBug::CountLostCopies => 334,
+        PlantedBug::ReuseNumbers => 52,
+        PlantedBug::IgnoreTouches => 904,
+        PlantedBug::CountLostCopies => 1346,
     }
 }
 
