@@ -5,17 +5,17 @@ use std::fmt;
 /// All versions, those of one format in ascending order.
 pub const VERSIONS: &[Version] = &[
     Version { format: Format::Protocol, number: 22, release: Some("10ae1ea") },
-    Version { format: Format::Protocol, number: 23, release: None },
+    Version { format: Format::Protocol, number: 23, release: Some("302e073") },
     Version { format: Format::Payloads, number: 2, release: Some("10ae1ea") },
-    Version { format: Format::Payloads, number: 3, release: None },
+    Version { format: Format::Payloads, number: 3, release: Some("302e073") },
     Version { format: Format::Framing, number: 9, release: Some("10ae1ea") },
-    Version { format: Format::Framing, number: 10, release: None },
+    Version { format: Format::Framing, number: 10, release: Some("302e073") },
     Version { format: Format::State, number: 2, release: Some("10ae1ea") },
-    Version { format: Format::State, number: 3, release: None },
+    Version { format: Format::State, number: 3, release: Some("302e073") },
     Version { format: Format::Audit, number: 3, release: Some("10ae1ea") },
-    Version { format: Format::Rules, number: 0, release: None },
+    Version { format: Format::Rules, number: 0, release: Some("302e073") },
     Version { format: Format::Rules, number: 1, release: Some("10ae1ea") },
-    Version { format: Format::Rules, number: 2, release: None },
+    Version { format: Format::Rules, number: 2, release: Some("302e073") },
 ];
 
 /// A group of encodings that share a version number.
