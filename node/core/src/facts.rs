@@ -419,6 +419,11 @@ impl Facts {
         self.protocol() >= 23
     }
 
+    /// Whether all members know the messages and records of release 0.2.0.
+    pub(crate) fn has_protocol_24(&self) -> bool {
+        self.protocol() >= 24
+    }
+
     /// Whether the job's specification is known.
     pub(crate) fn knows(&self, job: JobId) -> bool {
         self.jobs.get(job).is_some_and(|log| log.brief.is_some())
