@@ -237,14 +237,14 @@ no_leftovers() {
     echo "no process left behind"
 }
 
-# Checks that docs/dependencies.md lists every crate that a manifest names. If cargo-deny is
+# Checks that docs/internals/dependencies.md lists every crate that a manifest names. If cargo-deny is
 # installed, it checks the rest (advisories only if their database can be reached).
 dependencies() {
     local crate missing=0
     for crate in $(cargo metadata --no-deps --format-version 1 |
         grep -o '"name":"[^"]*","source":"registry' | cut -d'"' -f4 | sort -u); do
-        if ! grep -qE "^\\|.*\\b$crate\\b.*\\|" docs/dependencies.md; then
-            echo "$crate is missing in docs/dependencies.md"
+        if ! grep -qE "^\\|.*\\b$crate\\b.*\\|" docs/internals/dependencies.md; then
+            echo "$crate is missing in docs/internals/dependencies.md"
             missing=1
         fi
     done

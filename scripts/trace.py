@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Draws docs/trace.svg: the trace of a job through all nodes, made from a real run.
+"""Draws docs/reference/trace.svg: the trace of a job through all nodes, made from a real run.
 
     scripts/trace.py                     runs a job on three nodes that send their traces here
     scripts/trace.py OUT.svg             another file
@@ -175,7 +175,7 @@ def draw(spans):
 if __name__ == "__main__":
     if sys.argv[1:] in (["-h"], ["--help"]):
         sys.exit(print(__doc__))
-    out = Path(sys.argv[1]) if sys.argv[1:] else ROOT / "docs" / "trace.svg"
+    out = Path(sys.argv[1]) if sys.argv[1:] else ROOT / "docs" / "reference" / "trace.svg"
     with tempfile.TemporaryDirectory() as folder:
         found = run(Collector(), Path(folder))
     out.write_text(draw(found))

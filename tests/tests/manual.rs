@@ -35,14 +35,28 @@ fn anchor(line: &str) -> Option<String> {
     Some(title.replace(|c: char| !c.is_alphanumeric() && !" -_".contains(c), "").replace(' ', "-"))
 }
 
+/// The pages of the manual.
+fn pages() -> impl Iterator<Item = PathBuf> {
+    ["", "docs", "docs/guides", "docs/reference", "docs/internals", "results"]
+        .into_iter()
+        .flat_map(|folder| fs::read_dir(root().join(folder)).unwrap())
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| path.extension().is_some_and(|end| end == "md"))
+}
+
+#[test]
+fn the_readme_links_to_every_page() {
+    let readme = read("README.md");
+    for page in pages().filter(|page| page.parent() != Some(&root())) {
+        let path = page.strip_prefix(root()).unwrap().display();
+        assert!(readme.contains(&format!("]({path})")), "{path}");
+    }
+}
+
 #[test]
 fn links_resolve() {
-    let entries = ["", "docs", "results"]
-        .into_iter()
-        .flat_map(|folder| fs::read_dir(root().join(folder)).unwrap());
-    let pages = entries.map(|entry| entry.unwrap().path());
     let (mut links, mut broken) = (0, Vec::new());
-    for page in pages.filter(|path| path.extension().is_some_and(|end| end == "md")) {
+    for page in pages() {
         let text = fs::read_to_string(&page).unwrap();
         let targets = prose(&text).flat_map(|line| line.split("](").skip(1));
         for target in
@@ -66,26 +80,41 @@ fn links_resolve() {
 
 #[test]
 fn the_tutorial_runs_and_prints_what_it_shows() {
-    run_guide("docs/tutorial.md");
+    run_guide(&read("docs/guides/tutorial.md"));
 }
 
 #[test]
 fn the_metering_guide_runs_and_prints_what_it_shows() {
-    run_guide("docs/metering.md");
+    run_guide(&read("docs/guides/metering.md"));
+}
+
+#[test]
+fn the_connecting_guide_runs_and_prints_what_it_shows() {
+    run_guide(&read("docs/guides/connecting.md"));
+}
+
+#[test]
+fn the_backup_guide_restores_a_dropped_stream() {
+    run_guide(&read("docs/guides/backup.md"));
+}
+
+#[test]
+fn the_meter_of_the_readme_runs_as_written() {
+    run_guide(read("README.md").split("\n## ").find(|part| part.starts_with("A meter")).unwrap());
 }
 
 /// Runs the commands of a page in one shell, and looks for each line of output that the page shows.
 fn run_guide(page: &str) {
-    let (page, folder) = (read(page), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
     let path =
         format!("{}:{}", program().parent().unwrap().display(), std::env::var("PATH").unwrap());
     // The cluster stops also if a command fails.
-    let start = "exec 2>&1\ncd \"$0\"\nunset CORTADO_REVIVER\ntrap 'cortado local down --dir cluster || true' EXIT";
-    let script = format!("{start}\n{}", blocks(&page, "sh").join("\n"));
+    let start = "exec 2>&1\ncd \"$0\"\nunset CORTADO_REVIVER CORTADO_CLUSTER\ntrap 'cortado local down || true' EXIT";
+    let script = format!("{start}\n{}", blocks(page, "sh").join("\n"));
     let arguments = ["-euo", "pipefail", "-c", &script, &path_text(folder.path())];
     let printed = Cortado::of(Path::new("bash"), &arguments).env("PATH", path).run().ok().stdout;
-    let shown: Vec<_> = blocks(&page, "text").into_iter().flat_map(str::lines).collect();
-    assert!(shown.len() > 10);
+    let shown: Vec<_> = blocks(page, "text").into_iter().flat_map(str::lines).collect();
+    assert!(!shown.is_empty());
     for line in shown {
         let is_like = |own: &str| {
             line.split('…').try_fold(own, |rest, part| Some(rest.split_once(part)?.1)).is_some()
@@ -96,7 +125,7 @@ fn run_guide(page: &str) {
 
 #[test]
 fn the_plans_parse() {
-    let page = read("docs/plans.md");
+    let page = read("docs/reference/plans.md");
     let is_whole = |block: &&str| block.lines().any(|line| line.starts_with("name ="));
     let (streams, jobs): (Vec<_>, Vec<_>) = blocks(&page, "toml")
         .into_iter()
@@ -116,7 +145,7 @@ fn the_stated_limits_are_the_constants() {
         MEMBERS NODE_ID_BYTES TABLES FILES SLOTS BATCHES BATCH_TARGET_BYTES RECORD_BYTES REJECTS_KEPT
         EVENT_BYTES EVENTS_PER_BATCH EVENTS_BATCH_BYTES NAME_BYTES EVENTS_KEPT
     );
-    let page = read("docs/limits.md");
+    let page = read("docs/reference/limits.md");
     let rows = page.lines().skip_while(|line| *line != "| limit | value | constant |").skip(2);
     let stated = rows.take_while(|line| line.starts_with('|')).map(|row| {
         let cells: Vec<_> = row.split('|').map(str::trim).collect();

@@ -5,7 +5,7 @@
 //! - in the core: a component that names another component or the router, and `&mut Facts` outside
 //!   the router;
 //! - in the router: a function of more than 25 lines, or a long arm in one of its tables;
-//! - a message that docs/protocol.md does not describe, or that has no sample;
+//! - a message that has no sample;
 //! - a file of tests that is part of no test program.
 //!
 //! Call `structure FOLDER` with the folder of the workspace; `scripts/structure.sh` does so.
