@@ -197,7 +197,7 @@ async fn submit(
                 let newest = looked.map_or_else(|| look(Rules::NEWEST), Ok)?;
                 rest.announce(id, output)?;
                 let (view, rules) = rules::for_new_work(cluster).await?;
-                let (source, tables) = if rules == Rules::NEWEST { newest } else { look(rules)? };
+                let (source, tables) = if rules.checks_files() { newest } else { look(rules)? };
                 job::submit_under(cluster, (id, view.slots, rules), &source, tables).await?
             }
         };
@@ -218,7 +218,7 @@ fn look(
         terms::check_sql(rules)?;
         return Ok((source.clone(), tables.clone()));
     }
-    if rules != Rules::NEWEST {
+    if !rules.checks_files() {
         output::warn(&format!(
             "not all nodes are upgraded, so the files are read by rules {rules} (docs/upgrading.md)"
         ));

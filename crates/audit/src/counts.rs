@@ -1,8 +1,8 @@
 //! The totals of an audit file.
 
 use crate::error::AuditError;
-use crate::events;
 use crate::file::AuditFile;
+use crate::labels;
 
 /// The totals of an audit file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,9 +42,9 @@ impl AuditFile {
         for row in self.sql(rows)? {
             let (kind, count) = self.sql(row)?;
             match kind.as_str() {
-                events::COUNTED => counts.counted = count,
-                events::DUPLICATE => counts.duplicates = count,
-                events::TOO_LATE => counts.too_late = count,
+                labels::COUNTED => counts.counted = count,
+                labels::DUPLICATE => counts.duplicates = count,
+                labels::TOO_LATE => counts.too_late = count,
                 _ => counts.conflicts = count,
             }
         }

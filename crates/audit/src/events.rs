@@ -12,20 +12,8 @@ use serde_json::Value;
 use crate::error::AuditError;
 use crate::file::{AuditFile, columns};
 use crate::ids::Ids;
-
-/// The event counts.
-pub(crate) const COUNTED: &str = "counted";
-/// An equal event counts.
-pub(crate) const DUPLICATE: &str = "duplicate";
-/// An event with the same id and other content counts.
-const CONFLICT: &str = "conflict";
-/// The event came after its window was retired.
-pub(crate) const TOO_LATE: &str = "too_late";
-
-/// Labels the events of a window with an id by the content of the one that counts.
-pub(crate) const DEMOTE: &str =
-    "UPDATE events_in SET contribution_type = iif(content = ?3, 'duplicate', 'conflict')
-     WHERE repeated AND event_id = ?1 AND window_ms = ?2 AND contribution_type != 'too_late'";
+use crate::labels::{CONFLICT, COUNTED, DEMOTE, DUPLICATE, place_of};
+use crate::rekeying::Rekeying;
 
 impl AuditFile {
     /// The number of batches of each publisher's edge whose events are in the file.
@@ -58,6 +46,7 @@ impl AuditFile {
         let mut known = std::mem::replace(ids, Ids::new(plan));
         let transaction = db.transaction().map_err(failed)?;
         let mut adding = Adding::new(&transaction, plan, *keeps_whole_events).map_err(failed)?;
+        let mut rekeying = Rekeying::begin(&transaction, plan, &mut known).map_err(failed)?;
         let mut document = Document::default();
         for event in events {
             let json = document.read(&event.raw).map_err(|error| {
@@ -65,9 +54,13 @@ impl AuditFile {
                 let place = Place { edge: publisher.edge(), batch, position }.to_text();
                 NotValid { place, why: error.to_string() }
             })?;
-            adding.add(publisher, event, json, &mut known).map_err(failed)?;
+            let number = adding.add(publisher, event, json, &mut known).map_err(failed)?;
+            if let Some(rekeying) = &mut rekeying {
+                rekeying.add(number, event, &mut known).map_err(failed)?;
+            }
         }
         drop(adding);
+        rekeying.map_or(Ok(()), Rekeying::end).map_err(failed)?;
         known.write(&transaction).map_err(failed)?;
         let of = params![publisher.name, publisher.generation, next];
         let put = "INSERT OR REPLACE INTO publishers VALUES (?1, ?2, ?3)";
@@ -190,13 +183,14 @@ impl<'t> Adding<'t> {
         })
     }
 
+    /// Adds an event, and returns its number.
     fn add(
         &mut self,
         publisher: &Publisher,
         event: &StoredEvent,
         json: Node<'_>,
         ids: &mut Ids,
-    ) -> rusqlite::Result<()> {
+    ) -> rusqlite::Result<i64> {
         let StoredEvent { batch, position, at_ms, ref id, content, ref raw } = *event;
         let (window, content, horizon) =
             (self.plan.span_of(at_ms, at_ms), content as i64, self.plan.horizon_ms());
@@ -237,7 +231,8 @@ impl<'t> Adding<'t> {
         self.insert.raw_execute()?;
         let number = self.db.last_insert_rowid();
         ids.add(self.db, id, at_ms, number as u64)?;
-        self.trace(number, json, window.start)
+        self.trace(number, json, window.start)?;
+        Ok(number)
     }
 
     /// Adds an event of a window to its metrics.
@@ -253,12 +248,6 @@ impl<'t> Adding<'t> {
         };
         metrics.iter().try_for_each(|metric| self.contribute.execute([*metric, event]).map(drop))
     }
-}
-
-/// The place of an event whose first columns are `publisher, generation, batch, position`.
-pub(crate) fn place_of(row: &rusqlite::Row<'_>) -> rusqlite::Result<Place> {
-    let edge = Edge::publisher(row.get_ref(0)?.as_str()?, row.get(1)?);
-    Ok(Place { edge, batch: row.get(2)?, position: row.get(3)? })
 }
 
 /// The value of a column.

@@ -7,10 +7,8 @@ use rusqlite::{Connection, params};
 use serde_json::Value;
 
 use crate::error::AuditError;
-use crate::events::{COUNTED, DEMOTE, TOO_LATE, place_of};
 use crate::file::{AuditFile, put_cursor};
-
-const LABEL: &str = "UPDATE events_in SET contribution_type = ?2 WHERE event = ?1";
+use crate::labels::{COUNTED, DEMOTE, LABEL, TOO_LATE, place_of};
 
 /// The events that the dead letters up to a position report as too late.
 #[derive(Clone, Debug, Default)]

@@ -20,9 +20,11 @@ mod file;
 #[cfg(test)]
 mod golden_tests;
 mod ids;
+mod labels;
 mod late;
 mod pruning;
 mod query;
+mod rekeying;
 mod rows;
 #[cfg(test)]
 mod tests;

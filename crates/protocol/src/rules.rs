@@ -27,13 +27,19 @@ impl Rules {
     /// names, and any value in a field that it counts by. Files are read with [`Rules::checks_files`], sent with
     /// [`Rules::sends_columns`], and stored with [`Rules::stores_whole`].
     pub const V2: Self = Self(2);
+    /// Keys of events are compared with [`Rules::compares_values`].
+    pub const V3: Self = Self(3);
     /// The newest rules that this program knows.
-    pub const NEWEST: Self = Self::V2;
+    pub const NEWEST: Self = Self::V3;
 
     /// The newest rules that every node knows which speaks this version of the protocol.
     #[must_use]
     pub const fn of_protocol(version: u32) -> Self {
-        if version >= 23 { Self::V2 } else { Self::V1 }
+        match version {
+            ..=22 => Self::V1,
+            23 => Self::V2,
+            _ => Self::V3,
+        }
     }
 
     /// The tail of an answer that names these rules.
@@ -66,6 +72,12 @@ impl Rules {
     #[must_use]
     pub const fn sends_columns(self) -> bool {
         self.0 >= Self::V2.0
+    }
+
+    /// Whether the typed columns of a stream's key are compared by value. Older rules compare their spelling.
+    #[must_use]
+    pub const fn compares_values(self) -> bool {
+        self.0 >= Self::V3.0
     }
 
     /// Whether reasons are stored as codes with arguments.

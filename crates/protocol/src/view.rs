@@ -21,6 +21,10 @@ pub const ALL_TIMES: Range<i64> = i64::MIN..i64::MAX;
 /// Some batches of each edge.
 pub type BatchSet = BTreeMap<Edge, Coverage>;
 
+/// The edge that marks a set of batches of which some compare keys by spelling and others by value. The events of
+/// a key may then lie in any slot. A client copies the set into its plan, so the mark needs no support there.
+pub const MIXED_KEYS: Edge = Edge::JOB;
+
 /// Tells the views of a stream apart. Of the views that had one name, the last one has the greatest id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ViewId(pub u64);
@@ -148,7 +152,7 @@ pub struct Snapshot {
     /// The times that were asked for, as far as their events are kept. They are widened to whole panes, and for a
     /// stream that has ended, to all panes.
     pub times: Range<i64>,
-    /// The batches of the cut that decide which events count in these times.
+    /// The batches of the cut that decide which events count in these times. See also [`MIXED_KEYS`].
     pub kept: BatchSet,
     /// Earlier events are retired, in milliseconds since the Unix epoch.
     pub from_ms: Option<i64>,

@@ -4,6 +4,8 @@
 //! most the horizon, whether that one counts or not. The earliest such event is its *original*. The event is a
 //! duplicate if it has the original's content, and otherwise a conflict. So each outcome depends only on the cut.
 //!
+//! [`crate::rekey`] refines these rules for a stream whose keys were compared by spelling at first.
+//!
 //! [`Dedup`] collects the [`History`] of each id of some batches. It finds the other events in the id index, or in
 //! their batches if the index lacks them.
 

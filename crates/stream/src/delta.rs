@@ -9,7 +9,7 @@ use cortado_protocol::limits::EVENTS_PER_BATCH;
 use cortado_protocol::stream::StoredEvent;
 use cortado_protocol::{Rules, frame};
 
-use crate::event::{Fact, Facts};
+use crate::event::{Fact, Facts, Spelling};
 use packed::{MARK, Packed, Unpacked};
 
 pub(crate) const BAD_FACTS: DeltaError = DeltaError::Malformed("facts of events");
@@ -39,6 +39,15 @@ pub(crate) fn encode<'l>(
     Encoded { bytes, plain_bytes: packed.plain_bytes(), identity: Some(identity) }
 }
 
+/// The delta of [rekeyed](crate::rekey) events, with their spellings. No log stores this form.
+pub(crate) fn encode_rekeyed<'l>(
+    all: &Facts<'_>,
+    lines: impl Iterator<Item = &'l [u8]> + Clone,
+) -> Bytes {
+    let spellings: Vec<_> = all.facts.iter().map(|fact| fact.spelling).collect();
+    frame::to_postcard(&(MARK, Packed::new(all, lines).0, spellings))
+}
+
 /// The hash that an entry has for a compressed delta of events; `None` if the bytes are none.
 #[must_use]
 pub fn delta_identity(delta: &[u8]) -> Option<u64> {
@@ -51,7 +60,7 @@ pub(crate) struct Delta<'d>(Form<'d>);
 enum Form<'d> {
     Empty,
     Plain(&'d [u8]),
-    Packed(Box<(Packed, Unpacked)>),
+    Packed(Box<(Packed, Unpacked, Vec<Spelling>)>),
 }
 
 impl<'d> Delta<'d> {
@@ -60,9 +69,14 @@ impl<'d> Delta<'d> {
         Ok(Self(match bytes {
             [] => Form::Empty,
             [MARK, rest @ ..] => {
-                let packed: Packed = frame::from_postcard(rest).map_err(|_| BAD_FACTS)?;
+                let (packed, rest): (Packed, _) =
+                    postcard::take_from_bytes(rest).map_err(|_| BAD_FACTS)?;
+                let spellings = match rest {
+                    [] => Vec::new(),
+                    _ => frame::from_postcard(rest).map_err(|_| BAD_FACTS)?,
+                };
                 let unpacked = packed.unpack().ok_or(BAD_FACTS)?;
-                Form::Packed(Box::new((packed, unpacked)))
+                Form::Packed(Box::new((packed, unpacked, spellings)))
             }
             _ => Form::Plain(bytes),
         }))
@@ -73,7 +87,13 @@ impl<'d> Delta<'d> {
         let facts = match &self.0 {
             Form::Empty => Some(Facts::default()),
             Form::Plain(bytes) => plain::split(bytes).map(|(facts, _)| facts),
-            Form::Packed(of) => of.1.facts(),
+            Form::Packed(of) => of.1.facts().map(|mut all| {
+                all.facts
+                    .iter_mut()
+                    .zip(&of.2)
+                    .for_each(|(fact, spelling)| fact.spelling = *spelling);
+                all
+            }),
         };
         let is_batch = |Facts { facts, .. }: &Facts<'_>| {
             facts.is_sorted_by(|a, b| a.position < b.position)

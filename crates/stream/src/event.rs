@@ -2,6 +2,9 @@
 
 use std::ops::Range;
 
+use cortado_protocol::content_hash;
+use serde::{Deserialize, Serialize};
+
 /// The facts of an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Fact<'a> {
@@ -18,6 +21,26 @@ pub(crate) struct Fact<'a> {
     pub(crate) keys: Range<usize>,
     /// The counts of the plan's roll-ups to which it adds one: numbers of the texts of paths.
     pub(crate) paths: Range<usize>,
+    pub(crate) spelling: Spelling,
+}
+
+/// Hashes of the id and the content with which an event was stored, before it was [rekeyed](crate::rekey).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Spelling {
+    pub(crate) id: u32,
+    pub(crate) content: u32,
+}
+
+impl Spelling {
+    /// Of an event that was not rekeyed. It has the greatest `id`.
+    pub(crate) const ANY: Self = Self { id: u32::MAX, content: 0 };
+
+    pub(crate) fn of(id: &str, content: u64) -> Self {
+        Self {
+            id: (content_hash(id.as_bytes()) as u32).min(Self::ANY.id - 1),
+            content: content as u32,
+        }
+    }
 }
 
 /// Separates the parts of a path. If a text by which the plan counts contains it, the event is a dead

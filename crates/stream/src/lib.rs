@@ -37,6 +37,7 @@ mod publish;
 mod reason;
 mod recount;
 pub mod recount_views;
+pub mod rekey;
 mod retirement;
 mod rows;
 mod scan;

@@ -9,12 +9,12 @@ use cortado_engine::{MapError, Mapped, slot_of};
 use cortado_json::Document;
 use cortado_protocol::limits::{ENTRY_BYTES, EVENT_BYTES, EVENTS_PER_BATCH, SLOTS};
 use cortado_protocol::stream::{Place, StreamHeader};
-use cortado_protocol::{Edge, META_SLOT, Rules, Slot, content_hash};
+use cortado_protocol::{Edge, META_SLOT, Rules, Slot};
 
 use crate::counting::Counting;
 use crate::defect::Defect;
 use crate::delta::{self, Encoded};
-use crate::event::{Fact, Facts};
+use crate::event::{Fact, Facts, Spelling};
 use crate::letters::{CodedLetter, DeadLetter, DeadLetters, pointer};
 use crate::plan::{StreamPlan, WindowKey, start_of};
 use crate::schema::SchemaSet;
@@ -188,6 +188,7 @@ impl<'b> Reader<'b> {
                     position,
                     keys: list(keys),
                     paths: list(paths),
+                    spelling: Spelling::ANY,
                 });
             }
             let lines = events.iter().map(|(_, event)| event.line);
@@ -226,7 +227,7 @@ impl<'b> Reader<'b> {
         match (plan.id_fields(), tag) {
             ([], Some(tag)) => ids.push_str(tag),
             ([], None) => ids.push_str(&Place { edge, batch, position }.to_text()),
-            _ => plan.event_id().write(event, rules, ids)?,
+            _ => plan.event_id().write(event, rules, text, ids)?,
         }
         let at_ms = plan.event_time().of(event, rules, sent_at_ms)?;
         if at_ms > sent_at_ms.saturating_add(plan.future_ms()) {
@@ -238,9 +239,8 @@ impl<'b> Reader<'b> {
         }
         schemas.columns(plan).check(event, text)?;
         let counted = counting.of(event)?;
-        text.clear();
-        event.write(text);
-        Ok(Event { line, id: first..ids.len(), at_ms, content: content_hash(text), counted })
+        let content = plan.event_id().content(event, rules, text);
+        Ok(Event { line, id: first..ids.len(), at_ms, content, counted })
     }
 }
 

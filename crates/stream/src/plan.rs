@@ -4,6 +4,7 @@
 mod check;
 mod columns;
 mod document;
+mod event_time;
 mod field;
 mod identity;
 mod panes;
@@ -24,9 +25,10 @@ use check::{
 pub(crate) use columns::ColumnTable;
 pub use columns::{Column, Columns};
 use document::{AuditTable, Document, SchemasTable};
+use event_time::EventTime;
 use field::Reading;
 pub use field::{Field, Json};
-pub(crate) use identity::{EventId, EventTime};
+pub(crate) use identity::EventId;
 pub(crate) use parts::{
     AlertRule, DEAD_PROCESSING, DEAD_VALIDATION, Payload, Piece, Rollup, Window, start_of,
 };
@@ -144,10 +146,10 @@ impl StreamPlan {
             Column::new(table.into_inner()).map_err(here)
         };
         let mut columns = columns.into_iter().map(column).collect::<Result<Vec<_>, _>>()?;
-        let id =
-            EventId::new(stream.id.get_ref(), &columns, rules).map_err(place(stream.id.span()))?;
         let (time, time_column) = EventTime::new(stream.time.get_ref(), &mut columns, rules)
             .map_err(place(stream.time.span()))?;
+        let id =
+            EventId::new(stream.id.get_ref(), &columns, rules).map_err(place(stream.id.span()))?;
         let columns = Columns::new(columns, time_column).map_err(here)?;
         let events_at = stream.events_at.as_deref().map(|name| match rules {
             Rules::V1 => Err(identity::needs_upgrade("'events_at'")),

@@ -40,7 +40,7 @@ pub struct Scan<'s> {
     pub scratch: &'s dyn Scratch,
 }
 
-/// Emits the events that count. `deltas` is called twice, and visits each batch once, in any order.
+/// Emits the events that count. `deltas` is called twice, and visits each event once, in any order.
 ///
 /// # Errors
 /// If a batch or a scratch file can't be read, or the stream lacks a wanted column.
@@ -79,14 +79,16 @@ fn repeats(
         }
         Ok(())
     })?;
-    let (mut repeats, mut last) = (BTreeMap::<_, Positions>::new(), None::<Sighting>);
+    let mut repeats = BTreeMap::<_, Positions>::new();
+    // The last event of each spelling of an id.
+    let mut last: Vec<Sighting> = Vec::new();
     let mut judge = |event: Sighting| {
-        if last
-            .replace(event)
-            .is_some_and(|of| of.id == event.id && of.reaches(&event, scan.horizon_ms))
-        {
+        last.retain(|of| of.id == event.id && of.reaches(&event, scan.horizon_ms));
+        if last.iter().any(|of| of.has_key_of(&event)) {
             repeats.entry(batch_of(event.place)).or_default().insert(event.place.position);
         }
+        last.retain(|of| of.spelling != event.spelling);
+        last.push(event);
     };
     if runs.is_empty() {
         events.sort_unstable();

@@ -33,7 +33,7 @@ pub fn fold_views(
     request: &FoldRequest,
     worker: Worker<'_>,
 ) -> Result<Vec<(Slot, Bytes)>, FinalError> {
-    let FoldRequest { batches, near, scope, .. } = request;
+    let (FoldRequest { batches, scope, .. }, near) = (request, &request.near_batches());
     let role = |event: &Sighting| {
         let is_in_scope = match scope {
             Scope::New { .. } => true,
@@ -49,7 +49,12 @@ pub fn fold_views(
     read.retain(|column| views.iter().any(|view| view.inputs().contains(column)));
     let decoder = Decoder::new(columns, &read).map_err(FinalError::Query)?;
     let folders = views.iter().map(|view| folder_of(view, columns)).collect();
-    let sink = Views { plan, scope, views, folders, decoder, scratch: worker.scratch };
+    let reads_spelling = read
+        .iter()
+        .filter_map(|of| columns.get(&of.name))
+        .any(|of| plan.event_id().is_spelled_in(of));
+    let sink =
+        Views { plan, scope, reads_spelling, views, folders, decoder, scratch: worker.scratch };
     worker.fold(&Input { batches, near, role: &role, horizon_ms: plan.horizon_ms() }, sink)
 }
 
@@ -62,6 +67,7 @@ fn folder_of<'v>(view: &'v View, columns: &Columns) -> Result<Folder<'v>, String
 struct Views<'v> {
     plan: &'v StreamPlan,
     scope: &'v Scope,
+    reads_spelling: bool,
     views: &'v [&'v View],
     folders: Vec<Result<Folder<'v>, String>>,
     /// Of the columns that any view reads.
@@ -100,7 +106,8 @@ impl Sink for Views<'_> {
 
     fn settle(&mut self, state: &mut SlotState, dedup: &Dedup<'_>) -> Result<(), FinalError> {
         let mut effects = vec![Effect::Nothing; state.events()];
-        let mut changes = Changes { plan: self.plan, scope: self.scope, folded: &mut state.folded };
+        let Self { plan, scope, reads_spelling, .. } = *self;
+        let mut changes = Changes { plan, scope, reads_spelling, folded: &mut state.folded };
         for history in dedup.histories() {
             for (at, seen) in history.events.iter().enumerate() {
                 if let Some(number) = seen.subject() {

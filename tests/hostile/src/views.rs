@@ -148,7 +148,7 @@ pub(crate) fn request() -> FoldRequest {
 }
 
 fn delta_of(lines: &[u8]) -> Option<Bytes> {
-    let schemas = SchemaSet::compile(&PLAN, &[], Rules::NEWEST).unwrap();
+    let schemas = SchemaSet::compile(&PLAN, &[], Rules::V2).unwrap();
     let deltas = map_events(&PLAN, &schemas, 1, &header(), 0, lines).ok()?.deltas;
     deltas.into_iter().find(|(slot, _)| *slot == Slot(0)).map(|(_, delta)| delta)
 }
@@ -191,7 +191,7 @@ pub(crate) fn count_twice(view: &View, delta: &Bytes) {
     }
     let Ok(mut partials) = Partials::new(view, PLAN.columns()) else { return };
     let (events, mut kept) = (stored_events(0, delta).unwrap(), KeptEvents::default());
-    kept.add(edge, &events);
+    kept.add(&PLAN, edge, &events);
     partials.add(&events).unwrap();
     let (events, cuts) =
         (&kept.finish(PLAN.horizon_ms(), None), &[(cut().hash_text(), cut())].into());

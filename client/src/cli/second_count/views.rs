@@ -94,7 +94,7 @@ impl Source<'_> {
         let mut kept = KeptEvents::default();
         let reading =
             history::all_events(cluster, job, (Cut::default(), &least), |publisher, events, _| {
-                kept.add(publisher.edge(), &events);
+                kept.add(plan, publisher.edge(), &events);
                 partials.iter_mut().try_for_each(|of| of.add(&events)).map_err(failed)?;
                 events.into_iter().for_each(|event| take_id(event.id));
                 Ok(())

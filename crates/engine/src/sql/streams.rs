@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use cortado_protocol::view::Snapshot;
+use cortado_protocol::view::{MIXED_KEYS, Snapshot};
 use cortado_protocol::{Coverage, Edge, JobId};
 use serde::{Deserialize, Serialize};
 
@@ -56,6 +56,19 @@ pub struct StreamCut {
     pub counted: u64,
     /// See [`Snapshot::schema_set`].
     pub schema_set: u32,
+}
+
+impl StreamCut {
+    /// The batches that a scan reads.
+    pub fn batches(&self) -> impl Iterator<Item = &(Edge, Coverage)> {
+        self.kept.iter().filter(|(edge, _)| *edge != MIXED_KEYS)
+    }
+
+    /// Whether they have the mark [`MIXED_KEYS`].
+    #[must_use]
+    pub fn has_mixed_keys(&self) -> bool {
+        self.kept.iter().any(|(edge, _)| *edge == MIXED_KEYS)
+    }
 }
 
 impl From<&Snapshot> for StreamCut {

@@ -57,6 +57,21 @@ impl ValueReader {
         self.ty
     }
 
+    /// Appends the one spelling that all texts with this value get; `None` if the text does not fit. A timestamp is
+    /// written in RFC 3339.
+    pub fn write_canonical(&self, text: &[u8], out: &mut Vec<u8>) -> Option<()> {
+        let start = out.len();
+        match self.read(text)? {
+            Value::Number(number) => self.ty.write(number, out),
+            _ => out.extend_from_slice(text),
+        }
+        if self.ty == Type::Timestamp {
+            out[start..].iter_mut().filter(|byte| **byte == b' ').for_each(|byte| *byte = b'T');
+            out.push(b'Z');
+        }
+        Some(())
+    }
+
     /// The value of a text; `None` if it does not fit exactly.
     #[must_use]
     pub fn read<'t>(&self, text: &'t [u8]) -> Option<Value<'t>> {

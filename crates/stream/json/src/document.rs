@@ -324,6 +324,14 @@ impl<'a> Node<'a> {
     /// Appends the value as `serde_json::Value` writes it, so that equal documents have equal
     /// bytes. An [exact](Document::exact) document writes numbers as they are spelled.
     pub fn write(self, out: &mut Vec<u8>) {
+        self.write_without(&[], out);
+    }
+
+    /// Like [`Node::write`], with nothing in the place of some values of the same document.
+    pub fn write_without(self, omitted: &[Self], out: &mut Vec<u8>) {
+        if omitted.iter().any(|other| std::ptr::eq(other.item, self.item)) {
+            return;
+        }
         match self.item {
             Item::Null => out.extend_from_slice(b"null"),
             Item::Bool(value) => out.extend_from_slice(if *value { b"true" } else { b"false" }),
@@ -338,7 +346,7 @@ impl<'a> Node<'a> {
                     if at > 0 {
                         out.push(b',');
                     }
-                    Self { item, ..self }.write(out);
+                    Self { item, ..self }.write_without(omitted, out);
                 }
                 out.push(b']');
             }
@@ -350,7 +358,7 @@ impl<'a> Node<'a> {
                     }
                     write_text(name, out);
                     out.push(b':');
-                    Self { item, ..self }.write(out);
+                    Self { item, ..self }.write_without(omitted, out);
                 }
                 out.push(b'}');
             }

@@ -44,7 +44,7 @@ impl Outcome {
     pub(crate) fn of(event: &Sighting, original: &Sighting) -> Self {
         if event.place == original.place {
             Self::Counted
-        } else if event.content == original.content {
+        } else if event.has_content_of(original) {
             Self::Duplicate
         } else {
             Self::Conflict
@@ -62,27 +62,31 @@ pub(crate) struct History<'h> {
 impl<'h> History<'h> {
     /// The index of the original of one of the events.
     pub(crate) fn original(self, event: &Sighting) -> usize {
-        self.events.partition_point(|of| !of.event.reaches(event, self.horizon_ms))
+        let first = self.events.partition_point(|of| !of.event.reaches(event, self.horizon_ms));
+        first + self.events[first..].iter().take_while(|of| !of.event.has_key_of(event)).count()
     }
 
-    /// The context whose original is the event with this index. Without the folded events, it would have the first
-    /// of the context behind that event as its original: see [`History::next_context`].
-    pub(crate) fn followers(self, at: usize) -> impl Iterator<Item = &'h Sighting> {
-        let later = &self.events[at + 1..];
-        let end = |of: usize| {
-            later.partition_point(|to| self.events[of].event.reaches(&to.event, self.horizon_ms))
-        };
-        context(&later[at.checked_sub(1).map_or(0, end)..end(at)])
-    }
-
-    /// The first of the context behind the event with this index.
-    pub(crate) fn next_context(self, at: usize) -> Option<&'h Sighting> {
-        context(&self.events[at + 1..]).next()
+    /// The context whose original is the event with this index. Each comes with the original that it has without the
+    /// folded events.
+    pub(crate) fn followers(self, at: usize) -> impl Iterator<Item = (&'h Sighting, &'h Sighting)> {
+        let (event, mut later) = (&self.events[at].event, &self.events[at + 1..]);
+        let end =
+            |of: &Sighting| later.partition_point(|to| of.reaches(&to.event, self.horizon_ms));
+        let before = self.events[..at].iter().map(|of| &of.event).rfind(|of| of.covers(event));
+        let reached = context(&later[before.map_or(0, end)..end(event)]);
+        reached.filter(move |old| self.original(old) == at).map(move |old| {
+            later = &later[later.iter().take_while(|of| of.role != Role::Context).count()..];
+            (old, context(later).find(|of| of.has_key_of(old)).unwrap_or(old))
+        })
     }
 
     /// For each event, whether a fold needs it: the folded ones, and their originals, neighbours and followers.
     /// More context makes no other event relevant, so an id with millions of copies needs little memory.
     pub(super) fn relevant(self) -> Vec<bool> {
+        if self.events.iter().any(|of| of.event.is_rekeyed()) {
+            // Neighbours may have other keys.
+            return vec![true; self.events.len()];
+        }
         let is_folded = |at: usize| self.events[at].role == Role::Folded;
         let mut relevant = vec![false; self.events.len()];
         for (at, seen) in self.events.iter().enumerate() {

@@ -208,7 +208,14 @@ mod tests {
     fn sighting(batch: u64, position: u32) -> Sighting {
         let (id, place) =
             (IdHash::of(&format!("{batch}-{position}")), Place { edge: EDGE, batch, position });
-        Sighting { id, at_ms: -i64::from(position), place, content: batch }
+        Sighting {
+            id,
+            at_ms: -i64::from(position),
+            spelling: 1,
+            place,
+            content: batch,
+            spelled_content: 2,
+        }
     }
 
     fn add(index: &mut IdIndex, batch: u64, disk: &MemoryScratch) {
@@ -244,7 +251,7 @@ mod tests {
             add(&mut index, batch, &disk);
             index.drop_cold(now);
             assert!(finds(&mut index, sighting(first, 0)));
-            assert!(disk.used() < 30 * 50 * BATCH as usize, "{batch}: {}", disk.used());
+            assert!(disk.used() < 30 * 58 * BATCH as usize, "{batch}: {}", disk.used());
         }
         assert!(!intersects(index.batches(), &batches(0, 170)));
     }

@@ -11,7 +11,7 @@ use cortado_protocol::{content_hash, frame};
 use serde::{Deserialize, Serialize};
 use zstd::bulk::{Compressor, Decompressor};
 
-use crate::event::{Fact, Facts};
+use crate::event::{Fact, Facts, Spelling};
 
 /// The first byte. A delta of rules 1 begins with the number of its texts, and has at least one.
 pub(super) const MARK: u8 = 0;
@@ -164,7 +164,15 @@ impl Unpacked {
             at_ms = at_ms.wrapping_add(*times.get(at)?);
             position = position.checked_add(*positions.get(at)?)?;
             let content = u64::from_le_bytes(*contents.get(at)?);
-            facts.push(Fact { id, at_ms, content, position, keys: list()?, paths: list()? });
+            facts.push(Fact {
+                id,
+                at_ms,
+                content,
+                position,
+                keys: list()?,
+                paths: list()?,
+                spelling: Spelling::ANY,
+            });
         }
         Some(Facts { texts, facts, numbers })
     }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cortado_protocol::limits::EVENTS_PER_BATCH;
 use serde::{Deserialize, Serialize};
 
-use crate::event::{Fact, Facts};
+use crate::event::{Fact, Facts, Spelling};
 
 fn put(delta: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
     postcard::to_extend(value, delta).expect("facts have no unserializable type")
@@ -23,7 +23,7 @@ pub(super) fn encode<'l>(all: &Facts<'_>, lines: impl Iterator<Item = &'l [u8]> 
     let room = lines.clone().map(|line| line.len() + FACT_BYTES);
     let room = room.chain(all.texts.iter().map(|text| text.len() + 1)).sum();
     let mut delta = put(Vec::with_capacity(room), &(&all.texts, all.facts.len()));
-    for Fact { id, at_ms, content, position, keys, paths } in &all.facts {
+    for Fact { id, at_ms, content, position, keys, paths, .. } in &all.facts {
         let numbers = (&all.numbers[keys.clone()], &all.numbers[paths.clone()]);
         delta = put(delta, &(id, at_ms, content, position, numbers));
     }
@@ -48,7 +48,15 @@ pub(super) fn split(mut rest: &[u8]) -> Option<(Facts<'_>, &[u8])> {
             }
             Some(first..numbers.len())
         };
-        facts.push(Fact { id, at_ms, content, position, keys: list()?, paths: list()? });
+        facts.push(Fact {
+            id,
+            at_ms,
+            content,
+            position,
+            keys: list()?,
+            paths: list()?,
+            spelling: Spelling::ANY,
+        });
     }
     Some((Facts { texts, facts, numbers }, rest))
 }

@@ -47,7 +47,7 @@ pub(crate) struct ColumnsFile {
 pub struct Column {
     pub(super) table: ColumnTable,
     pub(super) field: Field,
-    reader: ValueReader,
+    pub(super) reader: ValueReader,
 }
 
 impl Column {

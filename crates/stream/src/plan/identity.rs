@@ -1,19 +1,18 @@
-//! Where events have their ids and their times.
+//! The ids of events. From rules 3 on, the id has the value of each typed column of the key, not its spelling.
 
 use std::borrow::Cow;
 use std::fmt::Write;
 
-use cortado_engine::{TimeReader, Type};
-use cortado_json::Plain;
-use cortado_protocol::Rules;
-use serde::Deserialize;
+use cortado_engine::Type;
+use cortado_engine::view::ValueReader;
+use cortado_json::{Node, Plain};
+use cortado_protocol::{Rules, content_hash};
 use toml::Value;
 
-use super::columns::{Column, ColumnTable, named};
-use super::field::{Field, Json, Reading};
+use super::columns::{Column, named};
+use super::field::{Field, Reading};
 use crate::defect::Defect;
 use crate::rows::push_segment;
-use crate::time::parse_time;
 
 /// Longest id of an event, or part of one, in bytes.
 const ID_BYTES: usize = 256;
@@ -27,7 +26,14 @@ pub(super) fn needs_upgrade(what: &str) -> String {
 
 /// The fields that together identify an event; none if events have no id.
 #[derive(Debug)]
-pub(crate) struct EventId(Vec<Field>);
+pub(crate) struct EventId {
+    fields: Vec<Field>,
+    /// For each field its column's reader, unless it is a text. These are the types with which the stream began,
+    /// so an event keeps its id when a column is widened.
+    readers: Vec<Option<ValueReader>>,
+    /// The rules of the plan. No batch has older ones.
+    began: Rules,
+}
 
 impl EventId {
     /// Reads the key `id`. A column stands for its path.
@@ -47,35 +53,65 @@ impl EventId {
                         "the column '{name}' can't be part of an id: ids are texts or integers"
                     ))
                 }
-                Some(column) => Ok(column.field.clone()),
-                None => Field::under(name, rules, Reading::Key),
+                Some(column) => Ok((
+                    column.field.clone(),
+                    (column.ty() != Type::Text).then(|| column.reader.clone()),
+                )),
+                None => Ok((Field::under(name, rules, Reading::Key)?, None)),
             }
         };
-        match id {
-            Value::String(_) => Ok(Self(vec![field(id)?])),
-            _ if rules == Rules::V1 => Err(needs_upgrade("this form of 'id'")),
-            Value::Boolean(false) => Ok(Self(Vec::new())),
-            Value::Array(names) if (1..=ID_FIELDS).contains(&names.len()) => {
-                names.iter().map(field).collect::<Result<_, _>>().map(Self)
-            }
-            _ => Err(expected()),
-        }
+        let names = match id {
+            Value::String(_) => std::slice::from_ref(id),
+            _ if rules == Rules::V1 => return Err(needs_upgrade("this form of 'id'")),
+            Value::Boolean(false) => &[],
+            Value::Array(names) if (1..=ID_FIELDS).contains(&names.len()) => names,
+            _ => return Err(expected()),
+        };
+        let (fields, readers) = names.iter().map(field).collect::<Result<_, String>>()?;
+        Ok(Self { fields, readers, began: rules })
     }
 
     pub(crate) fn fields(&self) -> &[Field] {
-        &self.0
+        &self.fields
+    }
+
+    fn typed_fields(&self) -> impl Iterator<Item = &Field> {
+        self.fields
+            .iter()
+            .zip(&self.readers)
+            .filter_map(|(field, reader)| reader.as_ref().and(Some(field)))
+    }
+
+    /// Whether stored ids may have the spelling of a typed column.
+    pub(crate) fn may_be_spelled(&self) -> bool {
+        !self.began.compares_values() && self.typed_fields().next().is_some()
+    }
+
+    /// Whether a column has different values for two spellings of one key.
+    pub(crate) fn is_spelled_in(&self, column: &Column) -> bool {
+        column.ty() == Type::Text
+            && self.typed_fields().any(|field| field.path().starts_with(column.field.path()))
     }
 
     /// Appends the id of an event. The parts of a compound id have slashes between them.
-    pub(crate) fn write<'e>(
+    pub(crate) fn write(
         &self,
-        event: impl Json<'e>,
+        event: Node<'_>,
         rules: Rules,
+        buffer: &mut Vec<u8>,
         to: &mut String,
     ) -> Result<(), Defect> {
-        for (number, field) in (1..).zip(&self.0) {
-            let is_last = number == self.0.len();
-            match field.find(event, rules).and_then(Json::as_plain) {
+        for (at, field) in self.fields.iter().enumerate() {
+            let (part, is_last) = (field.find(event, rules), at + 1 == self.fields.len());
+            if rules.compares_values()
+                && let Some(text) =
+                    part.and_then(|part| part.text().map(str::as_bytes).or(part.spelling()))
+                && let Some(value) = self.value_of(at, text, buffer)
+            {
+                push_segment(to, value, is_last);
+                continue;
+            }
+            match part.and_then(Node::plain) {
                 Some(Plain::Text(id)) if (1..=ID_BYTES).contains(&id.len()) => {
                     push_segment(to, &canonical(id), is_last);
                 }
@@ -92,6 +128,44 @@ impl EventId {
         }
         Ok(())
     }
+
+    /// The id under rules 3 of an event that has this id under rules 2.
+    pub(crate) fn by_value(&self, spelled: &str) -> String {
+        let (mut id, mut buffer) = (String::new(), Vec::new());
+        for (at, part) in spelled.splitn(self.fields.len(), '/').enumerate() {
+            let is_last = at + 1 == self.fields.len();
+            let text = match !is_last && part.contains('%') {
+                true => Cow::Owned(part.replace("%2F", "/").replace("%25", "%")),
+                false => Cow::Borrowed(part),
+            };
+            push_segment(
+                &mut id,
+                self.value_of(at, text.as_bytes(), &mut buffer).unwrap_or(&text),
+                is_last,
+            );
+        }
+        id
+    }
+
+    /// The canonical spelling of the part with this index, if that part is typed and fits its type.
+    fn value_of<'b>(&self, at: usize, text: &[u8], buffer: &'b mut Vec<u8>) -> Option<&'b str> {
+        buffer.clear();
+        self.readers[at].as_ref()?.write_canonical(text, buffer)?;
+        std::str::from_utf8(buffer).ok()
+    }
+
+    /// The hash that tells a duplicate from a conflict. It leaves out the fields that are compared by value.
+    pub(crate) fn content(&self, event: Node<'_>, rules: Rules, buffer: &mut Vec<u8>) -> u64 {
+        let (mut omitted, mut len) = ([event; ID_FIELDS], 0);
+        let by_value = self.typed_fields().filter(|_| rules.compares_values());
+        for part in by_value.filter_map(|field| field.find(event, rules)) {
+            omitted[len] = part;
+            len += 1;
+        }
+        buffer.clear();
+        event.write_without(&omitted[..len], buffer);
+        content_hash(buffer)
+    }
 }
 
 /// The same id for all spellings of a UUID (RFC 9562 §4: letters of either case).
@@ -105,123 +179,4 @@ fn canonical(id: &str) -> Cow<'_, str> {
     };
     let has_capitals = id.bytes().any(|byte| byte.is_ascii_uppercase());
     if has_capitals && is_uuid(id) { id.to_ascii_lowercase().into() } else { id.into() }
-}
-
-/// Where the time of an event comes from.
-#[derive(Debug)]
-pub(crate) enum EventTime {
-    /// A field, with the plan's `format` if it names one.
-    Field { field: Field, format: Option<String>, reader: TimeReader },
-    /// The time at which its batch was sent.
-    Arrival,
-}
-
-/// The key `time` as a table.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct TimeTable {
-    field: Option<String>,
-    format: Option<String>,
-    zone: Option<String>,
-    #[serde(default)]
-    arrival: bool,
-}
-
-/// The forms of the key `time`.
-const TIME_FORMS: &str = "'time' names a field, or is { field = \"…\", format = \"…\", zone = \"…\" }, or \
-                          { arrival = true }";
-
-impl TimeTable {
-    fn new(time: &Value, rules: Rules) -> Result<Self, String> {
-        match time {
-            Value::String(name) => {
-                Ok(Self { field: Some(name.clone()), format: None, zone: None, arrival: false })
-            }
-            _ if rules == Rules::V1 => Err(needs_upgrade("this form of 'time'")),
-            table => table.clone().try_into().map_err(|_| TIME_FORMS.to_owned()),
-        }
-    }
-}
-
-impl EventTime {
-    /// Reads the key `time`, and finds the column that it names. That column gets the key's format and zone.
-    pub(super) fn new(
-        time: &Value,
-        columns: &mut [Column],
-        rules: Rules,
-    ) -> Result<(Self, Option<usize>), String> {
-        match TimeTable::new(time, rules)? {
-            TimeTable { field: None, format: None, zone: None, arrival: true } => {
-                Ok((Self::Arrival, None))
-            }
-            TimeTable { field: Some(name), format, zone, arrival } if !columns.is_empty() => {
-                let at = named(columns, &name).ok_or_else(|| {
-                    format!("'time' is '{name}': expected the name of a timestamp column")
-                })?;
-                let table = columns[at].table.clone();
-                let (format, zone) = (agreed(format, table.format)?, agreed(zone, table.zone)?);
-                let time =
-                    Self::in_field(columns[at].field.clone(), format.clone(), zone.as_deref())?;
-                columns[at] = Column::new(ColumnTable { format, zone, ..table })?;
-                Ok((if arrival { Self::Arrival } else { time }, Some(at)))
-            }
-            TimeTable { field: Some(name), format, zone, arrival: false } if !name.is_empty() => {
-                let field = Field::under(&name, rules, Reading::Key)?;
-                Ok((Self::in_field(field, format, zone.as_deref())?, None))
-            }
-            _ => Err(TIME_FORMS.to_owned()),
-        }
-    }
-
-    fn in_field(field: Field, format: Option<String>, zone: Option<&str>) -> Result<Self, String> {
-        let reader = TimeReader::new(format.as_deref(), zone)?;
-        Ok(Self::Field { field, format, reader })
-    }
-
-    pub(crate) fn field(&self) -> Option<&Field> {
-        match self {
-            Self::Field { field, .. } => Some(field),
-            Self::Arrival => None,
-        }
-    }
-
-    /// The time of an event of a batch that was sent at `sent_at_ms`, in milliseconds since the Unix epoch.
-    pub(crate) fn of<'e>(
-        &self,
-        event: impl Json<'e>,
-        rules: Rules,
-        sent_at_ms: i64,
-    ) -> Result<i64, Defect> {
-        let Self::Field { field, format, reader } = self else { return Ok(sent_at_ms) };
-        let value = field.find(event, rules);
-        let at_ms = match value.and_then(Json::as_plain) {
-            Some(Plain::Text(text)) if rules == Rules::V1 => parse_time(text),
-            // RFC 3339 has spellings that a column does not read, such as a second 60 in any minute.
-            Some(Plain::Text(text)) if format.is_none() => {
-                reader.unix_ms(text.as_bytes()).or_else(|| parse_time(text))
-            }
-            Some(Plain::Text(text)) => reader.unix_ms(text.as_bytes()),
-            Some(Plain::Number(number)) if format.is_some() => {
-                reader.unix_ms(number.to_string().as_bytes())
-            }
-            _ => None,
-        };
-        at_ms.ok_or_else(|| match (rules, value) {
-            (Rules::V1, _) => Defect::Time { field: field.name().to_owned() },
-            (_, None) => Defect::NoTime { path: field.path().to_vec() },
-            (_, Some(_)) => {
-                Defect::TimeFormat { path: field.path().to_vec(), format: format.clone() }
-            }
-        })
-    }
-}
-
-/// The format or the zone of times, which `time` or its column may name.
-fn agreed(of_time: Option<String>, of_column: Option<String>) -> Result<Option<String>, String> {
-    match (of_time, of_column) {
-        (Some(one), Some(other)) if one != other => {
-            Err(format!("'time' says '{one}', and its column says '{other}': keep one of them"))
-        }
-        (of_time, of_column) => Ok(of_time.or(of_column)),
-    }
 }

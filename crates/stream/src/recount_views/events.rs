@@ -4,6 +4,8 @@ use cortado_protocol::stream::{Place, StoredEvent};
 use cortado_protocol::{Edge, wide_hash};
 
 use crate::cut::Cut;
+use crate::plan::StreamPlan;
+use crate::rekey::rekeyed;
 
 /// The order puts the events of an id together, the earliest one first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -11,7 +13,15 @@ struct Event {
     /// A hash of its id.
     id: u128,
     at_ms: i64,
+    compared: Compared,
     place: Place,
+}
+
+/// How the rules of an event compare its key.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Compared {
+    BySpelling(u32),
+    ByValue,
 }
 
 /// The valid events of a stream, numbered in the order in which they are added.
@@ -31,14 +41,14 @@ pub struct Deduplicated {
 
 impl KeptEvents {
     /// Adds events of a publisher.
-    pub fn add(&mut self, edge: Edge, events: &[StoredEvent]) {
-        self.0.extend(events.iter().map(
-            |&StoredEvent { batch, position, at_ms, ref id, .. }| Event {
-                id: wide_hash(id.as_bytes()),
-                at_ms,
-                place: Place { edge, batch, position },
-            },
-        ));
+    pub fn add(&mut self, plan: &StreamPlan, edge: Edge, events: &[StoredEvent]) {
+        for event @ &StoredEvent { batch, position, at_ms, .. } in events {
+            let (id, compared) = match rekeyed(plan, event) {
+                Some(new) => (wide_hash(new.id.as_bytes()), Compared::BySpelling(new.spelling)),
+                None => (wide_hash(event.id.as_bytes()), Compared::ByValue),
+            };
+            self.0.push(Event { id, at_ms, compared, place: Place { edge, batch, position } });
+        }
     }
 
     /// All events were added. Those before `from_ms` are retired: they do not count here, but may precede others.
@@ -65,9 +75,13 @@ impl Deduplicated {
         let before = |number: &usize| Some(self.previous[*number]).filter(|other| other != number);
         let earlier =
             std::iter::successors(before(&number), before).map(|other| &self.events[other]);
-        let mut near =
+        let has_its_key = |other: &&Event| {
+            other.compared == event.compared
+                || [other.compared, event.compared].contains(&Compared::ByValue)
+        };
+        let near =
             earlier.take_while(|other| event.at_ms.saturating_sub(other.at_ms) <= self.horizon_ms);
-        has(event) && Some(event.at_ms) >= self.from_ms && !near.any(has)
+        has(event) && Some(event.at_ms) >= self.from_ms && !near.filter(has_its_key).any(has)
     }
 
     pub(super) fn time_of(&self, number: usize) -> i64 {

@@ -47,7 +47,7 @@ fn recounted<T>(published: &[Published], look: impl FnOnce(RecountedView<'_, '_>
         let raw =
             format!(r#"{{"id":"{id}","ts":"{}","who":"{who}"}}"#, crate::time_text(at_ms)).into();
         let events = [StoredEvent { batch, position: 0, at_ms, id: id.into(), content: 0, raw }];
-        kept.add(edge, &events);
+        kept.add(&plan, edge, &events);
         partials.add(&events).unwrap();
     }
     let (mut rows, mut cuts) = (LastRows::default(), HashMap::new());

@@ -19,6 +19,8 @@ pub(super) enum Effect {
 pub(super) struct Changes<'c> {
     pub(super) plan: &'c StreamPlan,
     pub(super) scope: &'c Scope,
+    /// Whether a view sees how a key is spelled, in which copies may differ.
+    pub(super) reads_spelling: bool,
     pub(super) folded: &'c mut Folded,
 }
 
@@ -33,16 +35,14 @@ impl Changes<'_> {
         };
         let mut effect = match counts {
             true => Effect::Adds,
-            false if event.is_copy_of(original) => Effect::Nothing,
+            false if self.give_one_row(event, original) => Effect::Nothing,
             false => Effect::Marks,
         };
-        let mut former = None;
-        for old in history.followers(at).filter(|old| old.at_ms >= from_ms) {
-            let former = former.get_or_insert_with(|| history.next_context(at).unwrap_or(old));
+        for (old, former) in history.followers(at).filter(|(old, _)| old.at_ms >= from_ms) {
             let before = Outcome::of(old, former);
             match before {
                 // The views have this event already.
-                Outcome::Counted if old.is_copy_of(event) => effect = Effect::Nothing,
+                Outcome::Counted if self.give_one_row(old, event) => effect = Effect::Nothing,
                 Outcome::Counted => {
                     _ = self.folded.displaced.insert(self.plan.window_start(old.at_ms))
                 }
@@ -58,6 +58,10 @@ impl Changes<'_> {
         }
         self.record(event, original, id);
         effect
+    }
+
+    fn give_one_row(&self, one: &Sighting, other: &Sighting) -> bool {
+        one.is_copy_of(other) && !self.reads_spelling
     }
 
     /// Counts the new outcome of an event.

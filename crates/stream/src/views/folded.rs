@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use cortado_protocol::view::{BatchSet, ViewId};
+use cortado_protocol::view::{BatchSet, MIXED_KEYS, ViewId};
 use serde::{Deserialize, Serialize};
 
 use crate::cut::Cut;
@@ -17,6 +17,7 @@ pub struct FoldRequest {
     /// The batches whose events are folded.
     pub batches: BatchSet,
     /// All batches of the cut that may have an event within the horizon of one that is folded, with `batches`.
+    /// See also [`MIXED_KEYS`].
     pub near: BatchSet,
     /// Which of their events are folded.
     pub scope: Scope,
@@ -24,6 +25,22 @@ pub struct FoldRequest {
     pub schema_set: u32,
     /// The views.
     pub views: Vec<ViewId>,
+}
+
+impl FoldRequest {
+    /// Whether its batches have to be [rekeyed](crate::rekey).
+    #[must_use]
+    pub fn has_mixed_keys(&self) -> bool {
+        self.near.contains_key(&MIXED_KEYS)
+    }
+
+    /// [`FoldRequest::near`], without the mark.
+    #[must_use]
+    pub fn near_batches(&self) -> BatchSet {
+        let mut near = self.near.clone();
+        near.remove(&MIXED_KEYS);
+        near
+    }
 }
 
 /// Which events of some batches are folded.

@@ -7,9 +7,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use cortado_engine::view::View;
 use cortado_engine::{MemoryScratch, Scratch, ScratchError, ScratchFile};
 use cortado_protocol::view::BatchSet;
-use cortado_protocol::{SlotSet, frame};
+use cortado_protocol::{Rules, SlotSet, frame};
+use cortado_stream::recount_views::KeptEvents;
 use cortado_stream::views::{FoldRequest, Folded, Partial, Scope};
-use cortado_stream::{Batch, Cut, SlotIds, Worker, fold_views};
+use cortado_stream::{Batch, Cut, SlotIds, Worker, fold_views, stored_events};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
@@ -104,7 +105,8 @@ impl Owner {
             schema_set: 0,
         };
         let Self { stream, view, ids, disk, memory } = self;
-        let worker = Worker::new(SlotSet::first(stream.slots), &stream.batches, ids, disk);
+        let batches = stream.read();
+        let worker = Worker::new(SlotSet::first(stream.slots), &batches, ids, disk);
         let worker = Worker { memory: *memory, ids_memory: *memory, ..worker };
         let answers =
             fold_views(&stream.plan, &stream.columns(), &[view], &request, worker).unwrap();
@@ -221,6 +223,43 @@ proptest! {
             prop_assert_eq!((panes.counts.clone(), rows(&owner.view, &states)), model(&cut, from_ms));
         }
         prop_assert_eq!(owner.stream.scan(&owner.view, from_ms, memory, &roomy.disk), model(&cut, from_ms).1);
+    }
+
+    /// Each batch has its rules and its spelling of ids. The last two spellings have one id, and different contents.
+    #[test]
+    fn folds_scans_and_recounts_agree_on_batches_of_rules_2_and_3(
+        rounds in vec(vec((0..3_u8, events(), 2..=3_u16, 0..4_usize), 1..4), 1..8),
+        memory in prop::sample::select(vec![0, usize::MAX]),
+    ) {
+        let mut owner = Owner { memory, ..Owner::new(EVENTS) };
+        let (mut near, mut all_rules) = (Vec::new(), BTreeSet::new());
+        let (mut panes, mut kept) = (Panes::default(), KeptEvents::default());
+        for round in &rounds {
+            for (by, events, rules, spelling) in round {
+                let line = |Event { id, at_ms, value }: &Event| {
+                    let id = [r#""00@""#, r#""0@""#, r#""@""#, "@"][*spelling].replace('@', &id.to_string());
+                    format!("{{\"i\":{id},\"t\":{at_ms},\"v\":{value}}}\n")
+                };
+                owner.stream.rules = Rules(*rules);
+                let (batch, _) = owner.stream.send(&by.to_string(), &String::from_iter(events.iter().map(line)));
+                for (_, delta) in &owner.stream.batches[&batch] {
+                    kept.add(&owner.stream.plan, batch.0, &stored_events(batch.1, delta).unwrap());
+                }
+                near.push(batch);
+                if all_rules.insert(rules) {
+                    (owner.stream.has_mixed_keys, owner.ids) = (all_rules.len() > 1, SlotIds::default());
+                }
+            }
+            let displaced = panes.add(&owner.fold(&near[near.len() - round.len()..], &near, ALL_NEW));
+            panes.add(&owner.fold(&near, &near, Scope::Panes(displaced)));
+        }
+        let mut at_once = Panes::default();
+        at_once.add(&owner.fold(&near, &near, ALL_NEW));
+        prop_assert_eq!(&panes.counts, &at_once.counts);
+        let counted: i64 = panes.counts.values().map(|counts| counts[0]).sum();
+        prop_assert_eq!(kept.finish(HORIZON_MS, None).counted(), counted.unsigned_abs());
+        let states = panes.states.values().flat_map(States::clone).collect();
+        prop_assert_eq!(owner.stream.scan(&owner.view, i64::MIN, memory, &owner.disk), rows(&owner.view, &states));
     }
 }
 

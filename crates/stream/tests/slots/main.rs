@@ -4,5 +4,6 @@
 
 mod columns;
 mod folds;
+mod keys;
 mod storage;
 mod stream;

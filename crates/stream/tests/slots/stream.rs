@@ -7,7 +7,8 @@ use cortado_engine::Scratch;
 use cortado_engine::sql::{Catalog, Statement, StreamTable, parse};
 use cortado_engine::view::{Draft, View};
 use cortado_protocol::stream::{SchemaFile, StreamHeader};
-use cortado_protocol::{Rules, Slot};
+use cortado_protocol::{Rules, Slot, SlotSet};
+use cortado_stream::rekey::Rekeying;
 use cortado_stream::{
     Batch, Columns, DeadLetter, Scan, SchemaSet, StreamPlan, Summary, VisitDelta, alter,
     map_events, plan_of, scan_slot,
@@ -23,6 +24,10 @@ pub(crate) struct Stream {
     pub(crate) plan: StreamPlan,
     pub(crate) slots: usize,
     pub(crate) batches: BTreeMap<Batch, Vec<(Slot, Bytes)>>,
+    /// The rules of the next batch. The stream begins with rules 2.
+    pub(crate) rules: Rules,
+    /// Whether readers rekey the batches.
+    pub(crate) has_mixed_keys: bool,
     files: Vec<SchemaFile>,
 }
 
@@ -37,8 +42,15 @@ impl Stream {
         else {
             unreachable!()
         };
-        let plan = StreamPlan::parse(&plan_of(&new)?).unwrap();
-        Ok(Self { plan, slots: 2, batches: BTreeMap::new(), files: Vec::new() })
+        let plan = StreamPlan::parse_under(&plan_of(&new)?, Rules::V2).unwrap();
+        Ok(Self {
+            plan,
+            slots: 2,
+            batches: BTreeMap::new(),
+            rules: Rules::V2,
+            has_mixed_keys: false,
+            files: Vec::new(),
+        })
     }
 
     pub(crate) fn alter(&mut self, change: &str, views: &[&View]) -> Result<(), String> {
@@ -78,7 +90,7 @@ impl Stream {
             sent_at_ms: SENT_MS,
             last: false,
         };
-        let schemas = SchemaSet::compile(&self.plan, &self.files, Rules::V2).unwrap();
+        let schemas = SchemaSet::compile(&self.plan, &self.files, self.rules).unwrap();
         let batch = (header.edge(), self.batches.len() as u64);
         let mapped =
             map_events(&self.plan, &schemas, self.slots, &header, batch.1, lines.as_bytes());
@@ -86,6 +98,17 @@ impl Stream {
         let summary = Summary::decode(&deltas.pop().unwrap().1).unwrap();
         self.batches.insert(batch, deltas);
         (batch, summary.dead.explain(&schemas))
+    }
+
+    /// The batches as readers get them.
+    pub(crate) fn read(&self) -> BTreeMap<Batch, Vec<(Slot, Bytes)>> {
+        let rekeying =
+            Rekeying { plan: &self.plan, slots: self.slots, wanted: SlotSet::first(self.slots) };
+        let mut batches = self.batches.clone();
+        for deltas in batches.values_mut().filter(|_| self.has_mixed_keys) {
+            *deltas = rekeying.deltas(deltas.clone()).unwrap();
+        }
+        batches
     }
 
     /// The rows of a view over what a query reads of the stream.
@@ -104,7 +127,7 @@ impl Stream {
         };
         for slot in (0..self.slots as u8).map(Slot) {
             let deltas = |visit: VisitDelta<'_>| {
-                self.batches.iter().try_for_each(|(batch, deltas)| {
+                self.read().iter().try_for_each(|(batch, deltas)| {
                     deltas.iter().filter(|of| of.0 == slot).try_for_each(|of| visit(*batch, &of.1))
                 })
             };

@@ -170,8 +170,7 @@ fn check_streams(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
             && batches <= limits::NUMBERS
             && cut.kept.is_sorted_by(|a, b| a.0 < b.0)
             && cut
-                .kept
-                .iter()
+                .batches()
                 .all(|(edge, numbers)| edge.is_publisher() && numbers.end() <= limits::NUMBERS)
     };
     match plan.streams().iter().find(|stream| !fits(stream)) {

@@ -123,12 +123,20 @@ impl SlotWork {
         Some(StageTask { plan: self.plan(facts)?, ends, stage, partitions: self.slots })
     }
 
+    /// The slots that store its input.
+    fn read_slots(&self, facts: &Facts) -> SlotSet {
+        match self.kind.fold() {
+            Some(fold) => fold.read_slots(facts, self.job, self.slots),
+            None => self.stage_task(facts).map_or(self.slots, |task| task.slots()),
+        }
+    }
+
     /// What is missing for it, including the specification.
     fn lack(&self, facts: &Facts) -> Option<Lack> {
         if let Some(task) = self.stage_task(facts) {
             return task.lack(facts);
         }
-        let Self { job, slots, .. } = *self;
+        let (job, slots) = (self.job, self.read_slots(facts));
         let wanted = self.needs.iter().filter(|(_, coverage)| !coverage.is_empty());
         let wanted = wanted.cloned().map(|(edge, coverage)| EdgeCoverage { edge, slots, coverage });
         let (wanted, has_plan) = (wanted.collect::<Vec<_>>(), facts.plan_of(job).is_some());
@@ -202,9 +210,9 @@ impl SlotTasks {
         let reads = |work: &&SlotWork| {
             work.job == job || work.stage_task(facts).is_some_and(|task| task.reads(job))
         };
-        let pulling =
-            self.exchange.pulling().filter(|task| task.reads(job)).map(|task| task.partitions);
-        let slots = self.all.values().filter(reads).map(|work| work.slots).chain(pulling);
+        let pulling = self.exchange.pulling().filter(|task| task.reads(job)).map(StageTask::slots);
+        let slots =
+            self.all.values().filter(reads).map(|work| work.read_slots(facts)).chain(pulling);
         slots.fold(SlotSet::EMPTY, |all, slots| all.or(slots).or(SlotSet::META))
     }
 

@@ -23,10 +23,16 @@ pub(crate) struct StreamBatches<'p> {
 }
 
 impl<'p> StreamBatches<'p> {
-    /// The slots with the numbers of these partitions; `None` if the stream has none of them.
+    /// The slots that store the events of these partitions; `None` if the stream has none of them.
     pub(crate) fn of(stream: &'p StreamTable, partitions: SlotSet) -> Option<Self> {
-        let slots = partitions.and(SlotSet::first(stream.slots.into()));
-        (!slots.is_empty()).then_some(Self { stream, slots })
+        let all = SlotSet::first(stream.slots.into());
+        let own = partitions.and(all);
+        let slots = if stream.cut.has_mixed_keys() { all } else { own };
+        (!own.is_empty()).then_some(Self { stream, slots })
+    }
+
+    pub(crate) fn slots(self) -> SlotSet {
+        self.slots
     }
 
     /// The numbers of the specification and the schema set in the stream's log.
@@ -63,12 +69,12 @@ impl<'p> StreamBatches<'p> {
         let is_retired = |(edge, numbers): &(Edge, Coverage)| {
             numbers.iter().next().is_some_and(|first| first < facts.ledger.floor(job, *edge))
         };
-        if cut.kept.iter().any(is_retired) {
+        if cut.batches().any(is_retired) {
             return Some(Lack::Lost(format!(
                 "the oldest events of the stream '{name}' were retired before the query had read them: run it again"
             )));
         }
-        let batches = cut.kept.iter().cloned().map(|(edge, coverage)| EdgeCoverage {
+        let batches = cut.batches().cloned().map(|(edge, coverage)| EdgeCoverage {
             edge,
             slots: self.slots,
             coverage,
@@ -92,7 +98,7 @@ impl<'p> StreamBatches<'p> {
     pub(crate) fn located(self, facts: &Facts) -> Vec<Located> {
         let StreamTable { job, cut, .. } = self.stream;
         let mut all = facts.located(*job, [(Edge::JOB, self.definitions())].iter(), SlotSet::META);
-        all.extend(facts.located(*job, cut.kept.iter(), self.slots));
+        all.extend(facts.located(*job, cut.batches(), self.slots));
         all
     }
 }

@@ -247,6 +247,7 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
             let batches = LoggedBatches {
                 plan: &plan,
                 sources: &batches,
+                partitions,
                 scratch: &scratch,
                 memory: memory / 4,
                 unreadable,

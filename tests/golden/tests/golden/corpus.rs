@@ -99,7 +99,7 @@ impl Corpus {
     }
 }
 
-fn stream_header() -> StreamHeader {
+pub(crate) fn stream_header() -> StreamHeader {
     StreamHeader {
         publisher: "p".to_owned(),
         generation: 1,

@@ -3,6 +3,7 @@
 mod comparison;
 mod corpus;
 mod job;
+mod keys;
 mod messages;
 mod names;
 mod payloads;

@@ -28,8 +28,18 @@ impl Fold {
     fn batches(&self) -> (BatchSet, BatchSet) {
         match self {
             Self::Windows(wanted) => (wanted.batches(), wanted.all_batches()),
-            Self::Views(request) => (request.batches.clone(), request.near.clone()),
+            Self::Views(request) => (request.batches.clone(), request.near_batches()),
         }
+    }
+
+    fn has_mixed_keys(&self) -> bool {
+        matches!(self, Self::Views(request) if request.has_mixed_keys())
+    }
+
+    /// The slots that store the events of these slots.
+    pub(super) fn read_slots(&self, facts: &Facts, job: JobId, slots: SlotSet) -> SlotSet {
+        let plan = facts.plan_of(job).filter(|_| self.has_mixed_keys());
+        plan.map_or(slots, |plan| SlotSet::first(plan.spec.slots.into()))
     }
 
     /// The numbers of the entries of those of its views that are dropped here.
@@ -73,12 +83,15 @@ struct Cached {
 }
 
 /// The id indexes of all streams. One fold of a stream runs at a time, so that each finds the ids of the last one.
+/// Folds with mixed keys find events in other slots, so they have indexes of their own.
 #[derive(Default)]
-pub(super) struct IdCache(BTreeMap<JobId, Cached>);
+pub(super) struct IdCache(BTreeMap<(JobId, bool), Cached>);
 
 impl IdCache {
     pub(super) fn is_in_use(&self, job: JobId) -> bool {
-        self.0.get(&job).is_some_and(|cached| Arc::strong_count(&cached.ids) > 1)
+        self.0
+            .range((job, false)..=(job, true))
+            .any(|(_, cached)| Arc::strong_count(&cached.ids) > 1)
     }
 
     /// The batches that a fold will read. It may need all that are near, unless it `trusts` the index.
@@ -90,7 +103,11 @@ impl IdCache {
         trusts: bool,
     ) -> Vec<(Edge, Coverage)> {
         let (mut needs, near) = fold.batches();
-        let ids = self.0.get(&job).filter(|_| trusts).and_then(|cached| cached.ids.try_lock().ok());
+        let ids = self
+            .0
+            .get(&(job, fold.has_mixed_keys()))
+            .filter(|_| trusts)
+            .and_then(|cached| cached.ids.try_lock().ok());
         batch_set::extend(&mut needs, &ids.map(|ids| ids.lacking(slots, &near)).unwrap_or(near));
         needs.into_iter().collect()
     }
@@ -106,26 +123,29 @@ impl IdCache {
     ) -> Option<FoldTask> {
         let (plan, target) = (facts.plan_of(job)?, fold.target(facts, job).ok()?);
         let horizon_ms = plan.stream.as_ref().map_or(0, |stream| stream.horizon_ms());
+        let key = (job, fold.has_mixed_keys());
         // A task that has panicked may have left the index half changed.
-        let kept = self.0.remove(&job).map(|cached| cached.ids).filter(|ids| !ids.is_poisoned());
+        let kept = self.0.remove(&key).map(|cached| cached.ids).filter(|ids| !ids.is_poisoned());
         let (ids, now, memory) = (kept.unwrap_or_default(), facts.now, facts.config.memory.fold);
         let horizon = Duration::from_millis(horizon_ms.unsigned_abs());
-        self.0.insert(job, Cached { ids: Arc::clone(&ids), used: now, horizon });
-        let (batches, entries) =
-            (needs.iter().cloned().collect(), facts.located(job, needs.iter(), slots));
+        self.0.insert(key, Cached { ids: Arc::clone(&ids), used: now, horizon });
+        let (batches, entries) = (
+            needs.iter().cloned().collect(),
+            facts.located(job, needs.iter(), fold.read_slots(facts, job, slots)),
+        );
         let ids_memory = facts.config.memory.ids / self.0.len();
         Some(FoldTask { plan, slots, target, ids, batches, entries, memory, ids_memory, now })
     }
 
     pub(super) fn tick(&mut self, facts: &Facts) {
         let (least, most) = IDS_FOR;
-        self.0.retain(|job, cached| {
+        self.0.retain(|(job, _), cached| {
             let runs = facts.jobs.get(*job).is_some_and(|log| log.is_running_stream());
             runs && facts.now < cached.used + cached.horizon.clamp(least, most)
         });
     }
 
     pub(super) fn forget(&mut self, job: JobId) {
-        self.0.remove(&job);
+        self.0.retain(|(of, _), _| *of != job);
     }
 }

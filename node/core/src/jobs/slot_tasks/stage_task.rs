@@ -37,6 +37,11 @@ impl StageTask {
         self.plan.stages().reads(self.stage).iter().filter_map(of).collect()
     }
 
+    /// The slots that it reads.
+    pub(super) fn slots(&self) -> SlotSet {
+        self.streams().iter().fold(self.partitions, |all, (_, of)| all.or(of.slots()))
+    }
+
     /// Whether it reads batches of a job.
     pub(super) fn reads(&self, job: JobId) -> bool {
         let is_stream =

@@ -7,10 +7,11 @@ use bytes::Bytes;
 use cortado_engine::FinalError;
 use cortado_engine::stages::{Batches, Held, Source};
 use cortado_engine::view::{EventColumn, VisitEvents};
+use cortado_protocol::SlotSet;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::{META_SLOT, Slot, SlotSet};
-use cortado_stream::{Columns, Scan, StreamPlan, scan_slot};
+use cortado_stream::rekey::Rekeying;
+use cortado_stream::{Columns, Scan, StreamPlan, VisitDelta, scan_slot};
 
 use crate::jobs::log::{BoundPlan, job_entry};
 use crate::storage::excerpt::read_head;
@@ -22,6 +23,7 @@ type Visit<'v> = &'v mut dyn FnMut(Held<'_>) -> Result<(), FinalError>;
 /// See the module's description.
 pub(super) struct LoggedBatches<'a> {
     pub(super) sources: &'a [(Source, Vec<Located>)],
+    pub(super) partitions: SlotSet,
     pub(super) plan: &'a BoundPlan,
     pub(super) scratch: &'a ScratchOf<'a>,
     /// Bytes in which the scan of a stream sorts ids.
@@ -76,21 +78,21 @@ impl Batches for LoggedBatches<'_> {
             memory: self.memory,
             scratch: self.scratch,
         };
-        let slots = records.iter().fold(SlotSet::EMPTY, |all, (.., slots)| all.or(*slots));
-        slots.minus(SlotSet::META).iter().try_for_each(|slot| {
-            scan_slot(
-                scan,
-                &|take| {
-                    self.entries(records, slot, |entry| {
-                        let batch = (entry.head.key.edge, entry.head.key.number);
-                        entry
-                            .delta(slot)
-                            .filter(|delta| !delta.is_empty())
-                            .map_or(Ok(()), |delta| take(batch, &delta))
-                    })
-                },
-                &mut |events| visit(&events),
-            )
+        let (slots, is_mixed) = (stream.slots.into(), stream.cut.has_mixed_keys());
+        self.partitions.and(SlotSet::first(slots)).iter().map(SlotSet::one).try_for_each(|wanted| {
+            let read = if is_mixed { SlotSet::first(slots) } else { wanted };
+            let deltas = |take: VisitDelta<'_>| {
+                self.entries(records, read, |entry, held| {
+                    let mut deltas =
+                        Vec::from_iter(entry.deltas().filter(|(slot, _)| held.contains(*slot)));
+                    if is_mixed {
+                        deltas = Rekeying { plan: &plan, slots, wanted }.deltas(deltas)?;
+                    }
+                    let batch = (entry.head.key.edge, entry.head.key.number);
+                    deltas.iter().try_for_each(|(_, delta)| take(batch, delta))
+                })
+            };
+            scan_slot(scan, &deltas, &mut |events| visit(&events))
         })
     }
 }
@@ -109,18 +111,18 @@ impl LoggedBatches<'_> {
         Err(FinalError::Damaged)
     }
 
-    /// Visits the entries that speak for a slot.
+    /// Visits the entries that speak for some slots, each with those of the slots that are read from it.
     fn entries(
         &self,
         records: &[Located],
-        slot: Slot,
-        mut visit: impl FnMut(Entry) -> Result<(), FinalError>,
+        slots: SlotSet,
+        mut visit: impl FnMut(Entry, SlotSet) -> Result<(), FinalError>,
     ) -> Result<(), FinalError> {
         let mut unreadable = Vec::new();
-        for located in records.iter().filter(|(.., slots)| slots.contains(slot)) {
+        for located in records.iter().filter(|(.., of)| !of.and(slots).is_empty()) {
             match read_entry(located, self.scratch.records) {
                 None => unreadable.push(*located),
-                Some(entry) if unreadable.is_empty() => visit(entry)?,
+                Some(entry) if unreadable.is_empty() => visit(entry, located.2.and(slots))?,
                 Some(_) => {}
             }
         }
@@ -130,7 +132,7 @@ impl LoggedBatches<'_> {
     /// The plan and the columns of a stream. They come from its log, since memory has no plan of a stream that has ended.
     fn definitions(&self, records: &[Located]) -> Result<(StreamPlan, Columns), FinalError> {
         let (mut plan, mut set) = (None, None);
-        self.entries(records, META_SLOT, |entry| {
+        self.entries(records, SlotSet::META, |entry, _| {
             match job_entry(&entry) {
                 Some(JobEntry::SpecUnder(rules, spec)) => {
                     plan = StreamPlan::parse_under(&spec.plan_toml, rules).ok()

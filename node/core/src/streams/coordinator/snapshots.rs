@@ -176,11 +176,12 @@ impl Stream {
             .retired_ms()
             .or_else(|| (self.state.counts().retired > 0).then_some(manifest.progress.final_ms));
         let times = kept_panes(&self.plan, times, from_ms);
+        let kept = self.state.kept_batches(&self.plan, &times, cut);
         let snapshot = Snapshot {
             id: 0,
             cut: cut.hash_text(),
             batches: cut.batches(),
-            kept: self.state.kept_batches(&self.plan, &times, cut),
+            kept: self.state.mark_mixed_keys(log, &self.plan, kept),
             from_ms,
             counted: panes.range(times.clone()).map(|(_, pane)| pane.counted.unsigned_abs()).sum(),
             times,

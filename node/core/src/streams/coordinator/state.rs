@@ -18,6 +18,7 @@ use crate::streams::task::{Brief, LETTERS_BYTES, Reasons};
 
 use span::OutputsRead;
 
+mod keys;
 mod late;
 mod metrics;
 mod near;

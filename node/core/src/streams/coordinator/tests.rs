@@ -108,6 +108,7 @@ fn brief(number: u64, low_watermark_ms: i64) -> Brief {
         reasons,
         bytes,
         letters_bytes: 0,
+        schema_set: 0,
         publisher: "p".into(),
         windows,
     }

@@ -84,6 +84,8 @@ pub struct Brief {
     pub number: u64,
     /// The name of its publisher.
     pub publisher: String,
+    /// The schema set that it names.
+    pub schema_set: u32,
     /// Its low watermark, in milliseconds since the Unix epoch.
     pub low_watermark_ms: i64,
     /// The publisher's clock when it was sent, in milliseconds since the Unix epoch.

@@ -1,7 +1,9 @@
 //! What a coordinator knows of one publisher, and whether windows wait for it.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cortado_protocol::Coverage;
 use cortado_protocol::stream::Publisher;
 use cortado_stream::StreamPlan;
 
@@ -35,6 +37,8 @@ pub(in crate::streams::coordinator) struct Source {
     sent_at_ms: i64,
     /// No event of these batches is later, in milliseconds since the Unix epoch.
     pub(super) until_ms: i64,
+    /// The batches that name each schema set.
+    pub(super) sets: BTreeMap<u32, Coverage>,
     /// How old its batches are.
     pub(super) age: Age,
 }
@@ -55,6 +59,7 @@ impl Source {
             grown_at: now,
             sent_at_ms: i64::MAX,
             until_ms: i64::MIN,
+            sets: BTreeMap::new(),
             age: Age::default(),
         }
     }
@@ -64,6 +69,7 @@ impl Source {
         let Brief { low_watermark_ms, sent_at_ms, last, received, dead, .. } = *brief;
         let batches = brief.number + 1 - self.read;
         self.read += batches;
+        self.sets.entry(brief.schema_set).or_default().insert(brief.number);
         self.ended = last;
         self.received += received;
         self.dead += dead;

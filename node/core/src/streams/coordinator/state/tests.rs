@@ -35,6 +35,7 @@ fn brief(of: &Publisher, number: u64, start_ms: i64, low_watermark_ms: i64) -> B
         dead: 0,
         bytes: 100,
         letters_bytes: 0,
+        schema_set: 0,
         publisher: of.name.as_str().into(),
         reasons: Reasons::new(),
         windows,

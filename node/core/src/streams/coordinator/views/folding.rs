@@ -148,6 +148,7 @@ impl Maintenance<'_> {
         scope: Scope,
     ) {
         let near = self.stream.state.near_batches(&self.stream.plan, panes, &batches, &fold.cut);
+        let near = self.stream.state.mark_mixed_keys(self.log, &self.stream.plan, near);
         let (cut, views, schema_set) =
             (fold.cut.clone(), fold.views.clone(), self.log.newest_set().unwrap_or(0));
         let request = FoldRequest { cut, batches, near, scope, schema_set, views };

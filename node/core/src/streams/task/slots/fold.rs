@@ -7,6 +7,7 @@ use bytes::Bytes;
 use cortado_engine::FinalError;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, Slot, SlotSet};
+use cortado_stream::rekey::{RekeyedDeltas, Rekeying};
 use cortado_stream::views::FoldRequest;
 use cortado_stream::{Batch, Deltas, SlotIds, Wanted, Worker, fold_views, fold_windows};
 
@@ -33,7 +34,7 @@ pub struct FoldTask {
     pub(crate) ids: Arc<Mutex<SlotIds>>,
     /// The batches that were located.
     pub(crate) batches: BatchSet,
-    /// Their entries that speak for any of the slots, in order.
+    /// Their entries that may have events of the slots, in order.
     pub entries: Vec<Located>,
     /// See [`Worker`] for these.
     pub(crate) memory: usize,
@@ -66,6 +67,14 @@ impl FoldTask {
             Target::Views { request, set, views } => {
                 let views: Result<Vec<_>, _> = views.iter().map(|view| view.compiled()).collect();
                 let columns = set.columns(stream).map_err(Stop::Failed)?;
+                let rekeying =
+                    Rekeying { plan: stream, slots: self.plan.spec.slots.into(), wanted: slots };
+                let rekeyed = RekeyedDeltas { stored: deltas, rekeying };
+                let worker = if request.has_mixed_keys() {
+                    Worker { deltas: &rekeyed, ..worker }
+                } else {
+                    worker
+                };
                 fold_views(stream, columns, &views.map_err(Stop::Failed)?, request, worker)
             }
         };

@@ -1,0 +1,132 @@
+//! Where events have their times.
+
+use cortado_engine::TimeReader;
+use cortado_json::Plain;
+use cortado_protocol::Rules;
+use serde::Deserialize;
+use toml::Value;
+
+use super::columns::{Column, ColumnTable, named};
+use super::field::{Field, Json, Reading};
+use super::identity::needs_upgrade;
+use crate::defect::Defect;
+use crate::time::parse_time;
+
+/// Where the time of an event comes from.
+#[derive(Debug)]
+pub(crate) enum EventTime {
+    /// A field, with the plan's `format` if it names one.
+    Field { field: Field, format: Option<String>, reader: TimeReader },
+    /// The time at which its batch was sent.
+    Arrival,
+}
+
+/// The key `time` as a table.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct TimeTable {
+    field: Option<String>,
+    format: Option<String>,
+    zone: Option<String>,
+    #[serde(default)]
+    arrival: bool,
+}
+
+/// The forms of the key `time`.
+const TIME_FORMS: &str = "'time' names a field, or is { field = \"…\", format = \"…\", zone = \"…\" }, or \
+                          { arrival = true }";
+
+impl TimeTable {
+    fn new(time: &Value, rules: Rules) -> Result<Self, String> {
+        match time {
+            Value::String(name) => {
+                Ok(Self { field: Some(name.clone()), format: None, zone: None, arrival: false })
+            }
+            _ if rules == Rules::V1 => Err(needs_upgrade("this form of 'time'")),
+            table => table.clone().try_into().map_err(|_| TIME_FORMS.to_owned()),
+        }
+    }
+}
+
+impl EventTime {
+    /// Reads the key `time`, and finds the column that it names. That column gets the key's format and zone.
+    pub(super) fn new(
+        time: &Value,
+        columns: &mut [Column],
+        rules: Rules,
+    ) -> Result<(Self, Option<usize>), String> {
+        match TimeTable::new(time, rules)? {
+            TimeTable { field: None, format: None, zone: None, arrival: true } => {
+                Ok((Self::Arrival, None))
+            }
+            TimeTable { field: Some(name), format, zone, arrival } if !columns.is_empty() => {
+                let at = named(columns, &name).ok_or_else(|| {
+                    format!("'time' is '{name}': expected the name of a timestamp column")
+                })?;
+                let table = columns[at].table.clone();
+                let (format, zone) = (agreed(format, table.format)?, agreed(zone, table.zone)?);
+                let time =
+                    Self::in_field(columns[at].field.clone(), format.clone(), zone.as_deref())?;
+                columns[at] = Column::new(ColumnTable { format, zone, ..table })?;
+                Ok((if arrival { Self::Arrival } else { time }, Some(at)))
+            }
+            TimeTable { field: Some(name), format, zone, arrival: false } if !name.is_empty() => {
+                let field = Field::under(&name, rules, Reading::Key)?;
+                Ok((Self::in_field(field, format, zone.as_deref())?, None))
+            }
+            _ => Err(TIME_FORMS.to_owned()),
+        }
+    }
+
+    fn in_field(field: Field, format: Option<String>, zone: Option<&str>) -> Result<Self, String> {
+        let reader = TimeReader::new(format.as_deref(), zone)?;
+        Ok(Self::Field { field, format, reader })
+    }
+
+    pub(crate) fn field(&self) -> Option<&Field> {
+        match self {
+            Self::Field { field, .. } => Some(field),
+            Self::Arrival => None,
+        }
+    }
+
+    /// The time of an event of a batch that was sent at `sent_at_ms`, in milliseconds since the Unix epoch.
+    pub(crate) fn of<'e>(
+        &self,
+        event: impl Json<'e>,
+        rules: Rules,
+        sent_at_ms: i64,
+    ) -> Result<i64, Defect> {
+        let Self::Field { field, format, reader } = self else { return Ok(sent_at_ms) };
+        let value = field.find(event, rules);
+        let at_ms = match value.and_then(Json::as_plain) {
+            Some(Plain::Text(text)) if rules == Rules::V1 => parse_time(text),
+            // RFC 3339 has spellings that a column does not read, such as a second 60 in any minute.
+            Some(Plain::Text(text)) if format.is_none() => {
+                reader.unix_ms(text.as_bytes()).or_else(|| parse_time(text))
+            }
+            Some(Plain::Text(text)) => reader.unix_ms(text.as_bytes()),
+            Some(Plain::Number(number)) if format.is_some() => {
+                reader.unix_ms(number.to_string().as_bytes())
+            }
+            _ => None,
+        };
+        at_ms.ok_or_else(|| match (rules, value) {
+            (Rules::V1, _) => Defect::Time { field: field.name().to_owned() },
+            (_, None) => Defect::NoTime { path: field.path().to_vec() },
+            (_, Some(_)) => {
+                Defect::TimeFormat { path: field.path().to_vec(), format: format.clone() }
+            }
+        })
+    }
+}
+
+/// The format or the zone of times, which `time` or its column may name.
+fn agreed(of_time: Option<String>, of_column: Option<String>) -> Result<Option<String>, String> {
+    match (of_time, of_column) {
+        (Some(one), Some(other)) if one != other => {
+            Err(format!("'time' says '{one}', and its column says '{other}': keep one of them"))
+        }
+        (of_time, of_column) => Ok(of_time.or(of_column)),
+    }
+}
