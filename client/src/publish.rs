@@ -32,8 +32,9 @@ use text::Text;
 
 mod maker;
 mod options;
+pub(crate) mod outcome;
 mod pipe;
-mod port;
+pub(crate) mod port;
 mod text;
 mod threads;
 

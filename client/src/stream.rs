@@ -309,6 +309,18 @@ pub async fn rows(
     }
 }
 
+/// The position behind all present rows.
+pub(crate) async fn end_of_rows(cluster: &Cluster, job: JobId) -> Result<Cursor, Error> {
+    match cluster
+        .request(&ClientRequest::Stream(job, StreamRequest::Latest { windows: 0 }))
+        .await?
+        .0
+    {
+        ClientResponse::Stream(StreamResponse::Rows { cursor, .. }) => Ok(cursor),
+        other => Err(unexpected(&other)),
+    }
+}
+
 fn rows_of(tail: &Bytes) -> Result<Vec<Row>, Error> {
     frame::from_postcard(tail)
         .map_err(|error| Error::Unreachable(format!("a node's rows can't be read: {error}")))

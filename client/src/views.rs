@@ -1,19 +1,21 @@
 //! Reads the views of a stream with columns: their states, their definitions and their published rows.
 
 use std::collections::HashMap;
+use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_engine::view::View;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{Cursor, StreamRequest, StreamResponse};
-use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse, ViewStatus};
+use cortado_protocol::view::{BatchSet, ViewId, ViewRequest, ViewResponse, ViewStatus};
 use cortado_stream::Cut;
 use cortado_stream::recount_views::LastRows;
 use futures_util::{StreamExt, TryStreamExt};
 
 use crate::cluster::unexpected;
 use crate::history::AT_ONCE;
+use crate::job::new_job_id;
 use crate::{Cluster, Error, stream};
 
 async fn ask(
@@ -28,6 +30,20 @@ async fn ask(
 pub(crate) async fn list(cluster: &Cluster, job: JobId) -> Result<Vec<ViewStatus>, Error> {
     match ask(cluster, job, ViewRequest::List).await?.0 {
         ClientResponse::Stream(StreamResponse::View(ViewResponse::Views(views))) => Ok(views),
+        other => Err(unexpected(&other)),
+    }
+}
+
+/// The acknowledged batches that may have events of these times.
+pub(crate) async fn batches_in(
+    cluster: &Cluster,
+    job: JobId,
+    times: Range<i64>,
+) -> Result<BatchSet, Error> {
+    // The last bits of a new id are random.
+    let request = ViewRequest::Snapshot { query: new_job_id().0 as u64, views: Vec::new(), times };
+    match ask(cluster, job, request).await?.0 {
+        ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(of))) => Ok(of.kept),
         other => Err(unexpected(&other)),
     }
 }
@@ -49,11 +65,7 @@ pub(crate) async fn last_rows(
     name: &str,
 ) -> Result<LastRows, Error> {
     // A busy view may publish faster than it is read.
-    let latest = ClientRequest::Stream(job, StreamRequest::Latest { windows: 0 });
-    let end = match cluster.request(&latest).await?.0 {
-        ClientResponse::Stream(StreamResponse::Rows { cursor, .. }) => cursor,
-        other => return Err(unexpected(&other)),
-    };
+    let end = stream::end_of_rows(cluster, job).await?;
     let (mut rows, mut cursor) = (LastRows::default(), Cursor::default());
     loop {
         let answer = stream::rows(cluster, job, name, cursor.clone()).await?;

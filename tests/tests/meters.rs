@@ -1,6 +1,8 @@
 //! Streams and materialized views that SQL makes and reads. `tests/sql/cluster/` has the statements' errors.
 
+mod backfills;
 mod faults;
+mod keys;
 mod meter;
 mod outputs;
 mod queries;

@@ -86,6 +86,12 @@ fn lines(stream: &Stream) -> Vec<String> {
     if let Some(before) = &stream.retired_before {
         lines.push(format!("retired: windows that end by {before}; they get no revision"));
     }
+    if let Some(hold) = &stream.retirement_hold {
+        let (names, left) = (first_names(hold.publishers.clone()), span(hold.left_ms));
+        lines.push(format!(
+            "retirement is held until the backfill of {names} ends, or is silent for another {left}"
+        ));
+    }
     if stream.retired_publishers > 0 {
         let publishers = grouped(stream.retired_publishers);
         lines.push(format!("retired: {publishers} publishers that have ended"));
@@ -120,11 +126,7 @@ fn held_back(stream: &Stream) -> Option<String> {
     let by: Vec<_> = stream.publishers.iter().filter(|of| of.holds_windows).collect();
     let still_ms = by.iter().map(|of| of.still_ms).max()?;
     let since = span(still_ms);
-    let mut names: Vec<_> = by.iter().take(NAMES).map(|of| name(of)).collect();
-    if by.len() > NAMES {
-        names.push(format!("{} more", by.len() - NAMES));
-    }
-    let names = names.join(", ");
+    let names = first_names(by.iter().map(|of| name(of)).collect());
     Some(match by[0].watermark {
         Some(_) if still_ms < STILL_MS => format!("open windows wait for the watermark of {names}"),
         Some(_) => format!(
@@ -132,6 +134,14 @@ fn held_back(stream: &Stream) -> Option<String> {
         ),
         None => format!("open windows wait for {names}: no event has come for {since}"),
     })
+}
+
+fn first_names(mut names: Vec<String>) -> String {
+    if names.len() > NAMES {
+        let more = names.split_off(NAMES).len();
+        names.push(format!("{more} more"));
+    }
+    names.join(", ")
 }
 
 fn views(views: &[View]) -> String {

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use cortado_engine::Compression;
+use cortado_report::{escaped_inline, text_of};
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -14,6 +15,7 @@ use super::output::{self, Output, grouped};
 use crate::dataset::Charset;
 use crate::generate::events::{Bursts, EventOptions};
 use crate::job::new_job_id;
+use crate::publish::outcome::{Run, TooLate};
 use crate::publish::{Input, Options, Source, Synthetic, now_ms, publish};
 use crate::{Cluster, Error, Observer, Progress, history, stream};
 
@@ -21,7 +23,7 @@ use crate::{Cluster, Error, Observer, Progress, history, stream};
 #[derive(Default)]
 pub(super) struct Counts {
     events: AtomicU64,
-    pub(super) dead: AtomicU64,
+    dead: AtomicU64,
     known: AtomicU64,
     /// Microseconds from the first sending of each batch to its acknowledgement.
     took: Mutex<Vec<u32>>,
@@ -32,6 +34,8 @@ pub(super) struct Counts {
 const TIMES: usize = 1 << 20;
 /// Bytes of events that are printed at once.
 const PRINTED_BYTES: usize = 64 << 10;
+/// Dead letters whose reasons are printed.
+const SHOWN: usize = 5;
 /// Pause between two lines of progress.
 const LINE_EVERY: Duration = Duration::from_secs(5);
 
@@ -147,9 +151,8 @@ pub(super) async fn run(
     let options =
         Options { publisher: publisher.clone(), backfill: arguments.backfill, disorder_ms, source };
     let job = stream::find(&cluster, &arguments.stream.stream).await?;
-    if matches!(options.source, Source::Synthetic(_))
-        && history::plan(&cluster, job).await?.has_columns()
-    {
+    let plan = history::plan(&cluster, job).await?;
+    if matches!(options.source, Source::Synthetic(_)) && plan.has_columns() {
         let message = "synthetic events are for the plan `events`, and this stream has columns of its own: name your \
                        events with --from FILE, or --from - for standard input";
         return Err(Error::BadInput(message.to_owned()));
@@ -157,7 +160,7 @@ pub(super) async fn run(
     if !named {
         output::note(&format!("publisher {publisher}"));
     }
-    let counts = Counts::default();
+    let (counts, run) = (Counts::default(), Run::begin(&cluster, job, &publisher).await?);
     let failed = |error| Error::io("wait for", "signals".as_ref(), error);
     let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
     let done = tokio::select! {
@@ -171,21 +174,64 @@ pub(super) async fn run(
         }
     };
     done?;
-    let events = counts.events.load(Ordering::Relaxed);
-    let (dead, known) = (counts.dead.load(Ordering::Relaxed), counts.known.load(Ordering::Relaxed));
+    let valid = counts.events.load(Ordering::Relaxed) - counts.dead.load(Ordering::Relaxed);
+    let late = match plan.retention_ms() {
+        None => Ok(TooLate::default()),
+        Some(_) => tokio::select! {
+            late = run.too_late(valid) => late.map_err(|error| error.to_string()),
+            _ = interrupt.recv() => Err("interrupted".to_owned()),
+        },
+    };
+    report(&publisher, &counts, &run, late, output).await
+}
+
+/// Says what became of the events. `late` has the reason if the late ones are not known.
+async fn report(
+    publisher: &str,
+    counts: &Counts,
+    run: &Run<'_>,
+    late: Result<TooLate, String>,
+    output: Output,
+) -> Result<(), Error> {
+    let [events, dead, known] =
+        [&counts.events, &counts.dead, &counts.known].map(|count| count.load(Ordering::Relaxed));
+    let TooLate { events: too_late, earlier } = late.clone().unwrap_or_default();
+    let dead_count = dead + too_late;
+    let letters = run.letters(dead_count).await;
+    for letter in letters.iter().take(SHOWN) {
+        let [id, reason, path] = ["dead_id", "reason", "path"].map(|field| text_of(letter, field));
+        let at = if path.is_empty() { "" } else { " at " };
+        output::note(&escaped_inline(&format!("dead letter {id}: {reason}{at}{path}")));
+    }
+    if let Err(why) = &late {
+        output::warn(&format!(
+            "the events are on disk, but some may have come too late ({why}): see `cortado events status`"
+        ));
+    }
+    for (late, of) in [(too_late, ""), (earlier, " of the interrupted run")] {
+        if late > 0 {
+            output::warn(&format!(
+                "{} events{of} came too late and do not count: their windows are retired. Import old events before \
+                 newer ones, as one --backfill, or into a stream with a longer retention",
+                grouped(late)
+            ));
+        }
+    }
+    let if_known = |count: u64| late.is_ok().then_some(count);
     let value = json!({
         "publisher": publisher, "events": events, "dead": dead, "batches_known": known,
+        "accepted": if_known(events - dead_count), "dead_count": if_known(dead_count),
+        "too_late": if_known(too_late), "dead_letters": letters,
         "acknowledged_ms": { "p50": counts.within(0.5), "p99": counts.within(0.99) },
     });
     output.show(&value, |_| {
-        let before = match known {
-            0 => String::new(),
-            known => format!(", {} batches were there before", grouped(known)),
-        };
-        format!(
-            "publisher {publisher}: {} events sent, {} of them dead letters{before}",
+        let mut text = format!(
+            "publisher {publisher}: {} events sent, {} of them dead letters",
             grouped(events),
-            grouped(dead)
-        )
+            grouped(dead_count)
+        );
+        text.extend((too_late > 0).then(|| format!(" ({} too late)", grouped(too_late))));
+        text.extend((known > 0).then(|| format!(", {} batches were there before", grouped(known))));
+        text
     })
 }

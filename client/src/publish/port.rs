@@ -16,8 +16,8 @@ use crate::dataset::Batch;
 use crate::upload::{InFlight, Read, Sent, send};
 use crate::{Cluster, Error, Observer, Progress};
 
-/// See the module's description.
-pub(super) struct ClusterPort<'p> {
+/// The way from a publisher in this client to its stream.
+pub(crate) struct ClusterPort<'p> {
     cluster: &'p Arc<Cluster>,
     job: JobId,
     observer: &'p dyn Observer,
@@ -71,7 +71,7 @@ impl Upload {
 }
 
 impl<'p> ClusterPort<'p> {
-    pub(super) fn new(cluster: &'p Arc<Cluster>, job: JobId, observer: &'p dyn Observer) -> Self {
+    pub(crate) fn new(cluster: &'p Arc<Cluster>, job: JobId, observer: &'p dyn Observer) -> Self {
         Self { cluster, job, observer, upload: Mutex::default() }
     }
 }

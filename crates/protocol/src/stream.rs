@@ -10,9 +10,11 @@ use serde::{Deserialize, Serialize};
 use crate::view::{ViewRequest, ViewResponse};
 use crate::{Coverage, Edge, NodeId, Rules, frame};
 
+mod late;
 mod rows;
 mod stall;
 
+pub use late::{LateSpan, LateTimes, Lateness, RetirementHold};
 pub use rows::{Cursor, GOES_ON, Row, RowPages};
 pub use stall::{Stall, StallCause};
 
@@ -51,7 +53,7 @@ pub struct Publisher {
     pub generation: u32,
     /// When it was opened, by its own clock, in milliseconds since the Unix epoch.
     pub opened_ms: i64,
-    /// Whether it imports old data: windows do not wait for it.
+    /// Whether it imports old data: windows do not wait for it, but their retirement does.
     pub backfill: bool,
     /// The schema set that its batches name if they can be made again: then they are the same as before.
     pub schema_set: u32,
@@ -377,19 +379,33 @@ pub struct StreamStatus {
     /// Why the stream does not advance, if it does not. It travels in [`StreamStatus::tail`].
     #[serde(skip)]
     pub stall: Option<Stall>,
+    /// It travels in the tail, too; `None` after the end, and from a coordinator that speaks protocol 23.
+    #[serde(skip)]
+    pub lateness: Option<Lateness>,
 }
+
+/// Stands for no [`Stall`] in the tail of a status. No cause has this number, so every reader finds none.
+const NO_STALL: u8 = 0x7f;
 
 impl StreamStatus {
     /// The tail of the answer with this status: the fields that its released encoding lacks.
     #[must_use]
     pub fn tail(&self) -> Bytes {
-        self.stall.as_ref().map(frame::to_postcard).unwrap_or_default()
+        match (&self.stall, &self.lateness) {
+            (stall, None) => stall.as_ref().map(frame::to_postcard).unwrap_or_default(),
+            (Some(stall), Some(lateness)) => frame::to_postcard(&(stall, lateness)),
+            (None, Some(lateness)) => frame::to_postcard(&(NO_STALL, lateness)),
+        }
     }
 
     /// The status with the fields in the tail of its answer.
     #[must_use]
     pub fn with_tail(self, tail: &[u8]) -> Self {
-        Self { stall: frame::first_of_postcard(tail).ok(), ..self }
+        let (stall, rest) = match postcard::take_from_bytes(tail) {
+            Ok((stall, rest)) => (Some(stall), rest),
+            Err(_) => (None, tail.strip_prefix(&[NO_STALL]).unwrap_or_default()),
+        };
+        Self { stall, lateness: frame::first_of_postcard(rest).ok(), ..self }
     }
 }
 

@@ -9,6 +9,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::stream::LateTimes;
 use crate::{Coverage, Edge};
 
 /// Most views of one stream.
@@ -108,7 +109,7 @@ pub enum ViewResponse {
     Views(Vec<ViewStatus>),
     /// The tail is [`ViewSpec::definition`].
     Definition,
-    /// A snapshot. The tail is its whole cut (postcard).
+    /// A snapshot. The tail is its whole cut, and then [`Snapshot::late`] (postcard).
     Snapshot(Box<Snapshot>),
     /// The tail has rows, as the engine encodes a page. A page may be empty although another one follows.
     Page {
@@ -164,4 +165,7 @@ pub struct Snapshot {
     pub ended: bool,
     /// All views of the stream.
     pub views: Vec<ViewStatus>,
+    /// The events that came too late. They travel in the tail, which lacks them before protocol 24.
+    #[serde(skip)]
+    pub late: LateTimes,
 }

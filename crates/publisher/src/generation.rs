@@ -295,7 +295,11 @@ async fn end_within(
         loop {
             if !is_sent {
                 let number = next_number(port, publisher.edge()).await?;
-                let stamp = Stamp::last(number, publisher.schema_set);
+                let mut stamp = Stamp::last(number, publisher.schema_set);
+                if publisher.backfill {
+                    // The next generation may have events of any time, so the hold on retirement goes on.
+                    stamp.low_watermark_ms = i64::MIN;
+                }
                 match port.send(stamp.header(port.job(), publisher, b""), Bytes::new()).await {
                     Ok(_) => is_sent = true,
                     // Another batch has the number.

@@ -240,6 +240,18 @@ impl<P: Port> Live<P> {
     /// [`ErrorKind::Unavailable`] if the batch may be sent again later. Then it is not known whether the events count,
     /// unless the publisher [is still open](Live::is_open). After any other error they do not count.
     pub async fn send(&mut self, events: &Events) -> Result<Stored, ClientError> {
+        self.send_dated(events, None).await
+    }
+
+    /// Like [`Live::send`]. The batch names `date_ms` instead of the clock, so its events get that arrival time.
+    ///
+    /// # Errors
+    /// Like [`Live::send`].
+    pub async fn send_dated(
+        &mut self,
+        events: &Events,
+        date_ms: Option<i64>,
+    ) -> Result<Stored, ClientError> {
         self.sent_at = Instant::now();
         if self.may_be_too_late(events) {
             self.look_now().await?
@@ -249,7 +261,7 @@ impl<P: Port> Live<P> {
         let payload = Bytes::copy_from_slice(events.payload());
         loop {
             let open = self.take_generation().await?;
-            let (number, sent_at_ms) = (open.next, now_ms());
+            let (number, sent_at_ms) = (open.next, date_ms.unwrap_or_else(now_ms));
             let mut watermark = self.watermark.clone();
             watermark.after(events, sent_at_ms, Some(&open.schemas));
             // A producer whose clock is ahead must not close the windows of the present.

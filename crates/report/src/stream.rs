@@ -59,10 +59,21 @@ pub struct Stream {
     pub waits_for: Option<String>,
     /// Why it has work to do and does not do it; null while it advances.
     pub stall: Option<Stall>,
+    /// The backfills that keep windows from being retired; null if there are none.
+    pub retirement_hold: Option<RetirementHold>,
     /// Its publishers.
     pub publishers: Vec<Publisher>,
     /// Its materialized views; null if it has no columns.
     pub views: Option<Vec<View>>,
+}
+
+/// Backfills that have not ended.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct RetirementHold {
+    /// The names of their publishers.
+    pub publishers: Vec<String>,
+    /// How long the hold lasts if they send nothing more, in milliseconds.
+    pub left_ms: u64,
 }
 
 /// A materialized view.
@@ -245,6 +256,11 @@ impl Stream {
                 why: of.why,
             }),
             publishers: status.publishers.iter().map(|of| Publisher::new(status, of)).collect(),
+            retirement_hold: status
+                .lateness
+                .as_ref()
+                .and_then(|of| of.hold.clone())
+                .map(|of| RetirementHold { publishers: of.publishers, left_ms: of.left_ms }),
             views: None,
         }
     }

@@ -15,7 +15,7 @@ use crate::listener::{Event, Listener};
 use crate::port::Port;
 use crate::views::directory::{NamedStream, OpenView};
 use crate::views::pages::Pages;
-use crate::views::{gaps, snapshots};
+use crate::views::{gaps, late, snapshots};
 
 /// The files, tables, streams and views of a statement, by the names that it gives them.
 #[derive(Default)]
@@ -139,7 +139,17 @@ impl Sources {
             Some(gaps::of_view(name, &open.view, status, &plan.key_range(name)?))
         });
         let of_stream = gaps::of_stream(&stream.name, snapshot, &self.times_of(stream.job(), plan));
-        for warning in of_views.flatten().chain(of_stream) {
+        let too_late = self
+            .views_of(stream.job())
+            .filter_map(|(name, open)| {
+                late::of_view(name, &open.view, &plan.key_range(name)?, &snapshot.late)
+            })
+            .chain(late::of_stream(
+                &stream.name,
+                &self.times_of(stream.job(), plan),
+                &snapshot.late,
+            ));
+        for warning in of_views.flatten().chain(of_stream).chain(too_late) {
             listener.tell(Event::Warning(&warning));
         }
     }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cortado_protocol::Edge;
 use cortado_protocol::frame::{self, FrameError};
-use cortado_protocol::stream::Cursor;
+use cortado_protocol::stream::{Cursor, LateTimes};
 use cortado_protocol::view::ViewId;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -42,6 +42,10 @@ pub struct OutputBatch {
     /// What it has for views. It is encoded behind the batch.
     #[serde(skip)]
     pub attachment: Option<Attachment>,
+    /// With the views of a checkpoint or of the end: all events that came too late. From protocol 24 on, they are
+    /// encoded behind the attachment, if there are any.
+    #[serde(skip)]
+    pub late_times: LateTimes,
 }
 
 /// What an output batch of a stream with columns may have. Variants are only appended.
@@ -129,6 +133,7 @@ impl OutputBatch {
             outputs,
             delivered,
             attachment: None,
+            late_times: LateTimes::default(),
         }
     }
 

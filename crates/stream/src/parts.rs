@@ -49,7 +49,11 @@ impl OutputEntry {
         let (mut batch, rest): (OutputBatch, _) =
             postcard::take_from_bytes(bytes).map_err(malformed)?;
         if let Some(attachment) = rest.strip_prefix(ATTACHED).filter(|rest| !rest.is_empty()) {
-            batch.attachment = Some(frame::from_postcard(attachment)?);
+            let (attachment, rest) = postcard::take_from_bytes(attachment).map_err(malformed)?;
+            batch.attachment = Some(attachment);
+            if !rest.is_empty() {
+                batch.late_times = frame::from_postcard(rest)?;
+            }
             return Ok(Self { batch, part: None });
         }
         let part = (!rest.is_empty()).then(|| frame::from_postcard(rest)).transpose()?;
@@ -112,7 +116,10 @@ impl EncodedRound {
     #[must_use]
     pub fn new(mut batch: OutputBatch, limit: usize) -> Self {
         if let Some(attachment) = &batch.attachment {
-            let entry = [&batch.encode(), ATTACHED, &frame::to_postcard(attachment)].concat();
+            let mut entry = [&batch.encode(), ATTACHED, &frame::to_postcard(attachment)].concat();
+            if batch.late_times.events() > 0 {
+                entry.extend(frame::to_postcard(&batch.late_times));
+            }
             return Self {
                 batch: OutputBatch { rows: Vec::new(), ..batch },
                 entries: vec![entry.into()],

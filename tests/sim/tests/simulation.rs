@@ -107,7 +107,7 @@ fn a_rolling_upgrade_of_five_nodes_under_uploads_and_a_stream_gives_the_models_a
         assert!(upgraded.batches > 0 && upgraded.event_batches > 0, "seed {seed}: {upgraded:?}");
         let (of_jobs, of_sets) = upgraded.rules();
         assert_eq!(of_jobs, [Rules::V1].into(), "seed {seed}");
-        with_both_rules += usize::from(of_sets == [Rules::V1, Rules::V2].into());
+        with_both_rules += usize::from(of_sets == [Rules::V1, Rules::NEWEST].into());
     }
     // The last node may come back after the last schema set.
     assert!(with_both_rules >= 3, "only {with_both_rules} streams got the new rules");

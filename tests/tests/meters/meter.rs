@@ -59,6 +59,14 @@ impl Meter {
         path_text(&self.cluster.path(file))
     }
 
+    /// Publishes a file with these events.
+    pub(super) fn publish(&self, events: &[Value], options: &[&str]) -> Finished {
+        let lines: String = events.iter().map(|event| format!("{event}\n")).collect();
+        self.events(
+            &[&["publish", "--from", &self.write("events.ndjson", &lines)], options].concat(),
+        )
+    }
+
     /// The rows that `cortado sql` prints, without the header.
     pub(super) fn csv(&self, statements: &str) -> Vec<String> {
         self.sql(statements).run().ok().stdout.lines().skip(1).map(str::to_owned).collect()

@@ -3,7 +3,9 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use cortado_protocol::frame;
 use cortado_protocol::view::{Snapshot, ViewId, ViewRequest, ViewResponse, ViewStatus};
+use cortado_stream::Cut;
 use tokio::time::Instant;
 
 use super::directory::NamedStream;
@@ -32,7 +34,10 @@ pub(crate) async fn take(
             times: times.clone(),
         };
         let snapshot = match views::ask(cluster, stream.job(), request).await {
-            Ok(Some((ViewResponse::Snapshot(snapshot), _))) => *snapshot,
+            Ok(Some((ViewResponse::Snapshot(snapshot), tail))) => {
+                let (_, late): (Cut, _) = frame::first_of_postcard(&tail).unwrap_or_default();
+                Snapshot { late, ..*snapshot }
+            }
             Ok(Some(_)) => return Err(Error::unexpected()),
             Ok(None) => return Ok(None),
             Err(Error::Unreachable(why)) => {

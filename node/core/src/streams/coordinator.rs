@@ -479,13 +479,13 @@ impl Stream {
             let summary = status::summary(facts, job, (log, self));
             self.step = Step::Close { summary, written: false, sent: false };
         } else {
-            self.write_batch(facts, job, self.mark(log.stream()));
+            self.write_batch(facts, job, self.mark(facts, log.stream()));
         }
         self.send_unsent(job)
     }
 
     /// The batch that ends the stream: it lists the output batches that count.
-    fn mark(&self, log: &StreamLog) -> OutputBatch {
+    fn mark(&self, facts: &Facts, log: &StreamLog) -> OutputBatch {
         let mut edges: BTreeMap<_, _> = self.state.counted_outputs().into_iter().collect();
         edges.insert(self.edge, self.state.read_of(self.edge) + 1);
         let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
@@ -493,6 +493,7 @@ impl Stream {
         batch.attachment = self
             .snapshot(log, &ALL_TIMES, |_| true)
             .map(|views| Attachment::End(Compressed::of(&views)));
+        self.attach_late_times(facts, &mut batch);
         batch
     }
 

@@ -4,6 +4,7 @@ mod comparison;
 mod corpus;
 mod job;
 mod keys;
+mod late;
 mod messages;
 mod names;
 mod payloads;

@@ -170,6 +170,7 @@ fn output_batch() -> OutputBatch {
         outputs: vec![(output(), 13)],
         delivered: vec![("alerts".to_owned(), cursor())],
         attachment: None,
+        late_times: Default::default(),
     }
 }
 

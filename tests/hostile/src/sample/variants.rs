@@ -177,6 +177,7 @@ fn stream_status(flag: bool) -> StreamStatus {
         Retirement { before_ms: 31, counted: 32, publishers: 33, batches: 34, known_below: 35 };
     StreamStatus {
         stall: None,
+        lateness: None,
         coordinator: Some(nodes()[0]),
         schema_set: Some(41),
         stopping: flag,

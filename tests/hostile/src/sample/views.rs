@@ -41,6 +41,7 @@ pub fn snapshot() -> Snapshot {
         schema_set: 11,
         ended: true,
         views: vec![view],
+        late: Default::default(),
     }
 }
 

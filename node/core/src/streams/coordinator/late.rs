@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cortado_protocol::{Coverage, JobId, Slot};
-use cortado_stream::LateEvents;
+use cortado_stream::{LateEvents, OutputBatch};
 
 use super::rounds::packing;
 use super::stream::{Folded, Step, Stream};
@@ -25,6 +25,13 @@ impl Stream {
         slots.ask(facts, out, job);
         self.step = Step::Fold { slots, then: Folded::Late(late) };
         true
+    }
+
+    /// Stores the times of late events with the views in a batch, after which their summaries are not read again.
+    pub(super) fn attach_late_times(&self, facts: &Facts, batch: &mut OutputBatch) {
+        if self.plan.has_columns() && facts.has_protocol_24() {
+            batch.late_times = self.state.late_times(&self.plan);
+        }
     }
 
     /// Makes the rows of late events.

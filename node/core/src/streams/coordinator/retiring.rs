@@ -1,6 +1,7 @@
 //! The coordinator's part of retention; see [`crate::streams::retention`].
 
 use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::stream::{RetirementHold, StallCause};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId};
 use cortado_stream::views::Manifest;
 use cortado_stream::{Fence, OutputBatch};
@@ -11,6 +12,7 @@ use super::{Streams, reading};
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
 use crate::outbox::Outbox;
+use crate::streams::log::StreamLog;
 use crate::streams::retention::Promised;
 
 impl Streams {
@@ -64,6 +66,7 @@ impl Stream {
             Fence::raise(&mut batch, self.state.counted_outputs());
         }
         self.retire_views(&mut batch);
+        self.attach_late_times(facts, &mut batch);
         self.write_batch(facts, job, batch);
         true
     }
@@ -94,6 +97,10 @@ impl Stream {
             {
                 None
             }
+            None if self.retirement_hold(facts, log.stream()).is_some() => {
+                self.state.postpone_retirement();
+                None
+            }
             None => self.state.next_retirement(log.stream(), &self.plan, facts.now),
         };
         let generation = facts.retention.generation(job).max(self.state.next_generation());
@@ -101,6 +108,12 @@ impl Stream {
         if due.is_none() {
             self.retired_at = facts.now;
         }
+    }
+
+    /// The backfills that keep windows from being retired. A full stream is not held: only a retirement makes room.
+    pub(super) fn retirement_hold(&self, facts: &Facts, log: &StreamLog) -> Option<RetirementHold> {
+        let is_full = self.held.as_ref().is_some_and(|held| held.cause == StallCause::Full);
+        self.state.retirement_hold(log, &self.plan, facts.now).filter(|_| !is_full)
     }
 
     /// Members hold outputs that can't be read here: asks them again whether they still do.

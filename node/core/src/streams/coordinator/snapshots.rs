@@ -44,11 +44,10 @@ impl Pins {
     ) {
         let snapshot = Box::new(Snapshot { id: out.fresh_id(), ..pinned.snapshot });
         self.keep(now, (job, snapshot.id), pinned.views);
+        let tail = frame::to_postcard(&(&pinned.cut, &snapshot.late));
         let response =
             ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot)));
-        origins.iter().for_each(|origin| {
-            out.answer(*origin, response.clone(), frame::to_postcard(&pinned.cut))
-        });
+        origins.iter().for_each(|origin| out.answer(*origin, response.clone(), tail.clone()));
     }
 
     /// Keeps the views of the snapshot with this id.
@@ -188,6 +187,7 @@ impl Stream {
             schema_set: log.newest_set().unwrap_or(0),
             ended: false,
             views: statuses(log, manifest),
+            late: self.state.late_times(&self.plan),
         };
         let views = trees.iter().filter(|(view, _)| is_wanted(**view) && manifest.is_exact(**view));
         Some(Pinned {

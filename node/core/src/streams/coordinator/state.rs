@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cortado_protocol::stream::{Cursor, EventCounts, Publisher, Seal};
+use cortado_protocol::stream::{Cursor, EventCounts, LateTimes, Publisher, Seal};
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::{Checkpoint, Cut, Fence, SharedTexts, StreamPlan, Tally, WindowKey};
 
@@ -18,6 +18,7 @@ use crate::streams::task::{Brief, LETTERS_BYTES, Reasons};
 
 use span::OutputsRead;
 
+mod hold;
 mod keys;
 mod late;
 mod metrics;
@@ -137,6 +138,9 @@ pub(super) struct State {
     /// Number of events that came too late for retired windows, and that the checkpoint does not
     /// include.
     late: u64,
+    /// Their times, and those of the late events that the checkpoint includes.
+    late_times: LateTimes,
+    gone_late_times: LateTimes,
     /// Batches with such events, with the starts of their windows; those with rows and those without.
     late_batches: BTreeMap<(Edge, u64), Late>,
     told_late: BTreeSet<(Edge, u64, i64)>,
@@ -177,7 +181,7 @@ impl State {
             self.until_ms = self.until_ms.max(source.until_ms);
             for count in brief.windows {
                 if self.is_gone(plan, count.key) {
-                    self.came_late(count, (edge, number), brief.bytes);
+                    self.came_late(plan, count, (edge, number), brief.bytes);
                     let batch = Coverage::range(number, number + 1);
                     self.keep_behind(plan, count.key, [(edge, batch)]);
                     continue;
@@ -323,11 +327,13 @@ impl State {
         };
         // A batch was read that does not count: everything is read again, without it.
         if fresh.into_iter().any(unread) {
-            let fence = self.fence.take();
+            let (fence, late_times) =
+                (self.fence.take(), std::mem::take(&mut self.gone_late_times));
             *self = self
                 .gone
                 .take()
                 .map_or_else(Self::default, |left| Self::resumed(now, *left, fence));
+            self.gone_late_times = late_times;
         }
         let known: Vec<_> = self.publishers(log).map(Publisher::edge).collect();
         for edge in known {

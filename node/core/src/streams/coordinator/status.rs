@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use cortado_protocol::entry::Entry;
 use cortado_protocol::limits::RESULT_NUMBERS;
-use cortado_protocol::stream::{Publisher, PublisherStatus, Stall, StallCause, StreamStatus};
+use cortado_protocol::stream::{
+    Lateness, Publisher, PublisherStatus, Stall, StallCause, StreamStatus,
+};
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet, content_hash};
 
 use super::reading;
@@ -28,7 +30,9 @@ pub(super) fn live_status(
     let status = status_of(facts, job, (log, stream));
     let waits_for = waits_for(facts, (log, stream), &status);
     let stall = stall(facts, stream, &status, waits_for.as_deref());
-    StreamStatus { coordinator: Some(facts.config.node), waits_for, stall, ..status }
+    let hold = stream.retirement_hold(facts, log.stream());
+    let lateness = Some(Lateness { hold, too_late: stream.state.too_late_by_edge() });
+    StreamStatus { coordinator: Some(facts.config.node), waits_for, stall, lateness, ..status }
 }
 
 /// Why a stream does not advance, if it does not. `waits_for` is what it waits for now.
@@ -100,6 +104,7 @@ fn status_of(facts: &Facts, job: JobId, (log, stream): (&JobLog, &Stream)) -> St
         webhooks: stream.deliveries.status(),
         waits_for: None,
         stall: None,
+        lateness: None,
     }
 }
 

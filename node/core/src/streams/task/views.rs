@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cortado_protocol::view::PageRequest;
 use cortado_protocol::{Edge, Slot};
-use cortado_stream::views::{Compaction, Readable, Reading, Sweep, TreeError, absorb};
+use cortado_stream::views::{Compaction, Pinned, Readable, Reading, Sweep, TreeError, absorb};
 use cortado_stream::{Attachment, Cut, EncodedRound, OutputBatch, PackedRows};
 
 use super::outputs::read;
@@ -118,8 +118,10 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
         ViewTask::End(ends) => {
             for located in &ends {
                 match read(located, records)?.batch {
-                    OutputBatch { attachment: Some(Attachment::End(end)), .. } => {
-                        return Ok(StreamOutput::End(Some(end.value().map_err(TreeError::from)?)));
+                    OutputBatch { attachment: Some(Attachment::End(end)), late_times, .. } => {
+                        let mut end: Box<Pinned> = end.value().map_err(TreeError::from)?;
+                        end.snapshot.late = late_times;
+                        return Ok(StreamOutput::End(Some(end)));
                     }
                     OutputBatch { end: Some(_), .. } => return Ok(StreamOutput::End(None)),
                     _ => {}

@@ -359,7 +359,7 @@ impl Analyst {
             }
             (Step::Snapshot, ViewResponse::Snapshot(snapshot)) => {
                 let times = queries::times_of(self.query.take().ok_or("no query waits")?);
-                let cut = frame::from_postcard(&tail).map_err(|error| error.to_string())?;
+                let cut = frame::first_of_postcard(&tail).map_err(|error| error.to_string())?;
                 let is_ready = |view: &Followed| {
                     snapshot.views.iter().any(|of| of.id == view.id() && of.filling.is_none())
                 };

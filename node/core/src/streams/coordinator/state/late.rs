@@ -1,5 +1,8 @@
-//! Events that came too late for their windows, and for which there are no rows yet.
+//! Events that came too late for their windows: their numbers and times, and which of them lack rows.
 
+use std::collections::BTreeMap;
+
+use cortado_protocol::stream::{LateSpan, LateTimes};
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::{LateBatch, LateEvents, StreamPlan};
 
@@ -9,6 +12,26 @@ use super::State;
 const BYTES_PER_ROUND: u64 = 1 << 20;
 
 impl State {
+    /// The times of all events that came too late.
+    pub(crate) fn late_times(&self, plan: &StreamPlan) -> LateTimes {
+        let mut all = self.gone_late_times.clone();
+        // A checkpoint of protocol 23 has only their number.
+        if let Some(gone) = self.gone.as_ref().filter(|gone| gone.late > all.events()) {
+            all.add(LateSpan {
+                times: i64::MIN..plan.last_end_by(gone.before_ms),
+                events: gone.late - all.events(),
+            });
+        }
+        self.late_times.spans().iter().for_each(|span| all.add(span.clone()));
+        all
+    }
+
+    /// The numbers of such events of the publishers that may have any.
+    pub(crate) fn too_late_by_edge(&self) -> BTreeMap<Edge, Option<u64>> {
+        let all = self.sources.iter().map(|(edge, source)| (*edge, source.too_late));
+        all.filter(|(_, events)| *events != Some(0)).collect()
+    }
+
     /// A batch has events in a window that is retired without them.
     pub(super) fn note_late(
         &mut self,

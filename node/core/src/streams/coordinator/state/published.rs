@@ -24,6 +24,7 @@ impl State {
             let before = self.gone_before();
             self.take_checkpoint(now, plan, *gone, fence.map(Arc::new));
             if self.gone_before() > before {
+                self.gone_late_times = std::mem::take(&mut batch.late_times);
                 self.views.take_checkpoint(edge, self.gone_before());
                 self.views.take((edge, last), &batch);
             }

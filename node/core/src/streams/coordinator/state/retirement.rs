@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_protocol::Edge;
-use cortado_protocol::stream::{Publisher, Retirement};
+use cortado_protocol::stream::{LateSpan, LateTimes, Publisher, Retirement};
 use cortado_stream::{
     Checkpoint, Cut, Fence, GoneOutput, GoneSource, GoneSpan, Span, StreamPlan, WindowCount,
     WindowKey,
@@ -55,6 +55,7 @@ impl State {
     /// late to count. An event lies in one window of the plan's first kind.
     pub(super) fn came_late(
         &mut self,
+        plan: &StreamPlan,
         count: WindowCount,
         (edge, number): (Edge, u64),
         bytes: u64,
@@ -63,6 +64,10 @@ impl State {
         if count.key.0 == 0 && !settled {
             let events = u64::from(count.events);
             self.late += events;
+            self.late_times.add(LateSpan { times: count.key.1..plan.end_of(count.key), events });
+            if let Some(Source { too_late: Some(too_late), .. }) = self.sources.get_mut(&edge) {
+                *too_late += events;
+            }
             self.note_late((edge, number), (count.key.1, Some(events)), bytes);
         }
     }
@@ -260,6 +265,9 @@ impl State {
             *self = Self::resumed(now, left, fence);
             return;
         }
+        if left.late > self.counts().retired {
+            self.sources.values_mut().for_each(|source| source.too_late = None);
+        }
         let before_ms = left.before_ms;
         (self.gone, self.fence) = (Some(Box::new(left.clone())), fence);
         let kept_ms = before_ms.saturating_sub(plan.reach_ms());
@@ -281,7 +289,7 @@ impl State {
             }
             self.void.retain(|of, first| of != edge || *first >= *floor);
         }
-        self.late = 0;
+        (self.late, self.late_times) = (0, LateTimes::default());
         self.late_batches.clear();
         self.told_late.clear();
         self.texts.drop_unused();
@@ -300,6 +308,7 @@ impl State {
             (source.ended, source.watermark_ms) = (ended, watermark_ms);
             source.reached_ms = watermark_ms.map(|at| at.min(until_ms));
             source.age = Age::from(floor);
+            source.too_late = (left.late == 0 || left.cut.of(edge) == 0).then_some(0);
             state.sources.insert(edge, source);
         }
         for GoneOutput { edge, floor, rows } in &left.outputs {

@@ -27,6 +27,8 @@ pub(in crate::streams::coordinator) struct Source {
     pub(super) newest_ms: Option<i64>,
     pub(in crate::streams::coordinator) received: u64,
     pub(in crate::streams::coordinator) dead: u64,
+    /// Their events that came too late; `None` if a checkpoint may include some that were not counted here.
+    pub(super) too_late: Option<u64>,
     /// When the last of them was read.
     pub(in crate::streams::coordinator) heard_at: Duration,
     /// The same of the last one that had more than dead letters.
@@ -54,6 +56,7 @@ impl Source {
             newest_ms: None,
             received: 0,
             dead: 0,
+            too_late: Some(0),
             heard_at: now,
             active_at: now,
             grown_at: now,

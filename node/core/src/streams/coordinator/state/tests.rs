@@ -569,3 +569,31 @@ fn a_publisher_may_send_without_a_later_watermark_and_long_after_the_time_of_its
     let file = Publisher { opened_ms: 60_000, ..a.clone() };
     assert_eq!(source.late_ms(&file, (seconds(9), 100_000)), 0);
 }
+
+#[test]
+fn a_backfill_holds_retirement_across_a_seal_until_it_ends_or_is_silent_for_an_hour() {
+    let first = publisher("import", true);
+    let (mut log, plan) = (log(&[first.clone(), publisher("live", false)]), plan());
+    let mut state = State::default();
+    let left_s = |state: &mut State, log: &StreamLog, now| {
+        state.expect(seconds(now), log);
+        let hold = state.retirement_hold(log, &plan, seconds(now))?;
+        assert_eq!(hold.publishers, ["import"]);
+        Some(hold.left_ms / 1_000)
+    };
+    assert_eq!(left_s(&mut state, &log, 0), Some(3_600));
+    state.read((seconds(100), false), &plan, vec![brief(&first, 0, 0, 0)], None);
+    log.seals.insert(first.edge(), Seal { end: 1, ..Seal::default() });
+    assert_eq!(left_s(&mut state, &log, 700), Some(3_000));
+    assert_eq!(left_s(&mut state, &log, 3_700), None);
+
+    // A new process ends the generation of a killed one without a promise.
+    for (generation, promise_ms, left) in [(1, i64::MIN, Some(3_600)), (2, i64::MAX, None)] {
+        let next = Publisher { generation, ..first.clone() };
+        log.publishers.insert(next.edge(), next.clone());
+        assert_eq!(left_s(&mut state, &log, 4_000), Some(3_600));
+        let last = Brief { last: true, ..brief(&next, 0, 0, promise_ms) };
+        state.read((seconds(4_000), false), &plan, vec![last], None);
+        assert_eq!(left_s(&mut state, &log, 4_000), left);
+    }
+}
