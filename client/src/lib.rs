@@ -18,8 +18,10 @@ pub mod history;
 pub mod init;
 pub mod job;
 #[cfg(target_os = "linux")]
+mod letters;
 pub mod local;
 pub mod publish;
+mod replay;
 mod requests;
 pub mod result;
 pub mod rules;

@@ -337,14 +337,11 @@ fn late_events_of_a_file_make_a_revision_and_bad_lines_cost_themselves() {
     };
     let counted = wait_for("the event to count", 20, metrics);
     cluster.cortado(&["events", "check"]).run().ok();
-    // A second replay sends a copy, which does not count.
-    let duplicates = || status(&cluster)["events"]["duplicates"].as_u64().unwrap();
-    let before = duplicates();
+    // A second replay sends nothing.
     let again = ["events", "dead", "replay", "--reason"];
     let again =
         ["region", "is not one of"].map(|reason| cluster.json(&[&again[..], &[reason]].concat()));
-    assert!(again.iter().any(|replay| replay["replayed"] == 1), "{again:?}");
-    wait_for("the copy to be found", 20, || (duplicates() > before).then_some(()));
+    assert!(again.iter().any(|replay| replay["replayed_before"] == 1), "{again:?}");
     assert_eq!(metrics(), Some(counted));
     cluster.cortado(&["events", "check"]).run().ok();
 

@@ -6,4 +6,5 @@ mod keys;
 mod meter;
 mod outputs;
 mod queries;
+mod replays;
 mod retention;

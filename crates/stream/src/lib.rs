@@ -71,7 +71,7 @@ pub use fold::{Deltas, Worker};
 pub use glance::{Claimed, glance};
 pub use late::{LateEvents, TOO_LATE, late_rows};
 pub use letters::{CodedLetter, DeadLetter, DeadLetters, Kind};
-pub use map::{dead_letters, is_valid, map_events};
+pub use map::{dead_letters, is_valid, map_events, valid_event};
 pub use outputs::{Attachment, OutputBatch, OutputRow, PublishedWindow};
 pub use packed_rows::PackedRows;
 pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use cortado_engine::{MapError, Mapped, slot_of};
 use cortado_json::Document;
 use cortado_protocol::limits::{ENTRY_BYTES, EVENT_BYTES, EVENTS_PER_BATCH, SLOTS};
-use cortado_protocol::stream::{Place, StreamHeader};
+use cortado_protocol::stream::{Place, StoredEvent, StreamHeader};
 use cortado_protocol::{Edge, META_SLOT, Rules, Slot};
 
 use crate::counting::Counting;
@@ -96,6 +96,26 @@ pub fn dead_letters(
 pub fn is_valid(plan: &StreamPlan, schemas: &SchemaSet, sent_at_ms: i64, line: &[u8]) -> bool {
     let line = line.strip_suffix(b"\r").unwrap_or(line);
     Reader::new(plan, schemas, Sent::at(sent_at_ms)).read(0, line).is_ok()
+}
+
+/// The event that is stored for a line of a batch that is sent at this time, without a place; `None` if it is not valid.
+#[must_use]
+pub fn valid_event(
+    plan: &StreamPlan,
+    schemas: &SchemaSet,
+    sent_at_ms: i64,
+    line: &Bytes,
+) -> Option<StoredEvent> {
+    let mut reader = Reader::new(plan, schemas, Sent::at(sent_at_ms));
+    let Event { line: raw, at_ms, content, .. } = reader.read(0, line).ok()?;
+    Some(StoredEvent {
+        batch: 0,
+        position: 0,
+        at_ms,
+        id: reader.ids,
+        content,
+        raw: line.slice_ref(raw),
+    })
 }
 
 /// The lines of a batch that are not blank, with their positions.

@@ -323,6 +323,12 @@ impl StreamPlan {
         self.0.time.field().map_or("", Field::name)
     }
 
+    /// Whether an event gets the time at which its batch was sent.
+    #[must_use]
+    pub fn has_arrival_times(&self) -> bool {
+        self.0.time.field().is_none()
+    }
+
     /// Where the events are in a body that wraps them.
     #[must_use]
     pub fn events_at(&self) -> Option<&Field> {

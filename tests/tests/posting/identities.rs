@@ -138,6 +138,6 @@ fn dead_letters_without_ids_count_once_however_often_they_are_replayed() {
     for _ in 0..2 {
         assert_eq!(stream.cortado(&["dead", "replay", "--json"]).run().ok().json()["dead"], 0);
     }
-    assert_eq!(stream.end(), [2, 2, 2]);
+    assert_eq!(stream.end(), [2, 0, 2]);
     assert_eq!(stream.windows("w"), json!({ AT: { "null": 2 } }));
 }

@@ -1,0 +1,82 @@
+//! The dead letters of a stream, and their events.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use cortado_protocol::JobId;
+use cortado_protocol::stream::Place;
+use cortado_report::text_of;
+use cortado_stream::parse_time;
+use serde_json::{Map, Value};
+
+use crate::{Cluster, Error, stream};
+
+/// The dead letters of both outputs.
+pub(crate) async fn rows(
+    cluster: &Cluster,
+    job: JobId,
+    reason: Option<&str>,
+) -> Result<Vec<Map<String, Value>>, Error> {
+    let mut all = Vec::new();
+    for name in ["deadletter.validation", "deadletter.processing"] {
+        all.extend(stream::all_rows(cluster, job, name).await?);
+    }
+    // Two coordinators may have reported the same event.
+    let mut seen = BTreeSet::new();
+    all.retain(|row| {
+        let wanted = reason.is_none_or(|reason| text_of(row, "reason").contains(reason));
+        wanted && seen.insert(text_of(row, "dead_id").to_owned())
+    });
+    Ok(all)
+}
+
+/// The complete event from a dead letter's row, if the row contains it. The row can be kept longer than the
+/// event: a row is as old as its publication, and an event as old as its time.
+pub(crate) fn whole(row: &Map<String, Value>) -> Option<Bytes> {
+    let raw = text_of(row, "raw");
+    let is_whole = row.get("raw_bytes")?.as_u64()? == raw.len() as u64
+        && !raw.contains(char::REPLACEMENT_CHARACTER);
+    is_whole.then(|| Bytes::copy_from_slice(raw.as_bytes()))
+}
+
+/// An event that was not valid.
+pub(crate) struct Letter {
+    pub(crate) place: Place,
+    /// When its batch was sent, in milliseconds since the Unix epoch.
+    pub(crate) sent_at_ms: i64,
+    pub(crate) raw: Bytes,
+}
+
+impl Letter {
+    /// Whether a row is that of an invalid event, and not of a conflict, a late event or a webhook.
+    pub(crate) fn is_in(row: &Map<String, Value>) -> bool {
+        row.contains_key("sent_at")
+    }
+
+    /// The invalid event of a row; `None` if the row has none, or the event is gone.
+    pub(crate) async fn fetch(
+        cluster: &Cluster,
+        job: JobId,
+        row: &Map<String, Value>,
+    ) -> Result<Option<Self>, Error> {
+        let place = Place::from_text(text_of(row, "dead_id"));
+        let Some((place, sent_at_ms)) = place.zip(parse_time(text_of(row, "sent_at"))) else {
+            return Ok(None);
+        };
+        let raw = match whole(row) {
+            Some(raw) => raw,
+            None => match stream::dead(cluster, job, place).await {
+                Err(Error::NotFound(_)) => return Ok(None),
+                found => found?.2,
+            },
+        };
+        Ok(Some(Self { place, sent_at_ms, raw }))
+    }
+
+    /// The tag by which a letter without an id counts once, however often it is sent again.
+    pub(crate) fn tag(&self) -> u128 {
+        let Place { edge, batch, position } = self.place;
+        // A batch's number has at most 48 bits, and a position fewer than 16.
+        (u128::from(edge.0) << 64) | (u128::from(batch) << 16) | u128::from(position)
+    }
+}

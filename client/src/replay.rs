@@ -1,0 +1,145 @@
+//! Sends dead letters again.
+//!
+//! Every replay makes the same event of a letter, with the same id and the same time. So deduplication counts the
+//! letter once, also if replays run side by side. A letter is not sent if the stream has an event with its key.
+
+mod candidates;
+pub(crate) mod marks;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cortado_protocol::JobId;
+use cortado_protocol::stream::Place;
+use cortado_publisher::{Events, Line, Live, LiveOptions, Naming, now_ms};
+use cortado_report::text_of;
+use cortado_stream::{Claimed, SchemaSet, StreamPlan, tag, valid_event};
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+use self::candidates::{Candidate, Candidates};
+use self::marks::{Marks, REPLAY};
+use crate::letters::Letter;
+use crate::publish::outcome::Run;
+use crate::publish::port::ClusterPort;
+use crate::{Cluster, Error, Observer, history, rules, stream};
+
+/// What became of some dead letters.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Replayed {
+    /// Events that were tried again. Some of them are still not valid, or are too late.
+    pub(crate) replayed: u64,
+    pub(crate) dead: u64,
+    pub(crate) too_late: u64,
+    /// Events that an earlier replay has sent.
+    pub(crate) replayed_before: u64,
+    /// Events whose keys other events have.
+    pub(crate) superseded: u64,
+    /// Rows that go to their webhooks again.
+    pub(crate) rows: u64,
+    /// Events and rows that are older than the retention.
+    pub(crate) gone: u64,
+}
+
+/// One replay.
+pub(crate) struct Replay<'r> {
+    pub(crate) cluster: &'r Arc<Cluster>,
+    pub(crate) job: JobId,
+    /// A new name that begins with [`REPLAY`].
+    pub(crate) publisher: &'r str,
+    pub(crate) observer: &'r dyn Observer,
+}
+
+impl Replay<'_> {
+    /// Replays the dead letters with these rows. Conflicts and late events stay what they are.
+    pub(crate) async fn run(&self, rows: &[Map<String, Value>]) -> Result<Replayed, Error> {
+        let Self { cluster, job, .. } = *self;
+        let (mut counts, mut letters) = (Replayed::default(), Vec::new());
+        for row in rows {
+            if let Some(place) = row.get("webhook").and(Place::from_text(text_of(row, "dead_id"))) {
+                match stream::deliver(cluster, job, place).await {
+                    Ok(()) => counts.rows += 1,
+                    Err(Error::NotFound(_)) => counts.gone += 1,
+                    Err(error) => return Err(error),
+                }
+            // The dead letter of a replay is also listed at its first place.
+            } else if Letter::is_in(row) && !text_of(row, "publisher").starts_with(REPLAY) {
+                match Letter::fetch(cluster, job, row).await? {
+                    Some(letter) => letters.push(letter),
+                    None => counts.gone += 1,
+                }
+            }
+        }
+        if letters.is_empty() {
+            return Ok(counts);
+        }
+        letters.sort_unstable_by_key(|letter| letter.place);
+        let plan = history::plan(cluster, job).await?;
+        let mut candidates = self.validate(&plan, &letters, &mut counts).await?;
+        counts.superseded = candidates.drop_superseded(cluster, job).await?;
+        counts.replayed = letters.len() as u64 - counts.replayed_before - counts.superseded;
+        let candidates = candidates.into_sorted();
+        if !candidates.is_empty() {
+            counts.too_late += self.send(&plan, &candidates).await?;
+        }
+        Ok(counts)
+    }
+
+    /// The letters that may count now. The others are only counted: sending them would add dead letters.
+    async fn validate<'p>(
+        &self,
+        plan: &'p StreamPlan,
+        letters: &[Letter],
+        counts: &mut Replayed,
+    ) -> Result<Candidates<'p>, Error> {
+        let Self { cluster, job, .. } = *self;
+        let (_, files) = stream::schemas(cluster, job).await?;
+        let schemas = SchemaSet::compile(plan, &files, rules::to_follow(cluster, job).await?);
+        let schemas = schemas.map_err(|error| Error::BadInput(error.to_string()))?;
+        let marks = Marks::read(cluster, job, plan).await?;
+        let retired_ms = stream::status(cluster, job).await?.retired.map(|of| of.before_ms);
+        let mut candidates = Candidates::new(plan);
+        for letter in letters {
+            let line = match plan.id_fields() {
+                [] => Bytes::from([tag(letter.tag()).as_bytes(), &letter.raw].concat()),
+                _ => letter.raw.clone(),
+            };
+            let sent_at_ms = if plan.has_arrival_times() { letter.sent_at_ms } else { now_ms() };
+            match valid_event(plan, &schemas, sent_at_ms, &line) {
+                _ if marks.has(letter) => counts.replayed_before += 1,
+                None => counts.dead += 1,
+                Some(event) if Some(event.at_ms) < retired_ms => counts.too_late += 1,
+                Some(event) => candidates.add(line, event),
+            }
+        }
+        Ok(candidates)
+    }
+
+    /// Sends events, and returns how many came too late. Each keeps the time of its first arrival.
+    async fn send(&self, plan: &StreamPlan, candidates: &[Candidate]) -> Result<u64, Error> {
+        let Self { cluster, job, publisher, observer } = *self;
+        let run = Run::begin(cluster, job, publisher).await?;
+        let options = LiveOptions {
+            name: publisher.to_owned(),
+            naming: Naming::Exact,
+            backfill: true,
+            disorder_ms: 0,
+        };
+        let mut live = Live::new(ClusterPort::new(cluster, job, observer), plan.clone(), options);
+        let date_of = |of: &Candidate| plan.has_arrival_times().then_some(of.at_ms);
+        for of_date in candidates.chunk_by(|a, b| date_of(a) == date_of(b)) {
+            let mut batches = Vec::new();
+            for Candidate { at_ms, line, .. } in of_date {
+                Events::push_to(
+                    &mut batches,
+                    Line { text: line, claimed: Some(Claimed::At(*at_ms)) },
+                );
+            }
+            for events in &batches {
+                live.send_dated(events, date_of(&of_date[0])).await?;
+            }
+        }
+        live.end().await?;
+        Ok(run.too_late(candidates.len() as u64).await?.events)
+    }
+}

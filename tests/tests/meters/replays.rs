@@ -1,0 +1,65 @@
+//! Dead letters that are sent again.
+
+use serde_json::{Value, json};
+use tests::cluster::wait_for;
+
+use super::meter::{Meter, prompt, usage};
+
+const WIDEN: &str = "ALTER STREAM usage ALTER COLUMN tokens TYPE decimal(30, 1)";
+const TOTAL: &str = "SELECT sum(tokens) FROM usage";
+
+fn letters(meter: &Meter, count: usize) -> Vec<Value> {
+    wait_for("the dead letters", 30, || {
+        Some(meter.events(&["dead", "--json"]).json_lines()).filter(|all| all.len() == count)
+    })
+}
+
+#[test]
+fn a_replay_displaces_no_correction_and_marks_its_letters() {
+    let meter = Meter::up(1, &[&usage("retention = '90d'")]);
+    // A row has only the start of such a long event.
+    let subject = "x".repeat(600);
+    let mut wrong = Vec::from_iter((1..=4).map(|id| prompt(id, "05-05T08:00", &subject, 1.5)));
+    wrong.push(prompt(5, "05-05T08:00", "acme", "many"));
+    meter.post(&wrong);
+    for (id, minute) in [(1, "05-05T07:00"), (2, "05-05T08:00"), (3, "05-06T08:00")] {
+        meter.post(&[prompt(id, minute, "acme", 1_000)]);
+    }
+    assert!(letters(&meter, 5).iter().all(|letter| letter["replayed"] == false));
+    meter.csv(WIDEN);
+    for counts in [[2, 1, 3, 0], [1, 1, 3, 1]] {
+        let said = meter.events(&["dead", "replay", "--json"]).json();
+        assert_eq!(meter.csv(TOTAL), ["3001.5"]);
+        assert_eq!(
+            ["replayed", "dead", "superseded", "replayed_before"].map(|of| &said[of]),
+            counts
+        );
+        let marks: Value = letters(&meter, 5).iter().map(|of| of["replayed"].clone()).collect();
+        assert_eq!(marks, json!([false, false, false, true, false]));
+    }
+}
+
+#[test]
+fn replays_side_by_side_count_a_letter_once_at_the_time_of_its_arrival() {
+    let with_ids = usage("arrival = true, horizon = '1ms'");
+    let meter = Meter::up(1, &["SELECT 1"]);
+    for stream in [with_ids.replace("PRIMARY KEY (source, id)", "note text"), with_ids] {
+        meter.csv(&format!("DROP STREAM IF EXISTS usage; {stream}"));
+        for id in [1, 2] {
+            meter.publish(&[prompt(id, "05-05T08:00", "acme", 4.5)], &[]);
+        }
+        let arrival = letters(&meter, 2)[0]["sent_at"].take();
+        meter.csv(WIDEN);
+        let replay =
+            || meter.cluster.cortado(&["events", "dead", "replay", "--stream", "usage"]).spawn();
+        for running in [replay(), replay(), replay()] {
+            running.wait().ok();
+        }
+        assert_eq!(meter.csv(TOTAL), ["9.0"]);
+        assert_eq!(
+            meter.csv(&format!("{TOTAL} WHERE time = '{}'", arrival.as_str().unwrap())),
+            ["4.5"]
+        );
+        assert_eq!(meter.events(&["dead", "replay", "--json"]).json()["replayed_before"], 2);
+    }
+}
