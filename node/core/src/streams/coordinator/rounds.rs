@@ -177,7 +177,7 @@ impl Stream {
         let (first, mut rest) = (self.state.read_of(self.edge), entries.into_iter());
         let key = EntryKey { job, edge: self.edge, number: first };
         let entry = Entry::meta(key, rest.next().unwrap_or_default());
-        self.step = Step::Write { entry, first, rest, batch, sent: false };
+        self.step = Step::Write { entry, first, rest, batch: Box::new(batch), sent: false };
     }
 
     /// The entry that was being written is on W disks: goes on with the next part, or takes the round in.
@@ -214,7 +214,7 @@ impl Stream {
         self.state.published(
             now,
             &self.plan,
-            PublishedBatch::new(key.edge, first..=key.number, batch),
+            PublishedBatch::new(key.edge, first..=key.number, *batch),
         );
     }
 }

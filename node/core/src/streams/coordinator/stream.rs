@@ -155,7 +155,7 @@ pub(super) enum Step {
         entry: Entry,
         first: u64,
         rest: std::vec::IntoIter<Bytes>,
-        batch: OutputBatch,
+        batch: Box<OutputBatch>,
         sent: bool,
     },
     /// An entry of the job log is replicated: a seal, a pardon or a view.
