@@ -44,7 +44,7 @@ fn a_backfill_counts_whole_in_any_order_although_its_client_and_its_coordinator_
     writeln!(pipe, "{}", prompt(3, "06-01T10:00", "birch", 4)).unwrap();
     await_total("7");
     assert_eq!(status(&meter)["retirement_hold"]["publishers"], json!(["import"]));
-    assert!(meter.events(&["status", "--over", "1ms"]).stdout.contains("retirement is held"));
+    assert!(meter.events(&["status"]).stdout.contains("retirement is held"));
 
     publisher.kill();
     let (publisher, mut pipe) = meter.cluster.cortado(&publish).piped();
