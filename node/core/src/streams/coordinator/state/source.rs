@@ -100,7 +100,9 @@ impl Source {
             self.grown_at = now;
         }
         let ends = brief.windows.iter().map(|count| plan.end_of(count.key));
-        let until_ms = ends.max().max(self.reached_ms).unwrap_or(i64::MIN);
+        // Dead letters are as old as the valid events before them. Without any, they age from their arrival.
+        let arrival_ms = (dead > 0 && self.newest_ms.is_none()).then_some(sent_at_ms);
+        let until_ms = ends.max().max(self.reached_ms).max(arrival_ms).unwrap_or(i64::MIN);
         self.until_ms = self.until_ms.max(until_ms);
         let held = Held { rows: received, dead, bytes: brief.bytes };
         self.age.add(plan.retention_step_ms().unwrap_or(i64::MAX), until_ms, batches, held);
