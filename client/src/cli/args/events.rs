@@ -220,7 +220,7 @@ pub(crate) enum DeadCommand {
     },
     /// Send dead letters through the stream again, after the schemas were fixed
     ///
-    /// Copies of events that count are dropped as always, so it can be repeated.
+    /// A letter counts once, however often it is replayed. It is left out if another event has its id.
     Replay(DeadArguments),
 }
 
@@ -279,7 +279,7 @@ pub(crate) struct PublishArguments {
     /// Name of the publisher, under which it can continue; by default a new one
     #[arg(long, value_name = "NAME", value_parser = name)]
     pub(crate) publisher: Option<String>,
-    /// Import old data: windows do not wait for them
+    /// Import old events in any order: windows do not wait for them, and none is retired meanwhile
     #[arg(long)]
     pub(crate) backfill: bool,
     /// File of events, or - for standard input: NDJSON, JSON objects or arrays of them, also
