@@ -43,7 +43,7 @@ impl World {
             let open = world.missing_copies().or_else(|| world.different_views());
             let is_deleted =
                 |of: &Actor, job| of.has_deleted() || world.history.borrow().has_deleted(job);
-            open.or_else(|| world.job_left(is_deleted))
+            open.or_else(|| world.job_left(is_deleted)).or_else(|| world.unrefilled())
         })?;
         self.expire()
     }
@@ -193,6 +193,7 @@ impl World {
             trace: self.trace.finish(),
             took: self.now,
             seen: self.seen,
+            lost_disks: self.lost_disks,
             acknowledged: self.clients.iter().map(|client| client.acknowledged()).sum(),
             frames: self.frames,
             upgraded: self.upgraded,

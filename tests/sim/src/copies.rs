@@ -28,6 +28,8 @@ pub(crate) struct Copies {
     pub(crate) completed: BTreeMap<JobId, BTreeSet<usize>>,
     /// Batches of streams below these numbers are retired, and so are entries about publishers that are over.
     floors: BTreeMap<EntryKey, u64>,
+    /// The disks that have the tombstone of each job.
+    pub(crate) tombstones: BTreeMap<JobId, BTreeSet<usize>>,
     /// When a first node let go of each job.
     pub(crate) gone_at: BTreeMap<JobId, Duration>,
 }
@@ -69,7 +71,8 @@ impl Copies {
     /// Nothing of the node's disk counts any more.
     pub(crate) fn remove_node(&mut self, node: usize, lost: bool) {
         if lost {
-            self.completed.values_mut().for_each(|nodes| nodes.retain(|of| *of != node));
+            let facts = self.completed.values_mut().chain(self.tombstones.values_mut());
+            facts.for_each(|nodes| nodes.retain(|of| *of != node));
         }
         for (key, nodes) in &mut self.held {
             let Some(records) = nodes.remove(&node).filter(|_| lost) else { continue };
@@ -95,6 +98,7 @@ impl Copies {
         for (_, nodes) in self.held.iter_mut().filter(|(key, _)| key.job == job) {
             nodes.remove(&node);
         }
+        self.tombstones.entry(job).or_default().insert(node);
         self.promised.retain(|key| key.job != job);
         self.lost.retain(|key, _| key.job != job);
     }
@@ -193,7 +197,8 @@ impl Copies {
 
     /// Whether the entry must survive.
     pub(crate) fn is_acknowledged(&self, key: &EntryKey) -> bool {
-        !self.is_retired(key) && (!key.edge.is_upload() || self.promised.contains(key))
+        let is_gone = self.is_retired(key) || self.gone_at.contains_key(&key.job);
+        !is_gone && (!key.edge.is_upload() || self.promised.contains(key))
     }
 
     /// A node's records of acknowledged entries, in order. The others may be damaged on every disk

@@ -118,7 +118,11 @@ impl World {
 
     /// A state file is on the node's disk.
     pub(crate) fn saved(&mut self, node: usize, ticket: u64, file: StateFile, bytes: Bytes) {
-        self.nodes[node].files.insert(file, bytes);
+        // The shell writes the versions of a file in order.
+        let files = &mut self.nodes[node].files;
+        if files.get(&file).is_none_or(|(written, _)| *written < ticket) {
+            files.insert(file, (ticket, bytes));
+        }
         self.input(node, Input::Saved(ticket));
     }
 
@@ -256,6 +260,7 @@ impl World {
         let needed = usize::from(self.config.min_copies);
         let mut acknowledged = self.copies.held.keys().chain(self.copies.lost.keys());
         needed > 1
+            && self.copies.tombstones.values().all(|disks| disks.len() >= needed)
             && acknowledged.all(|key| {
                 !self.copies.is_acknowledged(key)
                     || self.copies.count(*key, |node, slot| self.indexes(node, *key, slot))

@@ -133,6 +133,8 @@ pub(crate) enum Event {
     },
     Start(usize),
     Upgrade(Duration),
+    /// The step of a loss with this number.
+    Step(usize),
 }
 
 impl Event {

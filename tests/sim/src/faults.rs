@@ -203,10 +203,15 @@ impl World {
     /// A new machine in its place, often at once: others may still wait for acknowledgements that
     /// the old one took part in.
     fn wipe(&mut self, node: usize) {
-        self.end(node);
+        self.replace_disk(node);
         let longest = if self.rng.random() { 100_000 } else { 6_000_000 };
         let delay = self.delay(10_000, longest);
         self.plan(delay, Event::Start(node));
+    }
+
+    /// Ends a node, and gives it an empty disk.
+    pub(crate) fn replace_disk(&mut self, node: usize) {
+        self.end(node);
         let SimNode { boot, clock_ms, protocols, .. } = self.nodes[node];
         self.nodes[node] = SimNode { boot, clock_ms, ..SimNode::new(node, protocols) };
         self.copies.remove_node(node, true);

@@ -20,6 +20,8 @@ mod event;
 mod faults;
 mod gossip;
 mod links;
+mod losing;
+mod loss;
 mod net;
 mod node;
 mod requests;
@@ -35,6 +37,7 @@ mod world;
 
 pub use checked::Checked;
 pub use data::Dataset;
+pub use loss::{Loss, Step};
 pub use scale::{Phase, run_at_scale};
 pub use scenario::{Fault, Lasting, Outcome, Retention, Scenario, Spilling, Strike, Views};
 pub use scratch::BadScratch;

@@ -50,8 +50,10 @@ pub(crate) struct SimNode {
     pub(crate) boot: u64,
     pub(crate) generation: Option<u64>,
     pub(crate) known: Vec<KnownPeer>,
-    /// The state files on its disk.
-    pub(crate) files: BTreeMap<StateFile, Bytes>,
+    /// The state files on its disk, each with the ticket of its write.
+    pub(crate) files: BTreeMap<StateFile, (u64, Bytes)>,
+    /// Whether its next start is told that its disk is an old copy.
+    pub(crate) is_restored: bool,
     /// The log on its disk, once it was opened.
     pub(crate) log_id: Option<LogId>,
     /// How far its wall clock is off, in milliseconds.
@@ -59,6 +61,14 @@ pub(crate) struct SimNode {
     pub(crate) sent: Sent,
     /// When each of its two workers is free.
     pub(crate) workers: [Duration; 2],
+}
+
+/// A copy of all that a node has on its disk.
+pub(crate) struct DiskCopy {
+    storage: MemStorage,
+    files: BTreeMap<StateFile, (u64, Bytes)>,
+    generation: Option<u64>,
+    known: Vec<KnownPeer>,
 }
 
 /// A simulated log and scratch space, for tasks.
@@ -119,6 +129,7 @@ impl SimNode {
             generation: None,
             known: Vec::new(),
             files: BTreeMap::new(),
+            is_restored: false,
             log_id: None,
             clock_ms: 0,
             sent: Sent::default(),
@@ -144,7 +155,7 @@ impl SimNode {
         let protocols = self.protocols;
         let config = Config { node: self.id, boot: generation, protocols, ..config.clone() };
         let mut core = Core::new(config);
-        for (file, bytes) in &self.files {
+        for (file, (_, bytes)) in &self.files {
             core.restore_state(*file, bytes).expect("a file is as it was saved");
         }
         let log_config =
@@ -199,6 +210,18 @@ impl SimNode {
         let worker = if *first <= *second { first } else { second };
         *worker = now.max(*worker) + took;
         *worker
+    }
+
+    pub(crate) fn copy_disk(&self) -> DiskCopy {
+        let (files, known) = (self.files.clone(), self.known.clone());
+        let storage = self.storage.crash(|_| Fate::Kept);
+        DiskCopy { storage, files, generation: self.generation, known }
+    }
+
+    pub(crate) fn put_back(&mut self, copy: DiskCopy, is_declared: bool) {
+        (self.storage, self.files) = (Arc::new(copy.storage), copy.files);
+        (self.generation, self.known) = (copy.generation, copy.known);
+        self.is_restored = is_declared;
     }
 
     /// Ends the process at once. The machine continues, with everything that was written.

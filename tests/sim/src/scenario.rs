@@ -13,6 +13,7 @@ use rand::{RngExt, SeedableRng};
 use crate::versions::Upgraded;
 
 use crate::checked::Checked;
+use crate::loss::{self, Loss, Step};
 use crate::scratch::BadScratch;
 use crate::sql::Statements;
 
@@ -209,6 +210,8 @@ pub struct Scenario {
     pub sync_ms: u64,
     /// What goes wrong, and when.
     pub faults: Vec<(Duration, Fault)>,
+    /// The steps of a loss, if there is one. They also say when the clients begin.
+    pub steps: Vec<Step>,
     /// Clients that cancel their job in the middle of the upload.
     pub cancels: usize,
     /// Share of batches beside which one beyond the table's end is sent.
@@ -277,6 +280,7 @@ impl Scenario {
             travel_us: 3_000,
             sync_ms: 15,
             faults: Vec::new(),
+            steps: Vec::new(),
             cancels: 0,
             beyond_end: 0.0,
             job_ttl: None,
@@ -336,8 +340,43 @@ impl Scenario {
     /// of faults, so that rare combinations come up).
     #[must_use]
     pub fn drawn(seed: u64) -> Self {
-        // A prime, so that the choice is independent of those by other remainders.
-        if seed % 29 >= 23 { Self::with_views(seed) } else { Self::without_views(seed) }
+        // Primes, so that the choices are independent of those by other remainders.
+        match (seed % 17, seed % 29) {
+            (13 | 14, _) => Self::with_loss(seed),
+            (_, 23..) => Self::with_views(seed),
+            _ => Self::without_views(seed),
+        }
+    }
+
+    /// Three sessions of SQL, and nothing goes wrong but this loss.
+    #[must_use]
+    pub fn losing(seed: u64, loss: Loss, nodes: usize) -> Self {
+        let steps = loss.steps(&mut StdRng::seed_from_u64(seed ^ 0x57_e955), nodes);
+        Self { sessions: 3, steps, ..Self::calm(nodes, 0) }
+    }
+
+    /// A loss under sessions or a stream. In every second run, some faults of the seed come among its steps.
+    #[must_use]
+    pub fn with_loss(seed: u64) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0x10_55e5);
+        let loss = Loss::ALL[rng.random_range(0..Loss::ALL.len())];
+        let mut drawn = Self::losing(seed, loss, [3, 3, 3, 4, 5][rng.random_range(0..5)]);
+        let base = Self::base(seed);
+        (drawn.repeats, drawn.rereplicate_after) = (base.repeats, base.rereplicate_after);
+        // Further faults could keep the peers from seeing the later state.
+        if loss != Loss::WentBackwards && rng.random() {
+            let whole = loss::duration(&drawn.steps);
+            let spread = |(_, fault)| (whole.mul_f64(rng.random()), fault);
+            drawn.faults = base.faults.into_iter().take(4).map(spread).collect();
+            (drawn.travel_us, drawn.sync_ms) = (base.travel_us, base.sync_ms);
+        }
+        if rng.random_bool(0.6) {
+            return Self { job_ttl: base.job_ttl, ..drawn };
+        }
+        let (head_start, pace) = (Duration::ZERO, Duration::from_millis(200));
+        let views = rng.random_bool(0.7).then_some(Views { round_part: 2 << 20, head_start, pace });
+        let Self { retention, leaving, .. } = base;
+        Self { sessions: 0, publishers: 3, views, retention, leaving, ..drawn }
     }
 
     /// The cluster, the faults and the publishers of a seed, and a stream with columns as the only work.
@@ -675,6 +714,8 @@ pub struct Outcome {
     pub took: Duration,
     /// Faults that really happened while a job ran, by kind.
     pub seen: BTreeMap<Fault, u32>,
+    /// Disks that the steps of a loss have replaced.
+    pub lost_disks: usize,
     /// Batches acknowledged.
     pub acknowledged: usize,
     /// Jobs that failed for bad scratch space.

@@ -22,8 +22,9 @@ use crate::client::SimClient;
 use crate::copies::Copies;
 use crate::data::{Dataset, SLOTS};
 use crate::event::Event;
+use crate::loss;
 use crate::net::Net;
-use crate::node::{SimNode, SimRecords};
+use crate::node::{DiskCopy, SimNode, SimRecords};
 use crate::scenario::{Fault, Outcome, Scenario, Spilling};
 use crate::sql::{History, Session};
 use crate::stream::{Analyst, Clock, Feed, Progress, SimPublisher, StreamOwner, Webhook};
@@ -44,6 +45,11 @@ pub struct World {
     pub(crate) absent: Option<usize>,
     /// The node at which the present fault aims.
     pub(crate) aim: Option<usize>,
+    /// The copy of a disk that a loss puts back.
+    pub(crate) old_copy: Option<DiskCopy>,
+    pub(crate) slow_fetches_until: Duration,
+    /// Disks that the steps of a loss have replaced.
+    pub(crate) lost_disks: usize,
     pub(crate) net: Net,
     pub(crate) clients: Vec<Actor>,
     pub(crate) copies: Copies,
@@ -212,6 +218,9 @@ impl World {
             hung: BTreeMap::new(),
             absent: None,
             aim: None,
+            old_copy: None,
+            slow_fetches_until: Duration::ZERO,
+            lost_disks: 0,
             trace: DefaultHasher::new(),
             seen: BTreeMap::new(),
             frames: 0,
@@ -228,11 +237,9 @@ impl World {
             let delay = self.delay(0, 50_000);
             self.plan(delay, Event::Start(node));
         }
-        let Range { start, end } = &self.scenario.begin;
-        let (from, until) = (start.as_micros() as u64, end.as_micros() as u64);
-        for client in 0..self.clients.len() {
-            let delay = self.delay(from, until);
-            self.plan(delay, Event::ClientTick(client));
+        match self.scenario.steps.is_empty() {
+            true => (0..self.clients.len()).for_each(|client| self.begin(client)),
+            false => self.plan(Duration::ZERO, Event::Step(0)),
         }
         for (at, fault) in self.scenario.faults.clone() {
             self.plan(at, Event::Fault(fault, None));
@@ -242,6 +249,7 @@ impl World {
         }
         // With the smallest budgets, a view takes a round trip for every few rows.
         let limit = if self.scenario.views.is_some() { 3 * limit } else { limit };
+        let limit = limit + loss::duration(&self.scenario.steps);
         while !self.clients.iter().all(Actor::is_over) {
             self.step()?;
             if let Some(message) = self.clients.iter().find_map(Actor::failure) {
@@ -259,6 +267,13 @@ impl World {
         }
         self.settle()?;
         self.compare()
+    }
+
+    /// Plans the first step of a client.
+    pub(crate) fn begin(&mut self, client: usize) {
+        let Range { start, end } = self.scenario.begin;
+        let delay = self.delay(start.as_micros() as u64, end.as_micros() as u64);
+        self.plan(delay, Event::ClientTick(client));
     }
 
     /// Lets one thing happen.
@@ -309,6 +324,7 @@ impl World {
         match event {
             Event::Start(node) => self.start(node),
             Event::Upgrade(pause) => self.upgrade_next(pause),
+            Event::Step(number) => self.take_step(number),
             Event::Fault(fault, aim) => {
                 self.aim = aim;
                 let happened = self.fault(fault);
@@ -536,6 +552,7 @@ impl World {
             }
             Effect::Run(id, task) => {
                 self.strike(node, task.name());
+                let earliest = self.held_until(&task);
                 let Some(process) = &self.nodes[node].process else { return };
                 let scratch = self.scenario.bad_scratch.filter(|(at, _)| *at == node);
                 let records = SimRecords(process.reader.clone(), scratch.map(|(_, bad)| bad));
@@ -546,7 +563,7 @@ impl World {
                     Some(_) => self.nodes[node].work(self.now, took),
                     None => self.now + took,
                 };
-                self.plan_at(done, Event::Task { node, boot, id, output });
+                self.plan_at(done.max(earliest), Event::Task { node, boot, id, output });
             }
             Effect::Reply(ticket, response, tail) => {
                 if let Some((client, life)) = self.asker(ticket) {

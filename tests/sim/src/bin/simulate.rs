@@ -36,6 +36,9 @@ struct Flags {
     /// With the faults of each seed, a stream with columns and views. A fifth of the seeds have one anyway.
     #[arg(long, conflicts_with_all = ["one", "large", "streams", "sql", "nodes"])]
     views: bool,
+    /// A loss of disks in many steps for each seed. An eighth of the seeds have one anyway.
+    #[arg(long, conflicts_with_all = ["one", "large", "streams", "sql", "nodes", "views"])]
+    losses: bool,
     /// Only the seeds that run SQL.
     #[arg(long, conflicts_with_all = ["one", "large", "streams"])]
     sql: bool,
@@ -63,6 +66,7 @@ impl Flags {
         let mut command = format!("cargo run --release -p sim -- --seeds {seed}..{}", seed + 1);
         command.extend(self.large.then_some(" --large"));
         command.extend(self.views.then_some(" --views"));
+        command.extend(self.losses.then_some(" --losses"));
         command.extend(self.one.map(|fault| format!(" --one {fault:?}")));
         command.extend(self.plant.map(|bug| format!(" --plant {bug:?}")));
         command
@@ -153,9 +157,11 @@ fn main() -> ExitCode {
         statements += outcome.statements;
         views += outcome.views;
     }
+    let lost_disks: usize = outcomes.values().map(|outcome| outcome.lost_disks).sum();
     println!(
         "{} seeds passed in {virtual_time:.0?} of virtual time, {acknowledged} batches \
-         acknowledged; all that happened hashes to {:016x}; faults: {seen:?}; {statements:?}; views: {views:?}",
+         acknowledged; all that happened hashes to {:016x}; faults: {seen:?}; {lost_disks} disks lost in steps; \
+         {statements:?}; views: {views:?}",
         outcomes.len(),
         traces.finish()
     );
@@ -255,6 +261,7 @@ fn run(seed: u64, flags: &Flags, limit: Duration) -> Result<Outcome, Failure> {
         Some(fault) => Scenario::one(fault),
         None if flags.large => Scenario::large(seed),
         None if flags.views => Scenario::with_views(seed),
+        None if flags.losses => Scenario::with_loss(seed),
         None => Scenario::drawn(seed),
     };
     let mut scenario = Scenario { planted: flags.plant, ..drawn };

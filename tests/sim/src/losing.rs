@@ -1,0 +1,57 @@
+//! Carries out the steps of a [loss](crate::loss).
+
+use std::time::Duration;
+
+use cortado_core::task::Task;
+use rand::RngExt;
+
+use crate::event::Event;
+use crate::loss::Step;
+use crate::world::World;
+
+impl World {
+    /// Carries out the step with this number, and plans the next one.
+    pub(crate) fn take_step(&mut self, number: usize) {
+        let Some(step) = self.scenario.steps.get(number).copied() else { return };
+        tracing::trace!("{:?} {step:?}", self.now);
+        match step {
+            Step::Wait(time) => return self.plan(time, Event::Step(number + 1)),
+            Step::AwaitRefill if self.unrefilled().is_some() => {
+                return self.plan(Duration::from_millis(250), Event::Step(number));
+            }
+            Step::BeginClients => {
+                [0].into_iter().chain(3..self.clients.len()).for_each(|of| self.begin(of));
+            }
+            Step::BeginClient(client) => self.begin(client),
+            Step::Stop(node) => self.end(node),
+            Step::Start(node) => self.start(node),
+            Step::Copy(node) => self.old_copy = Some(self.nodes[node].copy_disk()),
+            Step::Wipe(node) if self.may_lose_the_disk_of(node) => {
+                self.replace_disk(node);
+                self.lost_disks += 1;
+            }
+            Step::PutBack { node, is_declared } if self.may_lose_the_disk_of(node) => {
+                self.replace_disk(node);
+                let copy = self.old_copy.take().expect("an earlier step has made it");
+                self.nodes[node].put_back(copy, is_declared);
+                self.lost_disks += 1;
+            }
+            Step::SlowFetches(time) => self.slow_fetches_until = self.now + time,
+            Step::AwaitRefill | Step::Wipe(_) | Step::PutBack { .. } => {}
+        }
+        self.plan(Duration::ZERO, Event::Step(number + 1));
+    }
+
+    /// The earliest end of a task.
+    pub(crate) fn held_until(&mut self, task: &Task) -> Duration {
+        let is_slow = self.now < self.slow_fetches_until && matches!(task, Task::Excerpts(_));
+        if is_slow && self.rng.random_bool(0.97) { self.slow_fetches_until } else { self.now }
+    }
+
+    /// A node that does not run, or that doubts a log, in a sentence.
+    pub(crate) fn unrefilled(&self) -> Option<String> {
+        let mut nodes = self.nodes.iter();
+        let open = nodes.find(|node| node.process.as_ref().is_none_or(|of| of.core.doubts_a_log()));
+        open.map(|node| format!("{} doubts a log for ever", node.id))
+    }
+}
