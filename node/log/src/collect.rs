@@ -156,6 +156,8 @@ impl Log {
         if segments.is_empty() {
             return Ok(());
         }
+        let left = self.segments.numbers().count() - segments.len();
+        crate::mark::write_segments(&*self.storage, self.log_id, left)?;
         for segment in segments {
             self.storage.delete(&segment_name(segment))?;
             self.segments.remove(segment);

@@ -75,7 +75,7 @@ fn the_frame_of_state_files_has_its_released_bytes() {
     let config =
         LogConfig { first_segment_bytes: 8 << 10, segment_bytes: 8 << 10, reserve_bytes: 0 };
     Log::open(Arc::clone(&storage), config, LOG_ID, &mut |_, _, _| {}).unwrap();
-    for file in ["state-sample", "state-log-id"] {
+    for file in ["state-sample", "state-log-id", mark::MARK_FILE] {
         golden.bytes(file, &content(&*storage, file));
     }
     golden.check();

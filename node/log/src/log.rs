@@ -98,11 +98,13 @@ impl Log {
         };
         let mut segments = recovered.segments;
         if current.exists() {
+            segments.add(segment);
+            recovered.empty.iter().for_each(|empty| segments.remove(*empty));
+            mark::write_segments(&*storage, log_id, segments.numbers().count())
+                .map_err(io("note the number of segments"))?;
             for empty in recovered.empty {
                 storage.delete(&segment_name(empty)).map_err(io("delete an empty segment"))?;
-                segments.remove(empty);
             }
-            segments.add(segment);
         }
         storage.sync_dir().map_err(io("sync the directory"))?;
         let log = Self {

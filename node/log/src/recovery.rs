@@ -60,6 +60,7 @@ pub(crate) fn recover(
         segment.header = segment.header.filter(ours);
     }
     distrust(&mut found);
+    report.vanished = mark::read_segments(&**storage, log_id).saturating_sub(found.len() as u64);
 
     let mut replay = Replay {
         storage: &**storage,

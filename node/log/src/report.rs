@@ -23,13 +23,17 @@ pub struct Report {
     pub damage: Vec<Damage>,
     /// Files that were renamed to these names, because they contain no record of this log.
     pub quarantined: Vec<String>,
+    /// Segments whose files are gone, although the log has not deleted them. Only one start reports them.
+    pub vanished: u64,
 }
 
 impl Report {
     /// Whether records that were durable may be lost.
     #[must_use]
     pub fn has_lost_records(&self) -> bool {
-        self.damage.iter().any(|damage| damage.end_lost != Some(damage.first_lost))
+        self.vanished > 0
+            || !self.quarantined.is_empty()
+            || self.damage.iter().any(|damage| damage.end_lost != Some(damage.first_lost))
     }
 }
 

@@ -9,6 +9,7 @@
 use crate::current::Current;
 use crate::error::AppendError;
 use crate::log::{FREE_CHECK_BYTES, Log, LogConfig};
+use crate::mark;
 
 impl Log {
     /// Continues in a new segment that has room for a record of `frame_bytes` with a head of this
@@ -43,7 +44,8 @@ impl Log {
         self.all_synced();
         self.segments.add(segment);
         self.next_segment_bytes = wanted.saturating_mul(2).min(self.config.segment_bytes);
-        Ok(())
+        mark::write_segments(&*self.storage, log_id, self.segments.numbers().count())
+            .map_err(|error| self.failed(error))
     }
 
     /// Bytes of a segment that the free space allows: near the limit a smaller one does, which is better

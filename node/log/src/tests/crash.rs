@@ -15,7 +15,11 @@ fn check(image: MemStorage, synced: u64, appended: u64) {
     let count = delivered.len() as u64;
     assert!((synced..=appended).contains(&count), "{count} of {synced} to {appended}");
     assert_eq!(delivered, prefix(count));
-    assert!(recovery.report.damage.is_empty(), "{:?}", recovery.report);
+    assert!(
+        recovery.report.damage.is_empty() && !recovery.report.has_lost_records(),
+        "{:?}",
+        recovery.report
+    );
 
     let lost = Arc::new(image.crash(|_| Fate::Lost));
     assert_eq!(open(&lost).2, prefix(count), "what was delivered was not durable");
@@ -136,7 +140,7 @@ proptest! {
         let mut count = 0;
         for (synced, more, fates) in rounds {
             let (mut log, recovery, delivered) = open(&storage);
-            prop_assert!(recovery.report.damage.is_empty(), "{:?}", recovery.report);
+            prop_assert!(recovery.report.damage.is_empty() && !recovery.report.has_lost_records(), "{:?}", recovery.report);
             prop_assert_eq!(&delivered, &prefix(delivered.len() as u64));
             prop_assert!(delivered.len() as u64 >= count);
             let start = delivered.len() as u64;
@@ -152,7 +156,7 @@ proptest! {
             }));
         }
         let (_, recovery, delivered) = open(&storage);
-        prop_assert!(recovery.report.damage.is_empty(), "{:?}", recovery.report);
+        prop_assert!(recovery.report.damage.is_empty() && !recovery.report.has_lost_records(), "{:?}", recovery.report);
         prop_assert!(delivered.len() as u64 >= count);
         prop_assert_eq!(&delivered, &prefix(delivered.len() as u64));
     }

@@ -253,3 +253,14 @@ fn sequence_numbers_near_overflow_are_refused() {
     assert_eq!(delivered, prefix(13));
     assert_eq!(recovery.report.quarantined.len(), 1);
 }
+
+#[test]
+fn a_segment_that_has_vanished_or_was_overwritten_is_a_loss() {
+    let (storage, refs) = storage();
+    let name = segment_name(refs[0].segment);
+    let [whole, vanished, overwritten] = [(); 3].map(|()| copy(&storage));
+    vanished.delete(&name).unwrap();
+    overwritten.write_at(&name, 0, &[0xAB; 1 << 15]).unwrap();
+    let has_lost = [whole, vanished, overwritten].map(|of| open(&of).1.report.has_lost_records());
+    assert_eq!(has_lost, [false, true, true]);
+}

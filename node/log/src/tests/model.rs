@@ -121,7 +121,7 @@ proptest! {
                         false
                     };
                     let (reopened, recovery, delivered) = open(&storage);
-                    prop_assert!(recovery.report.damage.is_empty(), "{:?}", recovery.report);
+                    prop_assert!(recovery.report.damage.is_empty() && !recovery.report.has_lost_records(), "{:?}", recovery.report);
                     model.reopened(delivered, crashed);
                     log = reopened;
                     refs.retain(|sequence, _| model.records.contains_key(sequence));
