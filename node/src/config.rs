@@ -45,6 +45,9 @@ pub struct Flags {
     /// bears it.
     #[arg(long, env = "CORTADO_ALLOW_CHAOS")]
     pub allow_chaos: bool,
+    /// The data folder is an older copy: the node counts for no quorum until its peers have refilled it.
+    #[arg(long, env = "CORTADO_RESTORED")]
+    pub restored: bool,
     /// Speak no newer version of the protocol than this one, so that the cluster keeps to it.
     #[arg(long, env = "CORTADO_MAX_PROTOCOL", value_name = "VERSION")]
     pub max_protocol: Option<u32>,
@@ -204,6 +207,9 @@ pub struct Settings {
     /// Whether the advertised address is looked up by the host's name.
     #[serde(skip)]
     pub follow_own_name: bool,
+    /// Whether the data folder is an older copy.
+    #[serde(skip)]
+    pub restored: bool,
     /// The folder of the configuration file.
     #[serde(skip)]
     pub folder: PathBuf,
@@ -319,6 +325,7 @@ impl Settings {
             settings.join.clone_from(join);
         }
         settings.allow_chaos |= flags.allow_chaos;
+        settings.restored = flags.restored;
         settings.max_protocol = flags.max_protocol.or(settings.max_protocol);
         settings.log_format = flags.log_format.unwrap_or(settings.log_format);
         settings.advertise = flags.advertise.or(settings.advertise);

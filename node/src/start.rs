@@ -121,6 +121,7 @@ pub async fn run(
     let (memory, terms) = (config.memory, config.terms());
     let mut core = Core::new(config);
     disk.restore_state(&mut core)?;
+    disk.notice_copy(&settings.data, settings.restored, &mut core)?;
     let (departed, barred) = core.departed();
     let register = tls.register().clone();
     register.bar(barred);

@@ -36,6 +36,7 @@ mod page;
 mod plans;
 mod posting;
 mod prometheus;
+mod refill;
 mod rights;
 mod security;
 mod sizes;

@@ -37,6 +37,7 @@ pub mod limits;
 pub mod listing;
 pub mod peer;
 mod record;
+pub mod refill;
 pub mod rights;
 mod role;
 mod rules;

@@ -5,12 +5,14 @@
 //! numbers per sender. The receiver handles each number once and in order; the sender keeps
 //! unacknowledged messages and sends them again after a reconnect.
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::access::Access;
 use crate::client::{ClientError, ClientRequest, ClientResponse};
 use crate::expiry::{ExpireAnswer, Forgotten, Reason};
 use crate::limits::PAGE_INTERVALS;
+use crate::refill::{RefillRequest, Standing};
 use crate::rights::Caller;
 use crate::stage::StageMessage;
 use crate::stream::Floors;
@@ -116,6 +118,15 @@ pub enum Fact {
     Access(Access),
     /// The members, and the nodes that are gone for good.
     Roster(RosterNews),
+    /// Jobs that are gone for good, and whose tombstones share a state file.
+    Tombstones(Vec<(JobId, Forgotten)>),
+    /// What the sender has promised about the windows and the publishers of a stream.
+    Promises {
+        /// The stream.
+        job: JobId,
+        /// The promises and votes, in the core's encoding.
+        promises: Bytes,
+    },
 }
 
 /// A node's list of the members of the cluster. Each member has a generation, which grows with each of
@@ -256,7 +267,7 @@ pub enum PeerMessage {
         /// The proof that enough members agreed.
         proof: Forgotten,
     },
-    /// A client waits until enough members have written this fact down. The receiver writes it down, and
+    /// A client, a refill or a drain waits until this fact is on disk. The receiver writes it down, and
     /// then answers with [`PeerMessage::Kept`].
     Keep {
         /// The answer repeats it.
@@ -312,8 +323,7 @@ pub enum PeerMessage {
         /// The entries of the job log that open publishers and that it holds, or that it is sending.
         publishers: Coverage,
     },
-    /// The sender knew another log of the receiver: what the receiver held is lost, and may not have been
-    /// copied back yet.
+    /// The sender knew another log of the receiver, or a later state of it: the receiver has lost data.
     LogLost,
     /// To a stream's coordinator: these batches of publishers are on W disks in all slots.
     Committed {
@@ -475,8 +485,17 @@ pub enum PeerMessage {
         /// Windows that end by this time are retired at the sender.
         retired_ms: Option<i64>,
     },
-    /// The sender has lost its log or a record, and may lack entries that it has acknowledged.
+    /// Under protocol 23: the sender has lost its log or a record, and may lack entries that it has acknowledged.
     LogInDoubt,
+    /// How far the sender's disk has come, and whether the sender is in doubt.
+    Standing(Standing),
+    /// From a member in doubt to every member, until that answers with [`PeerMessage::Refilled`].
+    Refill(RefillRequest),
+    /// The sender has done its part of a step of the receiver's refill.
+    Refilled {
+        /// From the request.
+        round: u64,
+    },
 }
 
 impl PeerMessage {
@@ -490,10 +509,12 @@ impl PeerMessage {
             } => 23,
             Self::Work { work: Work::Views, .. } | Self::AskHeld { .. } | Self::Held { .. } => 23,
             Self::LogInDoubt => 23,
+            Self::Standing(_) | Self::Refill(_) | Self::Refilled { .. } => 24,
             Self::Access(access) => access.since(),
             Self::Keep { fact, .. } => match &**fact {
                 Fact::Access(access) => access.since(),
                 Fact::Forgotten { .. } | Fact::Roster(_) => 22,
+                Fact::Tombstones(_) | Fact::Promises { .. } => 24,
             },
             _ => 22,
         }

@@ -116,11 +116,17 @@ pub enum PlantedBug {
     IgnoreDisplaced,
     /// Answer a query without asking the members which batches they hold.
     SkipBarrier,
+    /// Take a member for refilled after some time.
+    RefillByTime,
+    /// Send no tombstones in refills and drains.
+    KeepTombstonesBack,
+    /// Count a peer whose disk has gone backwards.
+    TrustOldCopy,
 }
 
 impl PlantedBug {
     /// All planted faults.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 18] = [
         Self::AcknowledgeBeforeFsync,
         Self::SkipDuplicateCheck,
         Self::ForgetHandoff,
@@ -136,6 +142,9 @@ impl PlantedBug {
         Self::RepeatPiece,
         Self::IgnoreDisplaced,
         Self::SkipBarrier,
+        Self::RefillByTime,
+        Self::KeepTombstonesBack,
+        Self::TrustOldCopy,
     ];
 }
 

@@ -138,6 +138,8 @@ pub enum StateFile {
     Crashes,
     /// The version of the protocol that is in force for good.
     Protocol,
+    /// How far the disks of this node and of its peers have come.
+    Marks,
 }
 
 impl StateFile {
@@ -154,6 +156,7 @@ impl StateFile {
             Self::Access,
             Self::Crashes,
             Self::Protocol,
+            Self::Marks,
         ];
         (0..Self::PARTS).map(Self::Tombstones).chain(single)
     }
@@ -182,6 +185,7 @@ impl StateFile {
             Self::Access => "access",
             Self::Crashes => "crashes",
             Self::Protocol => "protocol",
+            Self::Marks => "marks",
         };
         name.to_owned()
     }

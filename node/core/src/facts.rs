@@ -2,6 +2,7 @@
 //! placement, the content of the log, and the jobs' own entries.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -270,27 +271,34 @@ impl Facts {
         self.expected_members().saturating_sub(self.members.reachable.len())
     }
 
-    /// Whether so many members are away, or have lost their logs, that some acknowledged entry may be on
-    /// none of the others.
+    /// Whether so many members are away or in doubt that some acknowledged entry may be on none of the others.
     pub(crate) fn misses_too_many(&self) -> bool {
         let away = self.away();
-        let lost =
-            self.peers.lost().keys().filter(|node| self.members.is_reachable(**node)).count();
-        away > 0 && away + lost >= usize::from(self.config.min_copies)
+        away > 0 && away + self.doubted().count() >= usize::from(self.config.min_copies)
     }
 
-    /// Since when a member may lack entries that it had acknowledged: it has lost its log, and its copies
-    /// are not restored yet. If such a member does not know a job, that proves nothing.
-    pub(crate) fn log_lost_at(&self, node: NodeId) -> Option<Duration> {
-        let known = self.peers.lost().get(&node).copied();
-        let is_blank = node == self.config.node && self.peers.is_blank();
-        // What an earlier process found out counts from the start of this one.
-        self.began.filter(|_| is_blank || known.is_some()).max(known)
+    /// Whether a member's answers count for a quorum. If a member in doubt lacks something, that proves nothing.
+    pub(crate) fn vouches(&self, node: NodeId) -> bool {
+        let is_unproved = node == self.config.node && self.peers.is_unproved();
+        !(is_unproved || self.peers.lost().contains(&node) || self.peers.has_reported(node))
     }
 
-    /// Whether a member may have seen a job within its time to live, and lost that with its log.
-    pub(crate) fn may_have_forgotten(&self, node: NodeId) -> bool {
-        self.log_lost_at(node).is_some_and(|since| self.now < since + self.config.job_ttl)
+    /// The members that answer, and are in doubt.
+    pub(crate) fn doubted(&self) -> impl Iterator<Item = NodeId> {
+        self.members.reachable.iter().copied().filter(|node| !self.vouches(*node))
+    }
+
+    /// Whether all members are among these nodes.
+    pub(crate) fn are_all(&self, nodes: &BTreeSet<NodeId>) -> bool {
+        let members = self.roster.known().filter(|node| nodes.contains(node)).count();
+        members >= self.expected_members().max(1)
+    }
+
+    /// Whether these nodes together have every acknowledged entry that any member has.
+    pub(crate) fn are_read_quorum(&self, nodes: &BTreeSet<NodeId>) -> bool {
+        let counts = |node: &NodeId| nodes.contains(node) && self.vouches(*node);
+        let others = self.expected_members() - self.roster.known().filter(counts).count();
+        others < self.config.min_copies.into() || self.are_all(nodes)
     }
 
     /// The members that are away, if they are so many that no irreversible step can come into force
@@ -463,17 +471,14 @@ pub(crate) mod tests {
         };
         facts.set_members(without(&all, "c"));
         assert!(!facts.misses_too_many());
-        facts.peers.has_lost_log("b".parse().unwrap(), facts.now);
+        facts.peers.has_lost_data("b".parse().unwrap());
         assert!(facts.misses_too_many());
         facts.set_members(without(&all, "b"));
         assert!(!facts.misses_too_many(), "the same member is away and has lost its log");
         facts.set_members(all.clone());
         assert!(!facts.misses_too_many(), "nobody is away who may have it");
-        // When all have been there for a while, copies are in place again.
-        for seconds in [1, 20] {
-            facts.peers.look(Duration::from_secs(seconds), true, true);
-        }
-        facts.set_members(without(&all, "b"));
+        facts.peers.is_refilled("b".parse().unwrap());
+        facts.set_members(without(&all, "c"));
         assert!(!facts.misses_too_many());
     }
 

@@ -24,6 +24,8 @@ pub struct Metrics {
     pub tasks: u64,
     /// Entries that are still to be moved to their owners.
     pub moving: u64,
+    /// Members that count for no quorum until they are refilled.
+    pub refilling: u64,
     /// Bytes of memory that jobs take, by purpose, and their limits.
     pub memory: [(&'static str, usize, usize); 6],
     /// The streams that this node coordinates.

@@ -21,6 +21,9 @@ use crate::clients::forwarding::Forwarding;
 use crate::clients::mapper::Mapper;
 use crate::cluster::link::Links;
 use crate::cluster::metadata_quorum::Keeping;
+use crate::cluster::refill::Refill;
+use crate::cluster::standing::Standings;
+use crate::cluster::state_transfer::StateTransfers;
 use crate::config::{Config, PlantedBug};
 use crate::effect::{Effect, StateFile};
 use crate::facts::Facts;
@@ -44,7 +47,7 @@ mod access;
 mod carry_out;
 mod completing;
 mod copies;
-mod damage;
+mod doubts;
 mod entries;
 mod forgetting;
 #[cfg(test)]
@@ -53,6 +56,7 @@ mod inspect;
 mod jobs;
 mod members;
 mod messages;
+mod refilling;
 mod restore;
 mod restoring;
 mod retiring;
@@ -87,6 +91,9 @@ pub struct Core {
     expiry: Expiry,
     state_files: StateFiles,
     keeping: Keeping,
+    refill: Refill,
+    standings: Standings,
+    state_transfers: StateTransfers,
     /// The state that is needed only until the log was read.
     restoring: Restoring,
     /// The purposes of the tasks under way.
@@ -124,6 +131,9 @@ impl Core {
             expiry: Expiry::default(),
             state_files: StateFiles::default(),
             keeping: Keeping::default(),
+            refill: Refill::default(),
+            standings: Standings::default(),
+            state_transfers: StateTransfers::default(),
             restoring: Restoring::default(),
             tasks: BTreeMap::new(),
             out: Outbox::new(config.boot),
@@ -210,7 +220,7 @@ impl Core {
             Input::Moved { segment, records } => self.on_moved(segment, &records),
             Input::Damaged(record, head) => {
                 if self.facts.ledger.damaged(record, &head) {
-                    self.on_damage();
+                    self.on_own_loss();
                 }
             }
             Input::AppendRefused(ticket) => self.on_append_refused(ticket),
@@ -261,6 +271,7 @@ impl Core {
         self.facts.ledger.measure(self.facts.now);
         self.look_at_links();
         self.tick_protocol();
+        self.tick_refill();
         self.tick_replicator();
         self.mapper.tick(&self.facts, &mut self.out);
         self.forwarding.tick(&self.facts, &mut self.out);
@@ -268,12 +279,7 @@ impl Core {
         self.tick_catch_up();
         self.tick_coordination();
         self.slot_tasks.tick(&self.facts, &mut self.out);
-        if self.facts.look_for_absent() {
-            self.handoff.sweep_now();
-        }
-        self.handoff.tick(&self.facts, &mut self.out);
-        self.transfers.peers().into_iter().for_each(|peer| self.serve(peer));
-        self.check_drained();
+        self.tick_copies();
         self.completion.tick(&self.facts, &mut self.out);
         self.coordination.tick_report(&self.facts, &mut self.out);
         self.queue.tick(&self.facts, &mut self.out);

@@ -185,6 +185,8 @@ fn core_metrics(snapshot: &Snapshot, sheet: &mut Sheet) {
     sheet.one("batches_waiting", "Batches that wait until their job may run", metrics.mapping);
     sheet.one("tasks", "Tasks of the workers that are under way or wait", metrics.tasks);
     sheet.one("entries_moving", "Entries still to be moved to their owners", metrics.moving);
+    let help = "Members that count for no quorum until they are refilled";
+    sheet.one("members_refilling", help, metrics.refilling);
     for (part, bytes, limit) in metrics.memory {
         let labels = [("part", part.to_owned())];
         let help = "Memory that jobs take";

@@ -2,9 +2,10 @@
 
 use std::fs::DirBuilder;
 use std::io;
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context, bail};
 use cortado_core::{Core, ENTRY_RECORD, RecordRef, StateFile};
@@ -23,6 +24,7 @@ const GENERATION: &str = "generation";
 pub(crate) const PEERS: &str = "peers";
 const PROBE: &str = "probe";
 const OWNER: &str = "owner";
+const ORIGINAL: &str = "original";
 
 /// State files of a node.
 #[derive(Clone)]
@@ -112,6 +114,22 @@ struct Owner {
     node: NodeId,
 }
 
+/// What tells a file from its copies. A snapshot of a whole file system keeps it.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct FileIdentity {
+    inode: u64,
+    /// Since the Unix epoch, if the file system knows it.
+    created: Option<Duration>,
+}
+
+impl FileIdentity {
+    fn of(file: &Path) -> io::Result<Self> {
+        let metadata = file.metadata()?;
+        let created = metadata.created().ok().and_then(|at| at.duration_since(UNIX_EPOCH).ok());
+        Ok(Self { inode: metadata.ino(), created })
+    }
+}
+
 /// A node's disk, opened and locked.
 pub struct Disk {
     storage: Arc<dyn Storage>,
@@ -188,6 +206,37 @@ impl Disk {
         Ok(())
     }
 
+    /// Puts the node in doubt if its folder is a copy, which may be out of date: if the operator says that it
+    /// `is_restored`, or if the owner's file is not the one that the last process had. Call it after
+    /// [`Self::restore_state`].
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn notice_copy(
+        &self,
+        folder: &Path,
+        is_restored: bool,
+        core: &mut Core,
+    ) -> anyhow::Result<()> {
+        let owner = folder.join(format!("state-{OWNER}"));
+        let found =
+            FileIdentity::of(&owner).with_context(|| format!("can't read {}", owner.display()))?;
+        let original: Option<FileIdentity> = self.state.read(ORIGINAL)?;
+        if is_restored || original.as_ref().is_some_and(|original| *original != found) {
+            self.note_loss(core)?;
+            tracing::warn!(
+                "the data folder is a copy: this node counts for no quorum until it is refilled"
+            );
+        }
+        if original.as_ref() == Some(&found) { Ok(()) } else { self.state.write(ORIGINAL, &found) }
+    }
+
+    /// The next process may not find out what this one has, so the loss is written down at once.
+    fn note_loss(&self, core: &mut Core) -> anyhow::Result<()> {
+        let (file, bytes) = core.has_lost_data();
+        Ok(self.state.0.write(&file.name(), &bytes)?)
+    }
+
     /// Opens the log and restores the core from it.
     ///
     /// # Errors
@@ -215,8 +264,14 @@ impl Disk {
         for damage in &report.damage {
             tracing::error!(?damage, "part of the log is damaged; peers refill it");
         }
+        if report.vanished > 0 {
+            tracing::error!(
+                segments = report.vanished,
+                "files of the log are gone; peers refill it"
+            );
+        }
         if report.has_lost_records() {
-            core.log_is_damaged();
+            self.note_loss(core)?;
         }
         for file in &report.quarantined {
             tracing::error!(%file, "set aside: not a segment of this log");
@@ -239,7 +294,7 @@ mod tests {
 
     #[test]
     fn no_two_state_files_have_one_name() {
-        let own = [GENERATION, PEERS, PROBE, OWNER, "log-id"].map(String::from);
+        let own = [GENERATION, PEERS, PROBE, OWNER, ORIGINAL, "log-id"].map(String::from);
         let all: Vec<_> = StateFile::all().map(StateFile::name).chain(own).collect();
         assert_eq!(all.iter().collect::<BTreeSet<_>>().len(), all.len(), "{all:?}");
     }

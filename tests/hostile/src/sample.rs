@@ -27,6 +27,7 @@ use cortado_protocol::peer::{
     Admission, EdgeCoverage, Fact, Hello, NotStored, PeerMessage, PlaceWish, RosterNews,
     StreamAdmission, Work,
 };
+use cortado_protocol::refill::{DiskMark, RefillRequest, RefillStep, Standing};
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stage::{Exchanged, PieceAt, StageMessage, Starvation};
 use cortado_protocol::stream::{
@@ -323,6 +324,8 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         }),
         empty(PeerMessage::Withdrawn { job, number: 4 }),
         empty(PeerMessage::Forgotten { job: JobId(8), proof: proof.clone() }),
+        keep(Fact::Tombstones(vec![(JobId(8), proof.clone())])),
+        keep(Fact::Promises { job, promises: Bytes::from_static(&[1, 4, 3, 0, 0, 0]) }),
         keep(Fact::Forgotten { job: JobId(8), proof }),
         keep(Fact::Access(access())),
         keep(Fact::Roster(roster.clone())),
@@ -418,6 +421,23 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::Access(access())),
         (work(Work::Views), to_postcard(&crate::views::request())),
         empty(PeerMessage::LogInDoubt),
+        empty(PeerMessage::Standing(Standing {
+            marks: vec![DiskMark { boot: 2, count: 3 }],
+            vouches: true,
+        })),
+        empty(PeerMessage::Refill(RefillRequest {
+            round: 2,
+            boot: 3,
+            step: RefillStep::Void,
+            has_lost: true,
+        })),
+        empty(PeerMessage::Refill(RefillRequest {
+            round: 4,
+            boot: 3,
+            step: RefillStep::Prove,
+            has_lost: false,
+        })),
+        empty(PeerMessage::Refilled { round: 2 }),
         empty(PeerMessage::AskHeld { job, round: 2 }),
         empty(PeerMessage::Held {
             job,

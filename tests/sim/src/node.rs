@@ -169,8 +169,9 @@ impl SimNode {
         let (log, recovery) = opened.ok()?;
         self.log_id = Some(LogId(recovery.log_id));
         core.set_log(LogId(recovery.log_id));
-        if recovery.report.has_lost_records() {
-            core.log_is_damaged();
+        if std::mem::take(&mut self.is_restored) || recovery.report.has_lost_records() {
+            let (file, bytes) = core.has_lost_data();
+            self.files.insert(file, (0, bytes));
         }
         let me = Identity {
             generation,

@@ -8,7 +8,7 @@ use syn::visit::{self, Visit};
 use crate::modules::Tree;
 
 /// The components, as in the documentation of the core's root.
-const COMPONENTS: [&str; 16] = [
+const COMPONENTS: [&str; 19] = [
     "jobs/admission",
     "clients/answers",
     "jobs/completion",
@@ -19,6 +19,9 @@ const COMPONENTS: [&str; 16] = [
     "storage/handoff",
     "cluster/metadata_quorum",
     "cluster/link",
+    "cluster/refill",
+    "cluster/standing",
+    "cluster/state_transfer",
     "clients/mapper",
     "storage/replicate",
     "storage/state_files",

@@ -92,6 +92,14 @@ impl Catalog {
         }
     }
 
+    /// A member is refilled: each census begins again.
+    pub(crate) fn count_again(&mut self, facts: &Facts, out: &mut Outbox) {
+        for listing in self.listings.values_mut() {
+            listing.open.clear();
+            listing.ask(facts, out);
+        }
+    }
+
     /// The client has left.
     pub(crate) fn client_left(&mut self, ticket: u64) {
         self.listings.remove(&ticket);

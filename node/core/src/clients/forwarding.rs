@@ -14,6 +14,7 @@ use cortado_protocol::client::{
 };
 use cortado_protocol::peer::PeerMessage;
 
+use crate::cluster::placement::names_of;
 use crate::facts::Facts;
 use crate::jobs::purpose::Asked;
 use crate::outbox::Outbox;
@@ -61,6 +62,7 @@ impl Question {
 struct Listing {
     ticket: u64,
     open: BTreeSet<NodeId>,
+    answered: BTreeSet<NodeId>,
     page: Page,
     until: Duration,
 }
@@ -139,6 +141,7 @@ impl Forwarding {
     ) {
         if let Some(listing) = self.listings.get_mut(&id) {
             listing.open.remove(&from);
+            listing.answered.insert(from);
             listing.page.add(from, response);
             return self.finish_listing(facts, out, id, false);
         }
@@ -228,7 +231,8 @@ impl Forwarding {
         let well = |node: &NodeId| *node == me || facts.members.ill.binary_search(node).is_err();
         let open: BTreeSet<_> = facts.members.reachable.iter().copied().filter(well).collect();
         let until = facts.now + ANSWER_WITHIN;
-        let listing = Listing { ticket, open: open.clone(), page: Page::of(&asked.request), until };
+        let (answered, page) = (BTreeSet::new(), Page::of(&asked.request));
+        let listing = Listing { ticket, open: open.clone(), answered, page, until };
         self.listings.insert(id, listing);
         for node in open {
             let (caller, request) = (asked.caller.clone(), Box::new(asked.request.clone()));
@@ -240,7 +244,17 @@ impl Forwarding {
         let Some(listing) = self.listings.get(&id) else { return };
         let over = listing.open.is_empty() || (tick && facts.now >= listing.until);
         if over && let Some(listing) = self.listings.remove(&id) {
-            out.reply(listing.ticket, listing.page.finish(), Bytes::new());
+            // Streams are found by this list, so a timeout must not shorten it.
+            let response = match listing.open.is_empty() || facts.are_read_quorum(&listing.answered)
+            {
+                true => listing.page.finish(),
+                false => {
+                    let silent = names_of(&Vec::from_iter(listing.open));
+                    let message = format!("{silent} did not list their jobs in time: try again");
+                    ClientResponse::error(ErrorKind::Unavailable, message)
+                }
+            };
+            out.reply(listing.ticket, response, Bytes::new());
         }
     }
 }

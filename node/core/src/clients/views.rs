@@ -2,7 +2,7 @@
 //! whether a member may be forgotten. The router calls these functions.
 
 use cortado_protocol::client::{
-    ClientError, ClusterView, ErrorKind, MemberState, Overdue, RingView,
+    ClientError, ClientResponse, ClusterView, ErrorKind, MemberState, Overdue, RingView,
 };
 use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, META_SLOT, NodeId, Slot};
@@ -11,10 +11,11 @@ use crate::cluster::placement::names_of;
 use crate::facts::Facts;
 use crate::jobs::expiry::{self, Works};
 
-/// The members, as this node sees them.
-pub(crate) fn cluster(facts: &Facts, works: Works<'_>) -> ClusterView {
+/// The members, as this node sees them. Its own refill waits for the `awaited` ones.
+pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> ClusterView {
     let config = &facts.config;
     let mut members = facts.told.views.clone();
+    let away: Vec<_> = facts.unreached().collect();
     for member in &mut members {
         if member.id == config.node {
             member.jobs = Some(facts.ledger.jobs().count() as u32);
@@ -34,7 +35,16 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>) -> ClusterView {
             member.reason =
                 Some(format!("new, takes no roles until {needed} older members know it"));
         }
+        if member.state == MemberState::Alive && !facts.vouches(member.id) {
+            let awaited = if member.id == config.node { awaited } else { &away };
+            member.reason.get_or_insert_with(|| being_refilled(awaited));
+        }
     }
+    // The first members prove to each other that they have nothing. Until then none of them may fail.
+    let is_forming = facts.doubted().next().is_some()
+        && facts.config.protocols.newest.min(facts.in_force().unwrap_or(u32::MAX)) >= 24
+        && facts.agreement.fixed().is_none()
+        && away.is_empty();
     let away = facts.lacks_members();
     let overdue = away.map(|away| Overdue { jobs: expiry::overdue(facts, works), away });
     let overdue = overdue.filter(|overdue| overdue.jobs > 0);
@@ -45,11 +55,29 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>) -> ClusterView {
         min_copies: config.min_copies,
         slots: config.slots,
         expected_nodes: facts.expected_members() as u16,
-        formed: facts.roster.known().len() >= facts.expected_members(),
+        formed: facts.roster.known().len() >= facts.expected_members() && !is_forming,
         members,
         supervisor: None,
         crash_looping: Vec::new(),
         overdue,
+    }
+}
+
+fn being_refilled(awaited: &[NodeId]) -> String {
+    let waits = (!awaited.is_empty()).then(|| format!("; waits for {}", names_of(awaited)));
+    format!("being refilled, counts for no quorum{}", waits.unwrap_or_default())
+}
+
+/// Adds the cause to the answer "unavailable", if a quorum is missing because of members in doubt.
+pub(crate) fn explain_doubt(facts: &Facts, response: &mut ClientResponse) {
+    let ClientResponse::Error(error) = response else { return };
+    let (doubted, away) = (Vec::from_iter(facts.doubted()), Vec::from_iter(facts.unreached()));
+    let is_cause = facts.misses_too_many() && !doubted.is_empty() && !away.is_empty();
+    if error.kind == ErrorKind::Unavailable && is_cause {
+        let (doubted, away) = (names_of(&doubted), names_of(&away));
+        error.message += &format!(
+            "; {doubted} must be refilled, so start {away}: the last copy of some data may be there"
+        );
     }
 }
 

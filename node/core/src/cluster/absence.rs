@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cortado_protocol::client::MemberState;
 use cortado_protocol::{JobId, NodeId};
 
 use crate::cluster::placement::{Members, Placement, Placements};
@@ -31,12 +30,9 @@ impl Absence {
         members: &Members,
         known: impl Iterator<Item = NodeId>,
     ) -> bool {
-        let drains = |node| {
-            let mut views = members.views.iter();
-            views.any(|view| view.id == node && view.state == MemberState::Draining)
-        };
         let is_live = |node: &NodeId| members.live.binary_search(node).is_ok();
-        let away: Vec<_> = known.filter(|node| !is_live(node) && !drains(*node)).collect();
+        let away: Vec<_> =
+            known.filter(|node| !is_live(node) && !members.is_draining(*node)).collect();
         self.since.retain(|node, _| away.contains(node));
         for node in away {
             self.since.entry(node).or_insert(now);

@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn a_disk_that_was_lost_meanwhile_counts_neither_for_the_answer_nor_in_it() {
         counts_not(|facts| {
-            facts.peers.identify(&hello("b", 2), facts.now);
+            facts.peers.identify(&hello("b", 2));
         });
     }
 
@@ -137,7 +137,7 @@ mod tests {
     fn counts_not(happens: impl FnOnce(&mut Facts)) {
         let (mut facts, mut out) = (facts_of(&["a", "b", "c"]), Outbox::new(1));
         facts.roster.see(Duration::ZERO, &facts.members.clone(), 0);
-        facts.peers.identify(&hello("b", 1), facts.now);
+        facts.peers.identify(&hello("b", 1));
         let mut keeping = Keeping::default();
         let fact = Fact::Access(facts.access.clone());
         keeping.keep(&facts, &mut out, fact, vec![Waiting::Here(7)]);

@@ -1,7 +1,7 @@
-//! What the peers say about themselves in their hellos, and which links are up. The router keeps it
-//! among the facts.
+//! What the peers say about themselves in their hellos, which links are up, and which members are in doubt. The
+//! router keeps it among the facts.
 //!
-//! The file on disk says which log each peer had, and which peers have lost one. Without it, a lost disk
+//! The file on disk says which log each peer had, and which members have lost data. Without it, a lost disk
 //! would go unnoticed if all nodes were restarted before its node returned.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +12,7 @@ use cortado_protocol::peer::Hello;
 use cortado_protocol::{LogId, NodeId, frame};
 use serde::{Deserialize, Serialize};
 
-/// Time with all members present after which the copies that a member lost with its log are restored.
+/// Before protocol 24: the time with all members present after which a doubt ends.
 const REPLACED_AFTER: Duration = Duration::from_secs(10);
 
 /// How a hello differs from the peer's last one.
@@ -33,7 +33,7 @@ pub(crate) enum IdentityChange {
 struct PeersFile {
     logs: BTreeMap<NodeId, LogId>,
     lost: BTreeSet<NodeId>,
-    is_blank: bool,
+    is_unproved: bool,
 }
 
 /// The identities of the peers, and the links that are up.
@@ -44,14 +44,15 @@ pub(crate) struct Peers {
     /// The last log of each peer that this node or its earlier processes know.
     logs: BTreeMap<NodeId, LogId>,
     linked: BTreeSet<NodeId>,
-    /// Members that have lost their log, and whose copies may not be restored yet, each with the time when
-    /// this node learned of it.
-    lost: BTreeMap<NodeId, Duration>,
-    /// Since when no member is away.
+    /// Members that have lost data: this node until it is refilled, and a peer until it has begun its refill.
+    lost: BTreeSet<NodeId>,
+    /// Peers that say that they are in doubt. They tell each new process again.
+    reported: BTreeSet<NodeId>,
+    /// Since when no member is away, and no doubt has begun.
     complete_since: Option<Duration>,
-    /// Whether this node started with an empty log and was not linked to all members since: one of them
-    /// may know another log of this node.
-    is_blank: bool,
+    /// Whether this node is in doubt without knowing of a loss of its own: it has started with an empty log, or a
+    /// member has gone without handing over.
+    is_unproved: bool,
     /// Whether [`PeersFile`] has changed since it was written.
     is_changed: bool,
 }
@@ -62,15 +63,14 @@ impl Peers {
     /// # Errors
     /// If it is not what [`Self::encode`] wrote.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, frame::FrameError> {
-        let PeersFile { logs, lost, is_blank } = frame::from_postcard(bytes)?;
-        let lost = lost.into_iter().map(|node| (node, Duration::ZERO)).collect();
-        Ok(Self { logs, lost, is_blank, ..Self::default() })
+        let PeersFile { logs, lost, is_unproved } = frame::from_postcard(bytes)?;
+        Ok(Self { logs, lost, is_unproved, ..Self::default() })
     }
 
     /// The file for the next process.
     pub(crate) fn encode(&self) -> Bytes {
-        let (logs, lost) = (self.logs.clone(), self.lost.keys().copied().collect());
-        frame::to_postcard(&PeersFile { logs, lost, is_blank: self.is_blank })
+        let (logs, lost) = (self.logs.clone(), self.lost.clone());
+        frame::to_postcard(&PeersFile { logs, lost, is_unproved: self.is_unproved })
     }
 
     /// Whether the file has to be written again. Returns true once for each change.
@@ -78,25 +78,25 @@ impl Peers {
         std::mem::take(&mut self.is_changed)
     }
 
-    /// This node's log was read, and is empty.
-    pub(crate) fn log_is_empty(&mut self) {
-        self.is_changed |= !self.is_blank;
-        self.is_blank = true;
+    /// This node is in doubt, although it may have lost nothing.
+    pub(crate) fn needs_proof(&mut self) {
+        self.is_changed |= !self.is_unproved;
+        self.is_unproved = true;
     }
 
-    /// Whether this node started with an empty log, and some member may know another log of it.
-    pub(crate) fn is_blank(&self) -> bool {
-        self.is_blank
+    /// Whether this node is in doubt for that reason. It may not know all members then.
+    pub(crate) fn is_unproved(&self) -> bool {
+        self.is_unproved
     }
 
     /// Stores a peer's identity; returns how it differs from the last one.
-    pub(crate) fn identify(&mut self, hello: &Hello, now: Duration) -> IdentityChange {
+    pub(crate) fn identify(&mut self, hello: &Hello) -> IdentityChange {
         let boot = self.boots.insert(hello.node, hello.boot);
         let log = self.logs.insert(hello.node, hello.log);
         self.is_changed |= log != Some(hello.log);
         match boot {
             _ if log.is_some_and(|log| log != hello.log) => {
-                self.has_lost_log(hello.node, now);
+                self.has_lost_data(hello.node);
                 IdentityChange::OtherLog
             }
             None => IdentityChange::New,
@@ -105,31 +105,62 @@ impl Peers {
         }
     }
 
-    /// A member, perhaps this node, has begun again with an empty log.
-    pub(crate) fn has_lost_log(&mut self, node: NodeId, now: Duration) {
-        self.is_changed |= !self.lost.contains_key(&node);
-        self.lost.entry(node).or_insert(now);
+    /// A member, perhaps this node, has lost its log or a part of it.
+    pub(crate) fn has_lost_data(&mut self, node: NodeId) {
+        self.is_changed |= self.lost.insert(node);
         self.complete_since = None;
     }
 
-    /// Members whose copies may be lost and not restored yet, and since when this node knows that.
-    pub(crate) fn lost(&self) -> &BTreeMap<NodeId, Duration> {
+    /// The members whose loss this node has to remember.
+    pub(crate) fn lost(&self) -> &BTreeSet<NodeId> {
         &self.lost
     }
 
-    /// Drops the list of lost logs once all members were present for [`REPLACED_AFTER`]. Once all are
-    /// linked, this node is not blank any more: a member that knew another log of it would have said so.
-    pub(crate) fn look(&mut self, now: Duration, all_there: bool, all_linked: bool) {
-        if !all_there {
+    /// A peer says that it is in doubt; returns whether that is news.
+    pub(crate) fn reports_doubt(&mut self, peer: NodeId) -> bool {
+        let is_news = self.reported.insert(peer);
+        self.complete_since = self.complete_since.filter(|_| !is_news);
+        is_news
+    }
+
+    /// Whether a peer has said that last.
+    pub(crate) fn has_reported(&self, peer: NodeId) -> bool {
+        self.reported.contains(&peer)
+    }
+
+    /// A peer says that it vouches. That does not clear it of a loss of which it knows nothing.
+    pub(crate) fn withdraws_doubt(&mut self, peer: NodeId) {
+        self.reported.remove(&peer);
+    }
+
+    /// A process of a peer is being refilled. Returns whether the peer knows of every loss that this node has seen;
+    /// from then on the peer remembers it.
+    pub(crate) fn begins_refill(&mut self, peer: NodeId, boot: u64, has_lost: bool) -> bool {
+        if has_lost && self.boots.get(&peer) == Some(&boot) && self.lost.remove(&peer) {
+            self.reported.insert(peer);
+            self.is_changed = true;
+        }
+        !self.lost.contains(&peer)
+    }
+
+    /// This node's doubt is over.
+    pub(crate) fn is_refilled(&mut self, me: NodeId) {
+        self.lost.remove(&me);
+        (self.is_unproved, self.is_changed) = (false, true);
+    }
+
+    /// The rule of the protocols without proofs: doubts end once all members were linked for [`REPLACED_AFTER`]. A node
+    /// that knows of no loss does not wait: a member that knew another log of it would have said so.
+    pub(crate) fn end_doubts_by_time(&mut self, now: Duration, are_all_linked: bool) {
+        if !are_all_linked {
             self.complete_since = None;
             return;
         }
-        if self.is_blank && all_linked {
-            (self.is_blank, self.is_changed) = (false, true);
-        }
+        self.is_changed |= std::mem::take(&mut self.is_unproved);
         if now >= *self.complete_since.get_or_insert(now) + REPLACED_AFTER {
             self.is_changed |= !self.lost.is_empty();
             self.lost.clear();
+            self.reported.clear();
         }
     }
 
@@ -167,7 +198,7 @@ mod tests {
     #[test]
     fn a_lost_disk_is_distinguished_from_a_restart() {
         let mut peers = Peers::default();
-        let mut identify = |hello: &Hello| peers.identify(hello, Duration::ZERO);
+        let mut identify = |hello: &Hello| peers.identify(hello);
         assert_eq!(identify(&hello(1, 1)), IdentityChange::New);
         assert_eq!(identify(&hello(1, 1)), IdentityChange::Same);
         assert_eq!(identify(&hello(2, 1)), IdentityChange::Restarted);
@@ -179,22 +210,22 @@ mod tests {
     #[test]
     fn a_lost_disk_is_noticed_and_remembered_by_later_processes() {
         let mut peers = Peers::default();
-        peers.log_is_empty();
-        peers.identify(&hello(1, 1), Duration::ZERO);
+        peers.needs_proof();
+        peers.identify(&hello(1, 1));
         assert!(peers.take_changed() && !peers.take_changed());
         let mut next = Peers::decode(&peers.encode()).unwrap();
-        assert!(next.is_blank() && next.lost().is_empty());
-        next.look(Duration::ZERO, true, true);
-        assert!(next.take_changed() && !next.is_blank());
-        assert_eq!(next.identify(&hello(1, 1), Duration::ZERO), IdentityChange::New);
+        assert!(next.is_unproved() && next.lost().is_empty());
+        next.end_doubts_by_time(Duration::ZERO, true);
+        assert!(next.take_changed() && !next.is_unproved());
+        assert_eq!(next.identify(&hello(1, 1)), IdentityChange::New);
         assert!(!next.take_changed());
         let mut last = Peers::decode(&next.encode()).unwrap();
-        assert_eq!(last.identify(&hello(2, 7), Duration::ZERO), IdentityChange::OtherLog);
+        assert_eq!(last.identify(&hello(2, 7)), IdentityChange::OtherLog);
         assert!(last.take_changed());
         let mut last = Peers::decode(&last.encode()).unwrap();
         assert_eq!(last.lost().len(), 1);
-        last.look(Duration::ZERO, true, true);
-        last.look(REPLACED_AFTER, true, true);
+        last.end_doubts_by_time(Duration::ZERO, true);
+        last.end_doubts_by_time(REPLACED_AFTER, true);
         assert!(last.take_changed() && last.lost().is_empty());
     }
 }

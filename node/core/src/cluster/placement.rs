@@ -70,6 +70,12 @@ impl Members {
         }
     }
 
+    /// Whether a member hands over in order to leave.
+    pub(crate) fn is_draining(&self, node: NodeId) -> bool {
+        let drains = cortado_protocol::client::MemberState::Draining;
+        self.views.iter().any(|view| view.id == node && view.state == drains)
+    }
+
     /// The member's generation, if the view has it.
     #[must_use]
     pub fn generation(&self, node: NodeId) -> Option<u64> {

@@ -7,7 +7,7 @@
 //! time to live. Otherwise it writes down that it agrees, and takes nothing new of the job until it
 //! knows the outcome. The end is *in force* once enough members have agreed
 //! ([`cortado_protocol::expiry::needed`]): so many that one of them has each acknowledged batch. So a member
-//! that has lost its log does not count until copies are in place again, or the time to live is over.
+//! in doubt does not count.
 //!
 //! ```text
 //! coordinator                         member
@@ -141,6 +141,11 @@ impl Expiry {
         looked.reopen = self.repeat_answers(facts, out);
         self.propose(facts, out, works);
         looked
+    }
+
+    /// A member is refilled: the members may have agreed without knowing what they know now.
+    pub(crate) fn count_again(&mut self, facts: &Facts, out: &mut Outbox) {
+        self.give_up_proposals(facts, out, Reason::Expired, Duration::ZERO);
     }
 
     /// Withdraws proposals that too few members answered in time; returns their jobs.
@@ -285,8 +290,7 @@ impl Expiry {
         // A member that has lost its log does not know what it had acknowledged, and one that has left since
         // does not stand for those that are still there.
         let vouches = |node: &&NodeId| {
-            is_member(node)
-                && (proposal.reason == Reason::Deleted || !facts.may_have_forgotten(**node))
+            is_member(node) && (proposal.reason == Reason::Deleted || facts.vouches(**node))
         };
         if proposal.accepted.iter().filter(vouches).count() < wanted {
             return None;
@@ -334,7 +338,7 @@ pub(crate) fn agrees(
         out.send(from, PeerMessage::Expiring { job, number, answer });
         return false;
     }
-    !facts.may_have_forgotten(facts.config.node)
+    facts.vouches(facts.config.node)
 }
 
 /// Sends this node's agreement to the proposer.

@@ -443,18 +443,16 @@ impl SlotTasks {
         self.exchange.retain(facts, (coordinator, job), wanted);
     }
 
-    /// A fetch of some work ended; returns whether the round was one of them.
+    /// A fetch of some work ended; returns that work, if the round was one of its own.
     pub(crate) fn fetched(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         from: NodeId,
         round: u64,
-    ) -> bool {
+    ) -> Option<WorkKey> {
         let waits = |work: &SlotWork| work.asking.as_ref().is_some_and(|a| a.round == round);
-        let Some(key) = self.all.iter().find(|(_, w)| waits(w)).map(|(key, _)| *key) else {
-            return false;
-        };
+        let key = self.all.iter().find(|(_, w)| waits(w)).map(|(key, _)| *key)?;
         let missing = self.all[&key].gaps_of(facts, self.all[&key].awaited);
         let gaps = numbers(&missing);
         let pages = peer::pages(missing).len();
@@ -469,7 +467,7 @@ impl SlotTasks {
             work.page = 0;
         }
         self.advance(facts, out, key);
-        true
+        Some(key)
     }
 
     /// An entry of the job is durable here, or is not being written any more.

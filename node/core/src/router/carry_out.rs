@@ -5,6 +5,7 @@ use cortado_protocol::NodeId;
 use cortado_protocol::peer::PeerMessage;
 
 use super::Core;
+use crate::clients::views;
 use crate::cluster::link::{Beyond, Pushed};
 use crate::cluster::undeliverable;
 use crate::effect::Effect;
@@ -19,6 +20,10 @@ impl Core {
                 Out::Run(id, task, purpose) => {
                     self.tasks.insert(id, purpose);
                     self.effects.push(Effect::Run(id, task));
+                }
+                Out::Effect(Effect::Reply(ticket, mut response, tail)) => {
+                    views::explain_doubt(&self.facts, &mut response);
+                    self.effects.push(Effect::Reply(ticket, response, tail));
                 }
                 Out::Effect(effect) => self.effects.push(effect),
             }
@@ -39,8 +44,15 @@ impl Core {
         if !is_linked && !self.facts.members.is_reachable(to) {
             return;
         }
+        if let Some(preface) = self.preface(to, &message) {
+            self.push(to, preface, &Bytes::new());
+        }
+        self.push(to, message, &tail);
+    }
+
+    fn push(&mut self, to: NodeId, message: PeerMessage, tail: &Bytes) {
         let beyond = self.beyond(&message);
-        match self.links.push(to, message, &tail, beyond) {
+        match self.links.push(to, message, tail, beyond) {
             Pushed::Write(frame) => self.effects.push(Effect::Send(to, frame)),
             Pushed::Waits => {}
             Pushed::Dropped => self.handoff.offer_to(&self.facts, to),

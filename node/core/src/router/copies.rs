@@ -11,6 +11,15 @@ use crate::jobs::task::TaskOutput;
 use crate::storage::handoff::Have;
 
 impl Core {
+    pub(super) fn tick_copies(&mut self) {
+        if self.facts.look_for_absent() {
+            self.handoff.sweep_now();
+        }
+        self.handoff.tick(&self.facts, &mut self.out);
+        self.transfers.peers().into_iter().for_each(|peer| self.serve(peer));
+        self.check_drained();
+    }
+
     /// A holder offers entries. It is notified first of those that no node needs any more.
     pub(super) fn on_offer(
         &mut self,
@@ -89,13 +98,14 @@ impl Core {
         lost_log: bool,
     ) {
         if lost_log {
-            self.facts.peers.has_lost_log(from, self.facts.now);
+            self.on_doubt(from);
         }
         if let Some(idle_ms) = idle_ms {
             self.job_was_idle(job, Duration::from_millis(idle_ms));
         }
-        if self.slot_tasks.fetched(&self.facts, &mut self.out, from, round) {
-            return;
+        if let Some((_, attempt)) = self.slot_tasks.fetched(&self.facts, &mut self.out, from, round)
+        {
+            return self.streams.on_gathered(from, job, attempt);
         }
         let knows_job = idle_ms.is_some();
         match self.answers.fetched(&self.facts, &mut self.out, (from, knows_job), job, round) {
@@ -112,7 +122,10 @@ impl Core {
     /// This node leaves once the others have everything and have acknowledged its last messages. So
     /// the outbox is carried out first.
     pub(super) fn check_drained(&mut self) {
-        let replicating = self.replicator.is_busy();
+        if !self.handoff.is_draining() {
+            return;
+        }
+        let replicating = !self.hand_over_state() || self.replicator.is_busy();
         if self.handoff.is_drained(&self.facts, replicating, &mut self.out) {
             self.carry_out();
             let mut peers = self.facts.members.reachable.iter();

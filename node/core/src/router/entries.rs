@@ -89,6 +89,7 @@ impl Core {
         let mut keys: Vec<_> = durable.iter().map(|durable| durable.key).collect();
         keys.dedup();
         self.apply(durable);
+        self.standings.wrote();
         for key in &keys {
             self.handoff.offer_foreign(&self.facts, *key);
         }

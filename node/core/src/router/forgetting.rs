@@ -124,6 +124,11 @@ impl Core {
             }
             Then::DropRetired(job) => self.drop_retired(job),
             Then::RosterWritten(members) => self.roster_written(members),
+            Then::BeginRefill => self.begin_refill(),
+            Then::TellStanding => {
+                self.standings.saved();
+                self.spread_standing();
+            }
             Then::TellRoster => self.tell_roster(),
             Then::SayKept { to, number } => self.out.send(to, PeerMessage::Kept { number }),
         }
@@ -162,31 +167,48 @@ impl Core {
         }
     }
 
-    /// A client of another node waits until enough members have written this fact down.
+    /// Another node waits until this one has written a fact down.
     pub(super) fn on_keep(&mut self, from: NodeId, number: u64, fact: Fact) {
-        let file = match fact {
-            Fact::Forgotten { job, proof } => {
-                self.on_forgotten(from, job, proof);
-                if !self.is_forgotten(job) {
-                    return;
-                }
-                StateFile::of_tombstone(job)
-            }
-            Fact::Access(list) => {
-                self.on_access(&list);
-                StateFile::Access
-            }
-            Fact::Roster(news) => {
-                // This node vouches for new members already, and would count twice.
-                if from != self.facts.config.node {
-                    self.on_roster(from, &news);
-                }
-                StateFile::Members
-            }
-        };
+        let Some(file) = self.take_fact(from, fact) else { return };
+        self.standings.wrote();
         if let Some(then) = self.state_files.once_saved(file, Then::SayKept { to: from, number }) {
             self.follow(then);
         }
+    }
+
+    /// Returns the file of a fact, unless the fact is refused.
+    fn take_fact(&mut self, from: NodeId, fact: Fact) -> Option<StateFile> {
+        match fact {
+            Fact::Forgotten { job, proof } => self.on_tombstones(from, vec![(job, proof)]),
+            Fact::Tombstones(page) => self.on_tombstones(from, page),
+            Fact::Promises { job, promises } => {
+                self.on_promises(from, job, &promises).then_some(StateFile::Retention)
+            }
+            Fact::Access(list) => {
+                self.on_access(&list);
+                Some(StateFile::Access)
+            }
+            // This node vouches for new members already, and would count twice.
+            Fact::Roster(_) if from == self.facts.config.node => Some(StateFile::Members),
+            Fact::Roster(news) => {
+                self.on_roster(from, &news);
+                Some(StateFile::Members)
+            }
+        }
+    }
+
+    /// Returns the file of these tombstones, if they share one and all are proofs.
+    fn on_tombstones(&mut self, from: NodeId, page: Vec<(JobId, Forgotten)>) -> Option<StateFile> {
+        let file = StateFile::of_tombstone(page.first()?.0);
+        for (job, proof) in page {
+            if StateFile::of_tombstone(job) != file
+                || !expiry::is_proof(&self.facts, from, job, &proof)
+            {
+                return None;
+            }
+            self.on_forgotten(from, job, proof);
+        }
+        Some(file)
     }
 
     /// The log may drop all records of a job.
@@ -200,6 +222,7 @@ impl Core {
     fn forget(&mut self, job: JobId, proof: Forgotten) {
         let reason = proof.reason;
         self.facts.ledger.forget(job, proof);
+        self.state_transfers.add(job);
         let agreed = self.facts.jobs.forget(job);
         self.coordination.forget(job);
         self.streams.forget(&mut self.out, job);

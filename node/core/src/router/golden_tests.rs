@@ -7,9 +7,10 @@ use cortado_protocol::access::{Access, Token};
 use cortado_protocol::crash::{Cause, Crash};
 use cortado_protocol::expiry::{Forgotten, Reason};
 use cortado_protocol::frame::to_postcard;
+use cortado_protocol::refill::DiskMark;
 use cortado_protocol::rights::Role;
 use cortado_protocol::stream::Floors;
-use cortado_protocol::{Edge, JobId};
+use cortado_protocol::{Edge, JobId, NodeId};
 use golden::{Format, Golden};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -39,6 +40,7 @@ fn state_files_have_their_released_bytes() {
         (StateFile::Access, encode(&mut golden, &access())),
         (StateFile::Crashes, encode(&mut golden, &crashes())),
         (StateFile::Protocol, encode(&mut golden, &23_u32)),
+        (StateFile::Marks, encode(&mut golden, &marks())),
     ];
     for (file, bytes) in &files {
         golden.bytes(&file.name(), bytes);
@@ -116,11 +118,15 @@ fn roster() -> Roster {
 
 fn peers() -> Peers {
     let mut peers = Peers::default();
-    peers.identify(&hello("b", 2), Duration::ZERO);
-    peers.identify(&hello("c", 3), Duration::ZERO);
-    peers.has_lost_log(node("c"), Duration::ZERO);
-    peers.log_is_empty();
+    peers.identify(&hello("b", 2));
+    peers.identify(&hello("c", 3));
+    peers.has_lost_data(node("c"));
+    peers.needs_proof();
     peers
+}
+
+fn marks() -> (Vec<DiskMark>, Vec<(NodeId, DiskMark)>) {
+    (vec![DiskMark { boot: 2, count: 3 }], vec![(node("b"), DiskMark { boot: 4, count: 5 })])
 }
 
 fn retention() -> Retention {

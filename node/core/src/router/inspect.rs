@@ -24,6 +24,7 @@ impl Core {
             || self.answers.is_busy()
             || self.slot_tasks.is_busy()
             || self.handoff.is_busy()
+            || self.refill.is_busy(&self.facts)
             || !self.coordination.is_empty()
             || !self.streams.is_empty()
             || self.mapper.is_waiting();
@@ -60,7 +61,8 @@ impl Core {
     }
 
     pub(super) fn show_cluster(&mut self, ticket: u64) {
-        let view = views::cluster(&self.facts, &|job| self.works(job));
+        let awaited = self.refill.awaited(&self.facts);
+        let view = views::cluster(&self.facts, &|job| self.works(job), &awaited);
         let versions = frame::to_postcard(&self.versions());
         self.out.reply(ticket, ClientResponse::Cluster(view), versions);
     }
@@ -90,6 +92,7 @@ impl Core {
             mapping: self.mapper.waiting(),
             tasks: self.tasks.len() as u64,
             moving: self.handoff.moves(&self.facts).iter().map(|(_, _, entries)| entries).sum(),
+            refilling: self.facts.doubted().count() as u64,
             streams: self.streams.metrics(&self.facts),
             memory: self.memory(),
             ..Metrics::default()
@@ -147,10 +150,11 @@ impl Core {
         self.facts.ledger.is_forgotten(job)
     }
 
-    /// Whether this node or a member may have lost its log, and its copies may not be restored yet, for tests.
+    /// Whether this node or a member is in doubt, for tests.
     #[must_use]
     pub fn doubts_a_log(&self) -> bool {
-        self.facts.peers.is_blank() || !self.facts.peers.lost().is_empty()
+        let mut members = self.facts.roster.known().chain([self.facts.config.node]);
+        members.any(|node| !self.facts.vouches(node))
     }
 
     /// Whether a member has joined or returned, and takes no roles yet, for tests.

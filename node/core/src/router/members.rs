@@ -32,9 +32,6 @@ impl Core {
 
     /// Checks the links, pings idle ones, and passes over members whose links do not work.
     pub(super) fn look_at_links(&mut self) {
-        let all_there = self.facts.away() == 0;
-        let all_linked = self.facts.others().all(|peer| self.facts.peers.is_linked(peer));
-        self.facts.peers.look(self.facts.now, all_there, all_linked);
         let (links, peers) = (&self.links, &self.facts.peers);
         let link =
             |node| Link { is_up: peers.is_linked(node), oldest: links.oldest_unacknowledged(node) };
@@ -63,10 +60,10 @@ impl Core {
         let members = self.facts.reach.effective(&told, self.facts.config.min_copies.into());
         let half_reached = self.facts.half_reached().to_vec();
         let before = self.facts.set_members(members);
-        let members = &self.facts.members;
+        let members = self.facts.members.clone();
         for peer in before.reachable.iter().filter(|peer| !members.is_reachable(**peer)) {
             self.links.give_up(*peer);
-            self.transfers.give_up(*peer);
+            self.give_up_transfers(*peer);
         }
         // This node has a new generation: the others had considered it down for a while.
         let renewed = before.generation(me) != members.generation(me);
@@ -78,7 +75,7 @@ impl Core {
         let back = members.reachable.iter().copied().filter(|peer| !before.is_reachable(*peer));
         for peer in back.collect::<Vec<_>>() {
             if self.facts.peers.is_linked(peer) {
-                self.tell_standing(peer);
+                self.tell_common_facts(peer);
             }
         }
         self.after_change();
@@ -133,17 +130,16 @@ impl Core {
         }
         self.on_identity(hello);
         self.handoff.offer_to(&self.facts, hello.node);
-        self.tell_standing(hello.node);
+        self.tell_common_facts(hello.node);
     }
 
     /// Sends a peer what all members have to know: its link is new, or the peer was considered down for
     /// a while and has lost what it was sent then (seed 456).
-    fn tell_standing(&mut self, peer: NodeId) {
+    fn tell_common_facts(&mut self, peer: NodeId) {
         if let Some(version) = self.facts.agreement.fixed() {
             self.out.send(peer, PeerMessage::InForce(version));
         }
         self.out.send(peer, PeerMessage::Roster(self.facts.roster.news()));
-        self.tell_doubt(peer);
         if !self.facts.access.is_empty() {
             self.out.send(peer, PeerMessage::Access(self.facts.access.clone()));
         }
@@ -152,19 +148,16 @@ impl Core {
     /// A peer has sent its identity. If the peer lost its log, its acknowledgements are dropped first.
     /// Then the requests and entries that it lost are sent again.
     fn on_identity(&mut self, hello: &Hello) {
-        let change = self.facts.peers.identify(hello, self.facts.now);
+        let change = self.facts.peers.identify(hello);
         if matches!(change, IdentityChange::New | IdentityChange::Same) {
             return;
         }
-        self.transfers.give_up(hello.node);
+        self.give_up_transfers(hello.node);
+        self.standings.after_restart(hello.node);
         self.coordination.after_restart(hello.node);
         self.streams.after_restart(hello.node);
         if change == IdentityChange::OtherLog {
-            tracing::warn!(peer = %hello.node, "returned with another log: its copies count no more");
-            self.facts.roster.lost(hello.node);
-            self.replicator.void(&self.facts, hello.node);
-            self.handoff.void(hello.node);
-            self.out.send(hello.node, PeerMessage::LogLost);
+            return self.on_loss_of(hello.node);
         }
         self.replicator.resend_to(&self.facts, &mut self.out, hello.node);
         self.handoff.offer_again(&self.facts, hello.node);
@@ -172,7 +165,15 @@ impl Core {
 
     /// A member sends its roster.
     pub(super) fn on_roster(&mut self, from: NodeId, told: &RosterNews) {
+        let (before, barred) =
+            (Vec::from_iter(self.facts.roster.known()), self.facts.roster.barred());
         if self.facts.roster.hear(from, told) {
+            // The certificates of a forgotten member are barred.
+            let is_forgotten = self.facts.roster.barred() != barred;
+            let mut left = before.into_iter().filter(|node| self.facts.roster.has_left(*node));
+            if left.any(|node| is_forgotten || !self.facts.vouches(node)) {
+                self.after_loss_of_member();
+            }
             self.save_roster();
             self.tell_departed();
             self.take_members();
@@ -229,6 +230,7 @@ impl Core {
         }
         tracing::warn!(%node, "forgotten: it counts no more, and its certificate opens nothing");
         self.facts.roster.forget(node);
+        self.after_loss_of_member();
         self.tell_departed();
         self.save_roster();
         let roster = Fact::Roster(self.facts.roster.news());

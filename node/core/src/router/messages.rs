@@ -91,14 +91,12 @@ impl Core {
             // Streams.
             PeerMessage::Committed { job, batches } => self.on_committed(job, batches),
             PeerMessage::AskHeld { job, round } => {
-                self.tell_doubt(from);
                 self.out.send(from, held_here(&self.facts, job, round));
             }
             PeerMessage::Held { job, round, ends, retired_ms } => {
                 self.on_held(from, job, round, &Held { ends: Cut::from_iter(ends), retired_ms });
             }
             PeerMessage::Retire { job, before_ms, generation } => {
-                self.tell_doubt(from);
                 self.on_retire(from, job, (before_ms, generation));
             }
             PeerMessage::Retiring { job, before_ms, generation, outputs, publishers } => {
@@ -108,7 +106,6 @@ impl Core {
             }
             PeerMessage::Retired { job, floors } => self.on_retired(from, job, floors),
             PeerMessage::Freeze { job, edge, from: first, round } => {
-                self.tell_doubt(from);
                 self.on_freeze(from, job, Question { edge, from: first, round }, &tail);
             }
             PeerMessage::Frozen { job, edge: _, round, held } => {
@@ -122,13 +119,15 @@ impl Core {
             }
             PeerMessage::Access(access) => self.on_access(&access),
             PeerMessage::Keep { number, fact } => self.on_keep(from, number, *fact),
-            PeerMessage::Kept { number } => {
-                self.keeping.on_kept(&self.facts, &mut self.out, from, number);
-            }
-            PeerMessage::LogLost => {
-                self.facts.peers.has_lost_log(self.facts.config.node, self.facts.now);
-            }
+            PeerMessage::Kept { number } => self.on_kept(from, number),
+            PeerMessage::LogLost => self.on_log_lost(),
             PeerMessage::LogInDoubt => self.on_doubt(from),
+            PeerMessage::Standing(standing) => self.on_standing(from, &standing),
+            PeerMessage::Refill(request) => self.on_refill(from, request),
+            PeerMessage::Refilled { round } => {
+                self.refill.on_answer(from, round);
+                self.go_on_refilling();
+            }
             PeerMessage::InForce(version) => self.on_in_force(from, version),
             PeerMessage::Unknown => self.on_unknown(from, &tail),
             // The acknowledgement is the answer.

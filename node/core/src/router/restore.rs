@@ -10,6 +10,7 @@ use super::Core;
 use super::restoring::{ExpiryFile, Restoring};
 use crate::cluster::peers::Peers;
 use crate::cluster::roster::Roster;
+use crate::cluster::standing::Standings;
 use crate::effect::{Effect, StateFile};
 use crate::jobs::log::{JobLog, drops_batches, job_entry};
 use crate::storage::ledger::Restored;
@@ -36,6 +37,7 @@ impl Core {
             StateFile::Expiry => self.restore_expiry(frame::from_postcard(bytes)?),
             StateFile::Members => self.facts.roster = Roster::decode(bytes)?,
             StateFile::Peers => self.facts.peers = Peers::decode(bytes)?,
+            StateFile::Marks => self.standings = Standings::decode(bytes)?,
             StateFile::Access => self.facts.access = frame::from_postcard(bytes)?,
             StateFile::Crashes => self.crashes.restore(frame::from_postcard(bytes)?),
             StateFile::Protocol => {
@@ -106,7 +108,10 @@ impl Core {
         self.restoring = Restoring::default();
         self.facts.jobs.restored();
         if self.facts.ledger.jobs().next().is_none() {
-            self.facts.peers.log_is_empty();
+            self.facts.peers.needs_proof();
+        }
+        if !self.facts.vouches(self.facts.config.node) {
+            self.begin_doubt();
         }
         let retired: Vec<_> = self.facts.retention.all_floors().map(|(job, _)| job).collect();
         retired.into_iter().for_each(|job| self.drop_publishers(job));
@@ -126,7 +131,7 @@ impl Core {
         }
         let (facts, expiry) = (&self.facts, &self.expiry);
         let (coordination, streams) = (&self.coordination, &self.streams);
-        let crashes = &self.crashes;
+        let (crashes, standings) = (&self.crashes, &self.standings);
         let works = |job| coordination.works(job) || streams.works(job);
         let bytes = |file| match file {
             StateFile::Tombstones(_) => {
@@ -137,6 +142,7 @@ impl Core {
             StateFile::Expiry => frame::to_postcard(&ExpiryFile::of(facts, works)),
             StateFile::Members => frame::to_postcard(&facts.roster),
             StateFile::Peers => facts.peers.encode(),
+            StateFile::Marks => standings.encode(),
             StateFile::Retention => facts.retention.encode(),
             StateFile::Access => frame::to_postcard(&facts.access),
             StateFile::Crashes => frame::to_postcard(&crashes.open()),

@@ -24,6 +24,7 @@ mod expiry;
 mod memory;
 mod pages;
 mod promises;
+mod refilling;
 mod retiring;
 mod streams;
 mod versions;

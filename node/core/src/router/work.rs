@@ -110,7 +110,7 @@ impl Core {
         if let TaskOutput::Unreadable(entries) = &output
             && self.facts.ledger.unreadable(entries)
         {
-            self.on_damage();
+            self.on_own_loss();
         }
         self.lead_output(purpose, output);
     }

@@ -30,12 +30,14 @@ mod done;
 mod draining;
 mod incoming;
 mod postponed;
+mod proof;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use done::on_offer_done;
 use done::{DoneJobs, Hashed};
 use incoming::{Incoming, say_have};
+use proof::Proof;
 
 /// Pause between two rounds of offers.
 const OFFER_EVERY: Duration = Duration::from_millis(250);
@@ -113,6 +115,8 @@ pub(crate) struct Handoff {
     done: DoneJobs,
     /// The nodes that have received, in this view, the promises about a stream's windows.
     told: BTreeSet<(JobId, NodeId)>,
+    /// The proofs for which members in doubt wait.
+    proofs: BTreeMap<NodeId, Proof>,
     draining: bool,
     /// While this node drains: a job that is not confirmed yet. It is checked first, since most answers
     /// concern other jobs.

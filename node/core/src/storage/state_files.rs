@@ -30,6 +30,10 @@ pub(crate) enum Then {
     DropRetired(JobId),
     /// The roster is on disk with these members.
     RosterWritten(BTreeMap<NodeId, u64>),
+    /// Ask the members for their proofs: this node's doubt is on disk.
+    BeginRefill,
+    /// Tell all members how far this disk has come.
+    TellStanding,
     /// Tell all members the roster.
     TellRoster,
     /// Tell a member that the fact with this number, for which a client waits, is on this disk.

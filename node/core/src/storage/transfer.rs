@@ -184,7 +184,7 @@ impl Fetch {
     /// Sends the peer the end of its fetch.
     pub(crate) fn end(self, facts: &Facts, out: &mut Outbox, idle_ms: Option<u64>) {
         let Self { from, job, round } = self;
-        let lost_log = facts.log_lost_at(facts.config.node).is_some();
+        let lost_log = !facts.vouches(facts.config.node);
         out.send(from, PeerMessage::Fetched { job, round, idle_ms, lost_log });
     }
 }

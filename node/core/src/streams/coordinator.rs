@@ -253,6 +253,25 @@ impl Streams {
         self.drive(facts, out, job)
     }
 
+    /// A member is about to vouch again: the quorums that are still open begin again.
+    pub(crate) fn count_again(&mut self, facts: &Facts) {
+        for stream in self.all.values_mut() {
+            stream.queries.count_again();
+            stream.answered.clear();
+            stream.sealing = None;
+            stream.retiring.take_if(|retiring| !retiring.asked.is_enough(facts));
+        }
+    }
+
+    /// A member has sent all that it has for a gather of this node.
+    pub(crate) fn on_gathered(&mut self, from: NodeId, job: JobId, attempt: u64) {
+        if let Some(stream) = self.all.get_mut(&job)
+            && matches!(stream.step, Step::Ask(of) if of == attempt)
+        {
+            stream.answered.insert(from);
+        }
+    }
+
     /// A peer was restarted and has lost its requests: gives them up.
     pub(crate) fn after_restart(&mut self, peer: NodeId) {
         self.reads.give_up_of(None, |node| node == peer);
@@ -304,9 +323,9 @@ impl Streams {
                 (stream.step, stream.gathered_at) = (Step::Idle, facts.now);
                 stream.ask_again(facts, job);
             }
-            // All nodes were asked, and no node has more entries.
+            // No node has sent more entries. That proves nothing of those that did not answer in time.
             Step::Ask(of) if *of == attempt => {
-                (stream.step, stream.asked) = (Step::Idle, true);
+                (stream.step, stream.asked) = (Step::Idle, facts.are_read_quorum(&stream.answered));
             }
             Step::Fold { slots, .. } => {
                 if slots.pass_on(attempt, missing).is_none() {
@@ -468,7 +487,7 @@ impl Stream {
         if !self.asked {
             // A coordinator that this node did not see may have opened another publisher.
             let attempt = out.fresh_id();
-            self.step = Step::Ask(attempt);
+            (self.step, self.answered) = (Step::Ask(attempt), [facts.config.node].into());
             let needs = vec![(Edge::JOB, Coverage::range(0, JobEntry::NUMBERS))];
             return Next::Gather { job, attempt, needs };
         }

@@ -159,6 +159,34 @@ impl Retention {
         true
     }
 
+    /// The first stream after the given one, and all promises about it, for a peer's [`Self::adopt`].
+    pub(crate) fn promises_after(&self, after: Option<JobId>) -> Option<(JobId, Bytes)> {
+        let (job, kept) = self.streams.iter().find(|(job, _)| Some(**job) > after)?;
+        let votes = kept.frozen.iter().filter_map(|edge| Some((edge, self.vote(*job, *edge)?)));
+        Some((*job, frame::to_postcard(&(kept, Vec::from_iter(votes)))))
+    }
+
+    /// Makes the promises of a peer, too, since this node may have made and lost them. Returns whether more is retired.
+    ///
+    /// # Errors
+    /// If they are not what [`Self::promises_after`] wrote.
+    pub(crate) fn adopt(&mut self, job: JobId, promises: &[u8]) -> Result<bool, frame::FrameError> {
+        let (theirs, mut votes): (Kept, BTreeMap<Edge, Vote>) = frame::from_postcard(promises)?;
+        let has_retired = theirs.floors.is_some_and(|floors| self.retire(job, floors));
+        if let Some(before_ms) = theirs.promised_ms {
+            self.promise(job, before_ms, theirs.generation);
+        }
+        for edge in theirs.frozen.into_iter().filter(|edge| edge.is_publisher()) {
+            if self.floors(job).is_some_and(|floors| floors.is_over(edge)) {
+                continue;
+            }
+            self.freeze(job, edge);
+            let both = self.votes.remove(&(job, edge)).into_iter().chain(votes.remove(&edge));
+            self.votes.extend(both.reduce(Vote::join).map(|vote| ((job, edge), vote)));
+        }
+        Ok(has_retired)
+    }
+
     /// The job was dropped; returns whether anything was known.
     pub(crate) fn forget(&mut self, job: JobId) -> bool {
         self.votes.retain(|(of, _), _| *of != job);
@@ -187,11 +215,29 @@ impl Retention {
 
 #[cfg(test)]
 mod tests {
-    use cortado_protocol::Edge;
+    use cortado_protocol::stream::Seal;
 
     use super::*;
+    use crate::streams::vote::Ballot;
 
     const JOB: JobId = JobId(1);
+
+    #[test]
+    fn adopted_promises_keep_the_highest_ballot_and_the_accepted_seal() {
+        let (edge, seal) = (Edge::publisher("p", 0), Seal { end: 5, ..Seal::default() });
+        let ballot = |number| Ballot { number, by: Edge::output("a".parse().unwrap(), 1) };
+        let mut own = Retention::default();
+        for (number, seal) in [(7, None), (3, Some(seal.clone()))] {
+            let mut peer = Retention::default();
+            peer.promise(JOB, number as i64, 1);
+            peer.freeze(JOB, edge);
+            peer.consider(JOB, edge, Proposal { ballot: ballot(number), seal });
+            assert_eq!(own.adopt(JOB, &peer.promises_after(None).unwrap().1), Ok(false));
+        }
+        assert!(own.is_frozen(JOB, edge) && own.promised(JOB) == Some(7));
+        let vote = Vote { promised: ballot(7), accepted: Some((ballot(3), seal)) };
+        assert_eq!(own.vote(JOB, edge), Some(&vote));
+    }
 
     #[test]
     fn promises_and_floors_only_grow_and_survive_a_restart() {

@@ -31,6 +31,13 @@ pub(crate) struct Vote {
 }
 
 impl Vote {
+    /// The vote of a member that has received all that either of two members has.
+    pub(crate) fn join(self, other: Self) -> Self {
+        let accepted = self.accepted.into_iter().chain(other.accepted);
+        let accepted = accepted.max_by_key(|(ballot, _)| *ballot);
+        Self { promised: self.promised.max(other.promised), accepted }
+    }
+
     /// The vote of a member after a proposal; `before` is its vote so far.
     pub(crate) fn after(before: Option<Self>, Proposal { ballot, seal }: Proposal) -> Self {
         match before {

@@ -35,6 +35,12 @@ impl Answers {
         }
     }
 
+    /// A member is refilled: what the members have sent so far may lack its entries.
+    pub(crate) fn count_again(&mut self) {
+        self.not_fresh();
+        self.searches.values_mut().for_each(|search| search.silent = true);
+    }
+
     /// Whether other nodes may have entries of the job's log that this coordinator lacks: it became
     /// the coordinator, or stood still, and has asked no member since. After a manifest no entry
     /// matters.
@@ -182,7 +188,7 @@ impl Answers {
 /// members are missing or have lost their logs, as far as this node knows. A node that sees no majority may
 /// have joined during a cut, and not know the number of members.
 pub(super) fn finds_all(facts: &Facts) -> bool {
-    let is_sure = !facts.misses_too_many() && (facts.away() == 0 || !facts.peers.is_blank());
+    let is_sure = !facts.misses_too_many() && (facts.away() == 0 || !facts.peers.is_unproved());
     is_sure && 2 * facts.members.reachable.len() > facts.expected_members()
 }
 

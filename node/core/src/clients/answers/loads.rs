@@ -23,7 +23,7 @@ pub(super) fn known(
     let mut known = KnownLoads {
         dropped: facts.ledger.forgotten_among(range.clone()).filter(is_head).collect(),
         members: facts.expected_members() as u16,
-        lost_log: facts.log_lost_at(facts.config.node).is_some(),
+        lost_log: !facts.vouches(facts.config.node),
         ..KnownLoads::default()
     };
     let before = JobId(range.start().0 - 1);

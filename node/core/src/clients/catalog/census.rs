@@ -32,7 +32,7 @@ impl Census {
     /// Adds the answer of a member.
     pub(super) fn add(&mut self, facts: &Facts, from: NodeId, known: KnownLoads) {
         self.answered += 1;
-        self.lost += usize::from(known.lost_log || facts.log_lost_at(from).is_some());
+        self.lost += usize::from(known.lost_log || !facts.vouches(from));
         self.members = self.members.max(known.members.into());
         self.dropped.extend(known.dropped);
         known.done.into_iter().for_each(|load| *self.done.entry(load).or_default() += 1);
@@ -50,8 +50,8 @@ impl Census {
         let members = self.members.max(facts.expected_members());
         let unheard = members.saturating_sub(self.answered);
         // A node with an empty log may have joined during a cut, and not know the number of members.
-        let can_spare =
-            unheard + self.lost < usize::from(facts.config.min_copies) && !facts.peers.is_blank();
+        let can_spare = unheard + self.lost < usize::from(facts.config.min_copies)
+            && !facts.peers.is_unproved();
         if (unheard == 0 || can_spare) && 2 * self.answered > members {
             return Ok(());
         }

@@ -57,7 +57,7 @@ impl Bench {
     fn answer_of(&mut self, source: &str, numbers: &[u64]) {
         let round = self.fetch_from(source);
         numbers.iter().for_each(|number| self.hold(*number));
-        assert!(self.tasks.fetched(&self.facts, &mut self.out, node(source), round));
+        assert!(self.tasks.fetched(&self.facts, &mut self.out, node(source), round).is_some());
     }
 
     fn runs(&mut self) -> bool {

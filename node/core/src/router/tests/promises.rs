@@ -329,27 +329,3 @@ fn a_member_that_returns_takes_no_roles_until_enough_others_know_it() {
     bench.hear("b", 1, PeerMessage::Roster(knows));
     assert_eq!(owners(&bench), ["a", "b", "c"].map(node).into());
 }
-
-#[test]
-fn a_damaged_log_is_reported_before_an_answer_until_all_members_were_there() {
-    let mut bench = Bench::new(1);
-    for peer in ["b", "c"] {
-        bench.input(Input::Terms(node(peer), Some(bench.core.terms())));
-    }
-    bench.core.log_is_damaged();
-    let answers = |bench: &mut Bench, seq| {
-        bench.sent.clear();
-        bench.hear("b", seq, PeerMessage::AskHeld { job: JobId(1), round: seq });
-        bench.sent_to("b", |message| match message {
-            PeerMessage::LogInDoubt => Some("doubt"),
-            PeerMessage::Held { .. } => Some("held"),
-            _ => None,
-        })
-    };
-    assert_eq!(answers(&mut bench, 0), ["doubt", "held"]);
-    bench.hear("c", 0, PeerMessage::LogInDoubt);
-    assert!(bench.core.facts.log_lost_at(node("c")).is_some());
-    bench.wait(48);
-    assert_eq!(answers(&mut bench, 1), ["held"]);
-    assert_eq!(bench.core.facts.log_lost_at(node("c")), None);
-}

@@ -24,8 +24,12 @@ impl Handoff {
         }
     }
 
+    pub(crate) fn is_draining(&self) -> bool {
+        self.draining
+    }
+
     /// Whether everything is elsewhere and this node may leave; `replicating`: whether it still has
-    /// entries on their way.
+    /// entries or state files on their way.
     pub(crate) fn is_drained(
         &mut self,
         facts: &Facts,

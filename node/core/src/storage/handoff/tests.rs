@@ -36,7 +36,7 @@ impl Bench {
             .edge_mut(key().edge)
             .insert(&entry.head, Location::Durable(record));
         for peer in ["b", "c", "d", "e"] {
-            facts.peers.identify(&hello(peer, 1), facts.now);
+            facts.peers.identify(&hello(peer, 1));
             facts.peers.set_linked(node(peer), true);
         }
         let mut bench = Self { facts, out: Outbox::new(1), handoff: Handoff::default() };
@@ -143,7 +143,7 @@ fn confirmations_of_a_peer_are_dropped_when_it_loses_its_log() {
     let offers = bench.offers();
     let (lost, others) = offers.split_first().unwrap();
     bench.confirm(std::slice::from_ref(lost), 1);
-    bench.facts.peers.identify(&hello(lost.0.as_str(), 9), bench.facts.now);
+    bench.facts.peers.identify(&hello(lost.0.as_str(), 9));
     bench.handoff.void(lost.0);
     let released = bench.confirm(others, 1);
     let owned = bench.facts.placement(JOB).slots_of(lost.0);

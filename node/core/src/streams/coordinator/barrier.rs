@@ -153,19 +153,18 @@ impl Queries {
         }
     }
 
+    /// Gives up the round in progress.
+    pub(super) fn count_again(&mut self) {
+        self.all.iter_mut().for_each(|query| query.is_in_round = false);
+    }
+
     /// A member answers.
     pub(super) fn heard(&mut self, facts: &Facts, from: NodeId, round: u64, held: &Held) {
         if round != self.round {
             return;
         }
         self.answered.insert(from);
-        let answered = || facts.roster.known().filter(|node| self.answered.contains(node));
-        let (members, vouching) = (
-            facts.expected_members(),
-            answered().filter(|node| facts.log_lost_at(*node).is_none()).count(),
-        );
-        let is_enough = answered().count() >= members
-            || vouching + usize::from(facts.config.min_copies) > members;
+        let is_enough = facts.are_read_quorum(&self.answered);
         for query in self.all.iter_mut().filter(|query| query.is_in_round) {
             query.held.ends.join(&held.ends);
             query.held.retired_ms = query.held.retired_ms.max(held.retired_ms);

@@ -48,8 +48,7 @@ impl Asked {
     /// suffices, if all members know ballots. A member that has lost its log may lack what it had acknowledged, and
     /// does not count.
     pub(super) fn is_enough(&self, facts: &Facts) -> bool {
-        let vouches =
-            |node: &&NodeId| !facts.roster.has_left(**node) && facts.log_lost_at(**node).is_none();
+        let vouches = |node: &&NodeId| !facts.roster.has_left(**node) && facts.vouches(**node);
         let quorum = needed(facts.expected_members(), facts.config.min_copies);
         let has_quorum = self.answered.contains(&facts.config.node)
             && self.answered.iter().filter(vouches).count() >= quorum;

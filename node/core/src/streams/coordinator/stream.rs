@@ -1,6 +1,6 @@
 //! What a coordinator knows of one stream, and its current step.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use bytes::Bytes;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::stream::StallCause;
 use cortado_protocol::view::{ViewId, ViewSpec};
-use cortado_protocol::{Coverage, Edge, SlotSet};
+use cortado_protocol::{Coverage, Edge, NodeId, SlotSet};
 use cortado_stream::{LateEvents, OutputBatch, StreamPlan};
 use tracing::Span;
 
@@ -62,6 +62,8 @@ pub(super) struct Stream {
     /// Whether all members were asked for missing entries of the job log since the last change of
     /// members.
     pub(super) asked: bool,
+    /// The members that have answered that question.
+    pub(super) answered: BTreeSet<NodeId>,
     /// Whether the batch that ends the stream is durable.
     pub(super) marked: bool,
     /// Whether no owner could complete some slot of the last round.
@@ -210,6 +212,7 @@ impl Stream {
             crashes: (Vec::new(), now),
             trouble: None,
             asked: false,
+            answered: BTreeSet::new(),
             marked: false,
             stuck: false,
             sealing: None,

@@ -392,7 +392,10 @@ fn a_stream_ends_only_after_all_members_were_asked_for_other_publishers() {
     let Next::Gather { job, attempt, needs } = bench.drive() else { panic!("members are asked") };
     assert_eq!(needs, [(Edge::JOB, Coverage::range(0, JobEntry::NUMBERS))]);
     assert!(matches!(bench.drive(), Next::Nothing));
+    // No member has answered in time.
     bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, attempt), &[]);
+    bench.facts.now += RETRY_AFTER;
+    have_no_more(&mut bench);
     bench.facts.now += RETRY_AFTER;
     let Next::Replicate(last) = bench.next_step() else { panic!("the last batch is written") };
     let batch = OutputBatch::decode(&last.delta(cortado_protocol::META_SLOT).unwrap()).unwrap();
@@ -404,10 +407,17 @@ fn a_stream_ends_only_after_all_members_were_asked_for_other_publishers() {
     assert!(!bench.streams.all[&bench.job].asked);
 }
 
+/// The members are asked for entries of the job log, and answer that they have no others.
+fn have_no_more(bench: &mut Bench) {
+    let Next::Gather { job, attempt, .. } = bench.drive() else { panic!("members are asked") };
+    bench.facts.roster.see(Duration::ZERO, &bench.facts.members, 0);
+    bench.facts.others().for_each(|member| bench.streams.on_gathered(member, job, attempt));
+    bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, attempt), &[]);
+}
+
 /// A coordinator ends the stream. Returns the summary and the manifest that it writes.
 fn end(bench: &mut Bench) -> (Entry, Entry) {
-    let Next::Gather { job, attempt, .. } = bench.drive() else { panic!("members are asked") };
-    bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, attempt), &[]);
+    have_no_more(bench);
     let mut written = Vec::new();
     for _ in 0..10 {
         bench.facts.now += RETRY_AFTER;

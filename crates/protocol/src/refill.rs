@@ -1,0 +1,43 @@
+//! Messages about members that may lack what they have acknowledged, and about their refill.
+
+use serde::{Deserialize, Serialize};
+
+/// How far one run of a node's process has come on its disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskMark {
+    /// The boot of the process.
+    pub boot: u64,
+    /// A counter that grows while the process writes.
+    pub count: u64,
+}
+
+/// What a node says about its own disk, before any other message and after each change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Standing {
+    /// The last marks of its latest runs, oldest first. All of them are on its disk.
+    pub marks: Vec<DiskMark>,
+    /// Whether its answers may count for a quorum.
+    pub vouches: bool,
+}
+
+/// The steps of a refill. All members end the first one before any begins the second.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RefillStep {
+    /// Count no copy that the sender has confirmed so far.
+    Void,
+    /// Send your tombstones and promises, and prove that all your entries have enough copies.
+    Prove,
+}
+
+/// The request of a member in doubt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RefillRequest {
+    /// The answer repeats it.
+    pub round: u64,
+    /// The sender's boot.
+    pub boot: u64,
+    /// What the receiver has to do.
+    pub step: RefillStep,
+    /// Whether the sender has noted on disk that it has lost data. Then it needs all entries of its own slots.
+    pub has_lost: bool,
+}

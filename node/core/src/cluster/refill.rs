@@ -1,0 +1,158 @@
+//! Refill: collects the proof with which a member in doubt vouches again. The router calls it.
+//!
+//! A quorum finds every acknowledged entry as long as the entry's holders and the members in doubt are W together. So a
+//! doubt may end only when every entry has W holders again. Any member may have the last copy, so all must prove that.
+//!
+//! ```text
+//! member in doubt                       each other member
+//!  │ Refill {Void} ─────────────────────▶ │ counts no earlier confirmation of the sender
+//!  │ ◀──────────────────────── Refilled   │
+//!  │ all have answered? then              │
+//!  │ Refill {Prove} ────────────────────▶ │ notes what it holds now
+//!  │ ◀───────────────────── Keep, Offer   │ until the sender has its state files, and these entries have W copies
+//!  │ ◀──────────────────────── Refilled   │
+//! ```
+//!
+//! Without the first step, a mapper could count a lost copy together with one that is written after its holder's
+//! proof. A node asks itself, too: it may have the last copy of what a forgotten member had.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cortado_protocol::NodeId;
+use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::refill::{RefillRequest, RefillStep};
+
+use crate::facts::Facts;
+use crate::outbox::Outbox;
+
+/// Pause before a member is asked or reminded again.
+const ASK_EVERY: Duration = Duration::from_secs(1);
+
+/// One step of this node's own refill.
+struct Round {
+    number: u64,
+    /// In the second step: the members that have ended the first.
+    voided: Option<BTreeSet<NodeId>>,
+    asked_at: BTreeMap<NodeId, Duration>,
+    answered: BTreeSet<NodeId>,
+}
+
+impl Round {
+    fn new(out: &mut Outbox, voided: Option<BTreeSet<NodeId>>) -> Self {
+        let number = out.fresh_id();
+        Self { number, voided, asked_at: BTreeMap::new(), answered: BTreeSet::new() }
+    }
+
+    fn ask(&mut self, facts: &Facts, out: &mut Outbox) {
+        let request = RefillRequest {
+            round: self.number,
+            boot: facts.config.boot,
+            step: if self.voided.is_some() { RefillStep::Prove } else { RefillStep::Void },
+            has_lost: facts.peers.lost().contains(&facts.config.node),
+        };
+        for node in facts.members.reachable.iter().filter(|node| !self.answered.contains(node)) {
+            if self.asked_at.get(node).is_none_or(|at| facts.now >= *at + ASK_EVERY) {
+                self.asked_at.insert(*node, facts.now);
+                out.send(*node, PeerMessage::Refill(request));
+            }
+        }
+    }
+}
+
+/// The last request of a member.
+struct Asked {
+    round: u64,
+    is_answered: bool,
+}
+
+/// This node's own refill, and the requests of members.
+#[derive(Default)]
+pub(crate) struct Refill {
+    own: Option<Round>,
+    asked: BTreeMap<NodeId, Asked>,
+    remind_at: Duration,
+}
+
+impl Refill {
+    pub(crate) fn is_busy(&self, facts: &Facts) -> bool {
+        (self.own.is_some() && facts.away() == 0) || self.waiting().next().is_some()
+    }
+
+    /// Begins this node's refill. Its doubt has to be on disk.
+    pub(crate) fn begin(&mut self, out: &mut Outbox) {
+        self.own = Some(Round::new(out, None));
+    }
+
+    /// Drops the proofs so far.
+    pub(crate) fn stop(&mut self) {
+        self.own = None;
+    }
+
+    /// The members whose answers this node's refill lacks.
+    pub(crate) fn awaited(&self, facts: &Facts) -> Vec<NodeId> {
+        let is_open =
+            |node: &NodeId| self.own.as_ref().is_some_and(|own| !own.answered.contains(node));
+        facts.roster.known().filter(is_open).collect()
+    }
+
+    /// A member has done a step.
+    pub(crate) fn on_answer(&mut self, from: NodeId, round: u64) {
+        if let Some(own) = self.own.as_mut().filter(|own| own.number == round) {
+            own.answered.insert(from);
+        }
+    }
+
+    /// Continues this node's refill. Returns whether the proof is complete.
+    pub(crate) fn go_on(&mut self, facts: &Facts, out: &mut Outbox) -> bool {
+        let Some(own) = self.own.as_mut().filter(|_| facts.has_protocol_24()) else { return false };
+        match &own.voided {
+            // This node has learned of a further member.
+            Some(voided) if !facts.are_all(voided) => *own = Round::new(out, None),
+            _ if !facts.are_all(&own.answered) => {}
+            Some(_) => return true,
+            None => *own = Round::new(out, Some(std::mem::take(&mut own.answered))),
+        }
+        own.ask(facts, out);
+        false
+    }
+
+    /// Tells peers of their losses until they have begun their refills.
+    pub(crate) fn remind(&mut self, facts: &Facts, out: &mut Outbox) {
+        if facts.now >= self.remind_at {
+            self.remind_at = facts.now + ASK_EVERY;
+            let lost = facts.others().filter(|node| facts.peers.lost().contains(node));
+            out.send_to_all(lost, &PeerMessage::LogLost);
+        }
+    }
+
+    /// A member asks. Returns whether the request is new; otherwise it gets the same answer again, if it had one.
+    pub(crate) fn on_request(&mut self, out: &mut Outbox, from: NodeId, round: u64) -> bool {
+        let Some(asked) = self.asked.get(&from).filter(|asked| asked.round == round) else {
+            self.asked.insert(from, Asked { round, is_answered: false });
+            return true;
+        };
+        if asked.is_answered {
+            self.answer(out, from);
+        }
+        false
+    }
+
+    /// The members that wait for an answer.
+    pub(crate) fn waiting(&self) -> impl Iterator<Item = NodeId> {
+        self.asked.iter().filter(|(_, asked)| !asked.is_answered).map(|(node, _)| *node)
+    }
+
+    /// This node has done what a member has asked for.
+    pub(crate) fn answer(&mut self, out: &mut Outbox, to: NodeId) {
+        if let Some(asked) = self.asked.get_mut(&to) {
+            asked.is_answered = true;
+            out.send(to, PeerMessage::Refilled { round: asked.round });
+        }
+    }
+
+    /// A member is gone, or has a new process. It will ask again.
+    pub(crate) fn give_up(&mut self, member: NodeId) {
+        self.asked.remove(&member);
+    }
+}

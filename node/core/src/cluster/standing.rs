@@ -1,0 +1,156 @@
+//! Standings: tells the peers how far this node's disk has come, and notices when the disk of a peer has gone
+//! backwards. The router calls it.
+//!
+//! A node counts up in a state file while it writes, and announces each count once it is on disk. A folder that was
+//! put back from a copy lacks the count that the peers have heard last. Counts belong to a boot, so such a folder
+//! can't catch up by further writes.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_protocol::refill::{DiskMark, Standing};
+use cortado_protocol::{NodeId, frame};
+
+use crate::facts::Facts;
+
+/// Shortest time between two writes of the file.
+const SAVE_EVERY: Duration = Duration::from_secs(1);
+/// Runs whose marks are kept.
+const RUNS: usize = 16;
+
+/// The marks of this node and of its peers.
+#[derive(Default)]
+pub(crate) struct Standings {
+    own: Vec<DiskMark>,
+    /// The own marks that are on disk.
+    saved: Vec<DiskMark>,
+    /// The last mark of each peer.
+    heard: BTreeMap<NodeId, DiskMark>,
+    /// The peers that were sent the present standing, each with the losses of its link at that time.
+    told: BTreeMap<NodeId, u64>,
+    has_written: bool,
+    has_heard_news: bool,
+    is_saving: bool,
+    save_at: Duration,
+}
+
+impl Standings {
+    /// Reads the file of an earlier process.
+    ///
+    /// # Errors
+    /// If it is not what [`Self::encode`] wrote.
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, frame::FrameError> {
+        let (own, heard): (Vec<_>, _) = frame::from_postcard(bytes)?;
+        Ok(Self { saved: own.clone(), own, heard, ..Self::default() })
+    }
+
+    pub(crate) fn encode(&self) -> Bytes {
+        frame::to_postcard(&(&self.own, &self.heard))
+    }
+
+    /// This node has stored something that a copy of its folder would lack.
+    pub(crate) fn wrote(&mut self) {
+        self.has_written = true;
+    }
+
+    /// Counts up if that is due. Returns whether the file has to be written; [`Self::saved`] follows that.
+    pub(crate) fn tick(&mut self, facts: &Facts) -> bool {
+        let boot = facts.config.boot;
+        if self.is_saving || facts.now < self.save_at {
+            return false;
+        }
+        match self.own.last_mut().filter(|mark| mark.boot == boot) {
+            Some(mark) => mark.count += u64::from(self.has_written),
+            None => self.own.push(DiskMark { boot, count: 0 }),
+        }
+        self.own.drain(..self.own.len().saturating_sub(RUNS));
+        self.has_written = false;
+        self.is_saving = std::mem::take(&mut self.has_heard_news) || self.own != self.saved;
+        if self.is_saving {
+            self.save_at = facts.now + SAVE_EVERY;
+        }
+        self.is_saving
+    }
+
+    /// The file is on disk.
+    pub(crate) fn saved(&mut self) {
+        self.is_saving = false;
+        if self.saved != self.own {
+            self.saved.clone_from(&self.own);
+            self.changed();
+        }
+    }
+
+    /// All peers have to hear this node's standing again.
+    pub(crate) fn changed(&mut self) {
+        self.told.clear();
+    }
+
+    /// A peer has a new process, which has heard nothing.
+    pub(crate) fn after_restart(&mut self, peer: NodeId) {
+        self.told.remove(&peer);
+    }
+
+    /// This node's standing, if the peer has to be sent it. Its link has dropped messages `losses` times.
+    pub(crate) fn due(&mut self, facts: &Facts, peer: NodeId, losses: u64) -> Option<Standing> {
+        if self.told.get(&peer) == Some(&losses) || !facts.has_protocol_24() {
+            return None;
+        }
+        self.told.insert(peer, losses);
+        Some(Standing { marks: self.saved.clone(), vouches: facts.vouches(facts.config.node) })
+    }
+
+    /// A peer sends its marks. Returns whether its disk has gone backwards.
+    pub(crate) fn hear(&mut self, peer: NodeId, marks: &[DiskMark]) -> bool {
+        let before = match marks.last() {
+            Some(last) => self.heard.insert(peer, *last),
+            None => self.heard.remove(&peer),
+        };
+        self.has_heard_news |= before.as_ref() != marks.last();
+        before.is_some_and(|before| {
+            let has_it = |mark: &DiskMark| mark.boot == before.boot && mark.count >= before.count;
+            let is_too_old = marks.len() >= RUNS && before.boot < marks[0].boot;
+            !is_too_old && !marks.iter().any(has_it)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::facts::tests::facts_of;
+    use crate::testing::node;
+
+    #[test]
+    fn a_disk_has_gone_backwards_if_it_lacks_the_mark_that_an_earlier_process_has_heard() {
+        let after = |marks: &[(u64, u64)]| {
+            let mut standings = Standings::default();
+            assert!(!standings.hear(node("b"), &[DiskMark { boot: 5, count: 3 }]));
+            let marks = marks.iter().map(|&(boot, count)| DiskMark { boot, count });
+            Standings::decode(&standings.encode()).unwrap().hear(node("b"), &Vec::from_iter(marks))
+        };
+        assert!(!after(&[(5, 3)]) && !after(&[(4, 1), (5, 4), (6, 0)]));
+        assert!(after(&[]) && after(&[(5, 2)]) && after(&[(5, 2), (6, 99)]));
+        assert!(after(&[(4, 9), (6, 9)]), "the copy is older than that run");
+        assert!(!after(&Vec::from_iter((6..).zip([0; RUNS]))), "that run is forgotten");
+    }
+
+    #[test]
+    fn a_mark_is_announced_once_it_is_on_disk_and_an_idle_node_writes_none() {
+        let (mut facts, mut standings) = (facts_of(&["a", "b"]), Standings::default());
+        facts.agreement.fix(24);
+        let due = |of: &mut Standings, facts: &Facts| Some(of.due(facts, node("b"), 0)?.marks);
+        assert!(standings.tick(&facts));
+        assert_eq!(due(&mut standings, &facts), Some(Vec::new()));
+        standings.saved();
+        assert_eq!(due(&mut standings, &facts), Some(vec![DiskMark { boot: 1, count: 0 }]));
+        facts.now += SAVE_EVERY;
+        assert!(!standings.tick(&facts) && due(&mut standings, &facts).is_none());
+        assert!(standings.due(&facts, node("b"), 1).is_some(), "the link has dropped messages");
+        standings.wrote();
+        assert!(standings.tick(&facts));
+        standings.saved();
+        assert_eq!(due(&mut standings, &facts), Some(vec![DiskMark { boot: 1, count: 1 }]));
+    }
+}

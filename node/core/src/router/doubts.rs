@@ -1,0 +1,145 @@
+//! Doubts: a member that may lack what it has acknowledged counts for no quorum. Otherwise a query or a seal could
+//! leave out an acknowledged batch whose other copy is away. These flows begin and end a doubt.
+
+use bytes::Bytes;
+use cortado_protocol::NodeId;
+use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::refill::Standing;
+
+use super::Core;
+use crate::config::PlantedBug;
+use crate::effect::StateFile;
+use crate::storage::state_files::Then;
+
+impl Core {
+    /// The disk lacks some of what it once had: a part of the log is damaged, or the folder is an older copy. Call this
+    /// after [`Core::restore_state`] and before the first input. Returns the state file that tells later processes.
+    pub fn has_lost_data(&mut self) -> (StateFile, Bytes) {
+        self.facts.peers.has_lost_data(self.facts.config.node);
+        (StateFile::Peers, self.facts.peers.encode())
+    }
+
+    /// This node has lost data. The proofs that it has collected may be older than that.
+    pub(super) fn on_own_loss(&mut self) {
+        tracing::warn!("this node has lost data, and counts for no quorum until it is refilled");
+        self.facts.peers.has_lost_data(self.facts.config.node);
+        self.begin_doubt();
+        if self.facts.protocol() == 23 {
+            self.out.send_to_all(self.facts.others(), &PeerMessage::LogInDoubt);
+        }
+    }
+
+    /// A peer has seen a later state of this node's disk.
+    pub(super) fn on_log_lost(&mut self) {
+        if !self.facts.peers.lost().contains(&self.facts.config.node) {
+            self.on_own_loss();
+        }
+    }
+
+    /// The refill begins once the doubt is on disk, because the peers then leave it to this node to remember it.
+    pub(super) fn begin_doubt(&mut self) {
+        self.refill.stop();
+        self.standings.wrote();
+        self.standings.changed();
+        self.state_files.save(StateFile::Peers, Some(Then::BeginRefill));
+    }
+
+    /// A member has gone for good without handing over all that it had acknowledged. Nobody knows which entries lack a
+    /// copy now, so each remaining member is in doubt.
+    pub(super) fn after_loss_of_member(&mut self) {
+        self.facts.peers.needs_proof();
+        self.begin_doubt();
+    }
+
+    /// A peer has another log than before, or an older state of it.
+    pub(super) fn on_loss_of(&mut self, peer: NodeId) {
+        tracing::warn!(%peer, "returned with another log, or an older one: its copies count no more");
+        self.facts.peers.has_lost_data(peer);
+        self.out.send(peer, PeerMessage::LogLost);
+        self.void_copies_of(peer);
+    }
+
+    /// Drops the confirmations of a peer, and sends it again what it had confirmed.
+    pub(super) fn void_copies_of(&mut self, peer: NodeId) {
+        self.facts.roster.lost(peer);
+        self.replicator.void(&self.facts, peer);
+        self.handoff.void(peer);
+        self.replicator.resend_to(&self.facts, &mut self.out, peer);
+        self.handoff.offer_again(&self.facts, peer);
+    }
+
+    /// What a peer has to know about this node's disk before it reads a message. Links keep their order.
+    pub(super) fn preface(&mut self, to: NodeId, message: &PeerMessage) -> Option<PeerMessage> {
+        use PeerMessage::{Frozen, Held, InForce, Retiring, Roster, Unknown};
+        // A misfit may not know standings.
+        if matches!(message, InForce(_) | Unknown) {
+            return None;
+        }
+        let standing = self.standings.due(&self.facts, to, self.links.losses(to));
+        standing.map(PeerMessage::Standing).or_else(|| {
+            let counts =
+                matches!(message, Held { .. } | Frozen { .. } | Retiring { .. } | Roster(_));
+            let has_lost = counts && self.facts.peers.lost().contains(&self.facts.config.node);
+            (has_lost && self.facts.protocol() == 23).then_some(PeerMessage::LogInDoubt)
+        })
+    }
+
+    /// Sends this node's standing to the peers that lack it.
+    pub(super) fn spread_standing(&mut self) {
+        for peer in self.facts.others() {
+            if let Some(standing) = self.standings.due(&self.facts, peer, self.links.losses(peer)) {
+                self.out.send(peer, PeerMessage::Standing(standing));
+            }
+        }
+    }
+
+    /// A peer says how far its disk has come, and whether it is in doubt.
+    pub(super) fn on_standing(&mut self, peer: NodeId, standing: &Standing) {
+        let trusts = self.facts.config.planted == Some(PlantedBug::TrustOldCopy);
+        if self.standings.hear(peer, &standing.marks) && !trusts {
+            self.on_loss_of(peer);
+        }
+        if !standing.vouches {
+            self.on_doubt(peer);
+        } else if self.facts.peers.has_reported(peer) {
+            self.count_again();
+            self.facts.peers.withdraws_doubt(peer);
+        }
+    }
+
+    /// A peer says that it is in doubt: it is offered its copies.
+    pub(super) fn on_doubt(&mut self, peer: NodeId) {
+        if self.facts.peers.reports_doubt(peer) {
+            self.handoff.offer_again(&self.facts, peer);
+        }
+    }
+
+    /// The proof is complete.
+    pub(super) fn end_doubt(&mut self) {
+        tracing::info!("all members have proved their copies: this node counts for quorums");
+        self.count_again();
+        self.refill.stop();
+        self.facts.peers.is_refilled(self.facts.config.node);
+        self.standings.changed();
+    }
+
+    /// A doubt is about to end. Answers from before the refill must not count, so open quorums begin again.
+    fn count_again(&mut self) {
+        self.answers.count_again();
+        self.catalog.count_again(&self.facts, &mut self.out);
+        self.expiry.count_again(&self.facts, &mut self.out);
+        self.streams.count_again(&self.facts);
+    }
+
+    /// Members with an older protocol prove nothing, so their rule holds until all are upgraded.
+    pub(super) fn end_doubts_by_time(&mut self) {
+        let facts = &mut self.facts;
+        let are_all_linked =
+            facts.away() == 0 && facts.others().all(|of| facts.peers.is_linked(of));
+        facts.peers.end_doubts_by_time(facts.now, are_all_linked);
+        self.standings.changed();
+        if facts.vouches(facts.config.node) {
+            self.refill.stop();
+        }
+    }
+}

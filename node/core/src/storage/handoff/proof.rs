@@ -1,0 +1,97 @@
+//! The proof that all entries which this node held at one moment have enough copies. Later entries are not part of it,
+//! so a proof ends also while clients write.
+
+use std::collections::BTreeMap;
+
+use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
+
+use super::{Handoff, covered};
+use crate::facts::Facts;
+use crate::storage::ledger::index::JobIndex;
+
+/// What is still to be proved to one member.
+pub(super) struct Proof {
+    /// The member, if it has to hold all entries of its slots itself.
+    refilled: Option<NodeId>,
+    jobs: Vec<(JobId, Numbers)>,
+}
+
+/// The numbers of a job's entries, ordered by edge.
+type Numbers = Vec<(Edge, Coverage)>;
+
+fn numbers_of(held: &JobIndex) -> Numbers {
+    let mut numbers: BTreeMap<Edge, Coverage> = BTreeMap::new();
+    for part in held.coverage(SlotSet::ALL, true) {
+        numbers.entry(part.edge).or_default().union(&part.coverage);
+    }
+    numbers.into_iter().collect()
+}
+
+impl Handoff {
+    /// Begins a proof for a member. One that `has_lost` data also needs its own copies.
+    pub(crate) fn begin_proof(&mut self, facts: &Facts, member: NodeId, has_lost: bool) {
+        let jobs: Vec<_> = facts.ledger.jobs().map(|(job, held)| (job, numbers_of(held))).collect();
+        if !jobs.is_empty() {
+            facts.members.live.iter().for_each(|owner| self.offer_to(facts, *owner));
+        }
+        let refilled = (has_lost && member != facts.config.node).then_some(member);
+        self.proofs.insert(member, Proof { refilled, jobs });
+    }
+
+    /// Whether the proof for a member is complete.
+    pub(crate) fn is_proved(&mut self, facts: &Facts, member: NodeId) -> bool {
+        let Some(mut proof) = self.proofs.remove(&member) else { return false };
+        // A member that is passed over for now will own slots again.
+        let has_its_slots = proof.refilled.is_none_or(|node| {
+            let members = &facts.members;
+            members.live.contains(&node) || members.is_draining(node) || facts.roster.is_new(node)
+        });
+        let has_copies = |(job, numbers): &mut (JobId, Numbers)| {
+            self.has_copies(facts, *job, numbers, proof.refilled)
+        };
+        while has_its_slots && proof.jobs.pop_if(has_copies).is_some() {}
+        let is_proved = proof.jobs.is_empty();
+        self.proofs.insert(member, proof);
+        is_proved
+    }
+
+    /// Drops the proof for a member.
+    pub(crate) fn end_proof(&mut self, member: NodeId) {
+        self.proofs.remove(&member);
+    }
+
+    /// Whether W members have those of these entries that are still here, and the `refilled` member those of its slots.
+    /// The others were handed off, are not needed any more, or are damaged, which puts this node in doubt.
+    fn has_copies(
+        &self,
+        facts: &Facts,
+        job: JobId,
+        numbers: &Numbers,
+        refilled: Option<NodeId>,
+    ) -> bool {
+        let Some(held) = facts.ledger.job(job) else { return true };
+        let (placement, is_settled) = (facts.placement(job), self.settled.contains(&job));
+        let needed = facts.expected_members().min(facts.config.min_copies.into());
+        let others = || placement.by_owner.iter().filter(|(owner, _)| *owner != facts.config.node);
+        let placed = placement.by_owner.iter().fold(SlotSet::EMPTY, |all, (_, own)| all.or(*own));
+        let parts = held.coverage(if placed.is_empty() { SlotSet::ALL } else { placed }, true);
+        parts.into_iter().all(|mut part| {
+            let at = numbers.binary_search_by_key(&part.edge, |(edge, _)| *edge);
+            part.coverage = at.map(|at| part.coverage.and(&numbers[at].1)).unwrap_or_default();
+            if part.coverage.is_empty() {
+                return true;
+            }
+            let mut copies = Vec::new();
+            for (owner, owned) in others() {
+                let has =
+                    if is_settled { *owned } else { covered(self.held_by(job, *owner), &part) };
+                if refilled == Some(*owner) && !has.contains_all(owned.and(part.slots)) {
+                    return false;
+                }
+                copies.push(has);
+            }
+            let holders = |slot| 1 + copies.iter().filter(|has| has.contains(slot)).count();
+            part.slots.iter().all(|slot| holders(slot) >= needed)
+        })
+    }
+}
