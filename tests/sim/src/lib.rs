@@ -10,6 +10,7 @@
 
 mod actor;
 mod agenda;
+mod aim;
 mod checked;
 mod checks;
 mod client;
@@ -35,6 +36,7 @@ mod upgrade;
 mod versions;
 mod world;
 
+pub use aim::aimed_at;
 pub use checked::Checked;
 pub use data::Dataset;
 pub use loss::{Loss, Step};

@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use cortado_core::PlantedBug;
 use cortado_protocol::Rules;
-use sim::{Checked, Fault, Lasting, Outcome, Retention, Scenario, Statements, Strike, World};
+use sim::{
+    Checked, Fault, Lasting, Loss, Outcome, Retention, Scenario, Statements, Strike, World,
+    aimed_at,
+};
 
 const LIMIT: Duration = Duration::from_secs(180);
 
@@ -246,44 +249,29 @@ fn the_same_seed_is_the_same_run() {
     assert_ne!(run(7, scenario(7)).trace, run(8, scenario(8)).trace);
 }
 
-/// The first seed at which each planted bug was found last. Some bugs show only once in a thousand runs, and at
-/// another seed after a change of the core: `simulate --plant BUG --seeds 0..5000` finds it, in a release build.
-fn found_at(bug: PlantedBug) -> u64 {
-    match bug {
-        PlantedBug::AcknowledgeBeforeFsync
-        | PlantedBug::SkipDuplicateCheck
-        | PlantedBug::FloatSums
-        | PlantedBug::LosePiece
-        | PlantedBug::RepeatPiece => 1,
-        PlantedBug::ForgetHandoff => 2,
-        PlantedBug::FinishWithGap => 12,
-        PlantedBug::DropCancel => 4,
-        PlantedBug::ExpireAlone => 59,
-        PlantedBug::IgnoreDisplaced | PlantedBug::SkipBarrier => 23,
-        PlantedBug::DropLate => 38,
-        PlantedBug::ReuseNumbers => 52,
-        PlantedBug::IgnoreTouches => 904,
-        PlantedBug::CountLostCopies => 1346,
+/// A simulator that does not find planted bugs proves nothing. Each scenario shows its bug under so many seeds that no
+/// change of the core's timing hides the bug from all of them.
+#[test]
+fn planted_bugs_are_found() {
+    for bug in PlantedBug::ALL {
+        let shows_it = |seed: &u64| {
+            let scenario = Scenario { planted: Some(bug), ..aimed_at(bug, *seed) };
+            let passes = || World::new(*seed, scenario).run(LIMIT).is_ok();
+            // A failed assertion inside the core counts as found.
+            !std::panic::catch_unwind(passes).unwrap_or(false)
+        };
+        let seed = (0..100).find(shows_it).unwrap_or_else(|| panic!("{bug:?} was not found"));
+        // The bug is what fails the run.
+        run(seed, aimed_at(bug, seed));
     }
 }
 
-/// A simulator that does not find planted bugs proves nothing.
 #[test]
-fn planted_bugs_are_found() {
-    // A bug may also show as a failed assertion inside the core, which counts as found.
-    std::panic::set_hook(Box::new(|_| ()));
-    let found = |bug: PlantedBug, seed: u64| {
-        let scenario = Scenario { planted: Some(bug), ..Scenario::drawn(seed) };
-        let run = || World::new(seed, scenario).run(LIMIT).is_ok();
-        !std::panic::catch_unwind(run).unwrap_or(false)
-    };
-    let seeds = |bug| std::iter::once(found_at(bug)).chain(0..200);
-    let first = |bug| seeds(bug).find(|seed| found(bug, *seed));
-    let finds = PlantedBug::ALL.map(|bug| (bug, first(bug)));
-    let _ = std::panic::take_hook();
-    println!("first seeds: {finds:?}");
-    let missed: Vec<_> = finds.iter().filter(|(_, seed)| seed.is_none()).collect();
-    assert!(missed.is_empty(), "not found, look further with simulate --plant: {missed:?}");
+fn tables_are_whole_or_unavailable_after_each_kind_of_loss() {
+    for loss in Loss::ALL {
+        let lost = |seed| run(seed, Scenario::losing(seed, loss, 3 + seed as usize / 6)).lost_disks;
+        assert!((0..8).map(lost).sum::<usize>() >= 4, "{loss:?}");
+    }
 }
 
 #[test]

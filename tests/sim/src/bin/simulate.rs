@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use cortado_core::PlantedBug;
-use sim::{Fault, Outcome, Phase, Scenario, Shrunk, World, run_at_scale, shrink};
+use sim::{Fault, Outcome, Phase, Scenario, Shrunk, World, aimed_at, run_at_scale, shrink};
 
 /// Run simulated clusters, one per seed.
 #[derive(Clone, Debug, Parser)]
@@ -46,8 +46,8 @@ struct Flags {
     /// Prints what each node sends.
     #[arg(long, conflicts_with_all = ["one", "large", "streams", "plant"], value_parser = clap::value_parser!(u16).range(3..512))]
     nodes: Option<u16>,
-    /// Put a fault into the program itself, to see whether it is found.
-    #[arg(long, value_parser = parse_bug, value_name = "BUG")]
+    /// Put a fault into the program itself, and run the scenario that aims at it.
+    #[arg(long, value_parser = parse_bug, value_name = "BUG", conflicts_with_all = ["one", "large", "views", "losses"])]
     plant: Option<PlantedBug>,
     /// Virtual seconds after which a run that has not ended has failed.
     #[arg(long, default_value_t = 180)]
@@ -264,6 +264,7 @@ fn run(seed: u64, flags: &Flags, limit: Duration) -> Result<Outcome, Failure> {
         None if flags.losses => Scenario::with_loss(seed),
         None => Scenario::drawn(seed),
     };
+    let drawn = flags.plant.map_or(drawn, |bug| aimed_at(bug, seed));
     let mut scenario = Scenario { planted: flags.plant, ..drawn };
     if let Some(Places(keep)) = &flags.keep {
         let kept = keep.iter().filter_map(|place| scenario.faults.get(*place).copied());

@@ -1,0 +1,63 @@
+//! For each planted bug, a scenario in which the bug does harm under most seeds.
+
+use std::time::Duration;
+
+use cortado_core::PlantedBug;
+
+use crate::loss::Loss;
+use crate::scenario::{Fault, Scenario, Views};
+
+/// A scenario that shows this bug if it is planted, and passes otherwise.
+#[must_use]
+pub fn aimed_at(bug: PlantedBug, seed: u64) -> Scenario {
+    let ms = Duration::from_millis;
+    let jobs = Scenario { begin: ms(3_000)..ms(3_500), ..Scenario::calm(5, 2) };
+    let stream = Scenario { publishers: 4, ..Scenario::calm(3, 0) };
+    let every = |pause: u64, count: u64, fault| {
+        Vec::from_iter((0..count).map(|nth| (ms(3_500 + nth * pause), fault)))
+    };
+    match bug {
+        PlantedBug::AcknowledgeBeforeFsync
+        | PlantedBug::FloatSums
+        | PlantedBug::LosePiece
+        | PlantedBug::RepeatPiece => jobs,
+        PlantedBug::SkipDuplicateCheck => Scenario { repeats: 0.5, ..jobs },
+        PlantedBug::DropCancel => Scenario { cancels: 2, ..jobs },
+        // New owners lack the first batches.
+        PlantedBug::ForgetHandoff | PlantedBug::FinishWithGap => {
+            Scenario { faults: every(100, 4, Fault::Join), travel_us: 20_000, ..jobs }
+        }
+        // One disk of two is slow, and the other one is replaced before the second copy is written.
+        PlantedBug::CountLostCopies => {
+            let faults =
+                [vec![(ms(4_500), Fault::HangSync)], every(500, 8, Fault::Wipe)[3..].to_vec()];
+            Scenario {
+                nodes: 3,
+                clients: 1,
+                upload: ms(4_000),
+                sync_ms: 1_000,
+                faults: faults.concat(),
+                ..jobs
+            }
+        }
+        PlantedBug::ReuseNumbers => {
+            Scenario { nodes: 2, upload: ms(2_000), faults: every(1_500, 2, Fault::Crash), ..jobs }
+        }
+        // A node that is cut off sees no sign of life of an upload that goes on.
+        PlantedBug::ExpireAlone => {
+            let faults = every(3_000, 4, Fault::Cut);
+            Scenario { job_ttl: Some(ms(3_000)), upload: ms(15_000), faults, ..jobs }
+        }
+        // Publishers bring events of windows that are published already.
+        PlantedBug::DropLate | PlantedBug::IgnoreTouches => {
+            Scenario { publishers: 8, begin: ms(500)..ms(20_000), ..stream }
+        }
+        PlantedBug::IgnoreDisplaced | PlantedBug::SkipBarrier => {
+            let views = Views { round_part: 2 << 20, head_start: ms(2_000), pace: ms(200) };
+            Scenario { views: Some(views), travel_us: 20_000, ..stream }
+        }
+        PlantedBug::RefillByTime => Scenario::losing(seed, Loss::SlowRefill, 3),
+        PlantedBug::KeepTombstonesBack => Scenario::losing(seed, Loss::OneAfterAnother, 3),
+        PlantedBug::TrustOldCopy => Scenario::losing(seed, Loss::WentBackwards, 3),
+    }
+}
