@@ -104,7 +104,7 @@ services:
     user: '0:0'
     cap_add: [DAC_OVERRIDE]
     healthcheck: {disable: true}
-    volumes: ['./compose:/compose:ro']
+    volumes: ['./compose/client:/compose:ro']
 
   publisher:
     <<: *cortado
@@ -119,7 +119,7 @@ services:
     cap_add: [DAC_OVERRIDE]
     healthcheck: {disable: true}
     restart: on-failure
-    volumes: ['./compose:/compose:ro']
+    volumes: ['./compose/client:/compose:ro']
 
 volumes:
   data-1:

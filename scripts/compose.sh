@@ -134,7 +134,7 @@ YAML
     user: '0:0'
     cap_add: [DAC_OVERRIDE]
     healthcheck: {disable: true}
-    volumes: ['$dir:/compose:ro']
+    volumes: ['$dir/client:/compose:ro']
 
   publisher:
     <<: *cortado
@@ -153,7 +153,7 @@ YAML
     cap_add: [DAC_OVERRIDE]
     healthcheck: {disable: true}
     restart: on-failure
-    volumes: ['$dir:/compose:ro']
+    volumes: ['$dir/client:/compose:ro']
 YAML
     echo
     echo 'volumes:'

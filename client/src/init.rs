@@ -2,6 +2,7 @@
 //! each node (configuration and certificate), and the profile for clients. It starts nothing.
 //! `cortado init` calls it.
 
+mod client_folder;
 mod folder;
 mod grow;
 mod host;
@@ -50,7 +51,8 @@ pub struct Options {
     pub allow_chaos: bool,
     /// Whether an existing cluster is kept. It gets the nodes that it lacks, and the ports of `published_http`.
     pub once: bool,
-    /// Group of the nodes, if they do not run as the owner of the folder.
+    /// Group of the nodes, if they do not run as the owner of the folder: in containers. The folder `client` then
+    /// gets a copy of the profile, for clients in containers.
     pub node_group: Option<u32>,
 }
 
@@ -123,6 +125,7 @@ pub fn init(dir: &Path, options: &Options) -> Result<Made, Error> {
     // Written last: a folder with a profile is complete.
     write_profile(dir, options, &nodes, &hosts, &authorities)?;
     if let Some(group) = options.node_group {
+        client_folder::write(dir)?;
         owner::share(dir, &nodes, group)?;
     }
     Ok(Made { nodes, before: false })
@@ -156,6 +159,9 @@ fn keep(dir: &Path, options: &Options, nodes: &[NodeId]) -> Result<(), Error> {
         } else if let Some(published) = published_http {
             follow_http_port(&folder.join(CONFIG), published)?;
         }
+    }
+    if let Some(group) = options.node_group {
+        owner::share_paths(dir, &[client_folder::write(dir)?], &[], group)?;
     }
     Ok(())
 }
@@ -315,6 +321,25 @@ mod tests {
         }
         let error = init(&dir, &options(2)).unwrap_err().to_string();
         assert!(error.contains("not empty"), "{error}");
+    }
+
+    #[test]
+    fn clients_in_containers_get_a_folder_with_only_the_profile() {
+        let root = tempfile::tempdir().unwrap();
+        let group = std::os::unix::fs::MetadataExt::gid(&fs::metadata(root.path()).unwrap());
+        let (options, folder) = (
+            Options { once: true, node_group: Some(group), ..options(2) },
+            root.path().join("client"),
+        );
+        for existed in [false, true] {
+            assert_eq!(init(root.path(), &options).unwrap().before, existed);
+            let mut names: Vec<_> =
+                fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+            names.sort();
+            assert_eq!(names, ["ca.pem", "client.key", "client.pem", "profile.toml"]);
+            assert_eq!(Profile::load(&folder).unwrap().tls().unwrap().caller().name, "operator");
+            fs::remove_dir_all(&folder).unwrap();
+        }
     }
 
     #[test]

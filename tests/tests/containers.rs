@@ -41,6 +41,16 @@ fn the_compose_file_is_what_the_script_writes() {
 }
 
 #[test]
+fn only_the_service_init_mounts_the_authority() {
+    let [written, _] = compose_files(5);
+    let (init, others) = written.split_once("\n  node-1:").unwrap();
+    assert!(init.contains("'./compose:/compose'"));
+    for mounted in others.split("'./compose").skip(1) {
+        assert!(mounted.starts_with("/node-") || mounted.starts_with("/client:"), "{mounted}");
+    }
+}
+
+#[test]
 fn one_service_builds_the_image_and_a_variable_moves_a_page() {
     let Some(config) = compose_config(&[("HTTP_PORT_1", "5010"), ("HTTP_PORT_2", "")]) else {
         return;

@@ -21,7 +21,8 @@ pub(super) fn share_added(dir: &Path, node: NodeId, node_group: u32) -> Result<(
     share_paths(dir, &[dir.join(node.as_str()), dir.join(Profile::FILE)], &[node], node_group)
 }
 
-fn share_paths(
+/// Like [`share`], for these paths.
+pub(super) fn share_paths(
     dir: &Path,
     paths: &[PathBuf],
     nodes: &[NodeId],
