@@ -6,9 +6,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::frame::to_postcard;
+use crate::limits::HEAD_BYTES;
 use crate::role::Role;
 
 mod stored;
+
+/// Most bytes of a merged list. A longer one would fit no message, so none of its revocations would reach a peer.
+const LIST_BYTES: usize = HEAD_BYTES - (4 << 10);
+/// Most bytes of an encoded id.
+const ID_BYTES: usize = 10;
 
 /// A token, as nodes keep it: they can check its secret, but do not know it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -163,21 +170,47 @@ impl Access {
         Ok(true)
     }
 
-    /// Merges the list of another node; returns whether anything is new. Other nodes have the same
-    /// limits. Two lists may exceed them together, because revocations are never dropped.
+    /// Merges the list of another node; returns whether anything is new. The sides of a partition may exceed the
+    /// limits together, so a merged list may have twice the tokens, and as many revocations as fit a message. Tokens
+    /// always leave room for twice the limit of revocations, and no revocation is ever removed. [`Access::covers`]
+    /// tells whether something was left out.
     pub fn join(&mut self, other: &Self) -> bool {
         let before = (self.tokens.len(), self.revoked.len());
-        self.revoked.extend(&other.revoked);
-        self.tokens.retain(|id, _| !self.revoked.contains(id));
-        let gone = before.0 - self.tokens.len();
+        // These take less room than their tokens did.
+        let gone = self.tokens.extract_if(.., |id, _| other.revoked.contains(id));
+        self.revoked.extend(gone.map(|(id, _)| id));
+        self.scopes.retain(|id, _| self.tokens.contains_key(id));
+
+        let mut room =
+            LIST_BYTES.saturating_sub(self.tokens.values().map(|token| self.bytes_of(token)).sum());
+        let free = (room / ID_BYTES).saturating_sub(self.revoked.len());
+        let new: Vec<_> = other.revoked.difference(&self.revoked).copied().take(free).collect();
+        self.revoked.extend(new);
+
+        room = room.saturating_sub(ID_BYTES * self.revoked.len().max(2 * Self::REVOKED));
         for (id, token) in &other.tokens {
-            if !self.revoked.contains(id) {
-                self.tokens.entry(*id).or_insert_with(|| token.clone());
+            let is_new = *id == token.id && !self.knows(*id) && !other.revoked.contains(id);
+            if is_new
+                && self.tokens.len() < 2 * Self::TOKENS
+                && let Some(left) = room.checked_sub(other.bytes_of(token))
+            {
+                room = left;
+                self.tokens.insert(*id, token.clone());
+                self.scopes.extend(other.scopes.get(id).map(|streams| (*id, streams.clone())));
             }
         }
-        self.scopes.extend(other.scopes.clone());
-        self.scopes.retain(|id, _| self.tokens.contains_key(id));
-        gone > 0 || before != (self.tokens.len(), self.revoked.len())
+        before != (self.tokens.len(), self.revoked.len())
+    }
+
+    /// Whether it has every revocation of another list, and has or revokes every token.
+    #[must_use]
+    pub fn covers(&self, other: &Self) -> bool {
+        self.revoked.is_superset(&other.revoked) && other.tokens.keys().all(|id| self.knows(*id))
+    }
+
+    /// At least the bytes that one of its tokens takes in a message.
+    fn bytes_of(&self, token: &Token) -> usize {
+        ID_BYTES + to_postcard(&(token, self.scopes.get(&token.id))).len()
     }
 }
 
@@ -203,6 +236,37 @@ mod tests {
         assert_eq!(left, right);
         assert_eq!(left.tokens().map(|token| token.id).collect::<Vec<_>>(), [2]);
         assert_eq!(left.revoked().collect::<Vec<_>>(), [1]);
+    }
+
+    /// A list with so many tokens and revocations, whose ids no other side has.
+    fn side(side: u64, tokens: usize, revoked: usize) -> Access {
+        let mut ids = (0..).map(|at| u64::MAX - (side << 32) - at);
+        let tokens = ids.by_ref().take(tokens).map(|id| (id, token(id))).collect();
+        Access { tokens, revoked: ids.take(revoked).collect(), ..Access::default() }
+    }
+
+    #[test]
+    fn full_lists_of_many_sides_lose_no_revocation() {
+        let mut merged = Access::default();
+        for at in 0..10 {
+            let list = side(at, Access::TOKENS, Access::REVOKED);
+            assert!(merged.join(&list));
+            assert_eq!(merged.covers(&list), at < 2);
+        }
+        assert_eq!(
+            (merged.tokens.len(), merged.revoked.len()),
+            (2 * Access::TOKENS, 10 * Access::REVOKED)
+        );
+    }
+
+    #[test]
+    fn a_merged_list_fits_a_message_and_still_revokes_its_tokens() {
+        let (mut own, flood) = (side(0, 5, 5), side(1, 3_000, 300_000));
+        let mut merged = own.clone();
+        assert!(merged.join(&flood) && !merged.covers(&flood) && merged.covers(&own));
+        assert!(to_postcard(&merged).len() < HEAD_BYTES);
+        own.revoke(u64::MAX).unwrap();
+        assert!(merged.join(&own) && merged.covers(&own) && merged.token(u64::MAX).is_none());
     }
 
     #[test]

@@ -30,11 +30,18 @@ impl Core {
         }
     }
 
-    /// A peer sends its list. It sends the list to its own peers itself.
-    pub(super) fn on_access(&mut self, access: &Access) {
+    /// A peer sends its list. It sends the list to its own peers itself. Returns whether all of it is taken.
+    pub(super) fn on_access(&mut self, access: &Access) -> bool {
         if self.facts.access.join(access) {
             self.access_changed();
         }
+        let is_whole = self.facts.access.covers(access);
+        if !is_whole {
+            tracing::error!(
+                "a peer has more tokens or revocations than a node keeps: revoke unused tokens"
+            );
+        }
+        is_whole
     }
 
     fn access_changed(&mut self) {

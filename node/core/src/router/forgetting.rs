@@ -184,10 +184,7 @@ impl Core {
             Fact::Promises { job, promises } => {
                 self.on_promises(from, job, &promises).then_some(StateFile::Retention)
             }
-            Fact::Access(list) => {
-                self.on_access(&list);
-                Some(StateFile::Access)
-            }
+            Fact::Access(list) => self.on_access(&list).then_some(StateFile::Access),
             // This node vouches for new members already, and would count twice.
             Fact::Roster(_) if from == self.facts.config.node => Some(StateFile::Members),
             Fact::Roster(news) => {

@@ -117,7 +117,7 @@ impl Core {
                 self.completion.meets(from);
                 self.on_roster(from, &told);
             }
-            PeerMessage::Access(access) => self.on_access(&access),
+            PeerMessage::Access(access) => _ = self.on_access(&access),
             PeerMessage::Keep { number, fact } => self.on_keep(from, number, *fact),
             PeerMessage::Kept { number } => self.on_kept(from, number),
             PeerMessage::LogLost => self.on_log_lost(),
