@@ -162,6 +162,7 @@ pub async fn revoke(cluster: &Cluster, what: &str) -> Result<Revoked, Error> {
             Error::BadInput(format!("{} holds no certificate (PEM)", file.display()))
         })?;
         accepted(cluster, AccessRequest::Revoke(fingerprint(&certificate))).await?;
+        cluster.bar(fingerprint(&certificate));
         return Ok(Revoked::Certificate(file));
     }
     let id = token_id(what).ok_or_else(|| {

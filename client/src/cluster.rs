@@ -6,6 +6,7 @@ mod address;
 mod causes;
 mod connections;
 mod race;
+mod revocations;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -15,6 +16,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_protocol::access::AccessRequest;
 use cortado_protocol::client::{
     ANSWER_TIMEOUT, ClientError, ClientRequest, ClientResponse, ClusterView, ErrorKind,
     MemberState, MemberView,
@@ -25,19 +27,25 @@ use cortado_protocol::rights::Caller;
 use cortado_protocol::version::Versions;
 use cortado_protocol::{NodeId, limits};
 use cortado_transport::{FrameReader, FrameWriter, Profile};
+use futures_util::StreamExt;
 use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 use crate::Error;
 pub(crate) use causes::Causes;
 use connections::Connections;
 pub(crate) use connections::NoAnswer;
+use revocations::Revocations;
 
 /// How long a node has to answer a request that it can answer alone: a short time, so that a dead
 /// node is noticed soon.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a node has to take a connection before the next one is tried.
 const HEAD_START: Duration = Duration::from_millis(300);
+/// Nodes that are asked for revocations before the first request: two, and a spare.
+const WITNESSES: usize = 3;
 /// Pause after no node answered, or after all answers were "not now".
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
 /// How long the client tolerates refusals before it gives up: certificates may be about to change.
@@ -77,6 +85,10 @@ pub struct Cluster {
     upload_rate: Option<NonZeroU64>,
     batch_bytes: usize,
     connections: Connections,
+    revocations: Revocations,
+    /// The addresses that are asked for revocations, and whether they were.
+    witnesses: Vec<String>,
+    witnessed: OnceCell<()>,
     known: Mutex<Known>,
 }
 
@@ -110,6 +122,8 @@ impl Cluster {
         let bad = |error: &dyn std::error::Error| Error::BadInput(error.to_string());
         let profile = Profile::load(dir).map_err(|error| bad(&error))?;
         let tls = profile.tls().map_err(|error| bad(&error))?;
+        let others = profile.addresses.iter().filter(|address| !target.addresses.contains(address));
+        let witnesses = target.addresses.iter().chain(others).take(WITNESSES).cloned().collect();
         let seeds =
             if target.addresses.is_empty() { profile.addresses } else { target.addresses.clone() };
         if let Some(wrong) = seeds.iter().find(|seed| !address::is_address(seed)) {
@@ -124,6 +138,9 @@ impl Cluster {
             patience: target.patience.unwrap_or(DEFAULT_PATIENCE),
             upload_rate: target.upload_rate,
             batch_bytes: target.batch_bytes.unwrap_or(BATCH_TARGET_BYTES),
+            revocations: Revocations::load(dir, tls.register())?,
+            witnesses,
+            witnessed: OnceCell::new(),
             connections: Connections::new(tls),
             known: Mutex::default(),
         })
@@ -273,7 +290,44 @@ impl Cluster {
         }
     }
 
+    /// Learns the revocations of two nodes, since a revoked node does not report itself. Silent nodes delay this only
+    /// shortly: a client must work with the last node that is up.
+    async fn ask_witnesses(&self) {
+        if self.witnesses.len() < 2 {
+            return;
+        }
+        let asked: FuturesUnordered<_> = self
+            .witnesses
+            .iter()
+            .enumerate()
+            .map(|(at, witness)| self.ask_witness(witness, at >= 2))
+            .collect();
+        let two = asked.filter_map(std::future::ready).take(2).count();
+        let _ = tokio::time::timeout(HEAD_START, two).await;
+    }
+
+    async fn ask_witness(&self, witness: &str, is_spare: bool) -> Option<()> {
+        if is_spare {
+            // A node logs each handshake that is given up.
+            tokio::time::sleep(HEAD_START / 2).await;
+        }
+        let addr = address::resolve(witness).await.ok()?.into_iter().next()?;
+        self.ask(addr, &ClientRequest::Cluster, VIEW_TIMEOUT).await.ok().map(drop)
+    }
+
+    /// Refuses the node with a certificate from now on, as do later users of the profile.
+    pub(crate) fn bar(&self, certificate: u64) {
+        self.revocations.add(&[certificate]);
+        self.connections.drop_barred();
+    }
+
+    /// Whether a request revokes the certificate of this node. Such a node could confirm it, and tell nobody.
+    fn revokes(&self, request: &ClientRequest, addr: SocketAddr) -> bool {
+        matches!(request, ClientRequest::Access(AccessRequest::Revoke(certificate)) if self.connections.shows(addr, *certificate))
+    }
+
     async fn request_any(&self, request: &ClientRequest) -> Result<(ClientResponse, Bytes), Error> {
+        self.witnessed.get_or_init(|| self.ask_witnesses()).await;
         let deadline = Instant::now() + self.patience;
         let timeout = answer_timeout(request);
         let mut silence = Causes::default();
@@ -356,13 +410,23 @@ impl Cluster {
     ) -> Result<(ClientResponse, Bytes), NoAnswer> {
         let exchange = async {
             let (mut writer, mut reader) = self.open(addr).await?;
+            if self.revokes(request, addr) {
+                return Err(NoAnswer::new(
+                    "the node has this certificate, so another node must revoke it",
+                ));
+            }
             writer.write(request.encode()).await.map_err(NoAnswer::new)?;
             writer.finish();
             let answer = reader.message::<ClientResponse>().await.map_err(NoAnswer::new)?;
             answer.ok_or_else(|| NoAnswer::new("the node closed the stream without an answer"))
         };
         match tokio::time::timeout(timeout, exchange).await {
-            Ok(Ok(answer)) => Ok(answer),
+            Ok(Ok((response, tail))) => {
+                if matches!(response, ClientResponse::Cluster(_)) && self.revocations.learn(&tail) {
+                    self.connections.drop_barred();
+                }
+                Ok((response, tail))
+            }
             Ok(Err(error)) => {
                 let error = self.connections.refusal(addr).unwrap_or(error);
                 // The next request uses a new connection.

@@ -68,6 +68,29 @@ fn wrong_and_missing_certificates_are_refused_with_a_clear_error() {
     nodes(&profile_copy(&cluster, "still-right")).ok();
 }
 
+#[test]
+fn a_revoked_node_loses_its_links_and_its_clients() {
+    let cluster = Cluster::up(3);
+    let (other, revoked) = (profile_copy(&cluster, "other"), cluster.address("node-1"));
+    let ask = |profile: &Path| {
+        Cortado::at(profile, &["nodes", "--connect", &revoked, "--timeout", "2"]).run()
+    };
+    cluster.cortado(&["revoke", &path_text(&cluster.dir().join("node-1/node.pem"))]).run().ok();
+    for peer in ["node-2", "node-3"] {
+        wait_for("the links to end", 30, || {
+            (cluster.members_seen_by(peer)?["node-1"] == "down").then_some(())
+        });
+    }
+    wait_for("another client to hear of it", 30, || {
+        ask(&other).stderr.contains("was revoked").then_some(())
+    });
+    nodes(&other).ok();
+    cluster.kill_together(&["node-2", "node-3"]);
+    for profile in [cluster.dir(), other] {
+        let _ = ask(&profile).exits(5, &["was revoked"]);
+    }
+}
+
 /// Restarts one node after the other, as an operator does to make them read their files.
 fn restart_all(cluster: &Cluster) {
     for node in cluster.nodes() {

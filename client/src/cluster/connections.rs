@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use cortado_protocol::NodeId;
-use cortado_transport::{ClientTls, ConnectError, Endpoint};
+use cortado_transport::{ClientTls, ConnectError, Endpoint, fingerprint, peer_certificate};
 use quinn::Connection;
 
 use super::race::prefer_own;
@@ -157,6 +157,19 @@ impl Connections {
         if let Some(connection) = self.open().connections.remove(&addr) {
             connection.close(0u32.into(), b"given up");
         }
+    }
+
+    /// Closes the connections to nodes whose certificates are barred.
+    pub(super) fn drop_barred(&self) {
+        self.open()
+            .connections
+            .retain(|_, connection| !self.tls.register().close_if_barred(connection));
+    }
+
+    /// Whether the connection to a node has the certificate with this fingerprint.
+    pub(super) fn shows(&self, addr: SocketAddr, certificate: u64) -> bool {
+        let shown = self.open().connections.get(&addr).map(peer_certificate);
+        matches!(shown, Some(Ok(shown)) if fingerprint(&shown) == certificate)
     }
 
     /// Closes all connections, and waits until a datagram was sent on each. quinn has no signal for that;

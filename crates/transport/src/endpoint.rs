@@ -15,6 +15,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 use crate::chaos::{FaultySocket, NetworkFaults};
 use crate::identity::{Identity, peer_identity};
 use crate::refusal::{ConnectError, Refusal, RefusalLog, Side};
+use crate::register::Register;
 use crate::settings::Kind;
 use crate::tls::{ClientTls, NodeTls, TlsError};
 
@@ -222,6 +223,15 @@ impl Endpoint {
     #[must_use]
     pub fn refusals(&self) -> &RefusalLog {
         &self.refusals
+    }
+
+    /// The certificates that this endpoint refuses.
+    #[must_use]
+    pub fn register(&self) -> &Register {
+        match &self.tls {
+            Tls::Node(tls) => tls.register(),
+            Tls::Client(tls) => tls.register(),
+        }
     }
 
     /// Ends all connections and accepts no new ones.

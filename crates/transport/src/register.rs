@@ -1,5 +1,5 @@
 //! Certificates: those that nodes have shown since the start, and those of nodes and clients that are
-//! barred. Owned by the TLS settings of a node, filled by the verifiers, and used when a node is forgotten
+//! barred. Owned by the TLS settings, filled by the verifiers, and used when a node is forgotten
 //! or a certificate is revoked.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,9 +7,13 @@ use std::fmt;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use cortado_protocol::{NodeId, content_hash};
+use quinn::Connection;
 use rustls_pki_types::CertificateDer;
 use tokio::sync::watch;
 use x509_parser::prelude::{FromDer, X509Certificate};
+
+use crate::identity::peer_certificate;
+use crate::refusal::{ConnectError, Refusal, Side};
 
 /// How many certificates of one node are remembered.
 const SEEN: usize = 4;
@@ -74,10 +78,24 @@ impl Register {
         self.held.read().unwrap_or_else(PoisonError::into_inner).barred.contains(&fingerprint)
     }
 
-    /// Reports barred certificates, so that open connections with them are closed.
-    #[must_use]
-    pub fn news(&self) -> watch::Receiver<()> {
-        self.barred.subscribe()
+    /// Closes a connection if the certificate of its other side is barred; returns whether it is.
+    pub fn close_if_barred(&self, connection: &Connection) -> bool {
+        let is_barred = peer_certificate(connection)
+            .is_ok_and(|certificate| self.is_barred(fingerprint(&certificate)));
+        if is_barred {
+            connection.close(Refusal::Revoked.code(), b"the certificate was revoked");
+        }
+        is_barred
+    }
+
+    /// Waits until the certificate of a connection's other side is barred, and closes the connection.
+    pub async fn close_once_barred(&self, connection: &Connection) -> ConnectError {
+        let mut news = self.barred.subscribe();
+        while !self.close_if_barred(connection) {
+            // It can't fail: this register has the sender.
+            let _ = news.changed().await;
+        }
+        ConnectError::by(Side::Us, Refusal::Revoked)
     }
 
     /// Records a valid certificate that a node has shown.

@@ -92,7 +92,7 @@ impl Files {
         clients: Arc<RootCertStore>,
     ) -> Result<Self, TlsError> {
         let verifier = |party, roots| {
-            Verifier::new(party, cluster, None, roots, &own.provider, Some(register))
+            Verifier::new(party, cluster, None, roots, &own.provider, register)
                 .map_err(|error| TlsError::Roots(error.to_string()))
         };
         let verifiers = [verifier(Party::Peer, &peers)?, verifier(Party::Client, &clients)?];
@@ -169,6 +169,7 @@ pub struct ClientTls {
     caller: Caller,
     own: Own,
     peers: Arc<RootCertStore>,
+    register: Register,
 }
 
 /// The own certificate and key, and what is derived from the key.
@@ -306,7 +307,7 @@ impl NodeTls {
         expect: Option<NodeId>,
     ) -> Result<QuicClientConfig, TlsError> {
         let files = self.newest();
-        files.own.dial(&self.cluster, &files.peers, kind, expect, Some(&self.register))
+        files.own.dial(&self.cluster, &files.peers, kind, expect, &self.register)
     }
 }
 
@@ -331,7 +332,7 @@ impl ClientTls {
             }
         };
         let peers = roots(peer_authority, Party::Peer)?;
-        Ok(Self { cluster: cluster.to_owned(), caller, own, peers })
+        Ok(Self { cluster: cluster.to_owned(), caller, own, peers, register: Register::default() })
     }
 
     /// Like [`ClientTls::from_pem`], but reads files.
@@ -359,12 +360,18 @@ impl ClientTls {
         &self.cluster
     }
 
+    /// The register with the certificates of nodes that this client refuses.
+    #[must_use]
+    pub fn register(&self) -> &Register {
+        &self.register
+    }
+
     pub(crate) fn reset_secret(&self) -> &[u8; 32] {
         &self.own.reset_secret
     }
 
     pub(crate) fn dial(&self, expect: Option<NodeId>) -> Result<QuicClientConfig, TlsError> {
-        self.own.dial(&self.cluster, &self.peers, Kind::Client, expect, None)
+        self.own.dial(&self.cluster, &self.peers, Kind::Client, expect, &self.register)
     }
 }
 
@@ -400,7 +407,7 @@ impl Own {
         peers: &Arc<RootCertStore>,
         kind: Kind,
         expect: Option<NodeId>,
-        register: Option<&Register>,
+        register: &Register,
     ) -> Result<QuicClientConfig, TlsError> {
         let verifier = Verifier::new(Party::Peer, cluster, expect, peers, &self.provider, register)
             .map_err(|error| TlsError::Roots(error.to_string()))?;

@@ -28,7 +28,7 @@ pub(crate) struct Verifier {
     roots: Arc<RootCertStore>,
     clients: Arc<dyn ClientCertVerifier>,
     provider: Arc<CryptoProvider>,
-    register: Option<Register>,
+    register: Register,
 }
 
 impl Verifier {
@@ -38,7 +38,7 @@ impl Verifier {
         expect: Option<NodeId>,
         roots: &Arc<RootCertStore>,
         provider: &Arc<CryptoProvider>,
-        register: Option<&Register>,
+        register: &Register,
     ) -> Result<Arc<Self>, rustls::server::VerifierBuilderError> {
         let clients =
             WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
@@ -49,7 +49,7 @@ impl Verifier {
             roots: roots.clone(),
             clients,
             provider: provider.clone(),
-            register: register.cloned(),
+            register: register.clone(),
         }))
     }
 
@@ -82,12 +82,11 @@ impl Verifier {
         identity: &Identity,
         certificate: &CertificateDer<'_>,
     ) -> Result<(), Error> {
-        let Some(register) = &self.register else { return Ok(()) };
-        if register.is_barred(fingerprint(certificate)) {
+        if self.register.is_barred(fingerprint(certificate)) {
             return Err(CertificateError::Revoked.into());
         }
         if let Identity::Node { node, .. } = identity {
-            register.note(*node, certificate);
+            self.register.note(*node, certificate);
         }
         Ok(())
     }

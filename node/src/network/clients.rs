@@ -70,7 +70,6 @@ impl Clients {
     ) -> Result<Self, EndpointError> {
         let shared = Arc::new(Shared {
             endpoint: Endpoint::node(Kind::Client, bind, tls)?,
-            register: tls.register().clone(),
             protocols,
             events,
             history,

@@ -202,7 +202,7 @@ async fn attack(
         None,
         &Arc::new(roots),
         &provider,
-        None,
+        &Register::default(),
     )
     .unwrap();
     let config = rustls::ClientConfig::builder_with_provider(provider)

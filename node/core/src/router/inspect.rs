@@ -63,8 +63,10 @@ impl Core {
     pub(super) fn show_cluster(&mut self, ticket: u64) {
         let awaited = self.refill.awaited(&self.facts);
         let view = views::cluster(&self.facts, &|job| self.works(job), &awaited);
-        let versions = frame::to_postcard(&self.versions());
-        self.out.reply(ticket, ClientResponse::Cluster(view), versions);
+        let revoked: Vec<_> =
+            self.facts.access.revoked().chain(self.facts.roster.barred()).collect();
+        let tail = frame::to_postcard(&(self.versions(), revoked));
+        self.out.reply(ticket, ClientResponse::Cluster(view), tail);
     }
 
     /// The version in force and the terms of the members, as this node knows them.

@@ -8,10 +8,7 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::frame;
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::rights::Caller;
-use cortado_transport::{
-    FrameReader, FrameWriter, Handshake, Identity, ReadError, Refusal, fingerprint,
-    peer_certificate,
-};
+use cortado_transport::{FrameReader, FrameWriter, Handshake, Identity, ReadError, Refusal};
 use quinn::{RecvStream, SendStream};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -29,12 +26,8 @@ pub(super) async fn serve(shared: Arc<Shared>, handshake: Handshake) {
     let remote = handshake.remote_address();
     // A failed handshake was counted and logged already.
     let Ok((connection, identity)) = handshake.complete().await else { return };
-    // The port for clients has checked both.
-    let (Identity::Client { caller, .. }, Ok(certificate)) =
-        (&identity, peer_certificate(&connection))
-    else {
-        return;
-    };
+    // The port for clients has checked that.
+    let Identity::Client { caller, .. } = &identity else { return };
     tracing::debug!(%remote, %identity, "client connected");
     let (caller, share) = (Arc::new(caller.clone()), shared.shares.of(&caller.name));
     let Some(_connected) = share.connect() else {
@@ -42,18 +35,15 @@ pub(super) async fn serve(shared: Arc<Shared>, handshake: Handshake) {
         shared.endpoint.refusals().note(Refusal::Busy, remote, &what);
         return connection.close(Refusal::Busy.code(), what.as_bytes());
     };
-    let (certificate, mut barred) = (fingerprint(&certificate), shared.register.news());
+    let mut revoked = std::pin::pin!(shared.endpoint.register().close_once_barred(&connection));
     let mut streams = JoinSet::new();
     loop {
-        if shared.register.is_barred(certificate) {
-            let refusals = shared.endpoint.refusals();
-            refusals.note(Refusal::Revoked, remote, &"the certificate was revoked");
-            connection.close(Refusal::Revoked.code(), b"the certificate was revoked");
-            break;
-        }
         tokio::select! {
-            // The register lives as long as this node.
-            Ok(()) = barred.changed() => {}
+            biased;
+            reason = &mut revoked => {
+                shared.endpoint.refusals().note(Refusal::Revoked, remote, &reason);
+                break;
+            }
             stream = connection.accept_bi() => match stream {
                 Ok((send, recv)) => {
                     let who = (Arc::clone(&caller), Arc::clone(&share));

@@ -11,7 +11,7 @@ use cortado_protocol::client::{BatchOutcome, ClientRequest, ClientResponse};
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::version::Protocols;
-use cortado_transport::{BufferPool, Endpoint, ReadError, Register};
+use cortado_transport::{BufferPool, Endpoint, ReadError};
 use tokio::sync::{mpsc, oneshot};
 use tracing::Span;
 
@@ -106,7 +106,6 @@ impl ClientEvent {
 /// State shared by the tasks of all clients.
 pub(super) struct Shared {
     pub(super) endpoint: Endpoint,
-    pub(super) register: Register,
     /// The versions that this node speaks.
     pub(super) protocols: Protocols,
     pub(super) events: mpsc::Sender<ClientEvent>,

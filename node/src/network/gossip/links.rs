@@ -183,7 +183,8 @@ impl Links {
             awaited: None,
         });
         let arrivals = self.arrivals.clone();
-        self.tasks.spawn(async move {
+        let (register, watched) = (self.endpoint.register().clone(), connection.clone());
+        let reading = async move {
             while let Ok(data) = connection.read_datagram().await {
                 // If the queue is full, the datagram is dropped.
                 if let Err(mpsc::error::TrySendError::Closed(_)) =
@@ -191,6 +192,12 @@ impl Links {
                 {
                     return;
                 }
+            }
+        };
+        self.tasks.spawn(async move {
+            tokio::select! {
+                () = reading => {}
+                _ = register.close_once_barred(&watched) => {}
             }
         });
     }

@@ -153,6 +153,7 @@ async fn run(
             Ok("no answer".into())
         }
         reason = read(shared, peer, reader, &connection) => reason,
+        reason = shared.endpoint.register().close_once_barred(&connection) => Ok(reason.to_string()),
         // It fails only when the sender of targets is gone.
         _ = target.wait_for(|wanted| *wanted != Some(address)) => {
             connection.close(0u32.into(), b"no longer wanted");

@@ -47,6 +47,7 @@ pub(super) async fn serve(shared: Arc<Shared>, handshake: Handshake) {
         let reason = tokio::select! {
             // Ends the task also when the peer is replaced or gone.
             reason = connection.closed() => ConnectError::from(reason),
+            reason = shared.endpoint.register().close_once_barred(&connection) => reason,
             reason = acknowledge(&shared, writer, answers, &connection) => reason,
             reason = read(&shared, conn, node, reader, &connection) => reason?,
         };
