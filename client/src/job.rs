@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use cortado_engine::Plan;
+use cortado_engine::{Budget, Plan};
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobState, JobStatus, TableFiles};
 use cortado_protocol::limits::NUMBERS;
@@ -51,14 +51,23 @@ impl PlanSource {
     /// # Errors
     /// Like [`PlanSource::load`].
     pub fn parse(text: String, name: &str) -> Result<Self, Error> {
+        Self::within(text, name, Budget::NEW)
+    }
+
+    fn within(text: String, name: &str, budget: Budget) -> Result<Self, Error> {
         if StreamPlan::is_stream(&text) {
             let message = format!("{name} is the plan of a stream: cortado events start {name}");
             return Err(Error::BadInput(message));
         }
-        let plan = Plan::parse(&text).map_err(|error| {
+        let plan = Plan::parse_within(&text, budget).map_err(|error| {
             Error::BadInput(format!("{name}:{}: {}", error.line, error.message))
         })?;
         Ok(Self { plan, text })
+    }
+
+    /// The plan of a job that a cluster has accepted.
+    pub(crate) fn of_job(spec: &JobSpec) -> Result<Self, Error> {
+        Self::within(spec.plan_toml.clone(), &spec.plan_name, Budget::ACCEPTED)
     }
 }
 
@@ -147,7 +156,7 @@ pub async fn spec(cluster: &Cluster, job: JobId) -> Result<JobSpec, Error> {
 /// [`Error::BadInput`] with the name of the file that differs; otherwise like [`spec`].
 pub async fn open(cluster: &Cluster, job: JobId, root: &Path) -> Result<(JobSpec, Plan), Error> {
     let spec = spec(cluster, job).await?;
-    let source = PlanSource::parse(spec.plan_toml.clone(), &spec.plan_name)?;
+    let source = PlanSource::of_job(&spec)?;
     let plan = source.plan.under(rules::to_follow(cluster, job).await?);
     dataset::compare(&spec.tables, &dataset::scan(root, &plan)?)?;
     Ok((spec, plan))

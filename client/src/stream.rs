@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_engine::Plan;
+use cortado_engine::{Budget, Plan};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{
     Cursor, Place, Publisher, Row, RowPages, SchemaFile, StoredEvent, StreamRequest,
@@ -57,7 +57,7 @@ impl StreamSource {
             None if name == "events" => (built_in(), ""),
             None => (Vec::new(), "; --schemas DIR names the folder with the schemas"),
         };
-        SchemaSet::compile(&plan, &schemas, Rules::NEWEST)
+        SchemaSet::compile_within(&plan, &schemas, Rules::NEWEST, Budget::NEW)
             .map_err(|error| Error::BadInput(format!("{error}{hint}")))?;
         Ok(Self { plan, text, schemas })
     }

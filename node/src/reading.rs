@@ -14,7 +14,7 @@ use std::process::{Child, Command, ExitCode, Stdio};
 
 use bytes::Bytes;
 use cortado_dataset::{TableReader, discover, scan, sniff};
-use cortado_engine::Plan;
+use cortado_engine::{Budget, Plan};
 use cortado_protocol::Rules;
 use cortado_protocol::frame::{self, PREFIX_BYTES};
 use cortado_protocol::job::{BatchHeader, JobSpec, TableFiles};
@@ -321,7 +321,7 @@ fn tell_batches(
     (spec, rules): (&JobSpec, Rules),
     tables: &[u16],
 ) -> io::Result<Told> {
-    let plan = match Plan::parse(&spec.plan_toml) {
+    let plan = match Plan::parse_within(&spec.plan_toml, Budget::ACCEPTED) {
         Ok(plan) => plan.under(rules),
         Err(error) => return Ok(Told::Failed(error.to_string())),
     };

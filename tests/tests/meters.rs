@@ -2,6 +2,7 @@
 
 mod backfills;
 mod faults;
+mod guards;
 mod keys;
 mod meter;
 mod outputs;

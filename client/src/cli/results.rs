@@ -30,7 +30,7 @@ pub(super) async fn finish(
     let plan = match folder {
         Some(_) => {
             let spec = job::spec(cluster, status.job).await?;
-            PlanSource::parse(spec.plan_toml, &spec.plan_name)?.plan
+            PlanSource::of_job(&spec)?.plan
         }
         None => Plan::none(),
     };

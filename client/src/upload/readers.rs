@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use cortado_engine::Plan;
+use cortado_engine::{Budget, Plan};
 use cortado_protocol::Rules;
 use cortado_protocol::job::JobSpec;
 use tokio::sync::mpsc;
@@ -96,7 +96,7 @@ fn read_table(
     sender: &mpsc::Sender<Read>,
 ) -> Result<Option<u64>, Error> {
     let table = &spec.tables[usize::from(work.table)];
-    let plan = Plan::parse(&spec.plan_toml)
+    let plan = Plan::parse_within(&spec.plan_toml, Budget::ACCEPTED)
         .map_err(|error| Error::BadInput(format!("plan {}: {error}", spec.plan_name)))?;
     let plan = plan.under(reading.rules);
     let schema = &plan.tables()[usize::from(work.table)];

@@ -28,6 +28,7 @@ use sqlparser::tokenizer::Span;
 
 use self::error::{Binding, wrong};
 use self::scope::{Env, Read, Rows};
+use crate::fuel;
 use crate::logical::{Logical, Output};
 use crate::sql::{Catalog, Query, TABLE_FILE, Unprepared, Work};
 
@@ -44,7 +45,7 @@ const DEPTH: usize = 64;
 /// Most columns of a query.
 const COLUMNS: usize = 1_024;
 
-/// Makes the logical plan of a job. Call it within [`crate::expr::on_large_stack`].
+/// Makes the logical plan of a job. Call it within [`crate::fuel::run`].
 pub(crate) fn bind(work: &Work, catalog: &Catalog) -> Result<Logical, Unprepared> {
     bind_for(work, catalog, false)
 }
@@ -125,6 +126,7 @@ impl Binder<'_> {
     }
 
     fn check_limits(&self, at: Span) -> Binding<()> {
+        fuel::check().map_err(|message| wrong(message, at))?;
         let limits = [
             (self.used.scans, SCANS, "uses of files and tables"),
             (self.used.selects, SELECTS, "SELECTs"),

@@ -8,6 +8,7 @@ mod keys;
 mod rows;
 mod spooled;
 mod vector;
+mod width;
 
 pub(crate) use self::builder::Builder;
 pub(crate) use self::encoding::Coding;
@@ -16,3 +17,4 @@ pub use self::rows::Field;
 pub(crate) use self::rows::{CHUNK_ROWS, COPY_BYTES, Chunk, Emit, Feed, rows_where};
 pub(crate) use self::spooled::Spooled;
 pub(crate) use self::vector::Vector;
+pub(crate) use self::width::{ROW_BYTES, check_encoded, too_wide};

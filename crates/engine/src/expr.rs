@@ -12,6 +12,7 @@ mod call;
 mod case;
 mod compile;
 mod constant;
+mod dialect;
 mod eval;
 mod floats;
 mod function;
@@ -34,7 +35,8 @@ pub(crate) use aggregate::{
 pub(crate) use compile::casts::spelling_of;
 pub(crate) use compile::times::BIN_ORIGIN;
 pub(crate) use compile::{Compiled, Compiler, Names, parse_sql};
+pub(crate) use dialect::Metered;
 pub(crate) use eval::Evaluation;
 pub(crate) use function::{Function, Unit};
-pub(crate) use parse::{is_operator, on_large_stack};
+pub(crate) use parse::is_operator;
 pub(crate) use program::{Arithmetic, Comparison, DatePart, NodeId, Op, Program};

@@ -141,7 +141,9 @@ pub fn map_within(
             Shape::Stored(nodes) => {
                 let vector = |(node, ty): (&usize, &ColumnType)| {
                     let column = evaluation.column(*node).gather(&selection.rows);
-                    (Vector::owning(column, batch.texts()), ty.ty)
+                    // Each row may have another part of one long text.
+                    (column.copied_bytes() <= MAP_BYTES)
+                        .then(|| (Vector::owning(column, batch.texts()), ty.ty))
                 };
                 let packed =
                     stored::pack(selection.rows.len(), nodes.iter().zip(&types).map(vector));

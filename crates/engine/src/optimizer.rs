@@ -20,7 +20,7 @@ mod tree;
 
 use self::estimate::Statistics;
 use self::prune_columns::Pass;
-use self::tree::Columns;
+use self::tree::{Columns, check_fuel};
 use crate::logical::{Logical, Relation, Scalars};
 use crate::sql::SqlError;
 
@@ -35,10 +35,12 @@ pub(crate) fn optimize(plan: &mut Logical) -> Result<(), SqlError> {
         let relation = &mut output.relation;
         simplify(relation, &needed, scalars, &mut room)?;
         order_joins::apply(relation, scalars, statistics);
+        check_fuel()?;
         join_keys::apply(relation, scalars);
         limit_ranks::apply(relation, scalars);
         broadcast::apply(relation, scalars, statistics);
         prune_columns::apply(relation, &needed, Pass::Last, scalars);
+        check_fuel()?;
         bloom_filters::apply(relation, scalars, statistics, &mut blooms);
     }
     Ok(())
@@ -68,5 +70,5 @@ fn simplify(
     decorrelate::apply(relation, scalars, room)?;
     push_filters::apply(relation, scalars);
     prune_columns::apply(relation, needed, Pass::Between, scalars);
-    Ok(())
+    check_fuel()
 }

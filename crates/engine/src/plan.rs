@@ -39,7 +39,8 @@ use self::compiled::Compiled;
 use self::document::{Source, Table};
 use self::parser::QueryParser;
 use self::types::LIST_LIMIT;
-use crate::expr::{Program, on_large_stack};
+use crate::expr::Program;
+use crate::fuel::{self, Budget};
 use crate::sections::slot_of;
 use crate::sql::{StoredTable, StreamTable, ViewTable};
 use crate::stages::dataflow::Dataflow;
@@ -87,15 +88,23 @@ impl Plan {
     /// # Errors
     /// If the plan has a mistake: the line, what is wrong and what was expected.
     pub fn parse(text: &str) -> Result<Self, PlanError> {
+        Self::parse_within(text, Budget::NEW)
+    }
+
+    /// Like [`Plan::parse`], with this budget of steps.
+    ///
+    /// # Errors
+    /// Like [`Plan::parse`].
+    pub fn parse_within(text: &str, budget: Budget) -> Result<Self, PlanError> {
         let source = Source(text);
         if text.starts_with(sql::MARK) {
-            let compiled = sql::read(text).map_err(|message| source.error(0, message))?;
+            let compiled = sql::read(text, budget).map_err(|message| source.error(0, message))?;
             return Ok(Self::of(compiled, text));
         }
         if text.len() > PLAN_BYTES {
             return Err(source.error(0, format!("a plan has at most {PLAN_BYTES} bytes")));
         }
-        on_large_stack(|| Self::read(source)).map_err(|message| source.error(0, message))?
+        fuel::run(budget, || Self::read(source)).map_err(|message| source.error(0, message))?
     }
 
     fn read(source: Source<'_>) -> Result<Self, PlanError> {

@@ -54,14 +54,16 @@ fn identity(owner: u64, tally: Tally) -> [u8; 8] {
     content_hash([owner, tally.hash].map(u64::to_le_bytes).as_flattened()).to_le_bytes()
 }
 
-/// The batch of these columns with what a scan counts of it; `None` if it is larger than an entry. It has no owner yet.
+/// The batch of these columns with what a scan counts of it; `None` if it is larger than an entry, or if a column is
+/// missing for that reason. It has no owner yet.
 pub(crate) fn pack(
     rows: usize,
-    columns: impl Iterator<Item = (Vector, Type)>,
+    columns: impl Iterator<Item = Option<(Vector, Type)>>,
 ) -> Option<(Tally, Bytes)> {
     let mut content = Content { rows: rows as u32, columns: Vec::new() };
     let (mut lengths, mut body, mut plain, mut all) = (Vec::new(), Vec::new(), Vec::new(), 0);
-    for (vector, ty) in columns {
+    for column in columns {
+        let (vector, ty) = column?;
         plain.clear();
         let dictionary = vector.encode(Coding::Compact, &mut plain);
         // Whether a batch fits an entry must not depend on the compressor.
@@ -214,7 +216,7 @@ mod tests {
         }
         let columns =
             builder.take().vectors.into_iter().map(|vector| Vector::clone(&vector)).zip(TYPES);
-        let batch = owned_by(pack(16, columns).unwrap().1, 7);
+        let batch = owned_by(pack(16, columns.map(Some)).unwrap().1, 7);
         let right = [
             "1970-01-16 Some((1, 15))",
             "coffee Some((1, 2))",

@@ -15,6 +15,7 @@ mod equivalence;
 mod expressions;
 mod functions;
 mod groups;
+mod guards;
 mod hostile;
 mod planner;
 mod plans;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cortado_engine::Budget;
 use cortado_json::{Document, Invalid, Node, REASON_CHARS, Schema, SchemaFiles};
 use cortado_protocol::Rules;
 use cortado_protocol::stream::SchemaFile;
@@ -62,7 +63,20 @@ impl SchemaSet {
         files: &[SchemaFile],
         rules: Rules,
     ) -> Result<Self, SchemaError> {
-        let set = Self::of(files, rules)?;
+        Self::compile_within(plan, files, rules, Budget::ACCEPTED)
+    }
+
+    /// Like [`SchemaSet::compile`]. Unless the set was accepted before, its cost has a limit.
+    ///
+    /// # Errors
+    /// Like [`SchemaSet::compile`], or if the set is beyond the limit.
+    pub fn compile_within(
+        plan: &StreamPlan,
+        files: &[SchemaFile],
+        rules: Rules,
+        budget: Budget,
+    ) -> Result<Self, SchemaError> {
+        let set = Self::within(files, rules, budget)?;
         let fits =
             |columns: &Columns| plan.has_columns() && columns.time() == plan.columns().time();
         if !set.columns.as_ref().is_none_or(fits) {
@@ -84,17 +98,23 @@ impl SchemaSet {
     /// # Errors
     /// If a file is not a JSON Schema.
     pub fn of(files: &[SchemaFile], rules: Rules) -> Result<Self, SchemaError> {
+        Self::within(files, rules, Budget::ACCEPTED)
+    }
+
+    fn within(files: &[SchemaFile], rules: Rules, budget: Budget) -> Result<Self, SchemaError> {
         if files.iter().map(|file| file.text.len()).sum::<usize>() > SET_BYTES {
             let message = format!("all schemas together have at most {SET_BYTES} bytes");
             return Err(error("schemas", message));
         }
         let all = SchemaFiles::new(files.iter().map(|file| (&*file.name, &*file.text)));
+        let all = if budget == Budget::ACCEPTED { all } else { all.limited() };
         let mut set = Self { schemas: BTreeMap::new(), columns: None, rules };
         for SchemaFile { name, text } in files {
             if name == Self::COLUMNS_FILE && rules > Rules::V1 && set.columns.is_none() {
                 set.columns = Some(Columns::parse(text).map_err(|message| error(name, message))?);
                 continue;
             }
+            all.admit(text).map_err(|message| error(name, message))?;
             let schema = match rules {
                 Rules::V1 => Schema::compile(text),
                 _ => Schema::compile_among(text, &all),
@@ -107,6 +127,12 @@ impl SchemaSet {
         Ok(set)
     }
 
+    /// Whether it has any JSON Schema.
+    #[must_use]
+    pub fn has_schemas(&self) -> bool {
+        !self.schemas.is_empty()
+    }
+
     /// The rules of the batches that name the set.
     #[must_use]
     pub fn rules(&self) -> Rules {
@@ -114,7 +140,8 @@ impl SchemaSet {
     }
 
     /// The columns of the batches that name the set.
-    pub(crate) fn columns<'c>(&'c self, plan: &'c StreamPlan) -> &'c Columns {
+    #[must_use]
+    pub fn columns<'c>(&'c self, plan: &'c StreamPlan) -> &'c Columns {
         self.columns.as_ref().unwrap_or(plan.columns())
     }
 

@@ -9,8 +9,8 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use cortado_engine::Plan;
 use cortado_engine::csv::FormulaGuard;
+use cortado_engine::{Budget, Plan};
 use cortado_protocol::JobId;
 use cortado_protocol::Rules;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -270,8 +270,10 @@ pub(super) async fn result(
     let mut guard = None;
     if spreadsheet == Some(true) {
         let text = spec(&site, id).await?.0.plan_toml;
-        let plan =
-            tokio::task::spawn_blocking(move || Plan::parse(&text)).await.ok().and_then(Result::ok);
+        let plan = tokio::task::spawn_blocking(move || Plan::parse_within(&text, Budget::ACCEPTED))
+            .await
+            .ok()
+            .and_then(Result::ok);
         let plan = plan.ok_or_else(|| {
             Refused::new(StatusCode::CONFLICT, format!("the plan of job {id} can't be read"))
         })?;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use bytes::Bytes;
-use cortado_engine::MemoryScratch;
 use cortado_engine::sql::{Catalog, Query, StreamTable};
 use cortado_engine::view::{Draft, View};
+use cortado_engine::{Budget, MemoryScratch};
 use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::stream::Row;
 use cortado_protocol::view::{BatchSet, KeyRange, ViewId};
@@ -214,7 +214,7 @@ pub fn check(bytes: &[u8]) {
     if let Some(delta) = delta_of(&bytes) {
         count_twice(&VIEW, &delta);
     }
-    if let Ok(view) = View::open(&bytes) {
+    if let Ok(view) = View::open_within(&bytes, Budget::NEW) {
         count_twice(&view, &SAMPLE.delta);
     }
     for answer in fold(&VIEW, &bytes).iter().chain([&bytes]) {

@@ -14,6 +14,7 @@ use super::grouping::Joined;
 use super::hop::Hop;
 use super::scope::{Entry, Env, Read, Rows, Scope, depends, matching};
 use crate::expr::{Comparison, NodeId, Op};
+use crate::fuel;
 use crate::logical::{ColumnId, Files, JoinKind, Relation, Table};
 use crate::sql::syntax::catalog_key;
 use crate::sql::{Catalog, Unprepared, ViewTable};
@@ -32,7 +33,10 @@ impl Source {
 
     fn named(mut self, table: &str) -> Self {
         self.scope.0.retain(|entry| !entry.is_merged);
-        self.scope.0.iter_mut().for_each(|entry| table.clone_into(&mut entry.table));
+        fuel::spend(self.scope.0.len() * (1 + table.len() / 4));
+        if !fuel::is_spent() {
+            self.scope.0.iter_mut().for_each(|entry| table.clone_into(&mut entry.table));
+        }
         self
     }
 
@@ -88,6 +92,7 @@ impl Binder<'_> {
     }
 
     fn factor(&mut self, factor: &TableFactor, env: &Env<'_>, beside: &Env<'_>) -> Binding<Source> {
+        self.check_limits(sqlparser::tokenizer::Span::empty())?;
         let construct = match factor {
             TableFactor::Table {
                 name,

@@ -8,6 +8,7 @@ use super::error::{Binding, wrong};
 use super::scope::{Read, depends};
 use super::windowing::{Windows, result_type};
 use crate::expr::{Aggregate, AggregateKind, Comparison, NodeId, Op, RowOrder, Selection};
+use crate::fuel;
 use crate::logical::{ColumnId, Join, JoinKind, Relation, Scalars};
 use crate::types::{ColumnType, Type};
 
@@ -162,10 +163,16 @@ impl Groups<'_> {
         nodes: impl IntoIterator<Item = &'n mut NodeId>,
     ) -> Binding<()> {
         for node in nodes {
-            let key = |node| self.keys.iter().find(|(key, _)| *key == node).map(|(_, read)| *read);
+            let key = |node| {
+                fuel::spend(self.keys.len() / 64);
+                self.keys.iter().find(|(key, _)| *key == node).map(|(_, read)| *read)
+            };
             let program = &mut self.scalars.program;
             let mut over_groups = program.with_replaced(*node, key);
+            let check_fuel = || fuel::check().map_err(|message| wrong(message, Span::empty()));
+            check_fuel()?;
             for (part, _) in &self.keys {
+                check_fuel()?;
                 over_groups = program.with_part(over_groups, *part);
             }
             *node = program.with_replaced(over_groups, key);

@@ -4,6 +4,7 @@ use sqlparser::ast::{
     ExcludeSelectItem, Expr, Ident, ObjectNamePart, SelectItem, SelectItemQualifiedWildcardKind,
     Spanned, WildcardAdditionalOptions,
 };
+use sqlparser::tokenizer::Span;
 
 use super::call::simple_name;
 use super::error::{Binding, refuse, unsupported, wrong};
@@ -11,6 +12,7 @@ use super::expression::{Block, Clause};
 use super::grouping::Joined;
 use super::scope::{Env, Read, matching};
 use crate::expr::NodeId;
+use crate::fuel;
 
 /// An expression that is selected, or that orders the result.
 pub(super) struct Item<'q> {
@@ -35,6 +37,7 @@ impl<'b> Block<'b, '_> {
             }
             _ => expr.to_string(),
         };
+        fuel::spend(name.len());
         Ok(Item { name, expr: Some(expr), node, joins, has_calls: self.calls > calls })
     }
 
@@ -118,6 +121,7 @@ impl<'b> Block<'b, '_> {
         };
         for name in excluded {
             use ObjectNamePart::Identifier;
+            self.binder.check_limits(at)?;
             let (table, name) = match &name.0[..] {
                 [Identifier(name)] => (table, name),
                 [Identifier(table), Identifier(name)] => (Some(table), name),
@@ -129,6 +133,8 @@ impl<'b> Block<'b, '_> {
             }
             entries.retain(|entry| found.iter().all(|other| other.id != entry.id));
         }
+        fuel::spend(entries.iter().map(|entry| 1 + entry.name.len() / 2).sum());
+        self.binder.check_limits(at)?;
         let items = entries.into_iter().map(|entry| {
             self.bare.push(Read { column: entry.id, at });
             let (name, node) = (entry.name.clone(), self.binder.read(entry.id));
@@ -139,6 +145,8 @@ impl<'b> Block<'b, '_> {
 
     /// The selected item that an expression names by its number or its name, or that it repeats.
     pub(super) fn selected(&self, items: &[Item<'_>], expr: &Expr) -> Binding<Option<usize>> {
+        fuel::spend(1 + items.len() / 8);
+        self.binder.check_limits(Span::empty())?;
         if let Some(at) = self.binder.ordinal(expr, items.len())? {
             return Ok(Some(at));
         }

@@ -5,6 +5,7 @@ use sqlparser::tokenizer::Token;
 
 use super::Binder;
 use super::error::{Binding, wrong};
+use crate::fuel;
 use crate::sql::{Parameter, syntax};
 
 impl Binder<'_> {
@@ -18,6 +19,10 @@ impl Binder<'_> {
             if let Token::Placeholder(name) = &token.token {
                 let literal = literal(name, &self.catalog.parameters);
                 token.token = literal.map_err(|message| wrong(message, token.span))?;
+                if let Token::SingleQuotedString(text) | Token::Number(text, _) = &token.token {
+                    fuel::spend(text.len() / 2);
+                }
+                self.check_limits(token.span)?;
                 self.parameters.push(token.span);
             }
         }

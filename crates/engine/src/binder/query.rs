@@ -4,6 +4,7 @@ use sqlparser::ast::{
     Cte, Expr, Fetch, Ident, LimitClause, OrderBy, OrderByExpr, OrderByKind, OrderByOptions,
     OrderBySort, Query, SetExpr, Spanned, Value, With,
 };
+use sqlparser::tokenizer::Span;
 
 use super::Binder;
 use super::error::{Binding, refuse, unsupported, wrong};
@@ -80,6 +81,7 @@ fn direction(options: &OrderByOptions, at: &impl Spanned) -> Binding<SortKey> {
 
 impl Binder<'_> {
     pub(super) fn query(&mut self, query: &Query, env: &Env<'_>) -> Binding<Rows> {
+        self.check_limits(Span::empty())?;
         let Query {
             with,
             body,

@@ -5,6 +5,7 @@ use sqlparser::tokenizer::Span;
 
 use super::error::{Binding, unknown, wrong};
 use crate::expr::NodeId;
+use crate::fuel;
 use crate::logical::{ColumnId, Relation, SortKey, Top};
 use crate::sql::Unprepared;
 
@@ -43,6 +44,7 @@ impl Rows {
 
     /// Its order, and then all other columns.
     pub(super) fn total_order(&self) -> Vec<SortKey> {
+        fuel::spend(self.columns.len() * self.order.len() / 32);
         let others = self.ids().into_iter();
         let others = others.filter(|id| self.order.iter().all(|key| key.column != *id));
         self.order.iter().copied().chain(others.map(SortKey::ascending)).collect()
@@ -88,7 +90,14 @@ pub(super) fn matching<T>(
     fn folded(text: &str) -> impl Iterator<Item = char> {
         text.chars().flat_map(char::to_lowercase)
     }
-    let is_alike = |candidate: &T| folded(name_of(candidate)).eq(folded(&name.value));
+    let is_alike = |candidate: &T| {
+        let other = name_of(candidate);
+        fuel::spend(1 + other.len().min(name.value.len()) / 32);
+        match other.is_ascii() && name.value.is_ascii() {
+            true => other.eq_ignore_ascii_case(&name.value),
+            false => folded(other).eq(folded(&name.value)),
+        }
+    };
     let (exact, alike): (Vec<_>, Vec<_>) =
         candidates.into_iter().filter(is_alike).partition(|of| name_of(of) == name.value);
     if exact.is_empty() && name.quote_style.is_none() { alike } else { exact }
@@ -130,6 +139,7 @@ impl Scope {
     }
 
     pub(super) fn find(&self, table: Option<&Ident>, name: &Ident) -> Binding<Option<ColumnId>> {
+        fuel::check().map_err(|message| wrong(message, name.span))?;
         match matching(name, self.of(table), |entry| &entry.name)[..] {
             [] => Ok(None),
             [entry] => Ok(Some(entry.id)),

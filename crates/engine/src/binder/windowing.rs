@@ -1,6 +1,7 @@
 //! Collects the window functions of a `SELECT`, and makes one operator of those with the same window.
 
 use crate::expr::{Aggregate, AggregateKind, NodeId};
+use crate::fuel;
 use crate::logical::{
     ColumnId, Frame, Relation, Scalars, SortKey, Window, WindowCall, WindowFunction,
 };
@@ -81,7 +82,7 @@ impl Windows {
         keys: &[NodeId],
     ) -> Relation {
         let mut open = self.0;
-        while let Some(first) = open.first() {
+        while let Some(first) = open.first().filter(|_| !fuel::is_spent()) {
             let Over { partition, order, .. } = first.over.clone();
             let missing: Vec<_> = open.iter().map(|call| call.column).collect();
             let is_ready = |call: &mut Pending| {
@@ -107,9 +108,10 @@ fn operator(
     let mut columns = scalars.passed(input.columns());
     let passed = columns.len();
     let mut window = Window { partition: Vec::new(), order: Vec::new(), calls: Vec::new() };
-    for mut call in ready {
+    for mut call in ready.into_iter().take_while(|_| !fuel::is_spent()) {
         call.over.partition.splice(..0, keys.iter().copied());
         for node in call.nodes() {
+            fuel::spend(2 + columns.len() / 64);
             let known = columns.iter().find(|(_, other)| other == node).map(|(id, _)| *id);
             *node = known.unwrap_or_else(|| {
                 let id = scalars.declare("argument", scalars.ty(*node));

@@ -3,6 +3,8 @@
 use cortado_protocol::content_hash;
 
 use super::Chunk;
+use super::width::check_encoded;
+use crate::error::FinalError;
 use crate::group::mix;
 use crate::logical::SortKey;
 use crate::sort_key;
@@ -38,7 +40,12 @@ impl Chunk {
     /// Appends bytes that compare as the rows do in this order, whose columns are places in the chunk. No such key
     /// begins with another one.
     #[inline]
-    pub(crate) fn put_sort_key(&self, order: &[SortKey], row: usize, out: &mut Vec<u8>) {
+    pub(crate) fn put_sort_key(
+        &self,
+        order: &[SortKey],
+        row: usize,
+        out: &mut Vec<u8>,
+    ) -> Result<(), FinalError> {
         for by in order {
             let start = out.len();
             // No value begins with the byte of a null, in either direction.
@@ -51,12 +58,14 @@ impl Chunk {
                 Some(Cell::Text(text)) => {
                     out.push(0x80);
                     sort_key::put_text(out, text);
+                    check_encoded("sort key", out)?;
                 }
             }
             if by.descending {
                 out[start..].iter_mut().for_each(|byte| *byte = !*byte);
             }
         }
+        Ok(())
     }
 
     /// Appends a row for [`Builder::push_row`](super::Builder::push_row).

@@ -16,6 +16,7 @@ use super::constant::Constant;
 use super::function::Function;
 pub(crate) use super::parse::parse_sql;
 use super::program::{Arithmetic, Comparison, Node, NodeId, Op, Program, quotient_scale};
+use crate::fuel;
 use crate::number;
 use crate::types::{ColumnType, MAX_SCALE, Type};
 
@@ -109,6 +110,8 @@ impl Compiler<'_> {
     }
 
     pub(crate) fn expression(&mut self, expr: &Expr) -> Compiled {
+        fuel::spend(16);
+        fuel::check()?;
         let resolved = self.names.as_mut().map(|names| names.resolve(self.program, expr));
         let compiled = resolved.and_then(Result::transpose).unwrap_or_else(|| self.plain(expr));
         if let (Err(_), Some(names)) = (&compiled, &mut self.names) {

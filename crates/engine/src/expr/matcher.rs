@@ -5,6 +5,7 @@ use regex::{Regex, RegexBuilder};
 
 use super::function::Function;
 use super::pattern::Pattern;
+use crate::fuel;
 use crate::wire::Cell;
 
 /// Most memory of a compiled regular expression, in bytes.
@@ -66,7 +67,13 @@ impl Matcher {
 
 /// Compiles a regular expression, or says what is wrong with it.
 pub(super) fn regex(pattern: &str) -> Result<Regex, String> {
-    RegexBuilder::new(pattern).size_limit(REGEX_BYTES).build().map_err(|error| match error {
+    fuel::check()?;
+    let within = |bytes: usize| {
+        fuel::spend(bytes / 10);
+        RegexBuilder::new(pattern).size_limit(bytes).build()
+    };
+    // Only a limit tells how large it is.
+    within(REGEX_BYTES / 16).or_else(|_| within(REGEX_BYTES)).map_err(|error| match error {
         // The lines before the last one repeat the pattern.
         regex::Error::Syntax(message) => {
             message.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned()

@@ -1,36 +1,20 @@
 //! Reads the text of an SQL expression, within limits.
 
-use std::thread;
-
 use sqlparser::ast::Expr;
 use sqlparser::dialect::GenericDialect;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
-use sqlparser::tokenizer::{Token, Tokenizer};
+use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
+
+use super::dialect::Metered;
 
 /// Longest expression, in bytes.
 const EXPRESSION_BYTES: usize = 4_096;
 /// Most operators of an expression. A chain of operators is as deep as it is long, and the
 /// compiler, messages and destructors walk the tree by recursion.
 const OPERATORS: usize = 2_048;
-/// Enough for every expression: the parser refuses more than 50 levels, and one may take 100 KiB; an
-/// operator of a chain takes less than 20 KiB. Only the pages that are used take memory.
-const STACK_BYTES: usize = 64 << 20;
 
-/// Runs `act`, which parses expressions, on a large stack: threads that serve clients have 2 MiB. To make a
-/// stack takes longer than to parse an expression, so all expressions of a plan share one.
-///
-/// # Errors
-/// If the system refuses a thread, or `act` panics.
-pub(crate) fn on_large_stack<T: Send>(act: impl FnOnce() -> T + Send) -> Result<T, String> {
-    thread::scope(|scope| {
-        let thread = thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, act);
-        let thread = thread.map_err(|error| format!("the system refuses a thread: {error}"))?;
-        thread.join().map_err(|_| "expressions can't be parsed".to_owned())
-    })
-}
-
-/// Parses one expression. Call it within [`on_large_stack`].
+/// Parses one expression. Call it within [`crate::fuel::run`].
 pub(crate) fn parse_sql(text: &str) -> Result<Expr, String> {
     if text.len() > EXPRESSION_BYTES {
         return Err(format!("expression is longer than {EXPRESSION_BYTES} bytes"));
@@ -39,15 +23,16 @@ pub(crate) fn parse_sql(text: &str) -> Result<Expr, String> {
         ParserError::TokenizerError(m) | ParserError::ParserError(m) => format!("bad SQL: {m}"),
         ParserError::RecursionLimitExceeded => "expression is nested too deeply".to_owned(),
     };
-    let dialect = GenericDialect {};
-    let tokens = Tokenizer::new(&dialect, text).tokenize().map_err(|e| message(e.into()))?;
+    let tokens = Tokenizer::new(&GenericDialect, text).tokenize().map_err(|e| message(e.into()))?;
     let operators = tokens.iter().filter(|token| is_operator(token)).count();
     if operators > OPERATORS {
         return Err(format!(
             "expression has {operators} operators, at most {OPERATORS} can be read"
         ));
     }
-    let mut parser = Parser::new(&dialect).with_tokens(tokens);
+    let tokens: Vec<_> = tokens.into_iter().map(TokenWithSpan::wrap).collect();
+    let dialect = Metered::new(&tokens);
+    let mut parser = Parser::new(&dialect).with_tokens_with_locations(tokens);
     let expr = parser.parse_expr().map_err(message)?;
     match &parser.peek_token_ref().token {
         Token::EOF => Ok(expr),
@@ -68,6 +53,7 @@ pub(crate) fn is_operator(token: &Token) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fuel::{self, Budget};
 
     /// Found by damaged plans: two dozen nested functions ended the process of a node that was built without
     /// optimisation.
@@ -75,7 +61,7 @@ mod tests {
     fn nested_expressions_do_not_overflow_the_stack() {
         let nested = |open: &str, close: &str, levels| {
             let text = format!("{}a{}", open.repeat(levels), close.repeat(levels));
-            on_large_stack(|| parse_sql(&text)).unwrap()
+            fuel::run(Budget::NEW, || parse_sql(&text)).unwrap()
         };
         let pairs = [
             ("coalesce(", ")"),

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use hashbrown::HashMap;
 
 use super::function::Function;
 use super::matcher::Matcher;
+use crate::fuel;
 use crate::types::{ColumnType, Type};
 use crate::wire::Cell;
 
@@ -89,6 +90,13 @@ pub(crate) enum Op {
     Call(Function, Box<[NodeId]>),
 }
 
+impl Op {
+    /// The number of operands of a call; 0 for other operations.
+    pub(super) fn arity(&self) -> usize {
+        if let Self::Call(_, operands) = self { operands.len() } else { 0 }
+    }
+}
+
 /// A typed node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Node {
@@ -110,7 +118,9 @@ pub(crate) struct Program {
     /// The index of each node.
     places: HashMap<Node, NodeId>,
     /// For the calls that search with constants. Each is built when the first batch needs it.
-    matchers: BTreeMap<NodeId, OnceLock<Option<Matcher>>>,
+    pub(super) matchers: BTreeMap<NodeId, Arc<OnceLock<Option<Matcher>>>>,
+    /// The regular expressions that were checked, with their numbers of groups.
+    pub(super) checked: BTreeMap<String, usize>,
     /// The first construct that a node of the cluster with rules 1 can't compile.
     pub(super) newer: Option<String>,
 }
@@ -135,9 +145,10 @@ impl Program {
     /// The index of the node; an equal node is reused.
     pub(super) fn add(&mut self, op: Op, ty: ColumnType, fallible: bool) -> NodeId {
         *self.places.entry(Node { op, ty, fallible }).or_insert_with_key(|node| {
+            fuel::spend(size_of::<Node>() + 4 * node.op.arity());
             let id = self.nodes.len();
             if let Op::Call(Function::In | Function::Like(_) | Function::Regex(_), _) = node.op {
-                self.matchers.insert(id, OnceLock::new());
+                self.matchers.insert(id, Arc::default());
             }
             self.nodes.push(node.clone());
             id
@@ -162,6 +173,7 @@ impl Program {
 
     /// The number of calls with a regular expression.
     pub(super) fn regexes(&self) -> usize {
+        fuel::spend(self.matchers.len() / 8);
         let is_regex =
             |id: &&NodeId| matches!(self.nodes[**id].op, Op::Call(Function::Regex(_), _));
         self.matchers.keys().filter(is_regex).count()

@@ -1,13 +1,23 @@
 //! Builds nodes from nodes, and copies expressions within a program or into another one. The planner calls it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
 
 use memchr::memmem;
 
 use super::aggregate::{Aggregate, AggregateKind};
 use super::function::Function;
+use super::matcher::Matcher;
 use super::program::{Node, NodeId, Op, Program};
+use crate::fuel;
 use crate::types::{ColumnType, Type};
+
+/// A node that is being copied.
+struct Original {
+    node: Node,
+    /// All copies share a regular expression, which may take megabytes.
+    regex: Option<Arc<OnceLock<Option<Matcher>>>>,
+}
 
 impl Op {
     /// The same operation on other operands.
@@ -80,7 +90,9 @@ impl Program {
     /// A text that stands in an expression. Equal ones are one node: each is at its first place in the literals, also
     /// if it begins before the bytes that were appended for it.
     pub(crate) fn text(&mut self, text: &[u8]) -> NodeId {
+        fuel::spend(self.literals.len() / 512 + text.len() / 32);
         if memmem::find(&self.literals, text).is_none() {
+            fuel::spend(text.len() / 2);
             self.literals.extend_from_slice(text);
         }
         let start = memmem::find(&self.literals, text).unwrap_or_default() as u32;
@@ -91,6 +103,7 @@ impl Program {
     pub(crate) fn below(&self, roots: impl IntoIterator<Item = NodeId>) -> BTreeSet<NodeId> {
         let (mut open, mut found) = (Vec::from_iter(roots), BTreeSet::new());
         while let Some(node) = open.pop() {
+            fuel::spend(2);
             if found.insert(node) {
                 open.extend(self.nodes[node].op.operands());
             }
@@ -120,8 +133,7 @@ impl Program {
     ) -> NodeId {
         let mut copies = BTreeMap::new();
         for id in self.below([root]) {
-            let copy =
-                replaced(id).unwrap_or_else(|| self.add_copy(&self.nodes[id].clone(), &copies));
+            let copy = replaced(id).unwrap_or_else(|| self.add_copy(self.original(id), &copies));
             copies.insert(id, copy);
         }
         copies[&root]
@@ -143,17 +155,30 @@ impl Program {
             let copy = match node.op {
                 Op::Column(index) => self.column(column(index), node.ty),
                 Op::Text(start, end) => self.text(&from.literals[start as usize..end as usize]),
-                _ => self.add_copy(node, &copies),
+                _ => self.add_copy(from.original(id), &copies),
             };
             copies.insert(id, copy);
         }
         copies[&root]
     }
 
-    fn add_copy(&mut self, node: &Node, copies: &BTreeMap<NodeId, NodeId>) -> NodeId {
+    fn original(&self, id: NodeId) -> Original {
+        let node = self.nodes[id].clone();
+        let is_regex = matches!(node.op, Op::Call(Function::Regex(_), _));
+        Original { node, regex: self.matchers.get(&id).filter(|_| is_regex).cloned() }
+    }
+
+    fn add_copy(
+        &mut self,
+        Original { node, regex }: Original,
+        copies: &BTreeMap<NodeId, NodeId>,
+    ) -> NodeId {
+        fuel::spend(4 + node.op.arity());
         let op = node.op.with_operands(|operand| copies[&operand]);
         let fallible = node.fallible || self.passes_errors(&op);
-        self.add(op, node.ty, fallible)
+        let copy = self.add(op, node.ty, fallible);
+        self.matchers.extend(regex.map(|regex| (copy, regex)));
+        copy
     }
 }
 

@@ -5,9 +5,13 @@
 //! together, and equal values follow each other. So a group may have more distinct values than fit in memory.
 
 use super::groups::Groups;
+use crate::chunk::{ROW_BYTES, too_wide};
 use crate::error::FinalError;
 use crate::spill::{Merge, ScratchError, Sorter, Space};
 use crate::wire::{DeltaError, Reader, put_uint};
+
+/// States of fewer bytes have no long text.
+const LONG_BYTES: usize = 4 << 10;
 
 /// Adds all groups as sorted runs.
 pub(super) fn put_groups(
@@ -59,6 +63,10 @@ pub(super) fn merge_groups(
             key.clone_into(&mut last);
             let state = groups.states.all.get_mut(rest.uint()? as usize);
             state.ok_or(DeltaError::Malformed("value of no aggregate"))?.count_distinct(group);
+        }
+        // Each aggregate of one group may keep a long text of another row.
+        if states.len() > LONG_BYTES && groups.bytes() > space.working() / 2 + 8 * ROW_BYTES {
+            return Err(too_wide("row"));
         }
         records.advance()?;
     }

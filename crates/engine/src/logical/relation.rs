@@ -4,6 +4,7 @@ use super::order::SortKey;
 use super::scalars::ColumnId;
 use super::window::Window;
 use crate::expr::{Aggregate, NodeId};
+use crate::fuel;
 
 /// A tree of operators. Expressions are nodes of the plan's [`Scalars`](super::Scalars), over the columns of the
 /// operator's inputs. Inside the right side of a dependent join they may also read the columns of its left side.
@@ -243,7 +244,9 @@ impl Relation {
                     kind if kind.has_pairs() => join.right.columns(),
                     _ => Vec::new(),
                 };
-                [join.left.columns(), added].concat()
+                let columns = [join.left.columns(), added].concat();
+                fuel::spend(1 + columns.len() / 256);
+                columns
             }
         }
     }

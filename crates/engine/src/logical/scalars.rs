@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::expr::{Comparison, Function, NodeId, Op, Program};
+use crate::fuel;
 use crate::types::{ColumnType, Type};
 
 /// A column of a logical plan.
@@ -20,7 +21,9 @@ pub(crate) struct Scalars {
 impl Scalars {
     /// Adds a column.
     pub(crate) fn declare(&mut self, name: impl Into<String>, ty: Type) -> ColumnId {
-        self.columns.push((name.into(), ty));
+        let name = name.into();
+        fuel::spend(8 + name.len() / 2);
+        self.columns.push((name, ty));
         self.columns.len() - 1
     }
 
@@ -102,11 +105,13 @@ impl Scalars {
 
     /// The conditions that `and` combines to this one.
     pub(crate) fn conjuncts(&self, node: NodeId) -> Vec<NodeId> {
-        let (mut open, mut found) = (vec![node], Vec::new());
+        // Nodes are shared, so there may be exponentially many paths to one.
+        let (mut open, mut seen, mut found) = (vec![node], BTreeSet::new(), Vec::new());
         while let Some(node) = open.pop() {
+            fuel::spend(2);
             match *self.op(node) {
+                _ if !seen.insert(node) => {}
                 Op::And(left, right) => open.extend([right, left]),
-                _ if found.contains(&node) => {}
                 _ => found.push(node),
             }
         }

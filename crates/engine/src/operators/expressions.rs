@@ -3,15 +3,15 @@
 use std::rc::Rc;
 
 use crate::batch::{Batch, Column, ERROR, Values};
-use crate::chunk::{COPY_BYTES, Chunk, Field, Vector};
+use crate::budget::mebi;
+use crate::chunk::{COPY_BYTES, Chunk, Field, ROW_BYTES, Vector};
 use crate::error::FinalError;
 use crate::expr::{Evaluation, NodeId, Op, Program};
+use crate::fuel;
 use crate::logical::{ColumnId, Scalars};
 
-/// Most bytes of the nodes' columns, and of the texts that functions make, for one chunk. They are the same on every
-/// node, so all nodes can compute the same rows.
+/// Most bytes of the nodes' columns for one chunk.
 const NODE_BYTES: usize = 16 << 20;
-const TEXT_BYTES: usize = 32 << 20;
 /// Most characters of a value in an error.
 const SHOWN: usize = 60;
 
@@ -24,6 +24,8 @@ pub(crate) struct Expressions {
     fields: Vec<Field>,
     /// Those that the program reads.
     pub(crate) reads: Vec<usize>,
+    /// Most bytes of the texts that it makes for one chunk. The plan decides that, so all nodes can compute the same rows.
+    pub(crate) text_bytes: usize,
 }
 
 /// Some consecutive rows of a chunk, and their evaluation.
@@ -39,18 +41,22 @@ pub(crate) type Visit<'v> = &'v mut dyn FnMut(Evaluated<'_>) -> Result<bool, Fin
 
 /// The fields of these columns of a plan.
 pub(crate) fn fields(scalars: &Scalars, columns: &[ColumnId]) -> Vec<Field> {
+    fuel::spend(columns.iter().map(|column| 4 + scalars.name(*column).len() / 8).sum());
+    let name = |column| if fuel::is_spent() { "" } else { scalars.name(column) };
     let field = |column: &ColumnId| Field {
-        name: scalars.name(*column).to_owned(),
+        name: name(*column).to_owned(),
         ty: scalars.column_type(*column),
     };
     columns.iter().map(field).collect()
 }
 
 impl Expressions {
-    /// These nodes of a plan, for chunks with these of its columns. `None` if they read another one.
+    /// These nodes of a plan, for chunks with these of its columns. `None` if they read another one, or if the
+    /// budget of steps is spent.
     pub(crate) fn new(scalars: &Scalars, nodes: &[NodeId], columns: &[ColumnId]) -> Option<Self> {
         let (mut program, mut roots, mut reads) = (Program::default(), Vec::new(), Vec::new());
         for node in nodes {
+            fuel::check().ok()?;
             let root = program.import(&scalars.program, *node, |column| {
                 let place = columns.iter().position(|other| *other == column).unwrap_or(usize::MAX);
                 reads.push(place);
@@ -65,7 +71,16 @@ impl Expressions {
             roots,
             fields: fields(scalars, columns),
             reads,
+            text_bytes: ROW_BYTES,
         })
+    }
+
+    /// Whether a function in it gives a text.
+    pub(crate) fn makes_texts(&self) -> bool {
+        self.program
+            .nodes
+            .iter()
+            .any(|node| node.ty.ty.is_text() && matches!(node.op, Op::Call(..) | Op::Coalesce(..)))
     }
 
     pub(crate) fn shown(&self, node: NodeId) -> String {
@@ -89,7 +104,7 @@ impl Expressions {
         visit: Visit<'_>,
     ) -> Result<(), FinalError> {
         chunk.clone().emit_by(rows.max(1), &mut |chunk| {
-            let is_done = match Evaluation::new(&self.program, self.batch(&chunk), TEXT_BYTES) {
+            let is_done = match Evaluation::new(&self.program, self.batch(&chunk), self.text_bytes) {
                 Ok(evaluation) => {
                     visit(Evaluated { start, chunk: &chunk, evaluation: &evaluation })?
                 }
@@ -100,7 +115,8 @@ impl Expressions {
                 1 => {
                     let row = self.example(&chunk, 0, self.reads.iter().copied());
                     return Err(FinalError::Query(format!(
-                        "the texts that the query makes of one row are too long{row}"
+                        "the texts that the query makes of one row are too long{row}; the limit is {}: use fewer \
+                         columns, or shorten them with left(x, n)", mebi(self.text_bytes)
                     )));
                 }
                 rows => self.in_parts((start, &chunk), rows.div_ceil(2), visit)?,

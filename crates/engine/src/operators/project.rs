@@ -14,6 +14,10 @@ pub(crate) fn project(
     emit: Emit<'_>,
 ) -> Result<(), FinalError> {
     computed.evaluate(chunk, &mut |of| {
+        let copied = computed.roots.iter().map(|node| of.evaluation.column(*node).copied_bytes());
+        if copied.sum::<usize>() > computed.text_bytes {
+            return Ok(false);
+        }
         let mut projected = of.chunk.pick(kept);
         for node in &computed.roots {
             computed.check(&of, *node, |_| true)?;

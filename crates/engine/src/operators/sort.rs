@@ -24,11 +24,13 @@ impl Lines {
     /// The lines of the input, behind the keys that order them.
     pub(crate) fn sort(&self, input: Feed<'_>, space: &Space<'_>) -> Result<Merge, FinalError> {
         let (mut sorter, mut key, mut line) = (Sorter::default(), Vec::new(), Vec::new());
+        let selected: Vec<_> = self.select.iter().map(|(_, column)| *column).collect();
         input(&mut |chunk| {
+            chunk.pick(&selected).check_width()?;
             for row in 0..chunk.rows {
                 key.clear();
                 line.clear();
-                chunk.put_sort_key(&self.order, row, &mut key);
+                chunk.put_sort_key(&self.order, row, &mut key)?;
                 self.write_line(&chunk, row, &mut line);
                 sorter.push(space, &key, &line)?;
             }

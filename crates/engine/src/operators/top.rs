@@ -32,14 +32,14 @@ pub(crate) fn top(
     input(&mut |chunk| {
         for row in (0..chunk.rows).filter(|_| top.n > 0) {
             key.clear();
-            chunk.put_sort_key(&per, row, &mut key);
+            chunk.put_sort_key(&per, row, &mut key)?;
             let group = key.len();
-            chunk.put_sort_key(&top.by, row, &mut key);
+            chunk.put_sort_key(&top.by, row, &mut key)?;
             let rank = key.len();
             if best.excludes(&key, group) {
                 continue;
             }
-            chunk.put_sort_key(&ties, row, &mut key);
+            chunk.put_sort_key(&ties, row, &mut key)?;
             if !best.offer(&key, group, space) && !top.all_ties {
                 continue;
             }

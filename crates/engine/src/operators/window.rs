@@ -10,7 +10,7 @@ mod sliding;
 use self::current::{Current, group_of, put_cell};
 use self::function::Function;
 use self::pages::Pages;
-use crate::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Feed, Field};
+use crate::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Feed, Field, check_encoded};
 use crate::error::FinalError;
 use crate::logical::{SortKey, Window};
 use crate::spill::{Merge, Sorter, Space};
@@ -88,10 +88,10 @@ impl Sorted {
                 key.clear();
                 value.clear();
                 for keys in [&partition, &window.order] {
-                    chunk.put_sort_key(keys, row, &mut key);
+                    chunk.put_sort_key(keys, row, &mut key)?;
                     put_uint(&mut value, key.len() as u64);
                 }
-                chunk.put_sort_key(&others, row, &mut key);
+                chunk.put_sort_key(&others, row, &mut key)?;
                 chunk.put_row(row, &mut value);
                 sorter.push(space, &key, &value)?;
             }
@@ -156,6 +156,7 @@ impl Output {
                 values.clear();
                 for function in &mut self.functions {
                     function.put(&current, pages, &mut values)?;
+                    check_encoded("row", &values)?;
                 }
                 self.results.push_row(&mut Reader(&values))?;
                 // One long text may be the result of many rows.

@@ -1,7 +1,7 @@
 //! Removes dependent joins, the innermost first: by [`pull_conditions`] where that is possible, and otherwise by a
 //! join with the [`domain`] of the outer columns.
 
-use super::tree::{columns, correlated, has_one_row};
+use super::tree::{check_fuel, columns, correlated, has_one_row};
 use super::{domain, pull_conditions};
 use crate::logical::{JoinKind, Relation, Scalars};
 use crate::sql::SqlError;
@@ -23,6 +23,7 @@ fn remove(
     scalars: &mut Scalars,
     room: &mut usize,
 ) -> Result<(), SqlError> {
+    check_fuel()?;
     let Relation::Join(join) = relation else { return Ok(()) };
     let is_scalar = matches!(join.kind, JoinKind::Single | JoinKind::Left | JoinKind::Inner)
         && join.keys.is_empty()

@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 
 use super::pull_conditions::zero_counts;
-use super::tree::{Columns, bottom_up, columns, correlated, definitions, redirect, twin};
+use super::tree::{
+    Columns, bottom_up, check_fuel, columns, correlated, definitions, redirect, twin,
+};
 use crate::expr::Op;
 use crate::logical::{ColumnId, Join, JoinKey, JoinKind, Relation, Scalars};
 use crate::sql::SqlError;
@@ -110,6 +112,7 @@ impl Domain<'_> {
 
     /// The rows of the relation for each row of the domain.
     fn push(&mut self, mut relation: Relation) -> Result<Carrying, SqlError> {
+        check_fuel()?;
         if !self.is_correlated(&mut relation) {
             let (domain, carried) = self.copy()?;
             return Ok((domain.join(JoinKind::Inner, relation, Vec::new()), carried));

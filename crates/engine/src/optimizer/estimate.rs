@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use super::tree::as_key;
 use crate::expr::{Comparison, Function, NodeId, Op};
+use crate::fuel;
 use crate::logical::{ColumnId, Files, JoinKey, JoinKind, Relation, Scalars, Table};
 
 /// The share of rows that pass an equality with a column of unknown values.
@@ -53,6 +54,10 @@ impl Statistics<'_> {
         inputs: &[Estimate],
         scalars: &Scalars,
     ) -> Estimate {
+        fuel::spend(inputs.iter().map(|input| input.origins.len()).sum());
+        if fuel::is_spent() {
+            return Estimate::default();
+        }
         let mut estimate = inputs.first().cloned().unwrap_or_default();
         match relation {
             Relation::Values { rows, .. } => estimate.rows = rows.len() as f64,

@@ -2,6 +2,7 @@
 
 use super::tree::{Columns, reads_only};
 use crate::expr::{NodeId, Op};
+use crate::fuel;
 use crate::logical::Scalars;
 use crate::types::Type;
 
@@ -13,6 +14,7 @@ pub(super) fn conjuncts(condition: NodeId, scalars: &Scalars) -> Vec<NodeId> {
     let mut found = scalars.conjuncts(condition);
     for conjunct in found.clone() {
         if let Some([first, others @ ..]) = branches(conjunct, scalars).as_deref() {
+            fuel::spend(first.len() * others.iter().map(Vec::len).sum::<usize>() / 256);
             let is_shared = |node: &&NodeId| others.iter().all(|branch| branch.contains(node));
             found.extend(first.iter().filter(is_shared));
         }
@@ -47,7 +49,7 @@ fn branches(condition: NodeId, scalars: &Scalars) -> Option<Vec<Vec<NodeId>>> {
             branch.retain(|node| !scalars.is_fallible(*node));
             found.push(branch);
         }
-        if found.len() + open.len() > MOST_BRANCHES {
+        if found.len() + open.len() > MOST_BRANCHES || fuel::is_spent() {
             return None;
         }
     }

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use super::tree::{Columns, bottom_up, columns, expressions, is_fallible, reads_only};
 use crate::expr::{Function, NodeId, Op};
+use crate::fuel;
 use crate::logical::{Join, JoinKind, Relation, Scalars};
 use crate::types::Type;
 
@@ -36,6 +37,9 @@ pub(super) fn apply(relation: &mut Relation, scalars: &mut Scalars) {
 
 /// Guards the topmost joins, if they are subqueries of these expressions.
 fn guard_joins(relation: &mut Relation, mut readers: Vec<NodeId>, scalars: &mut Scalars) {
+    if fuel::is_spent() {
+        return;
+    }
     let mut can_fail = is_fallible(relation, scalars);
     let Relation::Join(join) = relation else { return };
     let made = match join.kind {

@@ -4,6 +4,7 @@
 use super::estimate::{Estimate, Statistics};
 use super::tree::{Columns, as_key, can_fail, columns};
 use crate::expr::{Comparison, NodeId, Op};
+use crate::fuel;
 use crate::logical::{Join, JoinKind, Relation, Scalars};
 
 /// Some joined tables.
@@ -18,6 +19,9 @@ pub(super) fn apply(
     scalars: &Scalars,
     statistics: Statistics<'_>,
 ) -> Estimate {
+    if fuel::is_spent() {
+        return Estimate::default();
+    }
     sink_semi_join(relation, scalars);
     // Conditions that can fail follow all the joins, where their rows do not depend on the order. A join that needs
     // one as its key keeps its sides.
@@ -124,10 +128,14 @@ fn best_pair(
     conditions: &[(NodeId, Columns)],
     scalars: &Scalars,
 ) -> Option<(usize, usize)> {
+    if fuel::is_spent() {
+        return None;
+    }
     let mut pairs = Vec::new();
     for (first, left) in parts.iter().enumerate() {
         let near: Vec<_> =
             conditions.iter().filter(|(_, read)| !read.is_disjoint(&left.columns)).collect();
+        fuel::spend(conditions.len() + (parts.len() - first) * (1 + near.len()));
         for (second, right) in parts.iter().enumerate().skip(first + 1) {
             let between = near.iter().filter(|(_, read)| !read.is_disjoint(&right.columns));
             let key =

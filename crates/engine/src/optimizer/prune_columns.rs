@@ -4,6 +4,7 @@
 //! keep them. So the copies that decorrelation makes of such an operator choose the same rows.
 
 use super::tree::{Columns, columns, correlated, reads};
+use crate::fuel;
 use crate::logical::{JoinKind, Relation, Scalars};
 
 /// When the rule is applied.
@@ -17,6 +18,10 @@ pub(super) enum Pass {
 
 /// Afterwards the relation has those of the `needed` columns that it had, and maybe others.
 pub(super) fn apply(relation: &mut Relation, needed: &Columns, pass: Pass, scalars: &mut Scalars) {
+    fuel::spend(needed.len());
+    if fuel::is_spent() {
+        return;
+    }
     drop_unread(relation, needed);
     let is_passing = match &*relation {
         Relation::Project { input, columns: projected } => {

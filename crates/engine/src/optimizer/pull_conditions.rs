@@ -4,6 +4,7 @@
 
 use super::tree::{Columns, as_key, can_fail, columns, correlated, expressions, reads, twin};
 use crate::expr::{Aggregate, Comparison, Function, NodeId, Op, Outcome};
+use crate::fuel;
 use crate::logical::{ColumnId, Join, JoinKind, Relation, Scalars};
 use crate::types::Type;
 
@@ -13,6 +14,7 @@ pub(super) fn pull(
     outer: &Columns,
     scalars: &mut Scalars,
 ) -> Option<(Relation, Vec<NodeId>)> {
+    fuel::check().ok()?;
     if correlated(&mut relation, outer, scalars).is_empty() {
         return Some((relation, Vec::new()));
     }

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use super::factor_disjunctions::{conjuncts, implied};
 use super::tree::{Columns, as_key, columns, reads_only};
 use crate::expr::{Function, NodeId, Op};
+use crate::fuel;
 use crate::logical::{ColumnId, Join, JoinKind, Relation, Scalars};
 use crate::types::Type;
 
@@ -19,7 +20,10 @@ pub(super) fn apply(relation: &mut Relation, scalars: &mut Scalars) {
 }
 
 fn add(conditions: &mut Vec<NodeId>, more: Vec<NodeId>, scalars: &Scalars) {
-    for node in more.into_iter().flat_map(|node| conjuncts(node, scalars)) {
+    for node in
+        more.into_iter().take_while(|_| !fuel::is_spent()).flat_map(|node| conjuncts(node, scalars))
+    {
+        fuel::spend(conditions.len() / 256);
         if *scalars.op(node) != Op::Number(1) && !conditions.contains(&node) {
             conditions.push(node);
         }
@@ -47,7 +51,7 @@ fn for_side(conditions: &mut Vec<NodeId>, side: &Columns, scalars: &mut Scalars)
 /// Whether one of the topmost inner joins has the equality as a key, and no key among `all` that can't fail.
 fn needs_key(relation: &Relation, equality: NodeId, all: &[NodeId], scalars: &Scalars) -> bool {
     let Relation::Join(join) = relation else { return false };
-    if join.kind != JoinKind::Inner || join.is_dependent {
+    if join.kind != JoinKind::Inner || join.is_dependent || fuel::is_spent() {
         return false;
     }
     let (left, right) = (columns(&join.left), columns(&join.right));
@@ -79,6 +83,9 @@ fn take_through(
 
 /// The rows of the relation for which the conditions hold.
 fn push(mut relation: Relation, above: Vec<NodeId>, scalars: &mut Scalars) -> Relation {
+    if fuel::is_spent() {
+        return relation.filter(above);
+    }
     let mut conditions = Vec::new();
     add(&mut conditions, above, scalars);
     let below = match relation {
@@ -92,7 +99,7 @@ fn push(mut relation: Relation, above: Vec<NodeId>, scalars: &mut Scalars) -> Re
             for (input, named) in inputs {
                 let nodes: BTreeMap<_, _> =
                     columns.iter().zip(named).map(|(id, of)| (*id, scalars.read(*of))).collect();
-                if scalars.program.nodes.len() > MOST_NODES {
+                if scalars.program.nodes.len() > MOST_NODES || fuel::is_spent() {
                     left_over.clone_from(&conditions);
                     apply(input, scalars);
                     continue;

@@ -3,12 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::expr::{Comparison, Function, NodeId, Op};
+use crate::fuel;
 use crate::logical::{ColumnId, Join, JoinKey, JoinKind, Relation, Scalars};
+use crate::sql::SqlError;
 
 pub(super) type Columns = BTreeSet<ColumnId>;
 
+/// Fails if the budget of steps is spent.
+pub(super) fn check_fuel() -> Result<(), SqlError> {
+    fuel::check().map_err(|message| SqlError::new(message, None))
+}
+
 pub(super) fn columns(relation: &Relation) -> Columns {
-    relation.columns().into_iter().collect()
+    let columns = relation.columns();
+    fuel::spend(1 + columns.len() / 4);
+    columns.into_iter().collect()
 }
 
 /// The expressions of the topmost operator.
@@ -81,6 +90,7 @@ pub(super) fn bottom_up(relation: &mut Relation, visit: &mut impl FnMut(&mut Rel
     for input in relation.inputs_mut() {
         bottom_up(input, visit);
     }
+    fuel::spend(4);
     visit(relation);
 }
 
@@ -107,7 +117,7 @@ pub(super) fn redirect(
     let read = reads(relation, scalars);
     let nodes: BTreeMap<_, _> =
         read.iter().filter_map(|old| Some((*old, scalars.read(*to.get(old)?)))).collect();
-    for node in expressions(relation) {
+    for node in expressions(relation).into_iter().take_while(|_| !fuel::is_spent()) {
         *node = scalars.program.substitute(*node, |column| nodes.get(&column).copied());
     }
     for column in references(relation) {
@@ -121,7 +131,7 @@ pub(super) fn twin(column: ColumnId, scalars: &mut Scalars) -> ColumnId {
 }
 
 pub(super) fn reads_only(node: NodeId, columns: &Columns, scalars: &Scalars) -> bool {
-    scalars.columns_of([node]).is_subset(columns)
+    !fuel::is_spent() && scalars.columns_of([node]).is_subset(columns)
 }
 
 /// The condition as a key, if it equates an expression over some of `left` with one over some of `right`.
@@ -132,6 +142,7 @@ pub(super) fn as_key(
     scalars: &Scalars,
 ) -> Option<JoinKey> {
     let (one, other, nulls_match) = match scalars.op(condition) {
+        _ if fuel::is_spent() => return None,
         Op::Compare(Comparison::Equal, one, other) => (*one, *other, false),
         Op::Call(Function::Same, operands) => (operands[0], operands[1], true),
         _ => return None,

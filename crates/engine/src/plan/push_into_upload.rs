@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use super::types::{Pipeline, Shape};
 use crate::expr::{Aggregate, NodeId, Op, Program};
+use crate::fuel;
 use crate::logical::{ColumnId, Relation, Scalars, Upload};
 use crate::types::Type;
 
@@ -35,6 +36,7 @@ pub(super) struct Chain {
 impl Chain {
     pub(super) fn of(relation: &Relation, scalars: &mut Scalars) -> Option<Self> {
         match relation {
+            _ if fuel::is_spent() => None,
             Relation::Files { table, columns } => Some(Self {
                 files: *table,
                 places: columns.iter().copied().collect(),
@@ -60,6 +62,9 @@ impl Chain {
 
     /// An expression over its result, as one over the pattern.
     fn below(&self, node: NodeId, scalars: &mut Scalars) -> NodeId {
+        if fuel::is_spent() {
+            return node;
+        }
         scalars.program.substitute(node, |column| self.values.get(&column).copied())
     }
 }
@@ -112,6 +117,9 @@ impl Uploads {
         let filter = all_of(&chain.conditions, scalars);
         let Uploaded { needed, program, .. } = &mut self.tables[table];
         let mut import = |scalars: &Scalars, node| {
+            if fuel::is_spent() {
+                return program.apply(Op::Null, scalars.ty(node));
+            }
             let node = program.import(&scalars.program, node, |column| {
                 let place = chain.places.get(&column).copied().unwrap_or_default();
                 needed.iter().position(|other| *other == place).unwrap_or_else(|| {

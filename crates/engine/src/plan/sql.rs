@@ -7,7 +7,8 @@ use super::push_into_upload::{Chain, Uploads};
 use super::tables::TableSchema;
 use super::types::{LIST_LIMIT, Shape};
 use crate::binder::bind;
-use crate::expr::{Aggregate, AggregateKind, on_large_stack};
+use crate::expr::{Aggregate, AggregateKind};
+use crate::fuel::{self, Budget};
 use crate::logical::{Logical, Output, Relation, SortKey, Table, Upload};
 use crate::optimizer::optimize;
 use crate::sql::{Catalog, SqlError, StoredColumn, Target, Unprepared, Work};
@@ -36,7 +37,8 @@ pub(crate) fn write(
     work: &Work,
     catalog: &Catalog,
 ) -> Result<(Planned, String), Unprepared> {
-    let (planned, named) = on_large_stack(|| plan(name, work, catalog)).map_err(wrong)??;
+    let (planned, named) =
+        fuel::run(Budget::NEW, || plan(name, work, catalog)).map_err(wrong)??;
     let text = Text { sql: VERSION, name: name.to_owned(), work: work.clone(), catalog: named };
     let text = serde_json::to_string(&text).map_err(|error| wrong(error.to_string()))?;
     if text.len() > TEXT_BYTES {
@@ -47,7 +49,7 @@ pub(crate) fn write(
     Ok((planned, text))
 }
 
-pub(super) fn read(text: &str) -> Result<Planned, String> {
+pub(super) fn read(text: &str, budget: Budget) -> Result<Planned, String> {
     if text.len() > TEXT_BYTES {
         return Err(format!("a plan of SQL has at most {TEXT_BYTES} bytes"));
     }
@@ -58,7 +60,7 @@ pub(super) fn read(text: &str) -> Result<Planned, String> {
             "this is version {VERSION} of the planner, not {sql}: use one release for all"
         ));
     }
-    Ok(on_large_stack(|| plan(&name, &work, &catalog))?.map_err(|error| error.to_string())?.0)
+    Ok(fuel::run(budget, || plan(&name, &work, &catalog))?.map_err(|error| error.to_string())?.0)
 }
 
 fn wrong(message: String) -> Unprepared {
@@ -93,6 +95,7 @@ fn plan(name: &str, work: &Work, catalog: &Catalog) -> Result<(Planned, Catalog)
         .outputs
         .iter_mut()
         .for_each(|output| uploads.push(&mut output.relation, &mut logical.scalars));
+    fuel::check().map_err(wrong)?;
     let (mut tables, mut programs) = (Vec::new(), Vec::new());
     for table in uploads.tables {
         let name = &logical.files[table.files].name;
@@ -146,4 +149,34 @@ fn load(name: &str, logical: &mut Logical, uploads: &mut Uploads) -> Result<Targ
     *select = [place, least, most].map(|id| (scalars.name(id).to_owned(), id)).into();
     *order = vec![SortKey::ascending(place)];
     Ok(Target { name: name.to_owned(), columns, given: Vec::new() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sql::{FileTable, Query};
+
+    /// The rules return early wherever the budget ends.
+    #[test]
+    fn every_budget_gives_the_whole_plan_or_the_refusal() {
+        let columns = ["a", "b"].map(|name| (name.to_owned(), "int?".into())).to_vec();
+        let file = FileTable { pattern: "f.csv".to_owned(), columns, ..FileTable::default() };
+        let catalog = Catalog { files: [("f.csv".to_owned(), file)].into(), ..Catalog::default() };
+        for query in [
+            "SELECT x.a, median(y.b), rank() OVER (ORDER BY x.a) FROM f x, f y, f z WHERE x.a = y.a AND (y.b = z.b OR z.a = 1) GROUP BY 1",
+            "SELECT CASE WHEN a > 0 THEN (SELECT max(1 // y.b) FROM f y WHERE y.a < x.a) END FROM f x",
+            "FROM f x FULL JOIN f y USING (a) WHERE a IN (SELECT b FROM f WHERE b = x.b EXCEPT ALL SELECT 1) LIMIT 3",
+        ] {
+            let query = Query::new(format!("WITH f AS (FROM 'f.csv') {query}"));
+            let ((whole, _), text) =
+                write("q", &Work::Reports(vec![("q.csv".to_owned(), query)]), &catalog).unwrap();
+            let within = |steps| {
+                read(&text, Budget(steps))
+                    .inspect_err(|why| assert!(why.contains("steps"), "{steps}: {why}"))
+                    .ok()
+            };
+            let (first, _) = (0..).step_by(5).find_map(within).unwrap();
+            assert_eq!(format!("{:?}", first.dataflow), format!("{:?}", whole.dataflow));
+        }
+    }
 }

@@ -12,6 +12,9 @@ use super::space::{FAN_IN, Space, Writer};
 use crate::error::FinalError;
 use crate::wire::put_uint;
 
+/// Memory for the records that a merge holds, one of each run. Runs with long records are merged fewer at a time.
+const HEAD_BYTES: usize = 64 << 20;
+
 /// A record in a sorter's buffer.
 struct Buffered {
     /// The first bytes of the key, which decide most comparisons.
@@ -27,6 +30,8 @@ pub(crate) struct Sorter {
     bytes: Vec<u8>,
     records: Vec<Buffered>,
     runs: VecDeque<Run>,
+    /// Bytes of the longest record.
+    longest: usize,
 }
 
 impl Sorter {
@@ -41,6 +46,7 @@ impl Sorter {
         key: &[u8],
         value: &[u8],
     ) -> Result<(), ScratchError> {
+        self.longest = self.longest.max(key.len() + value.len());
         let mut first = [0; 8];
         first.iter_mut().zip(key).for_each(|(to, from)| *to = *from);
         let start = self.bytes.len() as u32;
@@ -73,16 +79,18 @@ impl Sorter {
         Ok(())
     }
 
-    /// Adds a run of records that [`put_record`] wrote in order.
-    pub(crate) fn push_run(&mut self, run: Run) {
+    /// Adds a run of records that [`put_record`] wrote in order. None has more than `longest` bytes.
+    pub(crate) fn push_run(&mut self, run: Run, longest: usize) {
+        self.longest = self.longest.max(longest);
         self.runs.push_back(run);
     }
 
     /// All records in order.
     pub(crate) fn finish(mut self, space: &Space<'_>) -> Result<Merge, FinalError> {
         self.flush(space)?;
-        while self.runs.len() > FAN_IN {
-            let count = FAN_IN.min(self.runs.len() - FAN_IN + 1);
+        let fan_in = (HEAD_BYTES / self.longest.max(1)).clamp(2, FAN_IN);
+        while self.runs.len() > fan_in {
+            let count = fan_in.min(self.runs.len() - fan_in + 1);
             let (mut merge, mut run) = (Merge::new(self.runs.drain(..count))?, Writer::default());
             while let Some((key, value)) = merge.peek() {
                 write_record(&mut run, space, key, value)?;

@@ -11,7 +11,8 @@ use super::definitions::{NewStream, NewView, StreamChange};
 use super::error::{Place, SqlError};
 use super::query::Query;
 use super::syntax::{self, STATEMENT_BYTES};
-use crate::expr::on_large_stack;
+use crate::expr::Metered;
+use crate::fuel::{self, Budget};
 
 /// Longest name of a table, in bytes.
 const NAME_BYTES: usize = cortado_protocol::limits::NAME_BYTES;
@@ -109,7 +110,7 @@ pub fn parse(script: &str) -> Result<Vec<Statement>, SqlError> {
         let statements = tokens.split(|token| token.token == Token::SemiColon);
         statements.filter_map(|tokens| script.statement(tokens).transpose()).collect()
     };
-    on_large_stack(parse).map_err(|message| SqlError::new(message, None))?
+    fuel::run(Budget::NEW, parse).map_err(|message| SqlError::new(message, None))?
 }
 
 /// A script, and where its lines begin.
@@ -122,12 +123,10 @@ impl Script<'_> {
     fn between(&self, start: Location, end: Location) -> &str {
         let offset = |at: Location| {
             let line = *self.lines.get((at.line as usize).checked_sub(1)?)?;
-            Some(
-                line + self.text[line..]
-                    .char_indices()
-                    .nth((at.column as usize).checked_sub(1)?)?
-                    .0,
-            )
+            // `Chars` skips many characters at once, and a line may have thousands of statements.
+            let mut rest = self.text[line..].chars();
+            let found = rest.nth((at.column as usize).checked_sub(1)?)?;
+            Some(self.text.len() - rest.as_str().len() - found.len_utf8())
         };
         let offset = |at| offset(at).unwrap_or(self.text.len());
         self.text.get(offset(start)..offset(end)).unwrap_or_default()
@@ -144,7 +143,9 @@ impl Script<'_> {
             );
             return Err(SqlError::new(message, Place::of(first.span.start)));
         }
-        let mut reader = Reader { script: self, parser: syntax::parser(tokens.to_vec())?, end };
+        let dialect = Metered::new(tokens);
+        let mut reader =
+            Reader { script: self, parser: syntax::parser(&dialect, tokens.to_vec())?, end };
         let statement = reader.statement().and_then(|statement| {
             syntax::expect_end(&reader.parser)?;
             Ok(Some(statement))
@@ -170,12 +171,12 @@ impl From<ParserError> for Problem {
 /// Reads one statement.
 struct Reader<'s> {
     script: &'s Script<'s>,
-    parser: Parser<'static>,
+    parser: Parser<'s>,
     /// Where the statement ends.
     end: Location,
 }
 
-impl Reader<'_> {
+impl<'s> Reader<'s> {
     fn takes(&mut self, words: &[Keyword]) -> bool {
         self.parser.parse_keywords(words)
     }
@@ -246,7 +247,7 @@ impl Reader<'_> {
     /// The text of what `parse` reads.
     fn text_of<T>(
         &mut self,
-        parse: impl FnOnce(&mut Parser<'static>) -> Result<T, ParserError>,
+        parse: impl FnOnce(&mut Parser<'s>) -> Result<T, ParserError>,
     ) -> Result<Query, Problem> {
         let start = self.parser.peek_token_ref().span.start;
         parse(&mut self.parser)?;

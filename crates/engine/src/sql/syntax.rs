@@ -6,7 +6,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 
 use super::error::{Place, SqlError};
-use crate::expr::is_operator;
+use crate::expr::{Metered, is_operator};
 
 /// Longest statement, in bytes.
 pub(super) const STATEMENT_BYTES: usize = 128 << 10;
@@ -22,15 +22,16 @@ pub(crate) fn tokens(text: &str) -> Result<Vec<TokenWithSpan>, SqlError> {
     tokens.map_err(|error| SqlError::new(error.message, Place::of(error.location)))
 }
 
-/// A parser of one statement. Use it within [`crate::expr::on_large_stack`].
-pub(super) fn parser(tokens: Vec<TokenWithSpan>) -> Result<Parser<'static>, SqlError> {
+/// A parser of one statement. Use it within [`crate::fuel::run`].
+pub(super) fn parser(
+    dialect: &Metered,
+    tokens: Vec<TokenWithSpan>,
+) -> Result<Parser<'_>, SqlError> {
     if let Some(last) = tokens.iter().filter(|token| is_operator(&token.token)).nth(OPERATORS) {
         let message = format!("a statement has at most {OPERATORS} keywords and operators");
         return Err(SqlError::new(message, Place::of(last.span.start)));
     }
-    Ok(Parser::new(&GenericDialect {})
-        .with_recursion_limit(DEPTH)
-        .with_tokens_with_locations(tokens))
+    Ok(Parser::new(dialect).with_recursion_limit(DEPTH).with_tokens_with_locations(tokens))
 }
 
 /// Checks that the parser has read all tokens.
@@ -61,7 +62,8 @@ pub(super) fn error(error: ParserError, end: Option<Place>) -> SqlError {
 /// Parses the tokens of one query.
 pub(crate) fn query(tokens: Vec<TokenWithSpan>) -> Result<Box<ast::Query>, SqlError> {
     let end = tokens.last().and_then(|last| Place::of(last.span.end));
-    let mut parser = parser(tokens)?;
+    let dialect = Metered::new(&tokens);
+    let mut parser = parser(&dialect, tokens)?;
     let query = parser.parse_query().and_then(|query| expect_end(&parser).map(|()| query));
     query.map_err(|problem| error(problem, end))
 }

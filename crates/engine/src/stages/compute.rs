@@ -110,6 +110,7 @@ fn merge(stages: &Stages, mut input: Input, space: &Space<'_>) -> Result<Merged,
         for of_piece in input.take(exchange, Slot(0)).chunk_by(|a, b| a.piece == b.piece) {
             sorted.push_run(
                 of_piece.iter().flat_map(|section| section.bytes.blocks().cloned()).collect(),
+                of_piece.iter().map(|section| section.bytes.len() as usize).max().unwrap_or(0),
             );
         }
         reports.push(lines.report(sorted.finish(space)?, space)?);

@@ -4,6 +4,7 @@ mod flow;
 mod joins;
 mod leaves;
 mod lowering;
+mod text_memory;
 
 use std::sync::Arc;
 
@@ -15,6 +16,7 @@ use super::dataflow::{Dataflow, Does, Kind, Operator, Sends};
 use crate::chunk::Field;
 use crate::expr::{Aggregate, NodeId};
 use crate::fold::Grouping;
+use crate::fuel;
 use crate::logical::{ColumnId, Logical, Output, Relation, Scalars, SortKey, Table, Top, Window};
 use crate::operators::sort::Lines;
 use crate::types::{ColumnType, Type};
@@ -31,6 +33,7 @@ pub(crate) fn lower(
     let lines = outputs.iter().map(|output| lowering.output(output, marks_empty));
     let lines = lines.collect::<Result<Vec<_>, _>>()?;
     lowering.dataflow.add_merge(lines.into_iter());
+    text_memory::divide(&mut lowering.dataflow);
     Ok(lowering.dataflow)
 }
 
@@ -90,6 +93,7 @@ impl Lowering<'_> {
     }
 
     fn lower(&mut self, relation: &Relation, needed: &Needed) -> Result<Flow, String> {
+        fuel::check()?;
         match relation {
             Relation::Values { columns, rows } => {
                 let row = |row: &Vec<NodeId>| self.expressions(row, &[]);

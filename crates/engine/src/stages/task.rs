@@ -128,6 +128,7 @@ impl Task<'_> {
 
     fn run(&self, operator: &Operator, emit: Emit<'_>) -> Result<(), FinalError> {
         let (Operator { fields, does }, space) = (operator, self.space);
+        let emit: Emit<'_> = &mut |chunk| chunk.check_width().and_then(|()| emit(chunk));
         let memory = (self.join_memory.get(), space);
         match does {
             Does::Values(rows) if self.partitions.contains(Slot(0)) => values(rows, fields, emit),

@@ -10,6 +10,7 @@ use super::planner::ViewPlan;
 use crate::chunk::Field;
 use crate::error::FinalError;
 use crate::expr::{Aggregate, AggregateKind, Arithmetic, Op};
+use crate::fuel::Budget;
 use crate::operators::expressions::Expressions;
 use crate::sql::{Query, ViewTable};
 
@@ -21,13 +22,21 @@ pub struct View {
 }
 
 impl View {
-    /// Plans a definition, and checks that the tables of its joins can be built.
+    /// Plans a definition that was accepted, and checks that the tables of its joins can be built.
     ///
     /// # Errors
     /// A sentence that says why the bytes are no view.
     pub fn open(definition: &Bytes) -> Result<Self, String> {
+        Self::open_within(definition, Budget::ACCEPTED)
+    }
+
+    /// Like [`View::open`], with this budget of steps.
+    ///
+    /// # Errors
+    /// Like [`View::open`].
+    pub fn open_within(definition: &Bytes, budget: Budget) -> Result<Self, String> {
         let definition = Definition::decode(definition)?;
-        let plan = ViewPlan::new(&Query::new(&definition.query), &definition.catalog());
+        let plan = ViewPlan::new(&Query::new(&definition.query), &definition.catalog(), budget);
         let view = Self { plan: plan.map_err(|error| error.to_string())?, definition };
         view.folder().map_err(|error| error.to_string())?;
         Ok(view)

@@ -13,6 +13,7 @@ use super::rules::TABLE_ROWS;
 use super::value_reader::ValueReader;
 use crate::chunk::{Builder, Value};
 use crate::csv::ResultRows;
+use crate::fuel::Budget;
 use crate::logical::Table;
 use crate::receipt::thousands;
 use crate::sql::{Catalog, Query, SqlError, Unprepared};
@@ -31,7 +32,7 @@ impl Draft {
         let mut catalog = Catalog { files: Default::default(), ..catalog.clone() };
         catalog.stored.iter_mut().for_each(|(name, table)| table.name.clone_from(name));
         catalog.streams.iter_mut().for_each(|(name, stream)| stream.name.clone_from(name));
-        let ViewPlan { stream, tables, .. } = ViewPlan::new(query, &catalog)?;
+        let ViewPlan { stream, tables, .. } = ViewPlan::new(query, &catalog, Budget::NEW)?;
         let frozen = |(table, kept): (Table, _)| Frozen {
             name: table.name().to_owned(),
             columns: table.fields(),

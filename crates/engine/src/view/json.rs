@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::compiled::View;
 use super::rows::Group;
-use crate::chunk::{Chunk, Vector};
+use crate::chunk::Vector;
 use crate::error::FinalError;
 use crate::types::Type;
 use crate::wire::DeltaError;
@@ -85,12 +85,7 @@ struct Writer<'w> {
 
 impl Writer<'_> {
     fn rows(&mut self, groups: &[Group<'_>]) -> Result<(), FinalError> {
-        let mut chunks: Vec<Chunk> = Vec::new();
-        let finished = self.view.finish(groups, &mut |chunk| {
-            chunks.push(chunk);
-            Ok(())
-        });
-        match (finished, groups) {
+        let chunks = match (self.view.chunks(groups), groups) {
             (Err(FinalError::Query(why)), [(key, _)]) => {
                 return self.only_keys(key, &format!(",\"error\":{}", json!(why)));
             }
@@ -98,7 +93,7 @@ impl Writer<'_> {
                 return groups.chunks(1).try_for_each(|group| self.rows(group));
             }
             (finished, _) => finished?,
-        }
+        };
         let mut rows = chunks.iter().flat_map(|chunk| (0..chunk.rows).map(move |row| (chunk, row)));
         for (key, state) in groups {
             if state.is_empty() {

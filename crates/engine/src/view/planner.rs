@@ -8,8 +8,9 @@ use super::rules;
 use super::window::Window;
 use crate::binder::bind_view;
 use crate::chunk::Field;
-use crate::expr::{Aggregate, NodeId, on_large_stack};
+use crate::expr::{Aggregate, NodeId};
 use crate::fold::Grouping;
+use crate::fuel::{self, Budget};
 use crate::logical::{ColumnId, Logical, Output, Relation, Scalars, Side, Table};
 use crate::operators::expressions::Expressions;
 use crate::optimizer::optimize_as_written;
@@ -55,7 +56,11 @@ struct Halves {
 }
 
 impl ViewPlan {
-    pub(super) fn new(query: &Query, catalog: &Catalog) -> Result<Self, Unprepared> {
+    pub(super) fn new(
+        query: &Query,
+        catalog: &Catalog,
+        budget: Budget,
+    ) -> Result<Self, Unprepared> {
         let refused = |message: String| Unprepared::from(SqlError::new(message, query.place));
         let plan = || {
             rules::check_text(query).map_err(|error| query.placed(error))?;
@@ -64,7 +69,7 @@ impl ViewPlan {
                 bound => Self::of(bound?).map_err(refused),
             }
         };
-        on_large_stack(plan).map_err(refused)?
+        fuel::run(budget, plan).map_err(refused)?
     }
 
     fn of(Logical { mut scalars, tables, mut outputs, .. }: Logical) -> Result<Self, String> {

@@ -7,6 +7,7 @@ use cortado_protocol::view::{ALL_TIMES, KeyRange};
 
 use super::key;
 use crate::expr::{Comparison, Function, NodeId, Op};
+use crate::fuel;
 use crate::instant;
 use crate::logical::{ColumnId, Logical, Relation, Scalars, Table};
 use crate::sql::{StreamTable, ViewTable};
@@ -124,6 +125,7 @@ impl Filtered<'_> {
         let (mut open, mut seen, mut values) = (vec![condition], BTreeSet::new(), Prefixes::new());
         while let Some(node) = open.pop() {
             match *self.scalars.op(node) {
+                _ if fuel::is_spent() => return None,
                 _ if !seen.insert(node) => {}
                 Op::Or(left, right) => open.extend([left, right]),
                 _ => values.extend(
@@ -155,7 +157,8 @@ impl Filtered<'_> {
         let encoded = |node: &NodeId| {
             let mut bytes = Vec::new();
             key::put_value(&mut bytes, Some(self.scalars.program.literal(*node)?));
-            Some(bytes)
+            fuel::spend(8 + bytes.len() / 4);
+            (!fuel::is_spent()).then_some(bytes)
         };
         literals.iter().map(encoded).collect()
     }

@@ -6,7 +6,7 @@ use cortado_protocol::frame;
 use super::compiled::View;
 use super::key::{self, NO_WINDOW};
 use super::page::{Encoded, Page};
-use crate::chunk::{Builder, Chunk, Emit};
+use crate::chunk::{Builder, Chunk, Emit, ROW_BYTES, too_wide};
 use crate::error::FinalError;
 use crate::operators::project::project;
 use crate::wire::{Cell, DeltaError, Reader};
@@ -33,10 +33,16 @@ impl View {
     }
 
     fn encoded(&self, groups: &[Group<'_>]) -> Result<Vec<Encoded>, FinalError> {
-        let mut chunks = Vec::new();
+        Ok(self.chunks(groups)?.iter().map(Encoded::of).collect())
+    }
+
+    /// The rows of [`View::finish`]. Several groups fail if their texts together are too long, so fewer may succeed.
+    pub(super) fn chunks(&self, groups: &[Group<'_>]) -> Result<Vec<Chunk>, FinalError> {
+        let (mut chunks, mut bytes) = (Vec::new(), 0);
         self.finish(groups, &mut |chunk| {
-            chunks.push(Encoded::of(&chunk));
-            Ok(())
+            bytes += chunk.vectors.iter().map(|vector| vector.texts.len()).sum::<usize>();
+            chunks.push(chunk);
+            if bytes > ROW_BYTES { Err(too_wide("row")) } else { Ok(()) }
         })?;
         Ok(chunks)
     }

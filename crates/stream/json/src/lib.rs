@@ -3,6 +3,7 @@
 //! The validator of the `jsonschema` crate is generic, and takes half a minute to compile. In a crate of its
 //! own that happens once, and not again with each change of `cortado-stream` and in its tests.
 
+mod cost;
 mod document;
 mod numbers;
 mod schema;

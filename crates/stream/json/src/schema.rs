@@ -1,11 +1,12 @@
 //! Validation of documents.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use jsonschema::{Draft, Retrieve, Uri, ValidationOptions, Validator};
 use serde_json::Value;
 
+use crate::cost::Cost;
 use crate::document::{Documents, Node};
 
 /// Most characters of a reason.
@@ -31,13 +32,38 @@ const BASE: &str = "json-schema:///schemas/this";
 
 /// The files that schemas may refer to.
 #[derive(Clone, Debug)]
-pub struct SchemaFiles(Arc<BTreeMap<String, Value>>);
+pub struct SchemaFiles {
+    files: Arc<BTreeMap<String, Value>>,
+    /// What has been compiled of them, if that has a limit.
+    cost: Option<Arc<Mutex<Cost>>>,
+}
 
 impl SchemaFiles {
     /// The files with these names and texts.
     pub fn new<'f>(files: impl Iterator<Item = (&'f str, &'f str)>) -> Self {
         let parsed = files.filter_map(|(name, text)| Some((name.to_owned(), parse(text).ok()?)));
-        Self(Arc::new(parsed.collect()))
+        Self { files: Arc::new(parsed.collect()), cost: None }
+    }
+
+    /// The same files, with a limit for all that is compiled of them.
+    #[must_use]
+    pub fn limited(self) -> Self {
+        Self { cost: Some(Arc::default()), ..self }
+    }
+
+    /// Counts the text of a file that is about to be compiled.
+    ///
+    /// # Errors
+    /// If the files are [limited](Self::limited), and the text is no JSON or goes beyond the limit.
+    pub fn admit(&self, text: &str) -> Result<(), String> {
+        if self.cost.is_some() { self.count(&parse(text)?) } else { Ok(()) }
+    }
+
+    fn count(&self, file: &Value) -> Result<(), String> {
+        let Some(cost) = &self.cost else { return Ok(()) };
+        let files =
+            |name: &str| self.files.get(name.trim_start_matches("./")).or_else(|| self.find(name));
+        cost.lock().unwrap_or_else(PoisonError::into_inner).add(file, &files)
     }
 
     /// The file with this `$id`, or with this name in the folder of any file of the set.
@@ -48,11 +74,11 @@ impl SchemaFiles {
         }
         let by_name = || {
             let (folder, name) = address.rsplit_once('/')?;
-            let mut ids = self.0.values().filter_map(id_of).chain([BASE]);
+            let mut ids = self.files.values().filter_map(id_of).chain([BASE]);
             let is_ours = ids.any(|id| id.rsplit_once('/').is_some_and(|(of, _)| of == folder));
-            self.0.get(name).filter(|_| is_ours)
+            self.files.get(name).filter(|_| is_ours)
         };
-        self.0.values().find(|schema| id_of(schema) == Some(address)).or_else(by_name)
+        self.files.values().find(|schema| id_of(schema) == Some(address)).or_else(by_name)
     }
 }
 
@@ -61,8 +87,10 @@ impl Retrieve for SchemaFiles {
         &self,
         uri: &Uri<String>,
     ) -> Result<Value, Box<dyn std::error::Error + Send + Sync>> {
-        let found = self.find(uri.as_str()).cloned();
-        found.ok_or_else(|| "it is no file of this set, and nothing is fetched".into())
+        let found =
+            self.find(uri.as_str()).ok_or("it is no file of this set, and nothing is fetched")?;
+        self.count(found)?;
+        Ok(found.clone())
     }
 }
 

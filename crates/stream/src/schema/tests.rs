@@ -118,3 +118,28 @@ fn a_schema_is_read_by_the_draft_that_it_names() {
     assert!(valid(r#"{"pair": ["a", 1], "n": 1}"#));
     assert!(!valid(r#"{"pair": [1, "a"]}"#));
 }
+
+#[test]
+fn only_a_new_set_has_a_limit_of_cost() {
+    use serde_json::json;
+    let plan = StreamPlan::parse(PLAN).unwrap();
+    let compile = |schemas: &[Value], budget| {
+        let name = |at| if at == 0 { "s.json".to_owned() } else { format!("{at}.json") };
+        let file =
+            |(at, schema): (usize, &Value)| SchemaFile { name: name(at), text: schema.to_string() };
+        let files: Vec<_> = schemas.iter().enumerate().map(file).collect();
+        SchemaSet::compile_within(&plan, &files, Rules::NEWEST, budget).map(drop)
+    };
+    let patterns = |count, pattern: &str| json!({ "anyOf": Vec::from_iter((0..count).map(|at| json!({ "pattern": format!("{pattern}{at}") }))) });
+    let twice = |at| json!({ "allOf": vec![json!({ "$ref": format!("#/$defs/{}", at + 1) }); 2] });
+    let levels = (0..=15)
+        .map(|at| (at.to_string(), if at < 15 { twice(at) } else { json!({ "minimum": 0 }) }));
+    let doubling = vec![json!({ "$defs": Value::from_iter(levels), "$ref": "#/$defs/0" })];
+    let shared = [vec![patterns(1, r"\p{L}{60}")], vec![json!({ "$ref": "s.json" }); 20]].concat();
+    for costly in [&doubling, &shared, &vec![patterns(20, r"\p{L}{60}")]] {
+        let error = compile(costly, Budget::NEW).unwrap_err();
+        assert!(error.message.contains("too complex"), "{error}");
+    }
+    assert_eq!(compile(&doubling, Budget::ACCEPTED), Ok(()));
+    assert_eq!(compile(&[patterns(300, r"^\w{1,64}-")], Budget::NEW), Ok(()));
+}

@@ -79,10 +79,11 @@ impl Readable {
         let (mut rows, mut next) = (rows.all(), scan.skip_to(&mut prefixes)?);
         // Expressions may make rows far longer than their states.
         loop {
-            match view.page(&rows)? {
-                page if page.len() <= BATCH_BYTES => {
+            match view.page(&rows) {
+                Ok(page) if page.len() <= BATCH_BYTES => {
                     return Ok(Page { rows: page, next: next.map(<[u8]>::to_vec) });
                 }
+                Err(error) if rows.len() <= 1 => return Err(error.into()),
                 _ if rows.len() <= 1 => {
                     return Err(TreeError::Query(format!(
                         "a row has more than {BATCH_BYTES} bytes"

@@ -9,7 +9,7 @@ use crate::expr::constant::Constant;
 use crate::expr::function::{Function, RegexUse};
 use crate::expr::matcher;
 use crate::expr::pattern::Pattern;
-use crate::expr::program::{NodeId, Op};
+use crate::expr::program::{NodeId, Op, Program};
 use crate::types::Type;
 
 /// Longest regular expression, in bytes.
@@ -100,8 +100,8 @@ impl Compiler<'_> {
         let Some(pattern) = self.known_text(pattern, "regular expression")? else {
             return Ok(self.null(Type::Bool));
         };
-        let node =
-            self.regex_call(RegexUse::Matches, text, &check(&pattern, flags, false)?, None)?;
+        let regex = check(self.program, &pattern, flags, false)?;
+        let node = self.regex_call(RegexUse::Matches, text, &regex, None)?;
         Ok(self.negate_if(name.starts_with('!'), node))
     }
 
@@ -155,7 +155,10 @@ impl Compiler<'_> {
         let pattern = self.known_text(pattern, "regular expression")?;
         let flags =
             flags.map_or(Ok(Some(String::new())), |of| self.known_text(of, "list of flags"))?;
-        pattern.zip(flags).map(|(pattern, flags)| check(&pattern, &flags, full)).transpose()
+        pattern
+            .zip(flags)
+            .map(|(pattern, flags)| check(self.program, &pattern, &flags, full))
+            .transpose()
     }
 
     fn regex_call(
@@ -180,7 +183,7 @@ impl Compiler<'_> {
 }
 
 /// Checks a regular expression, and writes its flags into it.
-fn check(written: &str, flags: &str, full: bool) -> Result<Checked, String> {
+fn check(program: &mut Program, written: &str, flags: &str, full: bool) -> Result<Checked, String> {
     if written.len() > REGEX_BYTES {
         return Err(format!("a regular expression has at most {REGEX_BYTES} bytes"));
     }
@@ -199,11 +202,15 @@ fn check(written: &str, flags: &str, full: bool) -> Result<Checked, String> {
         });
     }
     pattern.push_str(written);
-    let compile = |pattern: &str| {
-        matcher::regex(pattern)
-            .map_err(|why| format!("'{written}' is no regular expression: {why}"))
+    let mut compile = |pattern: &str| {
+        if !program.checked.contains_key(pattern) {
+            let regex = matcher::regex(pattern)
+                .map_err(|why| format!("'{written}' is no regular expression: {why}"))?;
+            program.checked.insert(pattern.to_owned(), regex.captures_len());
+        }
+        Ok::<_, String>(program.checked[pattern])
     };
-    let groups = compile(&pattern)?.captures_len();
+    let groups = compile(&pattern)?;
     if full {
         pattern = format!(r"\A(?:{pattern})\z");
         compile(&pattern)?;

@@ -1,0 +1,28 @@
+//! Costly statements leave a meter working.
+
+use serde_json::json;
+
+use super::meter::{HOURLY, Meter, prompt, usage};
+
+#[test]
+fn a_reader_without_a_token_is_refused_within_little_memory() {
+    let mut meter = Meter::up(1, &[&usage("retention = '4000d'"), HOURLY]);
+    meter.post(&[prompt(1, "11-30T21:05", "acme", 5)]);
+    let token = std::mem::take(&mut meter.token);
+    let (long, copies) = ("repeat(repeat('x', 1000), 30000 + calls)", ["a"; 100].join(", "));
+    for (sql, told) in [
+        (format!("SELECT {copies} FROM (SELECT {long} AS a FROM hourly) s"), "32.0 MiB"),
+        (format!("SELECT {} FROM hourly", [long; 100].join(", ")), "32.0 MiB"),
+        (format!("SELECT {}'a'{}", "position(".repeat(40), ", 'b')".repeat(40)), "steps"),
+    ] {
+        let answer = meter.ask(&sql);
+        assert!(
+            (400..500).contains(&answer.status) && answer.json_error().contains(told),
+            "{answer:?}"
+        );
+    }
+    assert!(meter.cluster.memory("node-1").peak < 512 << 20);
+    meter.token = token;
+    meter.post(&[prompt(2, "11-30T21:06", "acme", 7)]);
+    assert_eq!(meter.rows("SELECT calls FROM hourly"), json!([[2]]));
+}
