@@ -25,9 +25,17 @@ use crate::telemetry::meters::Meters;
 /// A task's number and its output.
 pub type Done = (u64, TaskOutput);
 
-/// A fixed number of threads that run tasks in the order of `lanes.rs`.
+/// Threads that plan jobs, views and new schema sets, so that a slow statement does not hold up all others.
+const PLANNERS: usize = 3;
+/// The stack of each thread. Schemas are compiled by recursion. Only the pages that are used take memory.
+const STACK_BYTES: usize = 16 << 20;
+
+/// A fixed number of threads that run tasks in the order of `lanes.rs`. Planning can't pause, so it has its own.
 pub struct Workers {
     queue: Arc<Queue>,
+    plannings: Arc<Queue>,
+    /// The plannings that events wait for. They have one thread.
+    stream_plannings: Arc<Queue>,
     threads: Vec<JoinHandle<()>>,
 }
 
@@ -144,6 +152,14 @@ impl LogRecords {
 }
 
 impl Queue {
+    fn new(threads: usize) -> Arc<Self> {
+        Arc::new(Self {
+            lanes: Mutex::new(Lanes::new(threads)),
+            news: Condvar::new(),
+            alone: Mutex::default(),
+        })
+    }
+
     fn lanes(&self) -> MutexGuard<'_, Lanes> {
         self.lanes.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -185,7 +201,7 @@ impl Queue {
 }
 
 impl Workers {
-    /// Starts `count` threads, at least one.
+    /// Starts `count` threads, at least one, and those that plan.
     ///
     /// # Errors
     /// If the system refuses a thread.
@@ -197,17 +213,17 @@ impl Workers {
         at_work: &AtWork,
     ) -> io::Result<Self> {
         let count = count.max(1);
-        let queue = Queue {
-            lanes: Mutex::new(Lanes::new(count)),
-            news: Condvar::new(),
-            alone: Mutex::default(),
-        };
-        let mut workers = Self { queue: Arc::new(queue), threads: Vec::with_capacity(count) };
-        for number in 0..count {
+        let [queue, plannings, stream_plannings] = [count, PLANNERS, 1].map(Queue::new);
+        let mut workers = Self { queue, plannings, stream_plannings, threads: Vec::new() };
+        let threads = (0..count)
+            .map(|number| (format!("worker-{number}"), &workers.queue))
+            .chain((0..PLANNERS).map(|number| (format!("planner-{number}"), &workers.plannings)))
+            .chain([("stream-planner".to_owned(), &workers.stream_plannings)]);
+        for (name, queue) in threads {
             let records = LogRecords {
                 log: log.clone(),
                 scratch: Arc::clone(scratch),
-                queue: Arc::clone(&workers.queue),
+                queue: Arc::clone(queue),
                 done: done.clone(),
                 meters: Arc::clone(meters),
                 at_work: at_work.clone(),
@@ -215,7 +231,8 @@ impl Workers {
                 slice: Cell::new(Slice::first(0)),
             };
             let thread = std::thread::Builder::new()
-                .name(format!("worker-{number}"))
+                .name(name)
+                .stack_size(STACK_BYTES)
                 .spawn(move || run(&records))?;
             workers.threads.push(thread);
         }
@@ -224,13 +241,20 @@ impl Workers {
 
     /// Queues a task.
     pub fn run(&self, id: u64, task: Task) {
-        self.queue.push(id, task);
+        let queue = match &task {
+            Task::Plan(planning) if planning.holds_events() => &self.stream_plannings,
+            Task::Plan(_) => &self.plannings,
+            _ => &self.queue,
+        };
+        queue.push(id, task);
     }
 }
 
 impl Drop for Workers {
     fn drop(&mut self) {
-        self.queue.close();
+        [&self.queue, &self.plannings, &self.stream_plannings]
+            .iter()
+            .for_each(|queue| queue.close());
         for thread in self.threads.drain(..) {
             let _ = thread.join();
         }

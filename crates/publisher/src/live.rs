@@ -206,17 +206,26 @@ impl<P: Port> Live<P> {
                 self.open = None;
                 Err(error)
             }
+            Ok(Ok(Some(newer))) => {
+                if let (set, Ok(schemas), Some(open)) =
+                    (newer.set, newer.compile(&self.plan).await, &mut self.open)
+                {
+                    (open.set, open.schemas) = (set, schemas);
+                }
+                Ok(())
+            }
             _ => Ok(()),
         }
     }
 
-    async fn refresh(&mut self) -> Result<(), ClientError> {
+    /// Returns the newest schema set, if the open generation has an older one.
+    async fn refresh(&mut self) -> Result<Option<schemas::Fetched>, ClientError> {
         let status = status_in(self.port.ask(StreamRequest::Status).await?.0)?;
         self.learn(&status);
-        if let Some(open) = self.open.as_mut().filter(|open| status.schema_set > Some(open.set)) {
-            (open.set, open.schemas) = schemas::newest(&self.port, &self.plan).await?;
+        if self.open.as_ref().is_none_or(|open| status.schema_set <= Some(open.set)) {
+            return Ok(None);
         }
-        Ok(())
+        schemas::Fetched::by(&self.port, StreamRequest::Schemas).await.map(Some)
     }
 
     fn learn(&mut self, status: &StreamStatus) {
@@ -262,8 +271,8 @@ impl<P: Port> Live<P> {
         loop {
             let open = self.take_generation().await?;
             let (number, sent_at_ms) = (open.next, date_ms.unwrap_or_else(now_ms));
-            let mut watermark = self.watermark.clone();
-            watermark.after(events, sent_at_ms, Some(&open.schemas));
+            let mut watermark =
+                self.watermark.clone().with(events, sent_at_ms, &open.schemas).await?;
             // A producer whose clock is ahead must not close the windows of the present.
             let low_watermark_ms = watermark.limit(sent_at_ms);
             let stamp =

@@ -10,14 +10,14 @@ use cortado_stream::{SchemaSet, StreamPlan};
 use crate::port::{Port, ask_patiently, unexpected};
 
 /// A schema set as a node sends it.
-struct Fetched {
-    set: u32,
+pub(crate) struct Fetched {
+    pub(crate) set: u32,
     files: Vec<SchemaFile>,
     rules: Rules,
 }
 
 impl Fetched {
-    async fn by(port: &impl Port, request: StreamRequest) -> Result<Self, ClientError> {
+    pub(crate) async fn by(port: &impl Port, request: StreamRequest) -> Result<Self, ClientError> {
         match ask_patiently(port, request).await? {
             (ClientResponse::Stream(StreamResponse::Schemas { set, files }), tail) => {
                 Ok(Self { set, files, rules: Rules::of_tail(&tail) })
@@ -26,8 +26,9 @@ impl Fetched {
         }
     }
 
-    fn compile(&self, plan: &StreamPlan) -> Result<Arc<SchemaSet>, ClientError> {
-        SchemaSet::compile(plan, &self.files, self.rules).map(Arc::new).map_err(|error| {
+    pub(crate) async fn compile(self, plan: &StreamPlan) -> Result<Arc<SchemaSet>, ClientError> {
+        let plan = plan.clone();
+        blocking(move || SchemaSet::compile(&plan, &self.files, self.rules)).await?.map(Arc::new).map_err(|error| {
             let message = format!(
                 "this program can't read the stream's schemas ({error}): use the version that the nodes run"
             );
@@ -36,13 +37,22 @@ impl Fetched {
     }
 }
 
+/// Does work whose cost a schema decides. The thread of the runtime serves other streams meanwhile.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, ClientError> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|_| ClientError::new(ErrorKind::Unavailable, "the program stops"))
+}
+
 /// The newest schema set, and its number.
 pub(crate) async fn newest(
     port: &impl Port,
     plan: &StreamPlan,
 ) -> Result<(u32, Arc<SchemaSet>), ClientError> {
     let newest = Fetched::by(port, StreamRequest::Schemas).await?;
-    Ok((newest.set, newest.compile(plan)?))
+    Ok((newest.set, newest.compile(plan).await?))
 }
 
 /// The rules of the newest schema set.
@@ -69,5 +79,5 @@ pub async fn repeatable_schemas(
     if own.rules > Rules::V1 && own.set != publisher.schema_set {
         own = Fetched::by(port, StreamRequest::SchemaSet(publisher.schema_set)).await?;
     }
-    (own.rules > Rules::V1).then(|| own.compile(plan)).transpose()
+    if own.rules > Rules::V1 { own.compile(plan).await.map(Some) } else { Ok(None) }
 }

@@ -1,8 +1,12 @@
 //! A publisher's low watermark: the newest time of its valid events, less the disorder that it allows.
 
+use std::sync::Arc;
+
+use cortado_protocol::client::ClientError;
 use cortado_stream::{SchemaSet, StreamPlan, is_valid};
 
 use crate::events::Events;
+use crate::schemas::blocking;
 
 /// See the module's description.
 #[derive(Clone, Debug)]
@@ -34,6 +38,25 @@ impl Watermark {
             self.newest_ms = at_ms;
         }
         self.low_ms()
+    }
+
+    /// Like [`Watermark::after`], for a caller on a thread of the runtime.
+    pub(crate) async fn with(
+        mut self,
+        events: &Events,
+        sent_at_ms: i64,
+        schemas: &Arc<SchemaSet>,
+    ) -> Result<Self, ClientError> {
+        if !schemas.has_schemas() {
+            self.after(events, sent_at_ms, Some(schemas));
+            return Ok(self);
+        }
+        let (events, schemas) = (events.clone(), Arc::clone(schemas));
+        blocking(move || {
+            self.after(&events, sent_at_ms, Some(&schemas));
+            self
+        })
+        .await
     }
 
     /// Takes back what is later than a time; returns the low watermark.

@@ -25,6 +25,7 @@ use crate::cluster::roster::Roster;
 use crate::config::Config;
 use crate::jobs::claims::CLAIMED_FOR;
 use crate::jobs::log::{BoundPlan, JobLog};
+use crate::jobs::plan_cache::PlanCache;
 use crate::jobs::registry::Jobs;
 use crate::storage::ledger::Ledger;
 use crate::storage::record::Located;
@@ -56,6 +57,7 @@ pub(crate) struct Facts {
     pub(crate) peers: Peers,
     pub(crate) ledger: Ledger,
     pub(crate) jobs: Jobs,
+    pub(crate) plans: PlanCache,
     pub(crate) retention: Retention,
     /// Tokens and revocations.
     pub(crate) access: Access,
@@ -79,6 +81,7 @@ impl Facts {
             peers: Peers::default(),
             ledger: Ledger::default(),
             jobs: Jobs::default(),
+            plans: PlanCache::default(),
             retention: Retention::default(),
             access: Access::default(),
             config,

@@ -10,6 +10,7 @@ pub(crate) mod ends;
 pub(crate) mod expiry;
 pub(crate) mod log;
 pub(crate) mod notices;
+pub(crate) mod plan_cache;
 pub(crate) mod progress;
 pub(crate) mod purpose;
 pub(crate) mod registry;

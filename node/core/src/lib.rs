@@ -41,6 +41,7 @@
 //! | `config` | the node's settings |
 //! | `ledger` | the entries in this node's log, and those on their way into it |
 //! | `jobs::registry` | the jobs' own entries, and this node's agreements |
+//! | `jobs::plan_cache` | the texts that tasks are planning, and the recent outcomes |
 //! | `retention` | this node's promises about windows and publishers of streams, and what is retired |
 //! | `placement` | the members, and the owners of each slot |
 //! | `absence` | the members that are expected back soon, so that their copies are not made anew |

@@ -56,6 +56,7 @@ mod inspect;
 mod jobs;
 mod members;
 mod messages;
+mod planning;
 mod refilling;
 mod restore;
 mod restoring;

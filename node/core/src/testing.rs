@@ -1,14 +1,21 @@
 //! Shared by the tests of components: nodes, a job, entries in this node's log, and the messages in
 //! an outbox. The facts of some members are in [`crate::facts`].
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use bytes::Bytes;
 use cortado_protocol::entry::Entry;
-use cortado_protocol::job::{FileSpec, JobSpec, TableFiles};
+use cortado_protocol::job::{FileSpec, JobEntry, JobSpec, TableFiles};
 use cortado_protocol::peer::{Hello, PeerMessage};
 use cortado_protocol::{EntryKey, JobId, LogId, NodeId, PROTOCOL_VERSION};
 
 use crate::cluster::placement::Members;
 use crate::facts::Facts;
+use crate::jobs::log::BoundPlan;
+use crate::jobs::purpose::Purpose;
+use crate::jobs::registry::Jobs;
+use crate::jobs::task::Task;
 use crate::outbox::{Out, Outbox};
 use crate::storage::reading::Records;
 use crate::storage::record::RecordRef;
@@ -62,6 +69,36 @@ pub(crate) fn sent(out: &mut Outbox) -> Vec<(NodeId, PeerMessage)> {
         _ => None,
     };
     std::iter::from_fn(|| out.next()).filter_map(message).collect()
+}
+
+impl Jobs {
+    /// An entry of a job's log takes effect. A specification is planned at once.
+    pub(crate) fn apply(&mut self, job: JobId, now: Duration, wall_ms: u64, entry: JobEntry) {
+        self.take_effect(job, now, wall_ms, entry);
+        let log = self.get_mut(job).unwrap();
+        if let Some((spec, rules)) = log.unplanned() {
+            log.planned(job, BoundPlan::new(JobSpec::clone(&spec), rules).map(Arc::new));
+        }
+    }
+}
+
+/// Runs the tasks in an outbox that plan, and leaves the rest there. Returns whether there were any.
+pub(crate) fn plan_all(facts: &mut Facts, out: &mut Outbox) -> bool {
+    let mut has_planned = false;
+    for item in Vec::from_iter(std::iter::from_fn(|| out.next())) {
+        match item {
+            Out::Run(_, task, purpose) => match (*task, purpose) {
+                (Task::Plan(planning), Purpose::Plan(key)) => {
+                    facts.plans.end(facts.now, key, planning.run());
+                    has_planned = true;
+                }
+                (task, purpose) => out.run(task, purpose),
+            },
+            Out::Send(to, message, tail) => out.send_with(to, message, tail),
+            Out::Effect(effect) => out.effect(effect),
+        }
+    }
+    has_planned
 }
 
 /// The records of a log, in order.

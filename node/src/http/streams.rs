@@ -39,8 +39,9 @@ pub(super) async fn plan(site: &Arc<Site>, job: JobId) -> Result<Arc<StreamPlan>
     let of = Arc::clone(site);
     let ask = async move {
         let (spec, rules) = jobs::spec(&of, job).await?;
-        let wrong = |_| Refused::new(StatusCode::BAD_GATEWAY, "this node can't read the plan");
-        Ok(Arc::new(StreamPlan::parse_under(&spec.plan_toml, rules).map_err(wrong)?))
+        let parse = move || StreamPlan::parse_under(&spec.plan_toml, rules).ok().map(Arc::new);
+        let plan = tokio::task::spawn_blocking(parse).await.ok().flatten();
+        plan.ok_or_else(|| Refused::new(StatusCode::BAD_GATEWAY, "this node can't read the plan"))
     };
     site.cache.plans.get(&job.to_string(), cache::FOREVER, ask).await
 }

@@ -138,6 +138,7 @@ fn bytes_read(task: &Task) -> u64 {
         }
         Task::Map { .. }
         | Task::MapEvents { .. }
+        | Task::Plan(_)
         | Task::Evict(..)
         | Task::Load(_)
         | Task::Stream(..)

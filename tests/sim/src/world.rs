@@ -556,10 +556,12 @@ impl World {
                 let Some(process) = &self.nodes[node].process else { return };
                 let scratch = self.scenario.bad_scratch.filter(|(at, _)| *at == node);
                 let records = SimRecords(process.reader.clone(), scratch.map(|(_, bad)| bad));
+                // Planning has threads of its own.
+                let takes_worker = !matches!(*task, cortado_core::task::Task::Plan(_));
                 let output = Box::new(execute(*task, &records));
                 let longest = self.scenario.task_ms.unwrap_or(20);
                 let took = self.delay(100, 1_000 * longest);
-                let done = match self.scenario.task_ms {
+                let done = match self.scenario.task_ms.filter(|_| takes_worker) {
                     Some(_) => self.nodes[node].work(self.now, took),
                     None => self.now + took,
                 };

@@ -10,6 +10,7 @@ use std::time::Duration;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobEntry, JobState};
+use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{EntryKey, JobId};
 
@@ -25,6 +26,7 @@ mod requests;
 mod search;
 mod status;
 mod submit;
+mod unplanned;
 
 pub(crate) use reply::{answer, on_chunk, on_rejects, on_rows, on_spec, on_stream_summary};
 #[cfg(test)]
@@ -32,6 +34,7 @@ pub(crate) use status::coverage;
 pub(crate) use status::of as status_of;
 
 use search::Search;
+use unplanned::Unplanned;
 
 /// Longest time a client may wait for news.
 const LONGEST_WAIT: Duration = Duration::from_secs(5);
@@ -72,6 +75,7 @@ impl Claim {
 pub(crate) struct Answers {
     clients: BTreeMap<JobId, Clients>,
     searches: BTreeMap<JobId, Search>,
+    pub(crate) unplanned: Unplanned,
 }
 
 /// What the router has to do next.
@@ -95,6 +99,7 @@ pub(crate) enum Next {
     Stream {
         origin: Origin,
         job: JobId,
+        caller: Caller,
         request: Box<StreamRequest>,
     },
     /// Hand over and leave; answer the client once that has begun.

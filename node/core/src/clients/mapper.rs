@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_engine::{MapError, Mapped};
+use cortado_engine::{Budget, MapError, Mapped};
 use cortado_protocol::client::{BatchOutcome, ClientError, ErrorKind};
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::expiry::Reason;
@@ -21,6 +21,7 @@ use cortado_stream::SchemaSet;
 
 use crate::facts::Facts;
 use crate::jobs::log::{BoundPlan, SEALED, dropped};
+use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Mapping, Purpose};
 use crate::jobs::task::Task;
 use crate::outbox::Outbox;
@@ -72,6 +73,8 @@ struct MapperJob {
     asked: Option<Vec<Edge>>,
     told_at: Duration,
     waiting: Vec<Waiting>,
+    /// The last answer of the coordinator and its tail, while a task plans what it names.
+    unplanned: Option<(Admission, Bytes)>,
 }
 
 /// The jobs whose batches this node maps.
@@ -158,10 +161,18 @@ impl Mapper {
         admission: Admission,
         tail: &Bytes,
     ) {
-        // An owner of the job's log has compiled the plan already.
-        let compiled = facts.plan_of(job);
         let Some(state) = self.jobs.get_mut(&job) else { return };
-        state.asked_at = None;
+        let is_ready = match &admission {
+            Admission::Running => state.runs(facts, out, job, tail, (Rules::V1, &[])),
+            Admission::RunningUnder(rules) => state.runs(facts, out, job, tail, (*rules, &[])),
+            Admission::Stream(of) => state.runs(facts, out, job, tail, (of.rules, &of.sets)),
+            Admission::Unknown | Admission::Ended(_) | Admission::Queued { .. } => true,
+        };
+        if !is_ready {
+            state.unplanned = Some((admission, tail.clone()));
+            return;
+        }
+        (state.asked_at, state.unplanned) = (None, None);
         match admission {
             Admission::Unknown => return,
             Admission::Ended(error) => {
@@ -172,10 +183,8 @@ impl Mapper {
                 state.queued = Some(position);
                 state.running = false;
             }
-            Admission::Running => state.runs(job, compiled, tail, (Rules::V1, &[])),
-            Admission::RunningUnder(rules) => state.runs(job, compiled, tail, (rules, &[])),
-            Admission::Stream(StreamAdmission { rules, sets, publishers, held }) => {
-                state.runs(job, compiled, tail, (rules, &sets));
+            Admission::Running | Admission::RunningUnder(_) => {}
+            Admission::Stream(StreamAdmission { publishers, held, .. }) => {
                 if let Some(known) = &mut state.known {
                     let opened = known.publishers.get_or_insert_default();
                     opened.retain(|edge| !facts.ledger.is_over(job, *edge));
@@ -186,6 +195,15 @@ impl Mapper {
         }
         state.told_at = facts.now;
         self.drain_waiting(facts, out, job);
+    }
+
+    /// A text of the job is planned.
+    pub(crate) fn on_planned(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        if let Some((admission, tail)) =
+            self.jobs.get_mut(&job).and_then(|state| state.unplanned.take())
+        {
+            self.on_job_is(facts, out, job, admission, &tail);
+        }
     }
 
     fn drain_waiting(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
@@ -263,28 +281,36 @@ impl Mapper {
 
 impl MapperJob {
     /// The job takes batches. `tail` has its specification and schema sets; `of_sets` has the rules of those
-    /// sets that do not have [`Rules::V1`].
+    /// sets that do not have [`Rules::V1`]. Returns false if a task has to plan some of that first.
     fn runs(
         &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
         job: JobId,
-        compiled: Option<Arc<BoundPlan>>,
         tail: &[u8],
         (rules, of_sets): (Rules, &[(u32, Rules)]),
-    ) {
+    ) -> bool {
         let Ok((spec, schemas)) = frame::from_postcard::<(JobSpec, Sets)>(tail) else {
-            return tracing::warn!(%job, "the coordinator sent no specification");
+            tracing::warn!(%job, "the coordinator sent no specification");
+            return true;
         };
         if self.known.is_none() {
-            match compiled.map_or_else(|| BoundPlan::new(spec, rules).map(Arc::new), Ok) {
+            // An owner of the job's log may have the plan already.
+            let planned = || facts.plans.job(out, Arc::new(spec), rules, Budget::ACCEPTED);
+            match facts.plan_of(job).map_or_else(planned, Ok) {
                 Ok(plan) => self.known = Some(Known::new(plan)),
-                Err(error) => self.ended = Some(error),
+                Err(NotReady::Refused(error)) => self.ended = Some(error),
+                Err(NotReady::Planning) => return false,
             }
         }
-        if let Some(known) = &mut self.known {
-            known.add_sets(schemas, of_sets);
+        if let Some(known) = &mut self.known
+            && !known.add_sets(facts, out, schemas, of_sets)
+        {
+            return false;
         }
         self.running = true;
         self.queued = None;
+        true
     }
 
     /// What the waiting batches of a stream need and this node lacks.
@@ -307,22 +333,34 @@ impl Known {
         Self { plan, schemas: BTreeMap::new(), publishers: None, held: None }
     }
 
-    /// Compiles the sets that are new. Old ones make room; they are fetched again if a batch names them.
-    fn add_sets(&mut self, told: Sets, of_sets: &[(u32, Rules)]) {
-        let Some(stream) = &self.plan.stream else { return };
+    /// Adds the sets that are new; returns false if tasks have to plan some first. Old ones make room; they are
+    /// fetched again if a batch names them.
+    fn add_sets(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        told: Sets,
+        of_sets: &[(u32, Rules)],
+    ) -> bool {
+        let Some(stream) = &self.plan.stream else { return true };
+        let (job, mut has_all) = (self.plan.spec.job, true);
         if self.schemas.len() > COMPILED_SETS {
             self.schemas.retain(|set, _| told.iter().any(|(told, _)| told == set));
         }
         for (set, files) in told {
             let btree_map::Entry::Vacant(place) = self.schemas.entry(set) else { continue };
             let rules = of_sets.iter().find(|(of, _)| *of == set).map_or(Rules::V1, |of| of.1);
-            match SchemaSet::compile(stream, &files, rules) {
-                Ok(compiled) => drop(place.insert(Arc::new(compiled))),
+            match facts.plans.schemas(out, job, stream, files, rules, Budget::ACCEPTED) {
+                Ok(compiled) => drop(place.insert(compiled)),
+                Err(NotReady::Planning) => has_all = false,
                 // The schema set was compiled before it was put in force, but a node of another
                 // version may differ.
-                Err(error) => tracing::error!(set, %error, "can't read an accepted schema set"),
+                Err(NotReady::Refused(error)) => {
+                    tracing::error!(set, %error, "can't read an accepted schema set")
+                }
             }
         }
+        has_all
     }
 
     /// What has to happen before a batch can be mapped, if anything has.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cortado_engine::sql::{Load, StoredTable, StreamTable};
 use cortado_engine::stages::{Source, Stages};
-use cortado_engine::{Layout, Plan};
+use cortado_engine::{Budget, Layout, Plan};
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::expiry::Reason;
@@ -41,11 +41,15 @@ pub struct BoundPlan {
 }
 
 impl BoundPlan {
-    /// Compiles and binds the specification of a job with these rules.
+    /// Compiles and binds the specification of a new job with these rules.
     ///
     /// # Errors
     /// A sentence for the user if the plan is wrong or a header does not fit it.
     pub fn new(spec: JobSpec, rules: Rules) -> Result<Self, ClientError> {
+        Self::within(spec, rules, Budget::NEW)
+    }
+
+    pub(crate) fn within(spec: JobSpec, rules: Rules, budget: Budget) -> Result<Self, ClientError> {
         let bad = |message: String| ClientError::new(ErrorKind::BadInput, message);
         if !has_slots(&spec) {
             return Err(bad(format!("a job has 1 to {} slots, not {}", limits::SLOTS, spec.slots)));
@@ -54,7 +58,8 @@ impl BoundPlan {
         if spec.tables.is_empty() && StreamPlan::is_stream(&spec.plan_toml) {
             return Self::of_stream(spec, rules);
         }
-        let plan = Plan::parse(&spec.plan_toml).map_err(|error| bad(format!("plan: {error}")))?;
+        let plan = Plan::parse_within(&spec.plan_toml, budget)
+            .map_err(|error| bad(format!("plan: {error}")))?;
         let plan = plan.under(rules);
         plan.check_rules().map_err(bad)?;
         check_stored(&spec, &plan).map_err(bad)?;
@@ -331,10 +336,10 @@ pub(crate) fn hash_of(spec: &JobSpec) -> u64 {
 pub(crate) struct JobLog {
     /// Present when the specification is known.
     pub(crate) brief: Option<Box<Brief>>,
-    /// Present when the specification is known and the job is not done.
+    /// Present when the specification is planned and the job is not done.
     pub(crate) plan: Option<Arc<BoundPlan>>,
     /// A specification whose plan is not compiled yet.
-    pub(crate) uncompiled: Option<Box<JobSpec>>,
+    pub(crate) uncompiled: Option<Arc<JobSpec>>,
     /// Declared number of batches per table.
     pub(crate) ends: Ends,
     pub(crate) cancelled: bool,
@@ -382,23 +387,31 @@ impl JobLog {
     /// Estimated memory of its specification and its schema sets, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         let brief = || self.brief.as_ref().map_or(0, |brief| brief.bytes());
-        self.plan.as_ref().map_or_else(brief, |plan| plan.bytes)
+        let unplanned = || self.uncompiled.as_deref().map_or_else(brief, spec_bytes);
+        self.plan.as_ref().map_or_else(unplanned, |plan| plan.bytes)
             + self.stream().schema_bytes()
             + self.stream().views.bytes()
     }
 
-    /// Compiles the plan, if there is one to compile.
-    pub(crate) fn compile(&mut self, job: JobId) {
-        let (Some(spec), Some(brief)) = (self.uncompiled.take(), &self.brief) else { return };
-        match BoundPlan::new(*spec, brief.rules) {
-            Ok(bound) => self.plan = Some(Arc::new(bound)),
-            // It was compiled before it was accepted; a node of another version may differ.
-            Err(error) => tracing::error!(%job, %error, "can't read an accepted plan"),
-        }
+    /// Its specification and its rules, if they wait for their plan.
+    pub(crate) fn unplanned(&self) -> Option<(Arc<JobSpec>, Rules)> {
+        Some((self.uncompiled.clone()?, self.brief.as_ref()?.rules))
     }
 
-    /// Applies an entry. Entries may arrive in any order, and more than once. [`Self::compile`]
-    /// compiles the plan.
+    /// Whether it has a plan, or is about to get one.
+    pub(crate) fn holds_spec(&self) -> bool {
+        self.plan.is_some() || self.uncompiled.is_some()
+    }
+
+    /// Its specification is planned.
+    pub(crate) fn planned(&mut self, job: JobId, plan: Result<Arc<BoundPlan>, ClientError>) {
+        // It was planned before it was accepted; a node of another version may differ.
+        let plan =
+            plan.inspect_err(|error| tracing::error!(%job, %error, "can't read an accepted plan"));
+        (self.plan, self.uncompiled) = (plan.ok(), None);
+    }
+
+    /// Applies an entry. Entries may arrive in any order, and more than once.
     pub(crate) fn apply(&mut self, entry: JobEntry, wall_ms: u64) {
         match entry {
             JobEntry::Spec(spec) => self.specify(spec, Rules::V1, wall_ms),
@@ -447,7 +460,7 @@ impl JobLog {
             }
             self.submitted_ms = wall_ms;
             self.brief = Some(Box::new(Brief::new(&spec, rules)));
-            self.uncompiled = (!self.is_done()).then(|| Box::new(spec));
+            self.uncompiled = (!self.is_done()).then(|| Arc::new(spec));
         }
     }
 

@@ -6,6 +6,8 @@ use cortado_protocol::rights::Caller;
 use cortado_protocol::stage::PieceAt;
 use cortado_protocol::{EntryKey, JobId, NodeId, Slot};
 
+use crate::jobs::task::PlanKey;
+
 /// The node to which a client is connected, and the number of the client's request there.
 pub(crate) type Origin = (NodeId, u64);
 
@@ -51,6 +53,8 @@ pub(crate) struct Puller {
 /// See the module's description.
 #[derive(Debug)]
 pub(crate) enum Purpose {
+    /// A text is planned.
+    Plan(PlanKey),
     /// A batch becomes an entry.
     Map(Mapping),
     /// Work on slots, or a task of a stage.

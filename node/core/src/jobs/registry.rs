@@ -64,11 +64,9 @@ impl Jobs {
     }
 
     /// An entry of a job's log is durable here and takes effect.
-    pub(crate) fn apply(&mut self, job: JobId, now: Duration, wall_ms: u64, entry: JobEntry) {
+    pub(crate) fn take_effect(&mut self, job: JobId, now: Duration, wall_ms: u64, entry: JobEntry) {
         self.seen(job, now, true);
-        let log = self.logs.entry(job).or_default();
-        log.apply(entry, wall_ms);
-        log.compile(job);
+        self.logs.entry(job).or_default().apply(entry, wall_ms);
     }
 
     /// An entry of a job's log that this node has sent is durable on W nodes, and takes effect.
@@ -81,7 +79,7 @@ impl Jobs {
     ) {
         let is_manifest = entry.number() == JobEntry::MANIFEST;
         self.seen(job, now, false);
-        self.apply(job, now, wall_ms, entry);
+        self.take_effect(job, now, wall_ms, entry);
         self.logs.entry(job).or_default().is_manifest_confirmed |= is_manifest;
     }
 
@@ -109,11 +107,6 @@ impl Jobs {
         if let Some(entry) = entry {
             log.apply(entry, wall_ms);
         }
-    }
-
-    /// Everything was restored: plans of jobs that are not done are compiled.
-    pub(crate) fn restored(&mut self) {
-        self.logs.iter_mut().for_each(|(job, log)| log.compile(*job));
     }
 
     /// The earlier holder of a job reports the time without a sign of life; `own` is this node's

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_engine::Budget;
 use cortado_engine::stages::{Computed, Merged};
 use cortado_protocol::frame::FrameError;
 use cortado_protocol::job::{JobEntry, JobSpec};
@@ -29,6 +30,7 @@ use self::stage_task::StageTask;
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::BoundPlan;
+use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Purpose, WorkKey};
 use crate::jobs::sources::{Lack, of_log};
 use crate::jobs::task::{Task, TaskOutput};
@@ -226,17 +228,13 @@ impl SlotTasks {
         wanted: SlotRequest,
         losses: u64,
     ) {
-        let SlotRequest { job, slots, needs, mut kind } = wanted;
+        let SlotRequest { job, slots, needs, kind } = wanted;
         if self.all.contains_key(&key) || self.exchange.is_repeated(facts, out, key) {
             return;
         }
         if self.sent.get(&key).is_some_and(|sent| sent.losses == losses) {
             return;
         }
-        let lent = match &mut kind {
-            Kind::Stage(request) => self.borrow(facts, job, request.lent.take()),
-            _ => None,
-        };
         let mut sources = sources(facts, job, slots);
         let lacks_log = kind.needs_plan() && facts.plan_of(job).is_none()
             || matches!(&kind, Kind::Fold(fold) if fold.target(facts, job).is_err());
@@ -250,7 +248,7 @@ impl SlotTasks {
             slots,
             needs,
             kind,
-            lent,
+            lent: None,
             awaited,
             sources,
             page,
@@ -262,22 +260,32 @@ impl SlotTasks {
         self.advance(facts, out, key);
     }
 
-    /// The plan of a specification that a coordinator lends. It is compiled once for all tasks of the job.
-    fn borrow(
-        &mut self,
-        facts: &Facts,
-        job: JobId,
-        lent: Option<(Rules, JobSpec)>,
-    ) -> Option<Arc<BoundPlan>> {
-        let (rules, spec) = lent.filter(|(_, spec)| spec.job == job)?;
-        let known = facts.plan_of(job).or_else(|| Some(self.lent.remove(&job)?.1));
-        let plan = known.or_else(|| BoundPlan::new(spec, rules).ok().map(Arc::new))?;
-        self.lent.insert(job, (facts.now, Arc::clone(&plan)));
-        Some(plan)
+    /// Gives some work the plan of the specification that its coordinator lends. It is made once for all tasks of the
+    /// job. Returns false while that takes.
+    fn borrow(&mut self, facts: &Facts, out: &mut Outbox, key: WorkKey) -> bool {
+        let Some(SlotWork { job, kind: Kind::Stage(request), lent, .. }) = self.all.get_mut(&key)
+        else {
+            return true;
+        };
+        let Some((rules, spec)) = request.lent.as_ref().filter(|(_, spec)| spec.job == *job) else {
+            return true;
+        };
+        let known = facts.plan_of(*job).or_else(|| Some(self.lent.remove(job)?.1));
+        let planned = || facts.plans.job(out, Arc::new(spec.clone()), *rules, Budget::ACCEPTED);
+        *lent = match known.map_or_else(planned, Ok) {
+            Err(NotReady::Planning) => return false,
+            plan => plan.ok(),
+        };
+        request.lent = None;
+        self.lent.extend(lent.clone().map(|plan| (*job, (facts.now, plan))));
+        true
     }
 
     /// Continues some work as far as possible.
     fn advance(&mut self, facts: &Facts, out: &mut Outbox, key: WorkKey) {
+        if !self.borrow(facts, out, key) {
+            return;
+        }
         let Some(work) = self.all.get_mut(&key).filter(|work| work.waits_for_disk()) else {
             return;
         };
@@ -470,7 +478,7 @@ impl SlotTasks {
         Some(key)
     }
 
-    /// An entry of the job is durable here, or is not being written any more.
+    /// An entry of the job is durable here, or is not being written any more, or the job has got its plan.
     pub(crate) fn after_append(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
         self.advance_all(facts, out, |work| work.awaited == job);
     }

@@ -5,6 +5,7 @@
 
 mod batches;
 mod finish;
+mod planning;
 #[cfg(test)]
 mod tests;
 
@@ -23,6 +24,8 @@ use cortado_stream::{SchemaSet, StreamPlan, map_events};
 use self::batches::LoggedBatches;
 pub use self::finish::Ending;
 use self::finish::summarise;
+pub(crate) use self::planning::{PlanKey, Text};
+pub use self::planning::{Planned, Planning};
 use crate::jobs::log::BoundPlan;
 use crate::storage::excerpt;
 pub use crate::storage::excerpt::Excerpt;
@@ -115,6 +118,8 @@ pub enum Task {
         /// Its entries that speak for the meta slot.
         summaries: Vec<Located>,
     },
+    /// Plan a job, a schema set or a view. It can't pause, so it needs a thread that no batch waits for.
+    Plan(Planning),
 }
 
 /// The name of the tasks that read the summaries and outputs of a stream.
@@ -143,6 +148,7 @@ impl Task {
             Self::Stream(..) => READ_STREAM,
             Self::Read(_) | Self::Excerpts(_) => "read",
             Self::KeptRejects(_) | Self::Rejects { .. } => "rejects",
+            Self::Plan(_) => "plan",
         }
     }
 
@@ -158,7 +164,7 @@ impl Task {
             Self::MapEvents { key: EntryKey { job, .. }, .. } | Self::Stream(job, _) => {
                 Some((*job, None))
             }
-            Self::Evict(..) | Self::Load(_) => None,
+            Self::Evict(..) | Self::Load(_) | Self::Plan(_) => None,
             Self::ReadEvents { .. } | Self::Read(_) | Self::Excerpts(_) | Self::KeptRejects(_) => {
                 None
             }
@@ -178,7 +184,11 @@ impl Task {
         maps || spills
             || matches!(
                 self,
-                Self::Stream(..) | Self::Read(_) | Self::Excerpts(_) | Self::KeptRejects(_)
+                Self::Plan(_)
+                    | Self::Stream(..)
+                    | Self::Read(_)
+                    | Self::Excerpts(_)
+                    | Self::KeptRejects(_)
             )
     }
 }
@@ -187,9 +197,11 @@ impl Task {
 pub enum TaskOutput {
     /// Of [`Task::Map`] and [`Task::MapEvents`].
     Mapped(Result<Mapped, MapError>),
+    /// Of [`Task::Plan`]: the plan, or what is wrong with the text.
+    Planned(Result<Planned, String>),
     /// Of [`Task::Stage`].
     Computed(Computed),
-    /// Of a [`Task::Stage`] that nobody wants any more.
+    /// Of a [`Task::Stage`] or a [`Task::Plan`] that nobody wants any more.
     Abandoned,
     /// Of [`Task::Evict`].
     Evicted,
@@ -218,6 +230,7 @@ impl std::fmt::Debug for TaskOutput {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Mapped(_) => "Mapped",
+            Self::Planned(_) => "Planned",
             Self::Computed(_) => "Computed",
             Self::Abandoned => "Abandoned",
             Self::Evicted => "Evicted",
@@ -238,6 +251,8 @@ impl std::fmt::Debug for TaskOutput {
 pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
     let scratch = ScratchOf { records, demand: None };
     let done = match task {
+        Task::Plan(_) if records.is_stopping() => Ok(TaskOutput::Abandoned),
+        Task::Plan(planning) => Ok(TaskOutput::Planned(planning.run())),
         Task::Map { plan, header, payload } => Ok(map(&plan, &header, &payload, records)),
         Task::Stage { plan, stage, partitions, pieces, batches, memory, demand, float_sums } => {
             let scratch = ScratchOf { demand: Some(demand), ..scratch };

@@ -9,6 +9,7 @@ use crate::clients::views;
 use crate::cluster::link::{Beyond, Pushed};
 use crate::cluster::undeliverable;
 use crate::effect::Effect;
+use crate::jobs::purpose::Purpose;
 use crate::outbox::Out;
 
 impl Core {
@@ -17,6 +18,7 @@ impl Core {
         while let Some(out) = self.out.next() {
             match out {
                 Out::Send(to, message, tail) => self.post(to, message, tail),
+                Out::Run(.., Purpose::Plan(key)) if !self.facts.plans.begin(key) => {}
                 Out::Run(id, task, purpose) => {
                     self.tasks.insert(id, purpose);
                     self.effects.push(Effect::Run(id, task));

@@ -74,7 +74,7 @@ impl Core {
                 if ledger.is_about_over(job, &entry) {
                     with_over.insert(job);
                 }
-                jobs.apply(job, *now, *wall_ms, entry);
+                jobs.take_effect(job, *now, *wall_ms, entry);
             }
             jobs.recorded(job, record);
         }
@@ -95,6 +95,7 @@ impl Core {
         }
         let touched: BTreeSet<_> = keys.iter().map(|key| key.job).collect();
         for key in keys {
+            self.plan_job(key.job);
             self.slot_tasks.after_append(&self.facts, &mut self.out, key.job);
             let next = self.coordination.appended(&self.facts, &mut self.out, key);
             self.lead_coordination(next);
@@ -178,6 +179,7 @@ impl Core {
             let Facts { jobs, ledger, now, wall_ms, .. } = &mut self.facts;
             let is_over = ledger.is_about_over(key.job, &says);
             jobs.acknowledged(key.job, *now, *wall_ms, says);
+            self.plan_job(key.job);
             if is_over {
                 self.drop_publishers(key.job);
             }

@@ -104,8 +104,8 @@ impl Core {
                 let profile = ClientResponse::Profile(self.coordination.profile(job));
                 answer(&mut self.out, client, profile);
             }
-            answers::Next::Stream { origin, job, request } => {
-                self.on_stream_request((origin, job), *request)
+            answers::Next::Stream { origin, job, caller, request } => {
+                self.on_stream_request((origin, job), caller, *request)
             }
             answers::Next::Drain(origin) => {
                 self.start_draining();
@@ -136,6 +136,7 @@ impl Core {
     }
 
     pub(super) fn tick_coordination(&mut self) {
+        self.tick_planning();
         for job in self.coordination.jobs() {
             let progress = |job| self.coordination.progress(&self.facts, job);
             self.answers.overdue(&self.facts, &mut self.out, &progress, job);

@@ -106,7 +106,7 @@ impl Core {
     /// Everything was restored. Some batches were read before it was known that their job is done.
     pub(super) fn restored(&mut self) {
         self.restoring = Restoring::default();
-        self.facts.jobs.restored();
+        self.plan_restored();
         if self.facts.ledger.jobs().next().is_none() {
             self.facts.peers.needs_proof();
         }

@@ -1,12 +1,14 @@
 //! Streams: their coordinator, and the clients that ask about them.
 
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
 
 use super::Core;
 use crate::clients::answers;
 use crate::effect::NotTaken;
-use crate::jobs::purpose::Origin;
+use crate::jobs::purpose::{Asked, Origin};
 use crate::jobs::slot_tasks::{Kind, SlotRequest};
 use crate::jobs::task::TaskOutput;
 use crate::storage::replicate::Asker;
@@ -33,11 +35,16 @@ impl Core {
     pub(super) fn on_stream_request(
         &mut self,
         (origin, job): (Origin, JobId),
+        caller: Caller,
         request: StreamRequest,
     ) {
-        match self.streams.on_request(&self.facts, &mut self.out, (origin, job), request) {
+        match self.streams.on_request(&self.facts, &mut self.out, (origin, job), request.clone()) {
             Answer::Now(response, tail) => self.out.answer(origin, *response, tail),
             Answer::Later => {}
+            Answer::Planning => {
+                let asked = Asked { caller, request: ClientRequest::Stream(job, request) };
+                self.answers.unplanned.park(self.facts.now, job, origin, asked);
+            }
             Answer::Record(entry) => {
                 let next = self.answers.record(origin, job, *entry);
                 self.lead_answers(next);

@@ -13,6 +13,7 @@ use cortado_protocol::{JobId, LogId, NodeId, SlotSet, frame};
 
 use crate::config::tests::config;
 use crate::jobs::log::job_log_entry;
+use crate::jobs::task::{Task, execute};
 use crate::testing::{hello, node};
 use crate::{Core, Effect, Input, Members, RecordRef};
 
@@ -23,6 +24,7 @@ mod events;
 mod expiry;
 mod memory;
 mod pages;
+mod planning;
 mod promises;
 mod refilling;
 mod retiring;
@@ -59,6 +61,8 @@ struct Bench {
     acks: Vec<u64>,
     /// Tasks to run.
     tasks: Vec<u64>,
+    /// The tasks that plan, if they are held back. Otherwise they end at once.
+    plannings: Option<Vec<(u64, Task)>>,
     /// Files to save.
     saves: Vec<(u64, crate::StateFile, Bytes)>,
     forgotten: Vec<crate::Group>,
@@ -83,6 +87,7 @@ impl Bench {
             welcomes,
             acks,
             tasks,
+            plannings: None,
             saves,
             forgotten,
             drained,
@@ -115,6 +120,7 @@ impl Bench {
     fn input(&mut self, input: Input) {
         let mut effects = Vec::new();
         self.core.handle(self.now, 1_000_000, input, &mut effects);
+        let mut plannings = Vec::new();
         for effect in effects {
             match effect {
                 Effect::Send(peer, bytes) => {
@@ -130,10 +136,20 @@ impl Bench {
                 Effect::Ack(_, next) => self.acks.push(next),
                 Effect::Save { ticket, file, bytes } => self.saves.push((ticket, file, bytes)),
                 Effect::Forget(group) => self.forgotten.push(group),
+                Effect::Run(id, task) if matches!(*task, Task::Plan(_)) => {
+                    self.plannings.as_mut().unwrap_or(&mut plannings).push((id, *task))
+                }
                 Effect::Run(id, _) => self.tasks.push(id),
                 Effect::Drained => self.drained = true,
                 _ => {}
             }
+        }
+        self.plan(plannings);
+    }
+
+    fn plan(&mut self, plannings: Vec<(u64, Task)>) {
+        for (id, task) in plannings {
+            self.input(Input::TaskDone(id, execute(task, &Vec::new())));
         }
     }
 

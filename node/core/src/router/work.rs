@@ -121,6 +121,7 @@ impl Core {
                 TaskOutput::Mapped(mapped) => self.on_mapped(mapping, mapped),
                 other => tracing::error!(?other, "mapping gave something else"),
             },
+            Purpose::Plan(key) => self.on_planned(key, output),
             Purpose::Work(key) => self.on_work_done(key, output),
             Purpose::Part(puller) => {
                 self.slot_tasks.exchange.on_loaded(&mut self.out, puller, output)

@@ -111,7 +111,8 @@ pub(crate) fn manifest(
     let holds = facts.ledger.job(job).is_some_and(|held| held.has_batches());
     // A holder of a load would log the manifest again and again, each time after it has handed it off.
     let has_it = job.is_load() && facts.jobs.get(job).is_some_and(JobLog::is_done);
-    let needed = (coordinates || holds || facts.plan_of(job).is_some()) && !has_it;
+    let holds_spec = facts.jobs.get(job).is_some_and(JobLog::holds_spec);
+    let needed = (coordinates || holds || holds_spec) && !has_it;
     (done && needed).then_some(Offered { from, entry, bytes, moved: true, unanswered: true })
 }
 

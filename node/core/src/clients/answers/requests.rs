@@ -112,6 +112,11 @@ impl Answers {
             return Next::Nothing;
         }
         match asked.request {
+            ClientRequest::Spec(_) | ClientRequest::Stream(..) | ClientRequest::Rejects { .. }
+                if log.uncompiled.is_some() =>
+            {
+                self.unplanned.park(facts.now, job, origin, asked)
+            }
             ClientRequest::Spec(_) => {
                 let is_whole = asked.caller.may_with(Right::Change, brief.owner()).is_ok();
                 if let Some(plan) = &log.plan {
@@ -144,7 +149,12 @@ impl Answers {
                 answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
             }
             ClientRequest::Stream(_, request) => {
-                return Next::Stream { origin, job, request: Box::new(request) };
+                return Next::Stream {
+                    origin,
+                    job,
+                    caller: asked.caller,
+                    request: Box::new(request),
+                };
             }
             ClientRequest::Coverage { table, from, .. } => {
                 let coverage = coverage(facts, job, table.into(), from);

@@ -1,7 +1,9 @@
 //! Submissions: checks a new job, and has its specification written. A load waits for a catch-up, and the head of a
 //! table also for its [claim](crate::jobs::claims).
 
-use cortado_engine::mebi;
+use std::sync::Arc;
+
+use cortado_engine::{Budget, mebi};
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::limits::NAME_BYTES;
@@ -14,6 +16,7 @@ use super::reply::answer;
 use super::{Answers, Claim, Next};
 use crate::facts::Facts;
 use crate::jobs::log::{BoundPlan, hash_of};
+use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Asked, Origin};
 use crate::outbox::Outbox;
 
@@ -31,11 +34,19 @@ impl Answers {
         searched: bool,
     ) -> Next {
         let job = spec.job;
+        let checked = match submitted(facts, out, &asked.caller, (spec, rules)) {
+            Ok(accepted) => Ok(accepted),
+            Err(NotReady::Refused(refused)) => Err(refused),
+            Err(NotReady::Planning) => {
+                self.unplanned.park(facts.now, job, origin, asked);
+                return Next::Nothing;
+            }
+        };
         let new_load = LoadId::of(job).filter(|_| !facts.knows(job));
         if new_load.is_some() && !searched {
             return self.search(facts, out, (origin, job), asked);
         }
-        let next = submitted(facts, &asked.caller, (spec, rules)).and_then(|(rules, spec)| {
+        let next = checked.and_then(|(rules, spec)| {
             if let Some(load) = new_load {
                 check_table(facts, load, &spec.plan_name)?;
                 if load.is_head()
@@ -79,15 +90,16 @@ impl Answers {
 /// is submitted again keeps the rules that it has.
 fn submitted(
     facts: &Facts,
+    out: &mut Outbox,
     caller: &Caller,
     (spec, rules): (JobSpec, Rules),
-) -> Result<(Rules, JobSpec), ClientError> {
+) -> Result<(Rules, JobSpec), NotReady> {
     let job = spec.job;
     let spec = match spec.tables.is_empty() {
         true => JobSpec { plan_name: caller.stream_name(&spec.plan_name), ..spec },
         false => spec,
     };
-    let refuse = |kind, message: String| Err(ClientError::new(kind, message));
+    let refuse = |kind, message: String| Err(ClientError::new(kind, message).into());
     if let Some(brief) = facts.jobs.get(job).and_then(|log| log.brief.as_ref()) {
         caller.may_with(Right::Submit, brief.owner())?;
         let spec = JobSpec { owner: brief.owner().to_owned(), ..spec };
@@ -116,7 +128,7 @@ fn submitted(
     }
     facts.admits(rules)?;
     let spec = JobSpec { owner: owner_of(caller, &spec)?, ..spec };
-    let bound = BoundPlan::new(spec.clone(), rules)?;
+    let bound = facts.plans.job(out, Arc::new(spec.clone()), rules, Budget::NEW)?;
     check_webhooks(facts, &bound)?;
     let tables = bound.plan.stored().iter().map(|of| ("table", &of.name, &of.owner));
     let streams = bound.plan.streams().iter().map(|of| ("stream", &of.name, &of.owner));

@@ -11,7 +11,7 @@ use crate::effect::Effect;
 use crate::facts::tests::facts_of;
 use crate::jobs::task::{TaskOutput, execute};
 use crate::outbox::Out;
-use crate::testing::{node, reach, spec_of};
+use crate::testing::{node, plan_all, reach, spec_of};
 
 const JOB: JobId = JobId(1);
 
@@ -61,6 +61,9 @@ impl Bench {
     /// The coordinator's answer.
     fn hear(&mut self, admission: Admission, tail: &Bytes) {
         self.mapper.on_job_is(&self.facts, &mut self.out, JOB, admission, tail);
+        while plan_all(&mut self.facts, &mut self.out) {
+            self.mapper.on_planned(&self.facts, &mut self.out, JOB);
+        }
     }
 
     fn is_running(&mut self, spec: &JobSpec, schemas: &Sets) {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cortado_engine::mebi;
+use cortado_engine::{Budget, mebi};
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::crash::Crash;
 use cortado_protocol::job::JobEntry;
@@ -11,7 +11,6 @@ use cortado_protocol::stream::{
     Cursor, Place, Publisher, SchemaFile, StreamRequest, StreamResponse,
 };
 use cortado_protocol::{Coverage, Edge, JobId, Rules, SlotSet};
-use cortado_stream::SchemaSet;
 
 use super::status::{live_status, summaries};
 use super::stream::Stream;
@@ -19,6 +18,7 @@ use super::{Streams, reading};
 use crate::facts::Facts;
 use crate::jobs::blame::Blame;
 use crate::jobs::log::JobLog;
+use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Origin, Purpose};
 use crate::jobs::task::Task;
 use crate::metrics::StreamMetrics;
@@ -30,7 +30,7 @@ mod answer;
 mod views;
 
 pub(crate) use answer::Answer;
-use answer::{not_ended, now};
+use answer::{not_ended, now, once_planned};
 
 /// Most publishers of a stream of which anything is kept, in all generations.
 const PUBLISHERS: usize = 10_000;
@@ -141,9 +141,11 @@ impl Streams {
                 let coverage = facts.coverage((job, edge), from, None);
                 return now(ClientResponse::Coverage(coverage));
             }
-            StreamRequest::PutSchemas { set, files } => put(facts, log, (set, files), Rules::V1),
+            StreamRequest::PutSchemas { set, files } => {
+                return once_planned(put(facts, out, job, (set, files), Rules::V1));
+            }
             StreamRequest::PutSchemasUnder { rules, set, files } => {
-                put(facts, log, (set, files), rules)
+                return once_planned(put(facts, out, job, (set, files), rules));
             }
             StreamRequest::Open(publisher) => {
                 let state = self.all.get(&job).map(|stream| &stream.state);
@@ -335,12 +337,14 @@ fn may_open(
 /// that it has.
 fn put(
     facts: &Facts,
-    log: &JobLog,
+    out: &mut Outbox,
+    job: JobId,
     (set, mut files): (u32, Vec<SchemaFile>),
     rules: Rules,
-) -> Result<JobEntry, ClientError> {
+) -> Result<JobEntry, NotReady> {
+    let log = &facts.jobs[job];
     not_ended(log)?;
-    let refuse = |kind, message: String| Err(ClientError::new(kind, message));
+    let refuse = |kind, message: String| Err(ClientError::new(kind, message).into());
     let plan = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
     let Some(stream) = plan else {
         return refuse(ErrorKind::Unavailable, "this node can't read the plan".to_owned());
@@ -373,10 +377,7 @@ fn put(
         );
         return refuse(ErrorKind::BadInput, message);
     }
-    views::check_columns(log.stream(), stream, &files)
-        .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
-    match SchemaSet::compile(stream, &files, rules) {
-        Ok(_) => Ok(JobEntry::schemas(rules, set, files)),
-        Err(error) => refuse(ErrorKind::BadInput, error.to_string()),
-    }
+    let planned = facts.plans.schemas(out, job, stream, files.clone(), rules, Budget::NEW)?;
+    views::check_columns(facts, out, job, stream, planned.columns(stream))?;
+    Ok(JobEntry::schemas(rules, set, files))
 }

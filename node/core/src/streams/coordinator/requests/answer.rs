@@ -5,6 +5,7 @@ use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::job::JobEntry;
 
 use crate::jobs::log::JobLog;
+use crate::jobs::plan_cache::NotReady;
 
 /// The answer to a request.
 #[must_use]
@@ -13,8 +14,19 @@ pub(crate) enum Answer {
     Now(Box<ClientResponse>, Bytes),
     /// A task will answer.
     Later,
+    /// The request is handled again when a task has planned its text.
+    Planning,
     /// The job's status, once this entry of the job log is durable.
     Record(Box<JobEntry>),
+}
+
+/// The answer to a request that writes an entry if its text can be planned.
+pub(super) fn once_planned(entry: Result<JobEntry, NotReady>) -> Answer {
+    match entry {
+        Ok(entry) => Answer::Record(Box::new(entry)),
+        Err(NotReady::Planning) => Answer::Planning,
+        Err(NotReady::Refused(refused)) => now(ClientResponse::Error(refused)),
+    }
 }
 
 pub(super) fn now(response: ClientResponse) -> Answer {

@@ -1,8 +1,8 @@
 //! Answers the requests of clients about views.
 
 use bytes::Bytes;
-use cortado_engine::mebi;
-use cortado_engine::view::View;
+use cortado_engine::view::EventColumn;
+use cortado_engine::{Budget, mebi};
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::NAME_BYTES;
@@ -15,9 +15,10 @@ use cortado_protocol::{Coverage, Edge, JobId};
 use cortado_stream::views::{Manifest, Pinned};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 
-use super::answer::{Answer, not_ended, now};
+use super::answer::{Answer, not_ended, now, once_planned};
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
+use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Origin, Purpose};
 use crate::jobs::task::Task;
 use crate::outbox::Outbox;
@@ -30,6 +31,8 @@ use crate::streams::task::views::ViewTask;
 
 /// Routes of a stream have these names beside those of its outputs.
 const RESERVED: [&str; 3] = ["events", "metrics", "status"];
+/// Most bytes of a webhook's options, which the state machine reads itself. A statement has no more.
+const WEBHOOK_BYTES: usize = 128 << 10;
 
 fn response(response: ViewResponse) -> ClientResponse {
     ClientResponse::Stream(StreamResponse::View(response))
@@ -97,7 +100,7 @@ impl Streams {
                 Answer::Later
             }
             ViewRequest::Create(spec) => {
-                Answer::Record(Box::new(create(facts, log, self.with_columns(log, job)?, spec)?))
+                once_planned(create(facts, out, job, self.with_columns(log, job)?, spec))
             }
             ViewRequest::Drop(view) if views.get(view).is_none() && !views.is_gone(view) => {
                 return Err(no_view());
@@ -164,10 +167,12 @@ fn run(out: &mut Outbox, job: JobId, task: ViewTask, purpose: Purpose) -> Answer
 /// The entry that creates a view. A request that is repeated gets the same one.
 fn create(
     facts: &Facts,
-    log: &JobLog,
+    out: &mut Outbox,
+    job: JobId,
     stream: &mut Stream,
     spec: ViewSpec,
-) -> Result<JobEntry, ClientError> {
+) -> Result<JobEntry, NotReady> {
+    let log = &facts.jobs[job];
     let views = &log.stream().views;
     stream.new_views.retain(|view, _| views.get(*view).is_none() && !views.is_gone(*view));
     let all = || views.all().map(|view| (&view.id, &view.spec)).chain(&stream.new_views);
@@ -177,21 +182,25 @@ fn create(
             return Err(ClientError::new(
                 ErrorKind::Conflict,
                 format!("the view '{}' exists", spec.name),
-            ));
+            )
+            .into());
         }
         None if log.stream().stopping => {
-            return Err(ClientError::new(ErrorKind::Ended, "the stream is to end"));
+            return Err(ClientError::new(ErrorKind::Ended, "the stream is to end").into());
         }
         None if all().count() >= VIEWS => {
             return Err(ClientError::new(
                 ErrorKind::BadInput,
                 format!("a stream has at most {VIEWS} views: drop one"),
-            ));
+            )
+            .into());
         }
         None => {}
     }
-    check(facts, log, &stream.plan, &spec)
-        .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
+    check(facts, log, &spec).map_err(bad_input)?;
+    let inputs = facts.plans.view_inputs(out, job, &spec.definition, Budget::NEW)?;
+    let columns = log.stream().columns(&stream.plan);
+    columns.and_then(|columns| check_inputs(&inputs, &spec.name, columns)).map_err(bad_input)?;
     check_webhook(facts, log, &spec)?;
     // By the clock it also replaces a view of its name that was never acknowledged, and turns up later.
     let last = views.last_id().max(stream.last_view);
@@ -204,8 +213,7 @@ fn create(
 fn check(
     facts: &Facts,
     log: &JobLog,
-    plan: &StreamPlan,
-    ViewSpec { name, definition, .. }: &ViewSpec,
+    ViewSpec { name, definition, webhook, .. }: &ViewSpec,
 ) -> Result<(), String> {
     let is_plain = (1..=NAME_BYTES).contains(&name.len())
         && name.chars().all(|c| c.is_alphanumeric() || c == '_');
@@ -225,12 +233,19 @@ fn check(
             mebi(room)
         ));
     }
-    check_inputs(&View::open(definition)?, name, log.stream().columns(plan)?)
+    if webhook.as_ref().is_some_and(|keys| keys.len() > WEBHOOK_BYTES) {
+        return Err(format!("the options of a webhook have at most {WEBHOOK_BYTES} bytes"));
+    }
+    Ok(())
 }
 
-fn check_inputs(view: &View, name: &str, columns: &Columns) -> Result<(), String> {
+fn bad_input(why: String) -> ClientError {
+    ClientError::new(ErrorKind::BadInput, why)
+}
+
+fn check_inputs(inputs: &[EventColumn], name: &str, columns: &Columns) -> Result<(), String> {
     let columns = columns.typed();
-    view.inputs().iter().find(|input| !columns.contains(input)).map_or(Ok(()), |input| {
+    inputs.iter().find(|input| !columns.contains(input)).map_or(Ok(()), |input| {
         Err(format!("the view '{name}' needs the column '{}' of the type {}", input.name, input.ty))
     })
 }
@@ -255,14 +270,21 @@ pub(super) fn keep_columns(log: &StreamLog, set: u32, files: &mut Vec<SchemaFile
 
 /// Checks that the stored events and the views can be read with the columns of a new schema set.
 pub(super) fn check_columns(
-    log: &StreamLog,
+    facts: &Facts,
+    out: &mut Outbox,
+    job: JobId,
     plan: &StreamPlan,
-    files: &[SchemaFile],
-) -> Result<(), String> {
+    columns: &Columns,
+) -> Result<(), NotReady> {
+    let log = facts.jobs[job].stream();
     if log.schemas.is_empty() || !plan.has_columns() {
         return Ok(());
     }
-    let columns = plan.columns_in(files)?;
-    log.columns(plan)?.check_change(&columns)?;
-    log.views.all().try_for_each(|view| check_inputs(view.compiled()?, &view.spec.name, &columns))
+    log.columns(plan).and_then(|before| before.check_change(columns)).map_err(bad_input)?;
+    let checks = log.views.all().map(|view| {
+        let inputs = facts.plans.view_inputs(out, job, &view.spec.definition, Budget::ACCEPTED)?;
+        Ok(check_inputs(&inputs, &view.spec.name, columns).map_err(bad_input)?)
+    });
+    // All views are asked for, so that their tasks begin together.
+    Vec::from_iter(checks).into_iter().collect()
 }

@@ -9,7 +9,7 @@ use cortado_stream::views::{Folded, FoldedView, Manifest, Partial, Readable, abs
 use super::*;
 use crate::streams::coordinator::requests::Answer;
 use crate::streams::coordinator::snapshots::Pins;
-use crate::testing::spec_of;
+use crate::testing::{plan_all, spec_of};
 
 const PLAN: &str = r#"
 name = "s"
@@ -35,6 +35,9 @@ fn a_view_that_could_not_be_written_leaves_its_name_to_a_greater_id() {
     let spec = JobSpec { plan_toml: PLAN.into(), tables: Vec::new(), ..spec_of(job) };
     facts.jobs.apply(job, facts.now, 0, JobEntry::SpecUnder(Rules::V2, spec));
     let _ = streams.drive(&facts, &mut Outbox::new(1), job);
+    let out = &mut Outbox::new(1);
+    let _ = facts.plans.view_inputs(out, job, &definition(), cortado_engine::Budget::NEW);
+    assert!(plan_all(&mut facts, out));
     let create = |streams: &mut Streams, refresh_ms| {
         let spec = ViewSpec {
             name: "v".into(),
