@@ -1,5 +1,6 @@
 //! Nodes whose version, R or W does not fit, and data folders that a node must not use.
 
+use cortado_protocol::{PROTOCOL_VERSION, Rules};
 use serde_json::Value;
 use tests::cluster::{Cluster, Coffee, Shape, job_id, wait_for};
 
@@ -50,14 +51,19 @@ fn a_node_with_another_w_is_named_and_takes_no_roles_until_it_is_mended() {
 fn a_node_can_not_fall_behind_the_protocol_in_force() {
     let (coffee, cluster) = (Coffee::new(Shape::TINY), Cluster::up(4));
     let job = run_job(&cluster, &coffee, 1);
-    assert_eq!(cluster.json(&["rules", &job])["rules"], 2);
+    assert_eq!(cluster.json(&["rules", &job])["rules"], Rules::NEWEST.0);
     let held = || cluster.local("start").args(&["node-4"]).env("CORTADO_MAX_PROTOCOL", "22").run();
     cluster.kill("node-4");
     // Its data folder has its promise.
-    held().exits(5, &["needs protocol 23, and max_protocol is 22; nothing was changed"]);
+    let needs = format!("needs protocol {PROTOCOL_VERSION}, and max_protocol is 22");
+    held().exits(5, &[&needs, "nothing was changed"]);
     // With an empty folder it starts, and the others know better.
     cluster.local("wipe-disk").args(&["node-4"]).run().ok();
     held().ok();
-    await_misfit(&cluster, "node-4", "it speaks protocol 22, and the cluster 23");
+    await_misfit(
+        &cluster,
+        "node-4",
+        &format!("it speaks protocol 22, and the cluster {PROTOCOL_VERSION}"),
+    );
     run_job(&cluster, &coffee, 2);
 }

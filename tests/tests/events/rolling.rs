@@ -3,6 +3,7 @@
 use std::io::Write;
 
 use cortado::generate::events::EventOptions;
+use cortado_protocol::{PROTOCOL_VERSION, Rules};
 use serde_json::{Value, json};
 use tests::cluster::{
     Cluster, Coffee, Shape, job_id, path_text, plain_events, short_windows, uploaded_percent,
@@ -64,9 +65,14 @@ fn five_nodes_are_upgraded_one_by_one_under_an_upload_and_a_stream() {
         cluster.await_members();
         await_events(sent);
     }
-    wait_for("protocol 23", 30, || (cluster.json(&["nodes"])["protocol"] == 23).then_some(()));
+    wait_for("the newest protocol", 30, || {
+        (cluster.json(&["nodes"])["protocol"] == PROTOCOL_VERSION).then_some(())
+    });
     let upgraded = cluster.json(&["events", "upgrade"]);
-    assert_eq!(upgraded, json!({ "stream": "events", "rules": 2, "new_schema_set": 1 }));
+    assert_eq!(
+        upgraded,
+        json!({ "stream": "events", "rules": Rules::NEWEST.0, "new_schema_set": 1 })
+    );
     let sent = publish_more();
     drop(pipe);
     publisher.wait().ok();
@@ -83,7 +89,7 @@ fn five_nodes_are_upgraded_one_by_one_under_an_upload_and_a_stream() {
         .run()
         .ok();
     coffee.check(&cluster, &job, &job);
-    assert_eq!([rules(&cluster, &job), rules(&cluster, &stream)], [1, 2]);
+    assert_eq!([rules(&cluster, &job), rules(&cluster, &stream)], [1, Rules::NEWEST.0]);
     cluster.cortado(&["events", "stop"]).run().ok();
     wait_for("the stream to end", 30, || (super::status(&cluster)["ended"] == true).then_some(()));
     let events = (0..sent + PER_STEP).map(|n| options.event(n));

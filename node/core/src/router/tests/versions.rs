@@ -1,7 +1,7 @@
 //! Versions: when new records are used, who takes no roles, and messages that one side does not know.
 
-use cortado_protocol::Rules;
 use cortado_protocol::version::{Protocols, Terms};
+use cortado_protocol::{PROTOCOL_VERSION, Rules};
 
 use super::*;
 use crate::jobs::log::job_entry;
@@ -46,7 +46,7 @@ fn new_rules_wait_until_every_member_of_the_roster_has_promised_also_one_that_is
     bench.speaks("c", Protocols::ALL);
     let entry = bench.submit(Rules::V2, spec.clone());
     assert_eq!(entry, Some(JobEntry::SpecUnder(Rules::V2, spec)));
-    assert_eq!(bench.told_in_force("b"), [23]);
+    assert_eq!(bench.told_in_force("b"), [PROTOCOL_VERSION]);
 }
 
 #[test]
@@ -82,7 +82,10 @@ fn the_version_of_the_first_job_stays_in_force_after_a_restart_and_an_older_node
     later.speaks("c", OLD);
     later.meets("c");
     assert_eq!(later.core.facts.members.live, ["a", "b"].map(node));
-    assert_eq!(later.sent_to("c", |message| Some(message.clone())), [PeerMessage::InForce(23)]);
+    assert_eq!(
+        later.sent_to("c", |message| Some(message.clone())),
+        [PeerMessage::InForce(PROTOCOL_VERSION)]
+    );
     later.speaks("c", Protocols::ALL);
     assert_eq!(later.core.facts.members.live, ["a", "b", "c"].map(node));
 }
