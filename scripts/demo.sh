@@ -66,7 +66,8 @@ coordinator_of() { "$bin/cortado" status "$1" --json | sed -n 's/.*"coordinator"
 alive() { "$bin/cortado" "$@" nodes | awk '$2 == "alive" { print $3 }'; }
 
 heading 'Build'
-command -v cargo >/dev/null || fail 'cargo is missing: install Rust from https://rustup.rs'
+. scripts/toolchain.sh
+require_toolchain
 cargo build --release --bin cortado --bin cortado-node
 echo "\`cortado\` in what follows is $bin/cortado"
 work=$(mktemp -d)

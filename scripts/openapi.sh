@@ -3,7 +3,7 @@
 # schemathesis makes up (a Python package, which pip fetches). Fails if an answer is not as described.
 #
 #   scripts/openapi.sh
-#   SECONDS_LONG=600 scripts/openapi.sh    longer than 20 s
+#   SECONDS_LONG=600 scripts/openapi.sh    random values for so long, instead of a fixed set
 #   OPENAPI_BIN=DIR scripts/openapi.sh     programs built before
 set -euo pipefail
 if [[ ${1:-} == --help || ${1:-} == -h ]]; then
@@ -109,5 +109,7 @@ def plain(_, value):
 PYTHON
 export SCHEMATHESIS_HOOKS=$folder/hooks.py
 cd "$folder"
+amount=(--generation-deterministic --max-examples 10 --phases examples,coverage,fuzzing)
+[[ -z ${SECONDS_LONG:-} ]] || amount=(--max-time "$SECONDS_LONG")
 "$venv/bin/schemathesis" --config-file "$folder/schemathesis.toml" run "http://$node/api/v1/openapi.json" \
-    --max-time "${SECONDS_LONG:-20}" --warnings off --no-color
+    "${amount[@]}" --warnings off --no-color

@@ -4,26 +4,29 @@
 # compiler; leaves no process behind. The last lines name each check that failed or was skipped.
 #
 #   scripts/test.sh
-#   scripts/test.sh --quick             without processes, containers and fuzzing
-#   scripts/test.sh --extras            only lints, documentation, simulation, fuzzing, and comparisons
+#   scripts/test.sh --quick             without processes, containers and comparisons
+#   scripts/test.sh --fuzz              all checks, and then fuzzing: FUZZ_SECONDS (60) for each target
+#   scripts/test.sh --extras            only lints, documentation, simulation, and comparisons without a cluster
 #   SEEDS=0..10000 scripts/test.sh      more simulated clusters
-#   FUZZ_SECONDS=600 scripts/test.sh    more seconds for each fuzz target
-#   EXTRA_WITHIN_MINUTES=600 …          simulation and fuzzing although the machine is slow
+#
+# nextest, linters and Python packages are installed below target/. With root, apt-get also installs the programs
+# that some tests ask, such as a browser; without root, these tests are skipped.
 set -euo pipefail
-quick='' extras=''
-case ${1:-} in
+quick='' extras='' fuzz=''
+case $* in
 '') ;;
 --quick) quick=yes ;;
+--fuzz) fuzz=yes ;;
 --extras) extras=yes ;;
 *)
-    echo "unknown option $1; expected nothing, --quick or --extras" >&2
+    echo "unknown option $*; expected nothing, --quick, --fuzz or --extras" >&2
     exit 2
     ;;
 esac
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 seeds=${SEEDS:-0..300}
-fuzz_seconds=${FUZZ_SECONDS:-6}
+fuzz_seconds=${FUZZ_SECONDS:-60}
 bin=${CARGO_TARGET_DIR:-target}/debug
 scratch=$(realpath "$(mktemp -d)")
 log=$scratch/log beside_log=$scratch/beside step_log=$scratch/step
@@ -84,21 +87,18 @@ step() {
     mapfile -t -O "${#skipped[@]}" skipped < <(skips "$name")
 }
 
-# extra NAME COMMAND...: a step that looks for more of what tests look for. It is left out on a machine that has
-# taken long already, so that the run ends.
-within_minutes=${EXTRA_WITHIN_MINUTES:-40}
-extra() {
-    if [[ $SECONDS -gt $((60 * within_minutes)) ]]; then
-        step "$1" echo 'skipped: too many minutes have passed (EXTRA_WITHIN_MINUTES)'
+# step_with PROGRAM NAME COMMAND...: a step that is skipped unless the program is installed.
+step_with() {
+    if "$1" --version >/dev/null 2>&1; then
+        step "${@:2}"
     else
-        step "$@"
+        step "$2" echo "skipped: $1 is missing"
     fi
 }
 
 # Most tests wait for processes. The extra steps run beside them, with what they leave of the processors: in a
 # session of their own, since the kernel shares time between sessions before it looks at priorities.
 begin_extras() {
-    export EXTRA_WITHIN_MINUTES=$((within_minutes - SECONDS / 60))
     setsid bash -c 'echo 19 2>/dev/null >/proc/self/autogroup; exec nice -n 19 scripts/test.sh --extras' \
         >"$beside_log" 2>&1 </dev/null &
     beside=$!
@@ -115,61 +115,34 @@ end_extras() {
 
 # ---- requirements -------------------------------------------------------------------------------
 
-if ! command -v cargo >/dev/null; then
-    [[ -f $HOME/.cargo/env ]] && . "$HOME/.cargo/env"
-fi
-if ! command -v cargo >/dev/null; then
-    echo "cargo is missing: install Rust from https://rustup.rs, open a new shell, and try again" >&2
-    exit 1
-fi
-for component in fmt clippy; do
-    if ! cargo "$component" --version >/dev/null 2>&1; then
-        name=${component/#fmt/rustfmt}
-        if ! command -v rustup >/dev/null || ! rustup component add "$name"; then
-            echo "cargo $component is missing: install the Rust component $name" >&2
-            exit 1
-        fi
-    fi
-done
-if ! command -v cc >/dev/null; then
-    if command -v apt-get >/dev/null && [[ $(id -u) -eq 0 ]]; then
-        apt-get update -q
-        DEBIAN_FRONTEND=noninteractive apt-get install -qy gcc libc6-dev
-    else
-        echo "a C compiler (cc) is missing: install gcc or clang, on Debian: apt-get install gcc libc6-dev" >&2
-        exit 1
-    fi
-fi
+. scripts/toolchain.sh
+require_toolchain
+tools=$(realpath -m "${CARGO_TARGET_DIR:-target}/tools")
+PATH=$PATH:$tools/bin
 
-# The tests unpack the data folders of the releases, and shellcheck reads the scripts. With micromamba,
-# scripts/lint.sh installs its own.
-missing=()
-command -v xz >/dev/null || missing+=(xz-utils)
-command -v shellcheck >/dev/null || command -v micromamba >/dev/null || missing+=(shellcheck)
-if [[ ${#missing[@]} -gt 0 ]]; then
-    if command -v apt-get >/dev/null && [[ $(id -u) -eq 0 ]]; then
-        apt-get update -q >/dev/null
-        DEBIAN_FRONTEND=noninteractive apt-get install -qy "${missing[@]}" >/dev/null
-    else
-        echo "programs are missing; on Debian: apt-get install ${missing[*]}" >&2
-        exit 1
-    fi
-fi
-
-# Some tests ask programs of others: a browser, Prometheus's tool, syslog-ng, a Python package. Without them
-# these tests say that they were skipped.
-if [[ -z $quick ]] && command -v apt-get >/dev/null && [[ $(id -u) -eq 0 ]]; then
+if [[ -z $extras ]]; then
+    for component in fmt clippy; do
+        cargo "$component" --version >/dev/null 2>&1 || rustup component add "${component/#fmt/rustfmt}" || true
+    done
+    # With micromamba, scripts/lint.sh installs its own shellcheck.
     packages=()
-    command -v chromedriver >/dev/null || packages+=(chromium chromium-driver)
-    command -v promtool >/dev/null || packages+=(prometheus)
-    command -v syslog-ng >/dev/null || packages+=(syslog-ng-core syslog-ng-mod-http)
+    command -v shellcheck >/dev/null || command -v micromamba >/dev/null || packages+=(shellcheck)
     python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)
-    if [[ ${#packages[@]} -gt 0 ]]; then
-        # Nothing of them is to run by itself.
-        { apt-get update -q && DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -qy \
-            --no-install-recommends "${packages[@]}"; } >/dev/null ||
-            echo "these can't be installed; tests that need them are skipped: ${packages[*]}"
+    if [[ -z $quick ]]; then
+        command -v curl >/dev/null || packages+=(curl)
+        command -v chromedriver >/dev/null || packages+=(chromium chromium-driver)
+        command -v promtool >/dev/null || packages+=(prometheus)
+        command -v syslog-ng >/dev/null || packages+=(syslog-ng-core syslog-ng-mod-http)
     fi
+    [[ ${#packages[@]} -eq 0 ]] || install_packages "${packages[@]}" ||
+        echo "the checks that need these packages are skipped: ${packages[*]}"
+fi
+
+# nextest runs four clusters at a time, and cargo only one.
+if [[ -z $quick$extras ]] && ! cargo nextest --version >/dev/null 2>&1; then
+    echo "installing nextest in $tools"
+    cargo install -q --locked --debug --root "$tools" --target-dir "$scratch/nextest" cargo-nextest@0.9.143 ||
+        echo "nextest can't be installed, so the tests take longer"
 fi
 
 # ---- the checks ---------------------------------------------------------------------------------
@@ -270,7 +243,9 @@ lints() {
     clippy=$(realpath "$bin")/clippy
     printf '#!/bin/sh\nexec clippy-driver "$@" -D warnings\n' >"$clippy"
     chmod +x "$clippy"
-    step 'lints' env RUSTC_WORKSPACE_WRAPPER="$clippy" cargo check --workspace --all-targets -q
+    clippy-driver --version >/dev/null 2>&1 || clippy=''
+    step 'lints of scripts' scripts/lint.sh
+    step_with clippy-driver 'lints' env RUSTC_WORKSPACE_WRAPPER="$clippy" cargo check --workspace --all-targets -q
     step 'documentation' env RUSTC_WORKSPACE_WRAPPER="$clippy" RUSTDOCFLAGS='-D warnings' \
         cargo doc --workspace --no-deps -q
 }
@@ -278,36 +253,39 @@ lints() {
 if [[ -n $extras ]]; then
     step 'build' cargo build --workspace --bins --tests -q
     # First a step that does not lock the folder of the build: the tests need the lock to begin.
-    extra "simulation, seeds $seeds" "$bin/simulate" --seeds "$seeds"
+    step "simulation, seeds $seeds" "$bin/simulate" --seeds "$seeds"
     lints
     step 'documentation examples' cargo test --workspace --doc -q
-    extra 'expressions against DuckDB' scripts/expressions.sh
-    extra 'queries against DuckDB' scripts/queries.sh
-    extra 'schemas against the JSON Schema test suite' scripts/schema_suite.sh
-    extra 'HTTP as described' env OPENAPI_BIN="$bin" scripts/openapi.sh
-    extra "fuzzing, $fuzz_seconds s a target" scripts/fuzz.sh --seconds "$fuzz_seconds"
+    step 'expressions against DuckDB' scripts/expressions.sh
+    step 'queries against DuckDB' scripts/queries.sh
+    step 'schemas against the JSON Schema test suite' scripts/schema_suite.sh
+    step 'dependencies' dependencies
     step 'leftovers' no_leftovers
     summary
 fi
 step 'lock file' locked
-step 'format' cargo fmt --all --check
-step 'lints of scripts' scripts/lint.sh
+step_with cargo-fmt 'format' cargo fmt --all --check
 # With the tests, so that crates have the same features in both and are built once.
 step 'build' cargo build --workspace --bins --tests -q
-step 'structure' scripts/structure.sh
+step 'structure' "$bin/structure" .
 if [[ -n $quick ]]; then
     lints
     step 'tests without processes' quick_tests
     step 'simulation, seeds 0..100' "$bin/simulate" --seeds 0..100
-    skipped+=('processes, containers, documentation examples, comparisons, fuzzing, dependencies: --quick')
+    skipped+=('processes, containers, documentation examples, comparisons, dependencies: --quick')
     summary
 fi
 begin_extras
 step 'tests' tests
+# Clusters have timeouts, so they do not run at the low priority of the extra steps.
+step 'TPC-H against DuckDB' scripts/tpch.sh
+step_with python3 'a meter against Python' env EVENTS_BIN="$bin" DEMO_DIR="$scratch/meter" RATE=500 \
+    SECONDS_OF_EVENTS=10 scripts/events/run_meter.sh
+step 'HTTP as described' env OPENAPI_BIN="$bin" scripts/openapi.sh
 end_extras
-extra 'TPC-H against DuckDB' scripts/tpch.sh
-extra 'a meter against Python' env EVENTS_BIN="$bin" DEMO_DIR="$scratch/meter" RATE=500 SECONDS_OF_EVENTS=10 \
-    scripts/events/run_meter.sh
-step 'dependencies' dependencies
+if [[ -n $fuzz ]]; then
+    step "fuzzing of HTTP, $fuzz_seconds s" env OPENAPI_BIN="$bin" SECONDS_LONG="$fuzz_seconds" scripts/openapi.sh
+    step "fuzzing, $fuzz_seconds s a target" scripts/fuzz.sh --seconds "$fuzz_seconds"
+fi
 step 'leftovers' no_leftovers
 summary

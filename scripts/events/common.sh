@@ -100,6 +100,7 @@ audit() {
 }
 
 if [[ -z ${EVENTS_BIN:-} ]]; then
-    command -v cargo >/dev/null || . "$HOME/.cargo/env"
+    . scripts/toolchain.sh
+    require_toolchain
     cargo build --release -q -p cortado -p cortado-node
 fi
