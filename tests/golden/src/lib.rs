@@ -13,12 +13,14 @@
 //!    the new files. They hold the samples that no earlier version has.
 //! 4. When the version is released, name the release in its row.
 
+mod archive;
 mod files;
 mod gaps;
 mod samples;
 mod version;
 mod walk;
 
+pub use archive::unpack;
 pub use files::Files;
 pub use samples::Golden;
 pub use version::{Format, VERSIONS, Version};

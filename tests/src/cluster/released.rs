@@ -1,8 +1,7 @@
 //! Clusters that a released program wrote (`tests/releases/`), run by today's programs.
 
 use std::ops::Deref;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::PathBuf;
 
 use super::ports::{self, Claim};
 use super::preload::compile;
@@ -34,12 +33,7 @@ impl Released {
     pub fn unpack(name: &str) -> Self {
         let cluster = Cluster::empty();
         let root = cluster.path("");
-        let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("releases/{name}.tar.xz"));
-        // Files get the present time: a node deletes datasets whose files are a day old.
-        let mut tar = Command::new("tar");
-        tar.args(["--extract", "--xz", "--touch", "--no-same-owner", "--file"]).arg(&archive);
-        let status = tar.current_dir(&root).status();
-        assert!(status.is_ok_and(|status| status.success()), "tar and xz unpack {name}");
+        golden::unpack(name, &root).expect("the archive can be unpacked");
 
         let others = std::fs::read_dir(root.join("profiles")).into_iter().flatten();
         let others = others.map(|entry| entry.expect("the folder can be read").path());

@@ -1,7 +1,6 @@
 //! Data folders in memory, and what they hold.
 
 use std::collections::BTreeMap;
-use std::process::Command;
 use std::sync::Arc;
 
 use cortado_log::{Log, LogConfig, MemStorage, Storage, read_full};
@@ -19,10 +18,7 @@ pub(crate) fn node() -> NodeId {
 /// The data folder of one node in an archive, all of it durable.
 pub(crate) fn released(archive: &str) -> Arc<MemStorage> {
     let (root, data) = (tempfile::tempdir().unwrap(), format!("cluster/{NODE}/data"));
-    let archive = format!("{}/../../tests/releases/{archive}.tar.xz", env!("CARGO_MANIFEST_DIR"));
-    let mut tar = Command::new("tar");
-    tar.args(["--extract", "--xz", "--no-same-owner", "--file", &archive, &data]);
-    assert!(tar.current_dir(&root).status().unwrap().success(), "tar and xz unpack {archive}");
+    golden::unpack(archive, root.path()).unwrap();
     let folder = MemStorage::new();
     for entry in std::fs::read_dir(root.path().join(data)).unwrap().map(Result::unwrap) {
         let name = entry.file_name().into_string().unwrap();
