@@ -14,12 +14,15 @@ mod outputs;
 mod plans;
 #[path = "../releases/10ae1ea/program.rs"]
 mod program_of_10ae1ea;
+#[path = "../releases/302e073/program.rs"]
+mod program_of_302e073;
 #[path = "../releases/6ca0030/program.rs"]
 mod program_of_6ca0030;
 mod record;
 mod sample;
 mod settings;
 mod shape;
+mod statements;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -65,6 +68,17 @@ fn released_plans_give_their_results() {
     for release in Release::all() {
         let today = plans::probe(&build, &release.0.join("plans"));
         assert_kept(&[release], "plans", &today);
+    }
+}
+
+#[test]
+fn released_statements_give_their_results() {
+    let mut releases = Release::all();
+    releases.retain(|release| release.0.join("sql").is_dir());
+    assert!(!releases.is_empty());
+    for release in releases {
+        let today = statements::probe(&Build::today(), &release.0.join("sql"));
+        assert_kept(&[release], "sql", &today);
     }
 }
 
@@ -153,14 +167,19 @@ fn the_program_of_10ae1ea_runs() {
     check_program(program_of_10ae1ea::run);
 }
 
+#[test]
+fn the_program_of_302e073_runs() {
+    check_program(program_of_302e073::run);
+}
+
 /// Writes the record of a release, from its checkout and the folder of its built programs:
 ///
 /// ```sh
 /// RELEASE=NAME RELEASE_SOURCES=/checkout RELEASE_PROGRAMS=/checkout/target/debug \
 ///     cargo nextest run --workspace --run-ignored only interface::record_a_release
 /// ```
-/// The release's plans are copied into the record. Each plan needs a folder of its name in
-/// `tests/releases/inputs/`.
+/// The release's plans are copied into the record if `tests/releases/inputs/` has a folder of their
+/// name. The statements in `tests/releases/NAME/sql/` have to be there before.
 #[test]
 #[ignore = "writes the record of a release"]
 fn record_a_release() {
@@ -172,7 +191,12 @@ fn record_a_release() {
     let plans = release.0.join("plans");
     fs::create_dir_all(&plans).unwrap();
     for plan in entries(&build.sources.join("plans")) {
-        fs::copy(&plan, plans.join(plan.file_name().unwrap())).unwrap();
+        if releases_folder().join("inputs").join(plan.file_stem().unwrap()).is_dir() {
+            fs::copy(&plan, plans.join(plan.file_name().unwrap())).unwrap();
+        }
+    }
+    if build.has("sql") {
+        release.write("sql", &statements::probe(&build, &release.0.join("sql")));
     }
     release.write("commands", &commands::probe(&build));
     release.write("settings", &settings::probe(&build));

@@ -7,7 +7,7 @@ use serde_json::Value;
 use tests::cluster::{Cortado, Webhook, job_id, path_text, wait_for};
 
 use super::build::{Build, Probed, values};
-use super::record::Lines;
+use super::record::{Lines, releases_folder};
 use super::{sample, shape};
 
 /// The events of `cortado log` that the tour is sure to cause.
@@ -23,6 +23,10 @@ pub(super) fn probe(build: &Build) -> Lines {
     tour.cancelled_job();
     if build.has("events") {
         tour.stream();
+    }
+    if build.has("sql") {
+        tour.sql();
+        tour.meter();
     }
     if build.has("tokens") {
         tour.access();
@@ -151,6 +155,40 @@ impl Tour<'_> {
         self.see("events reload", &[]);
         self.see("events dead replay", &[]);
         self.see("events stop", &[]);
+    }
+
+    fn sql(&mut self) {
+        for statement in [
+            "CREATE TABLE t (n bigint)",
+            "INSERT INTO t VALUES (1)",
+            "SELECT n, 0.5 AS d, 'a' AS t, true AS b, DATE '2024-01-31' AS day FROM t",
+            "EXPLAIN SELECT n FROM t",
+            "DESCRIBE t",
+            "SHOW TABLES",
+            "DROP TABLE t",
+        ] {
+            for value in self.probed.json("sql", &[statement]) {
+                self.note(&format!("sql `{statement}`"), &value);
+            }
+        }
+    }
+
+    /// A stream with columns and a view.
+    fn meter(&mut self) {
+        let meter = "CREATE STREAM usage (id text, time timestamp, subject text NOT NULL, PRIMARY KEY (id))
+                     WITH (time = 'time');
+                     CREATE MATERIALIZED VIEW calls AS SELECT subject, count(*) AS n FROM usage GROUP BY ALL";
+        self.probed.json("sql", &[meter]);
+        let events = path_text(&releases_folder().join("inputs/sql/usage.ndjson"));
+        self.probed.json("events publish --stream usage --from", &[&events]);
+        self.see("events upgrade --stream usage", &[]);
+        self.see("init token --role publisher --stream usage", &["gateway"]);
+        let stopped = self.see("events stop --wait --stream usage", &[]);
+        self.see("rules", &[stopped["job"].as_str().unwrap()]);
+        self.see("events tail calls --stream usage", &[]);
+        self.see("events trace calls/acme --stream usage", &[]);
+        self.see("events check --stream usage", &[]);
+        self.see("events dead --stream usage", &[]);
     }
 
     fn access(&mut self) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use tests::cluster::path_text;
 
@@ -23,6 +23,10 @@ pub(super) fn probe(build: &Build, plans: &Path) -> Lines {
         let input = releases_folder().join("inputs").join(name);
         if input.join("events.ndjson").exists() {
             lines.extend(stream(&probed, name, &plan, &input.join("events.ndjson")));
+        } else if plan.extension().is_some_and(|extension| extension == "sql") {
+            // Its receipt describes the stages, which a release may change.
+            let name = format!("{name}.sql");
+            lines.extend(reports(&name, &run(&probed, &name, &path_text(&plan), &input)));
         } else {
             lines.extend(job(&probed, name, &path_text(&plan), &input));
         }
@@ -31,9 +35,15 @@ pub(super) fn probe(build: &Build, plans: &Path) -> Lines {
     lines
 }
 
-fn job(probed: &Probed<'_>, name: &str, plan: &str, input: &Path) -> Lines {
+/// Runs a plan, and returns the folder of its reports.
+fn run(probed: &Probed<'_>, name: &str, plan: &str, input: &Path) -> PathBuf {
     let out = probed.cluster.path(name);
     probed.json("run", &[plan, "--data", &path_text(input), "--out", &path_text(&out)]);
+    out
+}
+
+fn job(probed: &Probed<'_>, name: &str, plan: &str, input: &Path) -> Lines {
+    let out = run(probed, name, plan, input);
     let mut lines = reports(name, &out);
     let receipt = fs::read_to_string(out.join("receipt.json")).unwrap();
     shape::contents(&mut lines, &format!("{name} receipt.json "), &values(&receipt)[0]);

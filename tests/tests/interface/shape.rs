@@ -6,8 +6,18 @@ use super::record::Lines;
 
 /// Fields that are null or empty at some moments and not at others. Only their presence is recorded;
 /// the OpenAPI description has their types.
-const TRANSIENT: [&str; 8] =
-    ["waits_for", "lag_ms", "slowed", "moves", "stages", "missing", "unanswered", "overdue"];
+const TRANSIENT: [&str; 10] = [
+    "waits_for",
+    "lag_ms",
+    "slowed",
+    "moves",
+    "stages",
+    "missing",
+    "unanswered",
+    "overdue",
+    "protocol",
+    "retired_before",
+];
 
 /// Adds the paths of all fields of a value, and the types of those that are not null.
 pub(super) fn fields(lines: &mut Lines, path: &str, value: &Value) {

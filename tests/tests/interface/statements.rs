@@ -1,0 +1,62 @@
+//! The results of a release's SQL over the files in `tests/releases/inputs/sql/`.
+//!
+//! A statement of a script ends with a semicolon at the end of a line. The scripts in the folder `cluster` run on a
+//! cluster, and there `PUBLISH stream file;` stands for `cortado events publish`.
+
+use std::fs;
+use std::path::Path;
+
+use tests::cluster::{Cortado, path_text};
+
+use super::build::{Build, values};
+use super::record::{Lines, entries, releases_folder};
+use super::shape;
+
+/// Columns of `SHOW` that differ from run to run or describe the storage, and sentences.
+const OF_ONE_RUN: [&str; 4] = ["job", "bytes", "loads", "error"];
+
+/// Runs all scripts of a folder.
+pub(super) fn probe(build: &Build, folder: &Path) -> Lines {
+    let mut lines = Lines::new();
+    for script in entries(folder).iter().filter(|path| path.is_file()) {
+        run_script(&mut lines, script, || build.call("cortado", &[]));
+    }
+    for script in entries(&folder.join("cluster")) {
+        let probed = build.up(1);
+        let client = || build.call("cortado", &[]).env("CORTADO_CLUSTER", probed.cluster.dir());
+        run_script(&mut lines, &script, client);
+    }
+    lines
+}
+
+/// Adds each statement with its exit code and its rows. These lines begin with the statement's number.
+fn run_script(lines: &mut Lines, script: &Path, client: impl Fn() -> Cortado) {
+    let data = path_text(&releases_folder().join("inputs/sql"));
+    for (number, statement) in
+        (1..).zip(fs::read_to_string(script).unwrap().split_terminator(";\n"))
+    {
+        let place = format!("{} {number:02}", script.file_stem().unwrap().display());
+        let words: Vec<_> = statement.split_whitespace().collect();
+        if let ["PUBLISH", stream, file] = words[..] {
+            let file = format!("{data}/{file}");
+            client().args(&["events", "publish", "--stream", stream, "--from", &file]).run().ok();
+            continue;
+        }
+        let may_gain_columns = matches!(words[0], "SHOW" | "DESCRIBE");
+        let format = if may_gain_columns { "ndjson" } else { "csv" };
+        let ran = client().args(&["sql", statement, "--data", &data, "--format", format]).run();
+        eprint!("{place}: {}{}", ran.stdout, ran.stderr);
+        let (code, rows) = (ran.code.unwrap(), ran.stdout.lines());
+        lines.insert(format!("{place} `{}` exits with {code}", words.join(" ")));
+        if may_gain_columns {
+            let mut rows = values(&ran.stdout);
+            for row in &mut rows {
+                row.as_object_mut().unwrap().retain(|key, _| !OF_ONE_RUN.contains(&key.as_str()));
+            }
+            shape::contents(lines, &format!("{place} rows"), &rows.into());
+        } else if code == 0 && !matches!(words[0], "CREATE" | "INSERT" | "ALTER" | "DROP") {
+            lines.insert(format!("{place} has {} lines", rows.clone().count()));
+            lines.extend(rows.enumerate().map(|(at, row)| format!("{place} line {at:02} |{row}|")));
+        }
+    }
+}
