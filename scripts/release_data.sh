@@ -2,8 +2,7 @@
 # Makes the data folders of a release again: runs a cluster of its programs, stops it, and writes the
 # archives tests/releases/RELEASE/data-*.tar.xz. tests/releases/README.md says what they hold.
 #
-#   scripts/release_data.sh 6ca0030
-#   scripts/release_data.sh 10ae1ea
+#   scripts/release_data.sh 302e073
 #
 #   RELEASE_BIN=DIR    the release's cortado and cortado-node; by default they are built from git
 #   WEBHOOK_BIN=FILE   the program tests/src/bin/webhook.rs; by default it is built
@@ -25,20 +24,8 @@ release=${1:-}
 . "$parts/access.sh"
 # shellcheck source=scripts/release_data/streams.sh
 . "$parts/streams.sh"
-
-# use_release PROTOCOL: builds the release from git, unless RELEASE_BIN names its programs, and puts them
-# first in PATH. A debug build does not name its commit, so the version of the protocol identifies it.
-use_release() {
-    local source=$target/releases/$release bin=${RELEASE_BIN:-}
-    if [[ -z $bin ]]; then
-        [[ -d $source ]] || git clone -q --shared --no-checkout . "$source"
-        git -C "$source" checkout -q --detach "$release"
-        (cd "$source" && CARGO_TARGET_DIR=target cargo build --locked -p cortado -p cortado-node)
-        bin=$source/target/debug
-    fi
-    PATH=$(realpath "$bin"):$PATH
-    [[ $(cortado --version) == *"protocol $1)" ]] || fail "$bin/cortado is not of $release"
-}
+# shellcheck source=scripts/release_data/sql.sh
+. "$parts/sql.sh"
 
 # folder_of_6ca0030 STOP
 folder_of_6ca0030() {
@@ -52,6 +39,7 @@ folder_of_6ca0030() {
     cancel_job
     interrupt_uploads
     record_cluster
+    stop_nodes "$1"
     pack "$1"
 }
 
@@ -77,22 +65,64 @@ folder_of_10ae1ea() {
     end_stream
     interrupt_uploads
     begin_import
-    record_streams
+    record_streams events over imports imported
     record_cluster
     interrupt_import
+    stop_nodes "$1"
     pack "$1"
 }
 
+# plans_of_302e073 STOP
+plans_of_302e073() {
+    start_cluster
+    write_datasets
+    finish_job coffee coffee coffee
+    grant_access
+    start_events
+    finish_jobs
+    delete_job
+    send_datasets
+    cancel_job
+    continue_events
+    retire_windows
+    end_stream
+    interrupt_uploads
+    record_streams events over
+    record_cluster
+    stop_nodes "$1"
+    pack "$1"
+}
+
+# sql_of_302e073 STOP
+sql_of_302e073() {
+    start_cluster
+    grant_sql_access
+    store_tables
+    start_meters
+    configure 'job_ttl_seconds = 604800'
+    continue_meters
+    fill_typed_keys
+    interrupt_statements
+    record_tables_and_views
+    stop_nodes "$1"
+    record_the_future
+    pack "$1"
+}
+
+bin=$(scripts/build_release.sh "$release")
+PATH=$bin:$PATH
 case $release in
     6ca0030)
-        use_release 1
         folder_of_6ca0030 killed
         ;;
     10ae1ea)
-        use_release 22
         use_webhook
         folder_of_10ae1ea stopped
         folder_of_10ae1ea killed
         ;;
-    *) fail 'expected a release: 6ca0030 or 10ae1ea' ;;
+    302e073)
+        use_webhook
+        plans_of_302e073 stopped
+        sql_of_302e073 killed
+        ;;
 esac

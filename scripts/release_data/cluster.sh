@@ -89,9 +89,9 @@ record_cluster() {
     cortado jobs --json >answers/jobs.json
 }
 
-# pack stopped|killed: ends the nodes in this way, and writes the archive.
-pack() {
-    local archive=$repository/tests/releases/$release/data-$1.tar.xz node
+# stop_nodes stopped|killed
+stop_nodes() {
+    local node
     if [[ $1 == killed ]]; then
         # No node may outlive another one and write down its death.
         for node in node-{1..3}; do cortado local pause "$node"; done
@@ -99,6 +99,11 @@ pack() {
     else
         cortado local down
     fi
+}
+
+# pack stopped|killed: writes the archive of nodes that have ended in this way.
+pack() {
+    local archive=$repository/tests/releases/$release/data-$1.tar.xz
     kill_background
     # These describe the machine and its processes.
     rm -f cluster/node-*/{node.log,pid,data/health.sock}

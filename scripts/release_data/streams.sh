@@ -7,6 +7,20 @@ use_webhook() {
     webhook_bin=$(realpath "${WEBHOOK_BIN:-$target/debug/webhook}")
 }
 
+start_webhook() {
+    local url
+    coproc webhook { exec "$webhook_bin"; }
+    read -r url <&"${webhook[0]}"
+    printf %s "$url" >answers/webhook-url
+}
+
+refuse_rows() {
+    local answer
+    echo refuse >&"${webhook[1]}"
+    read -r answer <&"${webhook[0]}"
+    [[ $answer == refusing ]] || fail "the webhook answers '$answer'"
+}
+
 # events FIRST COUNT STEP [FILTER]: valid events with these numbers, STEP milliseconds apart from
 # 2026-09-21T14:13:20Z on. A filter of jq may change them; it gets the number as $n.
 events() {
@@ -59,13 +73,10 @@ patient_plan() {
 # The first part of the stream `events`, of which the webhook takes every row: windows with copies of
 # events, an alert, dead letters, an audit file and a reader's cursor.
 start_events() {
-    local url
     mkdir -p inputs/schemas answers/streams/events
     git -C "$repository" archive "$release:data/schemas" | tar -x -C inputs/schemas
-    coproc webhook { exec "$webhook_bin"; }
-    read -r url <&"${webhook[0]}"
-    printf %s "$url" >answers/webhook-url
-    { patient_plan; sed "s|URL|$url|" "$parts/webhooks.toml"; } >inputs/events.toml
+    start_webhook
+    { patient_plan; sed "s|URL|$(<answers/webhook-url)|" "$parts/webhooks.toml"; } >inputs/events.toml
     cortado events start inputs/events.toml --schemas inputs/schemas
 
     {
@@ -90,10 +101,7 @@ start_events() {
 # The second part, of which the webhook takes nothing: a second schema set, which knows the region `isla`,
 # a late event, events over HTTP, and a publisher that reads a pipe, is killed, and keeps windows open.
 continue_events() {
-    local answer
-    echo refuse >&"${webhook[1]}"
-    read -r answer <&"${webhook[0]}"
-    [[ $answer == refusing ]] || fail "the webhook answers '$answer'"
+    refuse_rows
     cp -r inputs/schemas inputs/schemas-2
     jq '.properties.region.enum += ["isla"]' inputs/schemas/envelope.json >inputs/schemas-2/envelope.json
     cortado events reload --schemas inputs/schemas-2
@@ -198,9 +206,10 @@ record_stream() {
     done
 }
 
+# record_streams NAME…: these streams of the built-in plan, and `brief`.
 record_streams() {
     local stream
-    for stream in events over imports imported; do
+    for stream in "$@"; do
         record_stream "$stream" analytics.window metrics.daily alerts.anomaly
     done
     record_stream brief analytics.window metrics.daily

@@ -9,7 +9,10 @@ mod answers;
 mod datasets;
 mod imports;
 mod jobs;
+mod keys;
+mod sql;
 mod streams;
+mod views;
 
 /// Makes a module with one test for each check, on a fresh copy of the archive.
 macro_rules! tests_of {
@@ -68,3 +71,32 @@ macro_rules! all_tests_of {
 
 all_tests_of!(of_10ae1ea_stopped, "10ae1ea/data-stopped");
 all_tests_of!(of_10ae1ea_killed, "10ae1ea/data-killed");
+
+tests_of!(
+    of_302e073_stopped,
+    "302e073/data-stopped",
+    [
+        jobs::members_and_jobs_are_as_they_were,
+        jobs::an_upload_goes_on,
+        jobs::rows_that_releases_read_differently_keep_their_rules,
+        jobs::a_deleted_job_stays_deleted,
+        access::certificates_and_tokens_keep_their_roles_and_revocations,
+        datasets::datasets_run_jobs_and_a_file_goes_on_by_tus,
+        streams::streams_are_as_they_were,
+        streams::a_stream_goes_on_with_its_cursors_schemas_and_audit_file,
+        streams::a_webhook_gets_the_rows_that_it_has_not_taken,
+        streams::retired_windows_stay_retired,
+    ]
+);
+
+tests_of!(
+    of_302e073_killed,
+    "302e073/data-killed",
+    [
+        sql::tables_streams_and_views_are_as_they_were,
+        sql::loads_and_a_query_go_on_and_tables_change,
+        views::views_go_on_with_their_states_revisions_and_webhook,
+        keys::a_retry_across_the_change_of_rules_counts_once,
+        keys::old_dead_letters_count_once_and_displace_nothing,
+    ]
+);

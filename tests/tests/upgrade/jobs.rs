@@ -62,8 +62,10 @@ fn assert_recomputed(cluster: &Released, job: &str, name: &str) {
 fn assert_members(cluster: &Released) {
     let of_this_run =
         ["answered_by", "supervisor", "client_addr", "http_addr", "generation", "jobs"];
+    let ignored =
+        [&of_this_run[..], &["protocol", "version", "oldest_protocol", "newest_protocol"]].concat();
     let old = answers::json(cluster, "nodes.json");
-    await_keeps("nodes", &old, &of_this_run, || cluster.json(&["nodes"]));
+    await_keeps("nodes", &old, &ignored, || cluster.json(&["nodes"]));
 }
 
 fn assert_jobs(cluster: &Released) {

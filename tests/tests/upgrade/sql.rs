@@ -1,0 +1,80 @@
+//! Tables, streams and views keep their rows and owners, and unfinished statements go on.
+
+use serde_json::Value;
+use tests::cluster::{Cortado, Released, path_text};
+
+use super::access::bearer;
+use super::answers::{self, also_after_a_restart, await_keeps};
+use super::jobs::id_of;
+
+/// What `cortado sql` prints.
+pub(super) fn csv(cluster: &Released, statements: &str) -> String {
+    cluster.cortado(&["sql", statements]).run().ok().stdout
+}
+
+/// Posts events with the publisher's token that the old program made.
+pub(super) fn post(cluster: &Released, stream: &str, events: &[u8]) -> Value {
+    let headers = [("Authorization", &*bearer(cluster, "gateway"))];
+    let path = format!("/api/v1/streams/{stream}/events");
+    cluster.http("node-1").send("POST", &path, &headers, events).json()
+}
+
+/// Checks that each query in a folder of `answers/sql/` gives the bytes that the old program gave.
+pub(super) fn assert_answers(cluster: &Released, folder: &str) {
+    let files = answers::names(&cluster.path(&format!("answers/sql/{folder}")));
+    let names: Vec<_> = files.iter().filter_map(|file| file.strip_suffix(".sql")).collect();
+    assert!(!names.is_empty());
+    for name in names {
+        let [query, old] = ["sql", "csv"]
+            .map(|kind| answers::text(cluster, &format!("sql/{folder}/{name}.{kind}")));
+        assert_eq!(csv(cluster, &query), old, "{query}");
+    }
+}
+
+pub(super) fn tables_streams_and_views_are_as_they_were(cluster: &Released) {
+    cluster.start_all();
+    also_after_a_restart(cluster, || {
+        assert_answers(cluster, "stored");
+        let show =
+            "SHOW TABLES; SHOW STREAMS; SHOW VIEWS; DESCRIBE kinds; DESCRIBE usage; DESCRIBE daily";
+        let old = answers::lines(cluster, "sql/catalog.ndjson").into();
+        await_keeps("the catalog", &old, &["error"], || {
+            cluster.cortado(&["sql", show, "--format", "ndjson"]).run().ok().json_lines().into()
+        });
+        for (view, warning) in [
+            ("failing", "leaves out"),
+            ("sliding", "lacks the windows"),
+            ("regions", "lacks the events"),
+        ] {
+            cluster.cortado(&["sql", &format!("SELECT * FROM {view}")]).run().exits(0, &[warning]);
+        }
+    });
+}
+
+pub(super) fn loads_and_a_query_go_on_and_tables_change(cluster: &Released) {
+    cluster.start_all();
+    let data = path_text(&cluster.path("inputs"));
+    for name in ["create", "insert", "query"] {
+        let (job, out) = (id_of(cluster, name), path_text(&cluster.path(name)));
+        cluster.cortado(&["resume", &job, "--data", &data, "--out", &out]).run().ok();
+    }
+    let result = std::fs::read_to_string(cluster.path("query/result.csv")).unwrap();
+    assert_eq!(result, answers::text(cluster, "jobs/query/result/result.csv"));
+
+    let alice = |sql| Cortado::at(&cluster.path("profiles/alice"), &["sql", sql]).run();
+    alice("INSERT INTO offers VALUES ('new', 0.25)").ok();
+    csv(
+        cluster,
+        "INSERT INTO no_rows VALUES (4); CREATE TABLE dropped AS SELECT 2 AS n; DROP TABLE kinds;
+         DROP TABLE again; CREATE TABLE again AS SELECT 3 AS n",
+    );
+    also_after_a_restart(cluster, || {
+        assert_answers(cluster, "resumed");
+        let all =
+            "SELECT n FROM dropped UNION ALL SELECT n FROM again UNION ALL SELECT n FROM no_rows";
+        assert_eq!(csv(cluster, all), "n\n2\n3\n4\n");
+        cluster.cortado(&["sql", "SELECT * FROM kinds"]).run().exits(2, &["kinds"]);
+        assert_eq!(alice("SELECT sum(price) AS sum FROM offers").ok().stdout, "sum\n9.00\n");
+        alice("SELECT * FROM sales").exits(2, &["sales"]);
+    });
+}
