@@ -7,6 +7,7 @@ mod audit_command;
 mod audit_export;
 mod chaos_command;
 mod cluster_commands;
+mod confirm;
 mod dead_letters;
 mod destination;
 mod events_command;
@@ -127,7 +128,7 @@ async fn run_online(
     }
     let command = match command {
         Command::Sql(arguments) if global.cluster.is_none() && global.connect.is_empty() => {
-            return sql_command::run(None, arguments, output).await;
+            return sql_command::run(None, arguments, output, false).await;
         }
         command => command,
     };
@@ -150,8 +151,12 @@ async fn run_with(
     global: &GlobalArguments,
     output: Output,
 ) -> Result<(), Error> {
+    let asks = confirm::is_wanted(global);
+    if asks {
+        confirm::command(&cluster, &command).await?;
+    }
     match command {
-        Command::Sql(arguments) => sql_command::run(Some(cluster), arguments, output).await,
+        Command::Sql(arguments) => sql_command::run(Some(cluster), arguments, output, asks).await,
         Command::Run(arguments) => run_commands::run(cluster, arguments, output).await,
         Command::Resume(arguments) => run_commands::resume(cluster, arguments, output).await,
         Command::Jobs => job_commands::jobs(&cluster, output).await,

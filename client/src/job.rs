@@ -10,13 +10,17 @@ use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobState, JobStatus, TableFiles};
 use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::listing::JobRow;
+use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, Rules};
+use cortado_session::losses;
+use cortado_session::streams::await_cancelled;
 pub use cortado_session::terms::new_job_id;
 use cortado_session::terms::slots_for;
 use cortado_stream::StreamPlan;
 
 use crate::cluster::unexpected;
 use crate::dataset::{Known, TableWork};
+use crate::requests::Through;
 use crate::rules;
 pub use crate::status::{ended, status};
 use crate::status::{of_known_job, status_after};
@@ -124,10 +128,21 @@ pub(crate) async fn submit_under(
 
 /// Cancels a job, unless it has ended; returns its state.
 ///
+/// A stream with views ends in order, so its views stay readable and its state becomes "done". If that takes longer
+/// than the cluster's patience, the state is still "running".
+///
 /// # Errors
 /// [`Error::NotFound`] if there is no such job; otherwise like [`Cluster::request`].
 pub async fn cancel(cluster: &Cluster, job: JobId) -> Result<JobStatus, Error> {
-    status_after(cluster, &ClientRequest::Cancel(job)).await
+    // A coordinator of an earlier release would give the views up.
+    let may_lose_views = cluster.view_with_versions().await?.1.usable() == 23
+        && !losses::views_of(&Through(cluster), job).await?.is_empty();
+    let request = match may_lose_views {
+        true => ClientRequest::Stream(job, StreamRequest::Stop),
+        false => ClientRequest::Cancel(job),
+    };
+    let first = status_after(cluster, &request).await?;
+    await_cancelled(first, cluster.patience(), || status(cluster, job, Duration::ZERO)).await
 }
 
 /// All jobs, in the order of their ids: each as a [`JobStatus`], or faster as a

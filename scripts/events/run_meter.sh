@@ -66,7 +66,7 @@ for ((run = 0; run < ${RUNS:-1}; run++, seed++)); do
     show cortado sql --format table 'SELECT * FROM monthly ORDER BY cost DESC LIMIT 5'
 
     heading 'End the stream, and check the published rows'
-    show cortado events stop --stream usage --wait --timeout 120
+    show cortado events stop --stream usage --wait --yes --timeout 120
     "$bin/cortado" events tail monthly --stream usage --no-follow >"$demo/monthly.ndjson"
     python3 scripts/events/meter/compare.py "$events" "$demo/monthly.ndjson"
     show cortado events check --stream usage

@@ -1,6 +1,7 @@
 //! Streams and materialized views that SQL makes and reads. `tests/sql/cluster/` has the statements' errors.
 
 mod backfills;
+mod ending;
 mod faults;
 mod guards;
 mod keys;

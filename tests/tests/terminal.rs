@@ -1,9 +1,10 @@
 //! Text from outside can't control the terminal of whoever reads it.
 
+use std::io::Write;
 use std::path::Path;
 
 use serde_json::json;
-use tests::cluster::{Cluster, Cortado, path_text, program, wait_for};
+use tests::cluster::{Cluster, Cortado, Finished, path_text, program, wait_for};
 
 /// Clears the screen in two ways, and reverses the text behind it.
 const HOSTILE: &str = "a\u{1b}[2J\u{9b}2J\u{202e}z";
@@ -19,8 +20,8 @@ fn assert_harmless(text: &str) {
     assert!(text.contains(r"\u202ez"), "{text:?}");
 }
 
-/// What a command prints on a terminal, which `script` of util-linux provides.
-fn on_a_terminal(cluster: &Cluster, arguments: &str) -> Option<String> {
+/// Runs a command on a terminal, which `script` of util-linux provides, and types a text there.
+pub(crate) fn on_a_terminal(cluster: &Cluster, arguments: &str, typed: &str) -> Option<Finished> {
     let script = Path::new("/usr/bin/script");
     if !script.exists() {
         eprintln!("skipped: there is no {}", script.display());
@@ -28,7 +29,9 @@ fn on_a_terminal(cluster: &Cluster, arguments: &str) -> Option<String> {
     }
     let (program, profile) = (path_text(&program()), path_text(&cluster.dir()));
     let command = format!("'{program}' --cluster '{profile}' {arguments}");
-    Some(Cortado::of(script, &["-qec", &command, "/dev/null"]).run().ok().stdout)
+    let (running, mut keys) = Cortado::of(script, &["-qec", &command, "/dev/null"]).piped();
+    keys.write_all(typed.as_bytes()).expect("the terminal is open");
+    Some(running.wait())
 }
 
 #[test]
@@ -60,7 +63,8 @@ fn events_are_escaped_for_people_and_stay_the_same_for_programs() {
     let dead = wait_for("the dead letter", 20, || cluster.rows("deadletter.validation").pop());
     let id = dead["dead_id"].as_str().unwrap();
     assert_eq!(print(&["dead", "show", id]).stdout, HOSTILE);
-    if let Some(shown) = on_a_terminal(&cluster, &format!("events dead show {id}")) {
+    if let Some(shown) = on_a_terminal(&cluster, &format!("events dead show {id}"), "") {
+        let shown = shown.ok().stdout;
         assert!(shown.ends_with(ESCAPED), "{shown:?}");
     }
 }

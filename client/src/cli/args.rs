@@ -107,6 +107,9 @@ pub(super) struct GlobalArguments {
     /// Print JSON (see docs/cli.md)
     #[arg(long, global = true)]
     pub(super) json: bool,
+    /// Do not ask before ending or deleting views. Only a person at a terminal is asked
+    #[arg(long, short = 'y', global = true, hide_short_help = true)]
+    pub(super) yes: bool,
 }
 
 /// What to do.
@@ -162,6 +165,8 @@ Example:
         job: JobId,
     },
     /// Cancel a job
+    ///
+    /// A stream with views ends without waiting for its publishers, and its views stay readable.
     Cancel {
         /// The job's id
         job: JobId,

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::job::{JobStatus, ListedJob};
+use cortado_protocol::job::{JobState, JobStatus, ListedJob};
 use cortado_report::escaped_inline;
 use serde_json::json;
 
 use super::destination::Destination;
 use super::job_text;
-use super::output::{Output, table};
+use super::output::{Output, table, warn};
 use super::results::finish;
 use crate::cluster::unexpected;
 use crate::{Cluster, Error, job, verify};
@@ -51,6 +51,12 @@ pub(super) async fn rules(cluster: &Cluster, id: JobId, output: Output) -> Resul
 
 pub(super) async fn cancel(cluster: &Cluster, id: JobId, output: Output) -> Result<(), Error> {
     let status = job::cancel(cluster, id).await?;
+    if status.state == JobState::Running {
+        warn(&format!(
+            "the stream has not ended yet: `cortado events status --stream {}` says what it waits for",
+            status.plan
+        ));
+    }
     output
         .show(&cortado_report::Job::from(&status), |_| format!("job {id}: {}", status.state.name()))
 }

@@ -16,6 +16,7 @@ use cortado_session::{Options, Script, Session};
 use self::printer::Printer;
 use self::prompt::{Input, Prompt};
 use super::args::SqlArguments;
+use super::confirm;
 use super::output::{self, Output};
 use super::signals::{Interruption, Signals, interrupted};
 use super::sql_progress::SqlProgress;
@@ -26,6 +27,7 @@ pub(super) async fn run(
     cluster: Option<Arc<Cluster>>,
     arguments: SqlArguments,
     output: Output,
+    asks: bool,
 ) -> Result<(), Error> {
     let printer = Printer::new(&arguments, output)?;
     let SqlArguments { statements, file, data, types, read, detach, .. } = arguments;
@@ -34,6 +36,7 @@ pub(super) async fn run(
             format!("--data {}: expected the folder that holds the files", data.display());
         return Err(Error::BadInput(message));
     }
+    let asks = asks && file.is_none();
     let script = match (statements, file) {
         (Some(text), _) if text.ends_with(".sql") && !text.contains(char::is_whitespace) => {
             return Err(Error::BadInput(format!("a file needs -f: cortado sql -f {text}")));
@@ -64,7 +67,7 @@ pub(super) async fn run(
     };
     let session = if script.is_none() { session.open_ended() } else { session };
     let signals = Signals::catch()?;
-    let mut command = Command { session, printer, signals, is_local, must_end: false };
+    let mut command = Command { session, printer, signals, is_local, asks, must_end: false };
     match script {
         Some(script) => command.run(&script).await,
         None => command.converse(&data).await,
@@ -88,6 +91,8 @@ struct Command {
     printer: Printer,
     signals: Signals,
     is_local: bool,
+    /// Whether the user confirms a statement that deletes views for good.
+    asks: bool,
     /// Whether the system has asked the process to end.
     must_end: bool,
 }
@@ -97,6 +102,9 @@ impl Command {
     async fn run(&mut self, script: &Script) -> Result<(), Error> {
         for (at, statement) in script.statements().iter().enumerate() {
             self.printer.check_statement(statement)?;
+            if self.asks {
+                self.confirm(statement).await?;
+            }
             let progress = SqlProgress::new();
             let answer = tokio::select! {
                 biased;
@@ -122,6 +130,18 @@ impl Command {
             progress.check()?;
         }
         Ok(())
+    }
+
+    async fn confirm(&mut self, statement: &Statement) -> Result<(), Error> {
+        let asked = async { confirm::ask(self.session.loss_of(statement).await?).await };
+        tokio::select! {
+            answer = asked => answer,
+            _ = self.signals.next() => {
+                // The question still waits, and would take the prompt's next line.
+                self.must_end = true;
+                Err(interrupted("the statement has not run"))
+            }
+        }
     }
 
     /// Cancels the job of the interrupted statement, unless another signal comes. Tells the user the outcome.

@@ -230,6 +230,9 @@ pub enum JobEntry {
     View(ViewId, ViewSpec),
     /// The view is dropped.
     DropView(ViewId),
+    /// The user has cancelled a stream with views. It ends as after [`JobEntry::Stop`], but waits neither for its
+    /// publishers nor for a webhook that fails.
+    Halt,
 }
 
 impl JobEntry {
@@ -283,6 +286,7 @@ impl JobEntry {
             | Self::Failure(_)
             | Self::View(..)
             | Self::DropView(_) => 23,
+            Self::Halt => 24,
             _ => 22,
         }
     }
@@ -332,6 +336,7 @@ impl JobEntry {
             Self::TableEnd { table, .. } => Self::TABLE_END + u64::from(*table),
             Self::Stop => 3,
             Self::Failure(_) => Self::FAILURE,
+            Self::Halt => 5,
             Self::View(view, _) => Self::number_of_view(*view),
             Self::DropView(view) => Self::number_of_view(*view) + 1,
             Self::Schemas { set, .. } | Self::SchemasUnder { set, .. } => Self::number_of_set(*set),

@@ -20,6 +20,7 @@ mod json;
 mod kind;
 mod listener;
 mod local;
+pub mod losses;
 mod port;
 mod progress;
 mod rejects;

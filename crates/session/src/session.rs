@@ -16,7 +16,6 @@ use cortado_engine::Type;
 use cortado_engine::sql::{Prepared, Query, SqlError, Statement, Unprepared, Work};
 use cortado_protocol::job::{JobStatus, TableFiles};
 
-use crate::Error;
 use crate::answer::Answer;
 use crate::backend::Backend;
 use crate::files::{Options, Seen};
@@ -29,6 +28,7 @@ use crate::remote::Remote;
 use crate::script::Script;
 use crate::staging::Staging;
 use crate::views::cache::ViewCache;
+use crate::{Error, losses};
 
 /// The name of a query's plan in lists of jobs.
 const PLAN: &str = "sql";
@@ -157,6 +157,15 @@ impl Session {
             }
             Some(Statement::ShowViews) => self.show_views().await,
         }
+    }
+
+    /// Says what a statement would delete of views that can't be computed again, if anything.
+    ///
+    /// # Errors
+    /// Like [`Requests::ask`](crate::Requests::ask).
+    pub async fn loss_of(&mut self, statement: &Statement) -> Result<Option<String>, Error> {
+        self.begin_statement();
+        losses::of_statement(&mut self.backend, statement).await
     }
 
     /// Cancels the job of a statement that was given up. Returns its state, if a cluster has it: it may be done.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::job::{JobSpec, JobState, ListedJob};
+use cortado_protocol::job::{JobSpec, JobState, JobStatus, ListedJob};
 use cortado_protocol::stream::{SchemaFile, StreamRequest, StreamResponse, StreamStatus};
 use cortado_protocol::{JobId, Rules};
 use cortado_report::newest;
@@ -70,6 +70,8 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
     let oldest = running(cluster, new.name).await?;
     if let Some(other) = oldest.filter(|other| *other != job && Some(*other) != before) {
         status_after(cluster, ClientRequest::Cancel(job)).await?;
+        // As the newer job, it would hide the other stream once that has ended. If this fails, the job expires.
+        let _ = requests::delete(cluster, job, true).await;
         return adopt(cluster, other, new).await;
     }
     put_first_set(cluster, job, new.schemas).await?;
@@ -122,6 +124,24 @@ async fn has_ended(cluster: &dyn Requests, name: &str, job: JobId) -> Result<boo
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }
+}
+
+/// Waits for the end of a stream whose cancellation was answered with `status`. Returns its last status, in which
+/// it still runs if `patience` is over.
+///
+/// # Errors
+/// That of `look`, which asks for the status.
+pub async fn await_cancelled<E, F: Future<Output = Result<JobStatus, E>>>(
+    mut status: JobStatus,
+    patience: Duration,
+    look: impl Fn() -> F,
+) -> Result<JobStatus, E> {
+    let began = Instant::now();
+    while status.state == JobState::Running && began.elapsed() < patience {
+        tokio::time::sleep(LOOK_EVERY).await;
+        status = look().await?;
+    }
+    Ok(status)
 }
 
 /// The publishers that have not ended, by name.

@@ -1,6 +1,7 @@
 //! Jobs: their states, results and rejected rows.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
@@ -19,6 +20,7 @@ use cortado_protocol::limits::{CHUNK_BYTES, JOBS_PER_ANSWER};
 use cortado_protocol::listing::JobRow;
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_report::{Job, Rejected};
+use cortado_session::streams::await_cancelled;
 use futures_util::{TryStreamExt, stream};
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -169,7 +171,10 @@ pub(super) async fn rejects(
     Ok(Answer::json(&all).to(&headers))
 }
 
-/// Cancels a job, and returns its state.
+/// How long a cancellation waits for the end of a stream with views.
+const STREAM_END: Duration = Duration::from_secs(8);
+
+/// Cancels a job, and returns its state. A stream with views ends, and its views stay readable.
 #[utoipa::path(post, path = "/api/v1/jobs/{id}/cancel", tag = "jobs",
     params(Named),
     security(("token" = [])),
@@ -189,12 +194,17 @@ pub(super) async fn cancel(
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
     let id = job_id(&id)?;
-    let answered = site.inside()?.of(caller).ask(ClientRequest::Cancel(id)).await?;
+    let inside = &site.inside()?.of(caller);
+    let ask = |request| async move {
+        match inside.ask(request).await? {
+            (ClientResponse::Status(status), _) => Ok(status),
+            (other, _) => Err(Refused::unexpected(&other)),
+        }
+    };
+    let look = || ask(ClientRequest::Status { job: id, wait_ms: 0 });
+    let status = await_cancelled(ask(ClientRequest::Cancel(id)).await?, STREAM_END, look).await;
     site.cache.job_changed();
-    match answered {
-        (ClientResponse::Status(status), _) => Ok(Answer::json(&Job::from(&status)).to(&headers)),
-        (other, _) => Err(Refused::unexpected(&other)),
-    }
+    Ok(Answer::json(&Job::from(&status?)).to(&headers))
 }
 
 /// Deletes a job that has ended, with its result.

@@ -171,6 +171,7 @@ fn log_entries() -> Vec<Entry> {
         JobEntry::Claim(6),
         JobEntry::View(ViewId(2), view_spec()),
         JobEntry::DropView(ViewId(2)),
+        JobEntry::Halt,
         JobEntry::Failure("no".to_owned()),
         JobEntry::Schemas { set: 0, files: schemas() },
         JobEntry::SchemasUnder { rules: Rules::V2, set: 1, files: schemas() },

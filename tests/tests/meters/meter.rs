@@ -9,6 +9,9 @@ pub(super) const HOURLY: &str = "CREATE MATERIALIZED VIEW hourly WITH (retention
     SELECT date_trunc('hour', time) AS hour, subject, model, sum(tokens) AS tokens, count(*) AS calls
     FROM usage WHERE type = 'prompt' GROUP BY ALL";
 
+pub(super) const TOTALS: &str = "CREATE MATERIALIZED VIEW totals AS
+    SELECT subject, sum(tokens) AS tokens FROM usage GROUP BY ALL";
+
 /// Creates the stream `usage` with these options.
 pub(super) fn usage(options: &str) -> String {
     format!(
@@ -94,6 +97,19 @@ impl Meter {
 
     pub(super) fn rows(&self, sql: &str) -> Value {
         self.ask(sql).json()["rows"].take()
+    }
+
+    /// The id of the stream's job.
+    pub(super) fn job(&self) -> String {
+        self.events(&["status", "--json"]).json()["job"].as_str().unwrap().to_owned()
+    }
+
+    /// Waits until a query over the stream finds only so many events.
+    pub(super) fn await_retirement(&self, kept: u32) {
+        tests::cluster::wait_for("events to be retired", 60, || {
+            let answer = self.ask("SELECT count(*) FROM usage");
+            (answer.status == 200 && answer.json()["rows"] == json!([[kept]])).then_some(())
+        });
     }
 
     pub(super) fn try_post(&self, events: &[Value]) -> Answer {

@@ -9,7 +9,7 @@ use crate::kind::Kind;
 use crate::listener::Event;
 use crate::rows::Rows;
 use crate::streams::{self, NewStream, Started};
-use crate::views::directory::NamedView;
+use crate::views::directory::{NamedStream, NamedView};
 use crate::{Error, requests};
 
 impl Session {
@@ -96,6 +96,15 @@ impl Session {
         let jobs = directory.jobs_of(name);
         if jobs.is_empty() {
             return self.nothing_to_drop(turn, Kind::Stream, name, if_exists).await;
+        }
+        // With views, the stream would first publish all their rows as final.
+        if let Some(stream) = directory.stream(name).filter(NamedStream::is_running) {
+            for view in stream.views(&*port).await? {
+                match view.delete(&*port).await {
+                    Err(Error::Ended(_)) => break,
+                    deleted => deleted?,
+                }
+            }
         }
         for listed in jobs {
             requests::delete(&*port, listed.job, listed.state.is_final()).await?;

@@ -91,16 +91,12 @@ impl Session {
         if_exists: bool,
     ) -> Result<Answer, Error> {
         let (port, directory) = self.backend.streams().await?;
-        let Some(NamedView { stream, status }) = directory.view(name).await? else {
+        let Some(view) = directory.view(name).await? else {
             return self.nothing_to_drop(turn, Kind::View, name, if_exists).await;
         };
-        stream.check_running()?;
-        match requests::record(&*port, stream.job(), ViewRequest::Drop(status.id)).await {
-            Ok(()) | Err(Error::NotFound(_)) => {
-                Ok(Answer::Dropped { kind: Kind::View, name: name.to_owned() })
-            }
-            Err(error) => Err(error),
-        }
+        view.stream.check_running()?;
+        view.delete(&*port).await?;
+        Ok(Answer::Dropped { kind: Kind::View, name: name.to_owned() })
     }
 
     pub(super) async fn show_views(&mut self) -> Result<Answer, Error> {

@@ -123,6 +123,14 @@ impl NamedView {
         self.stream.name_of(&self.status.name)
     }
 
+    /// Drops it. A view that is gone already is no error.
+    pub(crate) async fn delete(&self, cluster: &dyn Requests) -> Result<(), Error> {
+        match views::record(cluster, self.stream.job(), ViewRequest::Drop(self.status.id)).await {
+            Err(Error::NotFound(_)) => Ok(()),
+            other => other,
+        }
+    }
+
     /// Fetches and compiles its definition; `None` if it was dropped since it was listed.
     pub(crate) async fn open(
         &self,

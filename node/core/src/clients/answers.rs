@@ -19,6 +19,7 @@ use crate::jobs::progress::{Progress, ProgressOf, Step};
 use crate::jobs::purpose::{Asked, Origin};
 use crate::outbox::Outbox;
 
+mod cancellation;
 mod catch_up;
 mod loads;
 mod reply;

@@ -423,6 +423,10 @@ impl JobLog {
             JobEntry::Crash(crash) => self.blame.get_or_insert_default().add(crash),
             JobEntry::Pardon(crashes) => self.blame.get_or_insert_default().pardon(crashes),
             JobEntry::Stop => self.stream_mut().stopping = true,
+            JobEntry::Halt => {
+                let stream = self.stream_mut();
+                (stream.stopping, stream.is_halted) = (true, true);
+            }
             JobEntry::Schemas { set, files } => self.stream_mut().add_set(set, files, Rules::V1),
             JobEntry::SchemasUnder { rules, set, files } => {
                 self.stream_mut().add_set(set, files, rules)

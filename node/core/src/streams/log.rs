@@ -44,6 +44,8 @@ impl StoredSet {
 pub(crate) struct StreamLog {
     /// Whether the stream is to end once all publishers have ended.
     pub(crate) stopping: bool,
+    /// Whether the stream was cancelled, so that its publishers are sealed at once.
+    pub(crate) is_halted: bool,
     /// The publishers, by their edges.
     pub(crate) publishers: BTreeMap<Edge, Publisher>,
     /// Which batches count of publishers that were sealed.

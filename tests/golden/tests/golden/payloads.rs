@@ -72,6 +72,7 @@ fn job_entries() -> [JobEntry; 18] {
         JobEntry::Failure("no".to_owned()),
         JobEntry::View(ViewId(2), hostile::view_spec()),
         JobEntry::DropView(ViewId(2)),
+        JobEntry::Halt,
     ]
 }
 

@@ -12,10 +12,10 @@ use cortado_protocol::view::ViewRequest;
 use cortado_protocol::{Edge, JobId, Rules, SlotSet, frame};
 
 use super::catch_up::{finds_all, not_found};
-use super::loads;
 use super::reply::{answer, answer_spec};
 use super::status::{self, coverage};
 use super::{Answers, Next};
+use super::{cancellation, loads};
 use crate::cluster::placement::names_of;
 use crate::config::PlantedBug;
 use crate::facts::Facts;
@@ -187,10 +187,7 @@ impl Answers {
                     answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, reason));
                     return Next::Nothing;
                 }
-                // With a manifest it is too late to cancel. The client then gets the job's outcome
-                // when the manifest is durable.
-                let ended = facts.jobs[job].outcome();
-                return self.record(origin, job, ended.unwrap_or(JobEntry::Cancel));
+                return self.record(origin, job, cancellation::entry(facts, log));
             }
             // While views differ, another coordinator may have just ended the job.
             ClientRequest::Delete(_) if !searched && facts.jobs[job].ended().is_none() => {
@@ -201,6 +198,13 @@ impl Answers {
                     Ok(()) => {
                         self.clients.entry(job).or_default().deletions.push(origin);
                         Next::Delete(job)
+                    }
+                    Err(ClientError { kind: ErrorKind::Conflict, .. })
+                        if cancellation::is_pending(facts, log) =>
+                    {
+                        let message = "the stream is being ended: ask again to delete it";
+                        answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
+                        Next::Record { job, entry: Box::new(JobEntry::Cancel) }
                     }
                     Err(refused) => {
                         answer(out, origin, ClientResponse::Error(refused));

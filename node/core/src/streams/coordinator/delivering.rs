@@ -73,9 +73,11 @@ impl Stream {
         let brief = facts.jobs.get(job).and_then(|log| log.brief.as_ref());
         let is_admins =
             brief.is_some_and(|of| Caller::is_admins_stream(of.owner(), of.plan_name()));
+        let is_halted = facts.jobs[job].stream().is_halted;
         for place in 0..self.deliveries.all.len() {
             let Deliveries { all, letters, .. } = &mut self.deliveries;
             let of = &mut all[place];
+            of.is_gone |= is_halted && of.error.is_some();
             if of.is_gone {
                 let open: Vec<_> = (0..of.rows.len()).filter(|at| !of.rows[*at].is_over).collect();
                 letters.extend(open.into_iter().map(|at| of.give_up(at)));

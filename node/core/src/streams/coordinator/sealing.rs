@@ -181,7 +181,8 @@ impl Stream {
     /// Whether a publisher has to be sealed. It is silent, and one of these holds: some of its batches are
     /// missing; nothing of it has been kept for long; the stream is to end. A publisher that has ended is
     /// sealed only if windows can't be folded because one of its batches is lost. An unfinished sealing is
-    /// completed, and a publisher whose missing batch holds up queries is sealed without that silence.
+    /// completed, and a publisher whose missing batch holds up queries is sealed without that silence. So are the
+    /// publishers of a halted stream.
     fn is_to_be_sealed(&self, facts: &Facts, (job, log): (JobId, &JobLog), edge: Edge) -> bool {
         let Some(source) = self.state.sources.get(&edge) else { return false };
         if log.stream().seals.contains_key(&edge) || !log.stream().publishers.contains_key(&edge) {
@@ -189,7 +190,8 @@ impl Stream {
         }
         let holds_up_queries = self.queries.are_held_up(facts.now, edge, source.read)
             && !self.committed.has(&self.state, edge, source.read);
-        if facts.retention.is_frozen(job, edge) || holds_up_queries {
+        let is_cut_off = log.stream().is_halted && !source.ended;
+        if facts.retention.is_frozen(job, edge) || holds_up_queries || is_cut_off {
             return true;
         }
         let silent_ms = (facts.now.saturating_sub(source.heard_at)).as_millis() as u64;

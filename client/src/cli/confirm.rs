@@ -1,0 +1,54 @@
+//! Asks the person at a terminal before a command ends or deletes views. Scripts are not asked.
+
+use std::io::{self, IsTerminal, Write};
+use std::time::Duration;
+
+use cortado_protocol::job::JobState;
+use cortado_session::losses;
+
+use super::args::{Command, EventsCommand, GlobalArguments};
+use super::output;
+use crate::requests::Through;
+use crate::{Cluster, Error, job, stream};
+
+/// Whether a person can see a question and answer it, and has not agreed in advance.
+pub(super) fn is_wanted(global: &GlobalArguments) -> bool {
+    !global.yes && !global.json && io::stdin().is_terminal() && io::stderr().is_terminal()
+}
+
+/// Asks if a command ends or deletes a stream with views.
+pub(super) async fn command(cluster: &Cluster, command: &Command) -> Result<(), Error> {
+    let id = match command {
+        Command::Cancel { job } | Command::Delete { job } => *job,
+        Command::Events(EventsCommand::Stop { stream, .. }) => {
+            stream::find(cluster, &stream.stream).await?
+        }
+        _ => return Ok(()),
+    };
+    let views = losses::views_of(&Through(cluster), id).await?;
+    if views.is_empty() {
+        return Ok(());
+    }
+    let status = job::status(cluster, id, Duration::ZERO).await?;
+    let loss = match command {
+        Command::Delete { .. } => losses::of_deleting(&status.plan, &views),
+        _ => losses::of_ending(&status.plan, &views).filter(|_| status.state == JobState::Running),
+    };
+    ask(loss).await
+}
+
+/// Names a loss, if there is one, and fails unless the user accepts it.
+pub(super) async fn ask(loss: Option<String>) -> Result<(), Error> {
+    let Some(loss) = loss else { return Ok(()) };
+    output::note(&loss);
+    let failed = |source| Error::io("ask at", "the terminal".as_ref(), source);
+    write!(io::stderr(), "Continue? [y/N] ").map_err(failed)?;
+    let line = tokio::task::spawn_blocking(|| io::stdin().lines().next().transpose()).await;
+    let line = line.map_err(io::Error::other).flatten().map_err(failed)?.unwrap_or_default();
+    match line.trim().to_lowercase().as_str() {
+        "y" | "yes" => Ok(()),
+        _ => Err(Error::BadInput(
+            "not confirmed, so the views stay as they are; --yes confirms in advance".to_owned(),
+        )),
+    }
+}

@@ -1,0 +1,78 @@
+//! Says what a step would end or delete for good, so that a program can ask its user first.
+
+use cortado_engine::sql::Statement;
+use cortado_protocol::JobId;
+use cortado_stream::time_text;
+
+use crate::backend::Backend;
+use crate::requests::Requests;
+use crate::views::directory::NamedView;
+use crate::views::requests as views;
+use crate::{Error, streams};
+
+/// The names of a job's views. Only a stream with columns has any.
+///
+/// # Errors
+/// Like [`Requests::ask`].
+pub async fn views_of(cluster: &dyn Requests, job: JobId) -> Result<Vec<String>, Error> {
+    Ok(views::list(cluster, job).await?.into_iter().map(|view| view.name).collect())
+}
+
+/// What the end of a stream means for its views, if it has any.
+#[must_use]
+pub fn of_ending(stream: &str, views: &[String]) -> Option<String> {
+    (!views.is_empty()).then(|| {
+        format!(
+            "This ends the stream '{stream}' for good. Its views ({}) stay readable, but count no more events.",
+            views.join(", ")
+        )
+    })
+}
+
+/// What the deletion of a stream means for its views, if it has any.
+#[must_use]
+pub fn of_deleting(stream: &str, views: &[String]) -> Option<String> {
+    (!views.is_empty()).then(|| {
+        format!(
+            "This deletes the stream '{stream}', its events, and all rows of its views ({}).",
+            views.join(", ")
+        )
+    })
+}
+
+pub(crate) async fn of_statement(
+    backend: &mut Backend,
+    statement: &Statement,
+) -> Result<Option<String>, Error> {
+    match statement {
+        Statement::DropStream { name, cascade: true, .. } => {
+            let (port, directory) = backend.streams().await?;
+            let mut views = Vec::new();
+            for listed in directory.jobs_of(name) {
+                views.extend(views_of(&*port, listed.job).await?);
+            }
+            Ok(of_deleting(name, &views))
+        }
+        Statement::DropView { name, .. } => {
+            let (port, directory) = backend.streams().await?;
+            match directory.view(name).await?.filter(|view| view.stream.is_running()) {
+                Some(view) => of_dropping(&*port, &view).await,
+                None => Ok(None),
+            }
+        }
+        _ => Ok(None),
+    }
+}
+
+/// What a view has of retired events.
+async fn of_dropping(cluster: &dyn Requests, view: &NamedView) -> Result<Option<String>, Error> {
+    let retired = streams::status(cluster, view.stream.job()).await?.retired;
+    let retired = retired.filter(|of| of.counted > 0 && view.status.from_ms < Some(of.before_ms));
+    Ok(retired.map(|retired| {
+        format!(
+            "This deletes the view '{}'. The events before {} are retired, so no new view can count them again.",
+            view.name(),
+            time_text(retired.before_ms)
+        )
+    }))
+}

@@ -1,0 +1,82 @@
+//! Commands that end or delete a stream with views.
+
+use std::io::Write;
+
+use serde_json::json;
+use tests::cluster::{Cluster, Webhook, wait_for};
+
+use super::meter::{HOURLY, Meter, TOTALS, prompt, usage};
+use crate::terminal::on_a_terminal;
+
+#[test]
+fn cancel_keeps_the_views_and_waits_for_no_publisher_or_failing_webhook() {
+    let webhook = Webhook::start();
+    webhook.refuse(true);
+    let options = format!("webhook = '{}', attempts = 20", webhook.url());
+    let meter =
+        Meter::up(3, &[&usage("idle = '1h'"), &HOURLY.replace("retention = '400d'", &options)]);
+    let publish = ["events", "publish", "--stream", "usage", "--from", "-"];
+    let (_publisher, mut pipe) = meter.cluster.cortado(&publish).piped();
+    writeln!(pipe, "{}", prompt(1, "11-05T10:00", "acme", 7)).unwrap();
+    let total = || meter.rows("SELECT sum(tokens) FROM hourly");
+    wait_for("the piped event", 30, || (total() == json!([[7]])).then_some(()));
+    meter.post(&[prompt(2, "11-05T10:01", "acme", 5)]);
+
+    let job = meter.job();
+    assert_eq!(meter.cluster.json(&["cancel", &job])["state"], "done");
+    assert_eq!(meter.try_post(&[prompt(3, "11-05T10:02", "acme", 1)]).status, 409);
+    assert_eq!(total(), json!([[12]]));
+    meter.events(&["check"]);
+    meter.cluster.cortado(&["delete", &job]).run().ok();
+    assert_eq!(meter.rows("SHOW VIEWS"), json!([]));
+}
+
+#[test]
+fn a_cancelled_stream_that_has_not_ended_can_be_read_and_deleted() {
+    // Under protocol 23, the stream waits for its publisher.
+    let meter =
+        Meter::on(Cluster::up_with(1, "max_protocol = 23"), &[&usage("idle = '1h'"), TOTALS]);
+    let publish = ["events", "publish", "--stream", "usage", "--from", "-"];
+    let (publisher, mut pipe) = meter.cluster.cortado(&publish).piped();
+    writeln!(pipe, "{}", prompt(1, "11-05T10:00", "acme", 7)).unwrap();
+    let has_total = || meter.rows("SELECT tokens FROM totals") == json!([[7]]);
+    wait_for("the piped event", 30, || has_total().then_some(()));
+    let _ = publisher.kill();
+
+    let job = meter.job();
+    assert_eq!(meter.send("POST", &format!("jobs/{job}/cancel"), "").json()["state"], "running");
+    assert!(has_total());
+    meter.cluster.cortado(&["delete", &job]).run().ok();
+    assert_eq!(meter.rows("SHOW STREAMS"), json!([]));
+}
+
+#[test]
+fn a_person_at_a_terminal_is_asked_before_views_are_lost() {
+    let scripted = TOTALS.replace("totals", "scripted");
+    let meter =
+        Meter::up(1, &[&usage("retention = '2d', horizon = '1h'"), HOURLY, TOTALS, &scripted]);
+    let run = |arguments: &str, typed| on_a_terminal(&meter.cluster, arguments, typed);
+    meter.post(&[prompt(1, "11-01T10:00", "acme", 7)]);
+    let Some(unasked) = run("sql 'DROP MATERIALIZED VIEW totals'", "") else { return };
+    unasked.ok();
+    meter.post(&[prompt(2, "11-20T10:00", "acme", 5)]);
+    meter.await_retirement(1);
+    let script = meter.write("drop.sql", "DROP MATERIALIZED VIEW scripted");
+    run(&format!("sql -f '{script}'"), "").unwrap().ok();
+
+    let declines = |arguments: &str, loss: &str| {
+        let shown = run(arguments, "\n").unwrap().exits(2, &[]).stdout;
+        assert!(shown.contains(loss) && shown.contains("[y/N]"), "{shown}");
+    };
+    let job = meter.job();
+    declines("sql 'DROP MATERIALIZED VIEW hourly'", "are retired");
+    declines("sql 'DROP STREAM usage CASCADE'", "all rows of its views (hourly)");
+    declines("events stop --stream usage", "ends the stream 'usage'");
+    declines(&format!("cancel {job}"), "ends the stream 'usage'");
+    assert_eq!(meter.events(&["status", "--json"]).json()["stopping"], false);
+
+    run(&format!("cancel {job}"), "y\n").unwrap().ok();
+    declines(&format!("delete {job}"), "all rows of its views (hourly)");
+    assert_eq!(meter.rows("SELECT sum(tokens) FROM hourly"), json!([[12]]));
+    run(&format!("delete {job} --yes"), "").unwrap().ok();
+}
