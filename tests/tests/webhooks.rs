@@ -70,11 +70,13 @@ fn each_row_reaches_its_webhook_or_is_a_dead_letter() {
         let before = taken.insert(key, row.clone());
         assert!(before.is_none_or(|before| before == row), "{row}");
     }
+    let status = cluster.json(&["events", "status"]);
     let published = cluster.rows(OUTPUT);
     let keys = published.iter().map(|row| {
         let row = row.as_object().unwrap().iter().filter(|(name, _)| *name != "cursor");
         let row: Value = row.map(|(name, value)| (name.clone(), value.clone())).collect();
         let key = cortado_stream::key_of(OUTPUT, &row.to_string()).unwrap();
+        let key = format!("{}/{key}", status["job"].as_str().unwrap());
         assert_eq!(taken.get(&key), Some(&row), "{key}");
         key
     });

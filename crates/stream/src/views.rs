@@ -6,6 +6,7 @@
 //! state, however large its window is. The [`Manifest`] names the runs, and the cut that they include.
 
 mod absorb;
+mod baseline;
 mod block;
 mod compaction;
 mod cursor;
@@ -14,6 +15,7 @@ mod fences;
 mod folded;
 mod manifest;
 mod page;
+mod revisions;
 mod rows;
 mod run;
 mod scan;
@@ -24,11 +26,13 @@ mod tests;
 mod tree;
 
 pub use absorb::{Absorbed, absorb};
+pub use baseline::Baseline;
 pub use compaction::{Compaction, Merged};
 pub use error::TreeError;
 pub use folded::{Counts, FoldRequest, Folded, FoldedView, Partial, Scope};
 pub use manifest::{Manifest, Refold};
 pub use page::{Page, Pinned, Readable};
+pub use revisions::{Label, next_view_id, revision_base, row_key};
 pub use run::{Reading, Run};
-pub use sweep::{Progress, Sweep, Swept, row_key};
+pub use sweep::{Progress, Sweep, Swept};
 pub use tree::Tree;

@@ -13,7 +13,7 @@ use cortado_protocol::view::{BatchSet, KeyRange, ViewId};
 use cortado_protocol::{Coverage, Rules, Slot, SlotSet};
 use cortado_stream::recount_views::{Extent, KeptEvents, LastRows, Partials, RecountedView};
 use cortado_stream::views::{
-    FoldRequest, Manifest, Pinned, Progress, Reading, Scope, TreeError, absorb,
+    FoldRequest, Label, Manifest, Pinned, Progress, Reading, Scope, TreeError, absorb,
 };
 use cortado_stream::{
     Attachment, Columns, Cut, EncodedRound, OutputBatch, OutputEntry, PackedRows, SchemaSet,
@@ -177,7 +177,11 @@ fn read(view: &View, manifest: &Manifest, segment: &Bytes) -> (Option<Bytes>, Op
     tree.begin_sweep(cut(), Progress { final_ms: i64::MAX, ..manifest.progress });
     (
         page.map(|page| page.rows),
-        tree.sweep.unwrap().step(NAME, reading).ok().map(|swept| swept.rows),
+        tree.sweep
+            .unwrap()
+            .step(Label { name: NAME, base: 0 }, reading)
+            .ok()
+            .map(|swept| swept.rows),
     )
 }
 

@@ -1,9 +1,11 @@
 //! The published rows of a view.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 use tests::cluster::{Webhook, wait_for};
 
-use super::meter::{HOURLY, Meter, prompt, usage};
+use super::meter::{HOURLY, Meter, TOTALS, prompt, usage};
 
 #[test]
 fn readers_and_a_webhook_follow_a_running_hour() {
@@ -53,4 +55,69 @@ fn silence_closes_past_windows_but_no_running_one() {
     meter.post(&[prompt(2, "11-30T21:06", "acme", 5)]);
     let row = wait_for("the new total", 20, || last("century").filter(|row| row["tokens"] == 15));
     assert_eq!(row["state"], "open");
+}
+
+#[test]
+fn a_view_or_a_stream_that_is_made_again_has_higher_revisions_and_other_ids() {
+    let (webhook, stream) = (Webhook::start(), usage("retention = '90d'"));
+    let meter = Meter::up(1, &[&stream]);
+    let file = meter.write("one.ndjson", &prompt(1, "11-05T10:00", "acme", 10).to_string());
+    let priced = |price: u32| {
+        meter.csv(&format!(
+            "CREATE MATERIALIZED VIEW cost WITH (webhook = '{}') AS SELECT sum(tokens * {price}) AS cost FROM usage",
+            webhook.url()
+        ));
+        let (id, row) = wait_for("the row", 30, || {
+            webhook.taken().into_iter().find(|(_, row)| row["cost"] == 10 * price)
+        });
+        (id, row["revision"].as_u64().unwrap())
+    };
+    meter.events(&["publish", "--from", &file]);
+    let first = priced(2);
+    meter.csv("DROP MATERIALIZED VIEW cost");
+    let second = priced(3);
+    meter.csv(&format!("DROP STREAM usage CASCADE; {stream}"));
+    meter.events(&["publish", "--from", &file]);
+    let third = priced(4);
+    assert!(first.1 < second.1 && second.1 < third.1 && third.1 < 1 << 53);
+    assert!(first.0 != second.0 && second.0 != third.0 && first.0 != third.0);
+    assert!(
+        webhook.taken().iter().all(|(_, row)| row["state"] == "open"),
+        "a drop makes no row final"
+    );
+}
+
+#[test]
+fn a_new_follower_gets_the_rows_whose_publications_are_retired() {
+    let meter = Meter::up(1, &[&usage("retention = '2d', horizon = '1h'"), HOURLY, TOTALS]);
+    let tail = |view, after: &str| {
+        meter.events(&["tail", view, "--no-follow", "--after", after]).json_lines()
+    };
+    let total = |rows: Vec<Value>| {
+        let last = rows.iter().map(|row| (row["key"].to_string(), row["tokens"].as_u64().unwrap()));
+        last.collect::<BTreeMap<_, _>>().values().sum::<u64>()
+    };
+    meter.post(&[prompt(0, "01-02T08:00", "quiet", 500)]);
+    for month in 2..=6 {
+        meter.post(&[prompt(month, &format!("0{month}-20T08:00"), "busy", 1)]);
+        meter.await_retirement(1);
+        for view in ["totals", "hourly"] {
+            wait_for("all rows", 30, || {
+                (total(tail(view, "0")) == u64::from(499 + month)).then_some(())
+            });
+        }
+    }
+    meter.events(&["check"]);
+    meter.events(&["stop", "--wait"]);
+    let rows = tail("hourly", "0");
+    let quiet = rows.iter().find(|row| row["subject"] == "quiet").unwrap();
+    assert!(
+        quiet["cursor"].as_str().unwrap().starts_with("4000000000000000."),
+        "it is of the baseline"
+    );
+    assert_eq!(quiet["state"], "final");
+    assert_eq!(tail("hourly", rows[0]["cursor"].as_str().unwrap())[0], rows[1]);
+    let sent = meter.cluster.http("node-1").events("/api/v1/streams/usage/hourly", None);
+    assert_eq!(sent.filter(|sent| sent.data.to_string().contains("quiet")).count(), 1);
+    assert_eq!(total(rows), 505);
 }

@@ -47,6 +47,11 @@ impl Cursor {
         at.map_or((0, 0), |at| (self.0[at].1, self.0[at].2))
     }
 
+    /// The edges on which it has a position.
+    pub fn edges(&self) -> impl Iterator<Item = Edge> {
+        self.0.iter().map(|(edge, ..)| *edge)
+    }
+
     /// Whether it is at least as far as another one on all edges.
     #[must_use]
     pub fn reaches(&self, other: &Self) -> bool {

@@ -87,7 +87,7 @@ impl<'c> Cursor<'c> {
         let (mut low, mut high) = (self.next_segment, self.segments());
         while high - low > 1 && !target.is_empty() {
             let middle = low.midpoint(high);
-            let first = || Ok(blocks_of(&self.load(middle)?)?.swap_remove(0).first);
+            let first = || self.first_key(middle);
             if self.run.fences.is_below(middle, target, first)? {
                 low = middle
             } else {
@@ -97,7 +97,12 @@ impl<'c> Cursor<'c> {
         Ok(low)
     }
 
-    fn segments(&self) -> usize {
+    /// The key with which a segment of the run begins.
+    pub(super) fn first_key(&self, segment: usize) -> Result<Bytes, TreeError> {
+        Ok(blocks_of(&self.load(segment)?)?.swap_remove(0).first)
+    }
+
+    pub(super) fn segments(&self) -> usize {
         self.entries.len() + self.run.resident.len()
     }
 

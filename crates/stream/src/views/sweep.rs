@@ -2,18 +2,14 @@
 
 use cortado_engine::view::View;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use super::cursor::Cursor;
 use super::error::TreeError;
+use super::revisions::{Label, state_of};
 use super::rows::Rows;
 use super::run::{Reading, Run};
 use super::scan::{Group, Scan};
 use crate::cut::Cut;
-use crate::rows::with_keys;
-
-/// The states of a row, in their order.
-const STATES: [&str; 3] = ["open", "closed", "final"];
 
 /// A step ends when its look-ups have opened so many blocks beyond one of each run. Queries wait for a step.
 const LOOKUP_BLOCKS: usize = 128;
@@ -37,7 +33,7 @@ impl Default for Progress {
 
 impl Progress {
     /// The first window that is not closed, and the first that is not final.
-    fn frontiers(self, view: &View) -> [i128; 2] {
+    pub(super) fn frontiers(self, view: &View) -> [i128; 2] {
         [self.closed_ms.max(self.final_ms), self.final_ms].map(|at| match at {
             i64::MIN => i64::MIN.into(),
             i64::MAX => i128::from(i64::MAX) + 1,
@@ -71,12 +67,12 @@ pub struct Swept {
 }
 
 impl Sweep {
-    /// Computes the next step for the view of this name. Only runs with changes are scanned; in the others, the
+    /// Computes the next step. Only runs with changes are scanned; in the others, the
     /// changed keys are looked up.
     ///
     /// # Errors
     /// If a run can't be read.
-    pub fn step(&self, name: &str, reading: Reading<'_>) -> Result<Swept, TreeError> {
+    pub fn step(&self, label: Label<'_>, reading: Reading<'_>) -> Result<Swept, TreeError> {
         let view = reading.view;
         let (before, now) = (self.since.frontiers(view), self.until.frontiers(view));
         let kept = self.purged_ms.map_or(i64::MIN, |at| view.first_open(at));
@@ -112,42 +108,8 @@ impl Sweep {
             read += group.bytes();
         }
         Ok(Swept {
-            rows: self.json(name, view, &rows, now)?,
+            rows: label.json(view, &rows, &self.cut, now)?,
             next: scan.peek().map(<[u8]>::to_vec),
         })
     }
-
-    fn json(
-        &self,
-        name: &str,
-        view: &View,
-        rows: &Rows<'_>,
-        frontiers: [i128; 2],
-    ) -> Result<Vec<String>, TreeError> {
-        let (groups, cut) = (rows.all(), self.cut.hash_text());
-        // A row may change its state without a new batch.
-        let revisions = self.cut.batches() * STATES.len() as u64..;
-        let end = |(state, revision)| {
-            format!(r#","revision":{revision},"cut":"{cut}","state":"{state}"}}"#)
-        };
-        let ends: Vec<_> = STATES.into_iter().zip(revisions).map(end).collect();
-        let mut json = Vec::with_capacity(groups.len());
-        view.json_rows(&groups, &mut |at, values, members| {
-            let key = Value::String(row_key(name, values)).to_string();
-            let end = &ends[state_of(frontiers, View::window_of(groups[at].0))];
-            json.push(["{", members, r#","key":"#, &key, end].concat());
-        })?;
-        Ok(json)
-    }
-}
-
-/// The `key` of a row of the view with this name: the same for all its revisions.
-#[must_use]
-pub fn row_key(name: &str, values: &[String]) -> String {
-    if values.is_empty() { name.to_owned() } else { with_keys([name, "/"].concat(), values) }
-}
-
-/// The place of a window's state in [`STATES`].
-fn state_of(frontiers: [i128; 2], window: i64) -> usize {
-    frontiers.iter().filter(|frontier| i128::from(window) < **frontier).count()
 }

@@ -14,6 +14,7 @@ use crate::{Compressed, Cut, StreamPlan};
 
 const HOUR: i64 = 3_600_000;
 const VIEW: ViewId = ViewId(1);
+const LABEL: Label<'_> = Label { name: "totals", base: 0 };
 const PLAN: &str = r#"
 name = "usage"
 stream = { id = false, time = "at", retention = "8d" }
@@ -145,7 +146,7 @@ impl Bench {
         let (progress, mut count) = (self.manifest.progress, 0);
         self.tree().begin_sweep(Cut::default(), progress);
         while let Some(sweep) = self.tree().sweep.clone() {
-            let Swept { rows, next } = self.read(|reading| sweep.step("totals", reading));
+            let Swept { rows, next } = self.read(|reading| sweep.step(LABEL, reading));
             count += rows.len();
             for row in rows.iter().map(|row| row.parse::<serde_json::Value>().unwrap()) {
                 let who = row["who"].as_i64().unwrap();
@@ -238,8 +239,7 @@ fn scattered_late_events_are_published_in_short_steps() {
     bench.tree().begin_sweep(Cut::default(), progress);
     let sweep = bench.tree().sweep.take().unwrap();
     // The bytes of this step would allow all rows.
-    let step =
-        bench.read(|reading| sweep.step("totals", Reading { step_bytes: 1 << 20, ..reading }));
+    let step = bench.read(|reading| sweep.step(LABEL, Reading { step_bytes: 1 << 20, ..reading }));
     assert!((64..=129).contains(&step.rows.len()) && step.next.is_some(), "{}", step.rows.len());
     assert_eq!(bench.publish(), 400);
 }
@@ -290,4 +290,35 @@ fn events_that_are_retired_early_do_not_shorten_a_view() {
     manifest.add_view(VIEW, 10 * HOUR, &|_| BatchSet::new());
     manifest.retire(96 * HOUR, 24 * HOUR, Cut::default());
     assert_eq!(manifest.trees[&VIEW].readable().expired_ms, Some(14 * HOUR));
+}
+
+#[test]
+fn a_baseline_has_each_key_once_wherever_its_reader_resumes() {
+    let mut bench = Bench::new();
+    for keys in [0..300, 250..400] {
+        bench.fold(keys.map(|who| Event { hour: 1, who, n: who }).collect());
+        bench.restart();
+    }
+    bench.publish();
+    let baseline =
+        |checkpoint_ms| Baseline::of(&bench.manifest, VIEW, Cut::default(), checkpoint_ms).unwrap();
+    // The cursor behind one baseline is before the next one.
+    let mut cursor = cortado_protocol::stream::Cursor::default();
+    for (baseline, most) in [(baseline(-1), usize::MAX), (baseline(0), 1)] {
+        let (mut totals, mut behind) = (Vec::new(), cursor.clone());
+        while let Some(rows) = bench.read(|reading| baseline.page(&mut behind, LABEL, reading)) {
+            for row in rows.iter().take(most) {
+                let json: serde_json::Value = row.json.parse().unwrap();
+                totals.push((json["who"].as_i64().unwrap(), json["n"].as_i64().unwrap()));
+                cursor.advance(row.edge, row.batch, row.row + 1);
+            }
+            if rows.len() >= most {
+                behind = cursor.clone();
+            }
+        }
+        totals.sort_unstable();
+        assert_eq!(totals, Vec::from_iter(bench.published.clone()));
+    }
+    assert!(cursor.of(Baseline::EDGE).0 > Baseline::batches(0).start, "it has several ranges");
+    assert!(Baseline::EDGE.is_output());
 }

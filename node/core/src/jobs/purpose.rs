@@ -4,6 +4,8 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::entry::Source;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stage::PieceAt;
+use cortado_protocol::stream::Cursor;
+use cortado_protocol::view::ViewId;
 use cortado_protocol::{EntryKey, JobId, NodeId, Slot};
 
 use crate::jobs::task::PlanKey;
@@ -38,6 +40,18 @@ pub(crate) struct Fetch {
     pub(crate) from: NodeId,
     pub(crate) job: JobId,
     pub(crate) round: u64,
+}
+
+/// A client that begins to read the rows of a view.
+#[derive(Debug)]
+pub(crate) struct Follower {
+    pub(crate) origin: Origin,
+    pub(crate) job: JobId,
+    pub(crate) view: ViewId,
+    /// Its position.
+    pub(crate) after: Cursor,
+    /// The position before the published rows that the newest checkpoint keeps.
+    pub(crate) kept_from: Cursor,
 }
 
 /// A node that waits for a part of a piece.
@@ -83,6 +97,8 @@ pub(crate) enum Purpose {
     Rows(Origin),
     /// A client wants the list of the views of a stream that has ended, or else a snapshot.
     EndedViews { origin: Origin, job: JobId, is_list: bool },
+    /// A new follower of a view needs the newest checkpoint.
+    Baseline(Box<Follower>),
     /// Rows of a stream for the webhook with this number.
     Deliver(JobId, u64),
     /// A client wants a row delivered again.

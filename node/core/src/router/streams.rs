@@ -8,13 +8,13 @@ use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
 use super::Core;
 use crate::clients::answers;
 use crate::effect::NotTaken;
-use crate::jobs::purpose::{Asked, Origin};
+use crate::jobs::purpose::{Asked, Follower, Origin};
 use crate::jobs::slot_tasks::{Kind, SlotRequest};
 use crate::jobs::task::TaskOutput;
 use crate::storage::replicate::Asker;
 use crate::streams::coordinator;
 use crate::streams::coordinator::barrier::Held;
-use crate::streams::coordinator::requests::Answer;
+use crate::streams::coordinator::requests::{self, Answer};
 use crate::streams::task::StreamOutput;
 
 impl Core {
@@ -76,6 +76,16 @@ impl Core {
                 self.streams.on_ended_views(&self.facts, &mut self.out, of, end, is_list)
             }
             failed => answers::on_rows(&mut self.out, of.0, failed),
+        }
+    }
+
+    /// The checkpoint was read for a new follower of a view.
+    pub(super) fn on_baseline(&mut self, follower: Follower, output: TaskOutput) {
+        match output {
+            TaskOutput::Stream(StreamOutput::Baseline(baseline)) => {
+                requests::on_baseline(&self.facts, &mut self.out, follower, baseline)
+            }
+            failed => answers::on_rows(&mut self.out, follower.origin, failed),
         }
     }
 

@@ -147,6 +147,7 @@ impl Core {
                 answers::on_stream_summary(&mut self.out, origin, output);
             }
             Purpose::Rows(origin) => answers::on_rows(&mut self.out, origin, output),
+            Purpose::Baseline(follower) => self.on_baseline(*follower, output),
             Purpose::EndedViews { origin, job, is_list } => {
                 self.on_ended_views((origin, job), is_list, output)
             }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cortado_protocol::JobId;
 use rand::RngExt;
 use rand::rngs::StdRng;
 
@@ -26,6 +27,9 @@ pub(super) const ATTEMPTS: u32 = 3;
 impl Webhook {
     /// A node sends a row.
     pub(crate) fn take(&mut self, rng: &mut StdRng, key: &str, row: &str) -> Result<(), String> {
+        // There is one stream, so its id tells no rows apart.
+        let behind_stream = key.split_once('/').filter(|(job, _)| job.parse::<JobId>().is_ok());
+        let key = behind_stream.map_or(key, |(_, rest)| rest);
         let new = || Sent { row: row.to_owned(), is_taken: false, refused: 0 };
         let sent = self.sent.entry(key.to_owned()).or_insert_with(new);
         if sent.row != row {

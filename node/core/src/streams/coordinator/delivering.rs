@@ -8,7 +8,7 @@ use std::time::Duration;
 use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::{Place, Row, StreamResponse};
-use cortado_protocol::{Coverage, Edge, JobId, content_hash};
+use cortado_protocol::{Coverage, Edge, JobId, Rules, content_hash};
 use cortado_stream::OutputBatch;
 
 use super::deliveries::{Deliveries, Delivery, Sending};
@@ -73,6 +73,8 @@ impl Stream {
         let brief = facts.jobs.get(job).and_then(|log| log.brief.as_ref());
         let is_admins =
             brief.is_some_and(|of| Caller::is_admins_stream(of.owner(), of.plan_name()));
+        // A stream that is made again repeats cuts and places. Earlier streams keep the ids that receivers know.
+        let names_stream = brief.is_some_and(|of| of.rules > Rules::V2);
         let is_halted = facts.jobs[job].stream().is_halted;
         for place in 0..self.deliveries.all.len() {
             let Deliveries { all, letters, .. } = &mut self.deliveries;
@@ -84,7 +86,7 @@ impl Stream {
             }
             of.advance();
             let target = Target { webhook: Arc::clone(&of.webhook), is_admins };
-            send_due(facts.now, out, (job, &target), of);
+            send_due(facts.now, out, (job, &target), names_stream, of);
             if !of.is_reading && of.has_room() && letters.len() < LETTERS {
                 let (number, after) = (of.number, of.ahead.clone());
                 let wanted =
@@ -245,15 +247,23 @@ impl Streams {
     }
 }
 
-/// Begins the attempts that are due.
-fn send_due(now: Duration, out: &mut Outbox, (job, target): (JobId, &Target), of: &mut Delivery) {
+/// Begins the attempts that are due. With `names_stream`, the id of each row begins with that of the stream.
+fn send_due(
+    now: Duration,
+    out: &mut Outbox,
+    (job, target): (JobId, &Target),
+    names_stream: bool,
+    of: &mut Delivery,
+) {
     let open = of.rows.iter_mut().filter(|sending| !sending.is_over && now >= of.paused_until);
     for sending in open.take(AT_ONCE) {
         sending.attempt.take_if(|(_, since)| now >= *since + PATIENCE);
         if sending.attempt.is_none() && now >= sending.due {
             let (ticket, target) = (out.fresh_id(), target.clone());
             sending.attempt = Some((ticket, now));
-            let (key, body) = (sending.key.clone(), sending.row.json.clone());
+            let key =
+                if names_stream { format!("{job}/{}", sending.key) } else { sending.key.clone() };
+            let body = sending.row.json.clone();
             out.effect(Effect::Deliver { ticket, job, target, key, body });
         }
     }

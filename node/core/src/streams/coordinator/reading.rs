@@ -151,5 +151,5 @@ pub(super) fn segments(
 ) -> Segments {
     let located = facts.located(job, runs.iter().flat_map(|run| &run.logged), SlotSet::META);
     let located = located.into_iter().map(|of| ((of.0.edge, of.0.number), of)).collect();
-    Segments { view: Arc::clone(view), located, step_bytes: facts.config.memory.view_step() }
+    Segments { job, view: Arc::clone(view), located, step_bytes: facts.config.memory.view_step() }
 }

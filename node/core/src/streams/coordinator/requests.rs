@@ -27,10 +27,12 @@ use crate::streams::log::StoredSet;
 use crate::streams::task::{OutputRun, RowsWanted, StreamTask};
 
 mod answer;
+mod followers;
 mod views;
 
 pub(crate) use answer::Answer;
 use answer::{not_ended, now, once_planned};
+pub(crate) use followers::on_baseline;
 
 /// Most publishers of a stream of which anything is kept, in all generations.
 const PUBLISHERS: usize = 10_000;
@@ -75,6 +77,9 @@ impl Streams {
                     let names = names.join(", ");
                     let message = format!("there is no output '{output}': expected {names}");
                     return now(ClientResponse::error(ErrorKind::NotFound, message));
+                }
+                if let Some(answer) = followers::begin(facts, out, (origin, job), &output, &after) {
+                    return answer;
                 }
                 let wanted = rows(facts, (job, output), after, self.all.get(&job));
                 out.run(
@@ -125,6 +130,7 @@ impl Streams {
                 return answer.map_or(Answer::Later, now);
             }
             StreamRequest::Cut { edge, batch } => {
+                let (edge, batch) = followers::batch_with_cut(facts, job, edge, batch);
                 let found = facts.located_at(job, edge, batch).filter(|_| edge.is_output());
                 let Some(located) = found else {
                     let message = "nothing was published under this number";

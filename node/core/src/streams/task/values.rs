@@ -8,7 +8,7 @@ use bytes::Bytes;
 use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::stream::{Cursor, Place, Row};
 use cortado_protocol::{Edge, Slot};
-use cortado_stream::views::{Absorbed, Merged, Page, Pinned};
+use cortado_stream::views::{Absorbed, Baseline, Merged, Page, Pinned};
 use cortado_stream::{
     Cut, DeadLetter, EncodedRound, Known, OutputBatch, OutputRow, Reason, StreamPlan, Touch,
     Wanted, WindowCount,
@@ -46,6 +46,8 @@ pub enum StreamOutput {
     Views(Option<Box<EncodedRound>>, Change),
     /// Rows of a view for a client.
     Page(Page),
+    /// The baseline of a view, unless the view is newer than the checkpoint.
+    Baseline(Option<Box<Baseline>>),
     /// The views of a stream that has ended, if it had columns.
     End(Option<Box<Pinned>>),
     /// Of [`super::StreamTask::Cut`].

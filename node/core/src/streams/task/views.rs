@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_protocol::view::PageRequest;
-use cortado_protocol::{Edge, Slot};
-use cortado_stream::views::{Compaction, Pinned, Readable, Reading, Sweep, TreeError, absorb};
+use cortado_protocol::stream::Cursor;
+use cortado_protocol::view::{PageRequest, ViewId};
+use cortado_protocol::{Edge, JobId, Slot};
+use cortado_stream::views::{
+    Baseline, Compaction, Label, Pinned, Readable, Reading, Sweep, TreeError, absorb, revision_base,
+};
 use cortado_stream::{Attachment, Cut, EncodedRound, OutputBatch, PackedRows};
 
-use super::outputs::read;
+use super::outputs::{read, round};
 use super::values::{Change, StreamOutput};
 use crate::storage::reading::{Records, Stop};
 use crate::storage::record::Located;
@@ -34,6 +37,19 @@ pub enum ViewTask {
     Page(Segments, Readable, PageRequest),
     /// Find the views of a stream that has ended, in the last batch of each edge of outputs.
     End(Vec<Located>),
+    /// Find the baseline of a view in the checkpoint with which these entries begin.
+    Checkpoint(Vec<Located>, ViewId),
+    /// Read rows of a baseline for a new follower.
+    Baseline {
+        /// Its segments.
+        segments: Segments,
+        /// The baseline.
+        baseline: Baseline,
+        /// The follower's position.
+        after: Cursor,
+        /// Where the follower goes on behind the baseline.
+        kept_from: Cursor,
+    },
 }
 
 /// The input of [`ViewTask::Absorb`].
@@ -50,6 +66,7 @@ pub struct Absorbing {
 /// A view, and where this node's log has the segments of some of its runs.
 #[derive(Debug)]
 pub struct Segments {
+    pub(crate) job: JobId,
     pub(crate) view: Arc<StoredView>,
     pub(crate) located: BTreeMap<(Edge, u64), Located>,
     pub(crate) step_bytes: usize,
@@ -65,6 +82,10 @@ impl From<TreeError> for Stop {
 }
 
 impl Segments {
+    fn label(&self) -> Label<'_> {
+        Label { name: &self.view.spec.name, base: revision_base(self.job, self.view.id) }
+    }
+
     fn read<T>(
         &self,
         records: &dyn Records,
@@ -99,7 +120,7 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
         ViewTask::Sweep(segments, sweep, pattern) => {
             let StoredView { id, spec, .. } = &*segments.view;
             let (swept, mut bytes) =
-                (segments.read(records, |reading| sweep.step(&spec.name, reading))?, 0);
+                (segments.read(records, |reading| sweep.step(segments.label(), reading))?, 0);
             let entries = swept.rows.split_inclusive(|row| {
                 bytes = bytes % ROWS_BYTES + row.len();
                 bytes >= ROWS_BYTES
@@ -115,6 +136,15 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
         ViewTask::Page(segments, view, PageRequest { range, from, .. }) => segments
             .read(records, |reading| view.page(&range, &from, reading))
             .map(StreamOutput::Page),
+        ViewTask::Checkpoint(entries, view) => baseline_in(round(&entries, records)?, view),
+        ViewTask::Baseline { segments, baseline, after: mut cursor, kept_from } => {
+            let rows = segments
+                .read(records, |reading| baseline.page(&mut cursor, segments.label(), reading))?;
+            if rows.is_none() {
+                cursor.join(&kept_from);
+            }
+            Ok(StreamOutput::Rows { rows: rows.unwrap_or_default(), cursor, ended: false, gone: 0 })
+        }
         ViewTask::End(ends) => {
             for located in &ends {
                 match read(located, records)?.batch {
@@ -130,6 +160,15 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
             Err(TreeError::Missing.into())
         }
     }
+}
+
+fn baseline_in(checkpoint: OutputBatch, view: ViewId) -> Result<StreamOutput, Stop> {
+    let Some(Attachment::Manifest { checkpoint_ms: Some(at_ms), manifest }) = checkpoint.attachment
+    else {
+        return Err(TreeError::Malformed.into());
+    };
+    let manifest = manifest.value().map_err(TreeError::from)?;
+    Ok(StreamOutput::Baseline(Baseline::of(&manifest, view, checkpoint.cut, at_ms).map(Box::new)))
 }
 
 fn attached(pattern: &OutputBatch, all: impl Iterator<Item = Attachment>) -> Option<EncodedRound> {

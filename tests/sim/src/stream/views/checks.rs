@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_protocol::stream::{EventCounts, Place, StreamStatus};
 use cortado_stream::key_of_view;
+use cortado_stream::views::Baseline;
 use serde_json::Value;
 
 use super::analyst::{Analyst, Answer, Followed, Reading};
@@ -61,7 +62,7 @@ impl Analyst {
                 .published(view)
                 .map_err(|wrong| format!("view {name}: {wrong}; {:?}", view.status))?;
             if view.definition.has_webhook {
-                view.rows.iter().try_for_each(|row| {
+                view.rows.iter().filter(|row| row.edge != Baseline::EDGE).try_for_each(|row| {
                     webhook.check(key_of_view(&row.json), &format!("{row:?}"))
                 })?;
             }
@@ -154,7 +155,7 @@ impl Checker<'_> {
         let (mut tables, mut published) = (BTreeMap::new(), Vec::new());
         for stored in all.into_values() {
             let row = Published::parse(&stored.json)?;
-            let cut = journal.cut_of(stored).filter(|cut| cut.hash_text() == row.cut);
+            let cut = journal.cut_of(stored, &row.cut);
             let cut = cut.ok_or_else(|| format!("{row:?} names another cut than its entry"))?;
             let expected =
                 tables.entry(row.cut.clone()).or_insert_with(|| as_of(cut)).get(&row.group);

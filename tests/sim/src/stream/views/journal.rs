@@ -8,6 +8,7 @@ use cortado_protocol::entry::{Entry, EntryHead};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::stream::{Cursor, Row, RowPages, Seal};
 use cortado_protocol::{Edge, META_SLOT, frame};
+use cortado_stream::views::Baseline;
 use cortado_stream::{Checkpoint, Cut, Fence, OutputBatch, OutputEntry};
 
 use super::model::Retirements;
@@ -41,9 +42,14 @@ impl Journal {
         }
     }
 
-    /// The cut of the entry that has a row.
-    pub(super) fn cut_of(&self, row: &Row) -> Option<&Cut> {
-        self.outputs.get(&(row.edge, row.batch)).map(|entry| &entry.batch.cut)
+    /// The cut of the entry that has a row, if it has this hash. A row of a baseline has no entry of its own.
+    pub(super) fn cut_of(&self, row: &Row, hash: &str) -> Option<&Cut> {
+        let place = (row.edge, row.batch);
+        let entries = match row.edge {
+            Baseline::EDGE => self.outputs.range(..),
+            _ => self.outputs.range(place..=place),
+        };
+        entries.map(|(_, entry)| &entry.batch.cut).find(|cut| cut.hash_text() == hash)
     }
 
     /// The checkpoints on which the last one before `limit_ms` builds.

@@ -9,10 +9,10 @@ use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::{SchemaFile, StreamResponse};
 use cortado_protocol::view::{
-    DEFINITION_BYTES, PageRequest, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec,
+    DEFINITION_BYTES, PageRequest, VIEWS, ViewRequest, ViewResponse, ViewSpec,
 };
 use cortado_protocol::{Coverage, Edge, JobId};
-use cortado_stream::views::{Manifest, Pinned};
+use cortado_stream::views::{Manifest, Pinned, next_view_id};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 
 use super::answer::{Answer, not_ended, now, once_planned};
@@ -159,7 +159,7 @@ impl Streams {
     }
 }
 
-fn run(out: &mut Outbox, job: JobId, task: ViewTask, purpose: Purpose) -> Answer {
+pub(super) fn run(out: &mut Outbox, job: JobId, task: ViewTask, purpose: Purpose) -> Answer {
     out.run(Task::Stream(job, StreamTask::Views(Box::new(task))), purpose);
     Answer::Later
 }
@@ -204,7 +204,7 @@ fn create(
     check_webhook(facts, log, &spec)?;
     // By the clock it also replaces a view of its name that was never acknowledged, and turns up later.
     let last = views.last_id().max(stream.last_view);
-    let view = ViewId(last.map_or(0, |last| last.0.saturating_add(1)).max(facts.wall_ms));
+    let view = next_view_id(last, facts.wall_ms, facts.has_protocol_24());
     stream.last_view = Some(view);
     stream.new_views.insert(view, spec.clone());
     Ok(JobEntry::View(view, spec))
