@@ -6,6 +6,7 @@ mod faults;
 mod guards;
 mod keys;
 mod meter;
+mod names;
 mod outputs;
 mod queries;
 mod replays;

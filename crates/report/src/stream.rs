@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cortado_protocol::job::{JobState, ListedJob};
+use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stream::{EventCounts, PublisherStatus, Refusal, StreamStatus};
 use cortado_protocol::view::ViewStatus;
 use cortado_protocol::{JobId, frame};
@@ -334,16 +335,25 @@ fn slowed(of: &PublisherStatus, sends: bool) -> Option<String> {
     })
 }
 
-/// The stream of a name: the one that runs, otherwise the newest. Of several that run under one name,
-/// which two clients can have started at once, all clients use the oldest. A client finds its own streams
-/// without its name before theirs ([`cortado_protocol::rights::Caller::stream_name`]); `me` is that name.
+/// The stream that a name stands for. A client finds its own streams without its name before theirs
+/// ([`Caller::stream_name`]), and before those of others; `me` is that name.
 #[must_use]
 pub fn newest<'s>(jobs: &'s [ListedJob], name: &str, me: &str) -> Option<&'s ListedJob> {
-    of_name(jobs, name).or_else(|| of_name(jobs, &format!("{me}:{name}")))
+    let own = Caller::new(me, Role::Client).stream_name(name);
+    current(jobs, |job| job.owner == me && job.plan == own).or_else(|| of_name(jobs, name))
 }
 
-fn of_name<'s>(jobs: &'s [ListedJob], name: &str) -> Option<&'s ListedJob> {
-    let streams = || jobs.iter().filter(|status| status.is_stream && status.plan == name);
+/// The stream with a full name. If an admin has used a name with the prefix of a client, that client can't take it over.
+#[must_use]
+pub fn of_name<'s>(jobs: &'s [ListedJob], name: &str) -> Option<&'s ListedJob> {
+    current(jobs, |job| job.plan == name && Caller::is_admins_stream(&job.owner, name))
+        .or_else(|| current(jobs, |job| job.plan == name))
+}
+
+/// Of the streams with one name, the one that runs, otherwise the newest. Of several that run, which two clients can
+/// have started at once, all clients use the oldest.
+fn current(jobs: &[ListedJob], has_name: impl Fn(&ListedJob) -> bool) -> Option<&ListedJob> {
+    let streams = || jobs.iter().filter(|status| status.is_stream && has_name(status));
     let running = streams().filter(|status| status.state == JobState::Running);
     running.min_by_key(|status| status.job).or_else(|| streams().max_by_key(|status| status.job))
 }

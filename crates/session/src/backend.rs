@@ -41,15 +41,10 @@ impl Backend {
 
     /// What has a name.
     pub(crate) async fn kind_of(&mut self, name: &str) -> Result<Option<Kind>, Error> {
-        if self.table_names().await?.iter().any(|table| table == name) {
-            return Ok(Some(Kind::Table));
+        match self {
+            Self::Local(local) => Ok(local.tables.contains_key(name).then_some(Kind::Table)),
+            Self::Remote(remote) => remote.kind_of(name).await,
         }
-        let Self::Remote(remote) = self else { return Ok(None) };
-        let directory = remote.directory().await?;
-        Ok(match directory.stream(name) {
-            Some(_) => Some(Kind::Stream),
-            None => directory.view(name).await?.map(|_| Kind::View),
-        })
     }
 
     /// The way to the cluster, if there is one.
@@ -77,7 +72,18 @@ impl Backend {
         Ok((Arc::clone(&remote.port), remote.directory().await?))
     }
 
+    /// The table that a name stands for in a statement.
     pub(crate) async fn table(&mut self, name: &str) -> Result<Option<StoredTable>, Error> {
+        if let Self::Remote(remote) = self
+            && remote.is_hidden(name).await?
+        {
+            return Ok(None);
+        }
+        self.listed_table(name).await
+    }
+
+    /// The table with a name, even if a stream or a view hides it.
+    pub(crate) async fn listed_table(&mut self, name: &str) -> Result<Option<StoredTable>, Error> {
         match self {
             Self::Local(local) => Ok(local.tables.get(name).cloned()),
             Self::Remote(remote) => remote.table(name).await,

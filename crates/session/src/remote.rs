@@ -15,6 +15,7 @@ use tokio::task::JoinHandle;
 
 use self::tables::Descriptions;
 use crate::job::{Done, Job, Purpose};
+use crate::kind::Kind;
 use crate::listener::{Event, Listener};
 use crate::port::Port;
 use crate::requests::{self, status_after};
@@ -84,8 +85,38 @@ impl Remote {
         Ok(self.states.as_deref().unwrap_or_default())
     }
 
+    /// The table with a name, or with `OWNER:NAME`. The caller's own comes first.
     async fn state(&mut self, name: &str) -> Result<Option<TableState>, Error> {
-        Ok(self.states().await?.iter().find(|state| state.name == name).cloned())
+        let me = self.port.caller().name.clone();
+        let is_qualified = |of: &TableState| name.split_once(':') == Some((&of.owner, &of.name));
+        let named = self.states().await?.iter().filter(|of| of.name == name || is_qualified(of));
+        Ok(named.max_by_key(|of| (of.owner == me && of.name == name, is_qualified(of))).cloned())
+    }
+
+    /// The owner of the table with a name, unless that is the caller.
+    pub(crate) async fn other_owner(&mut self, name: &str) -> Result<Option<String>, Error> {
+        let owner = self.state(name).await?.map(|state| state.owner);
+        Ok(owner.filter(|owner| *owner != self.port.caller().name))
+    }
+
+    /// What a name stands for. A client can give its table the name of a stream or a view that it does not see. So a
+    /// table comes first only for its owner, and last for all others.
+    pub(crate) async fn kind_of(&mut self, name: &str) -> Result<Option<Kind>, Error> {
+        let table = self.state(name).await?.filter(TableState::exists);
+        if table.as_ref().is_some_and(|table| table.owner == self.port.caller().name) {
+            return Ok(Some(Kind::Table));
+        }
+        let directory = self.directory().await?;
+        if directory.stream(name).is_some() {
+            return Ok(Some(Kind::Stream));
+        }
+        Ok(directory.view(name).await?.map(|_| Kind::View).or(table.map(|_| Kind::Table)))
+    }
+
+    /// Whether another owner has a table with a name that stands for a stream or a view.
+    pub(crate) async fn is_hidden(&mut self, name: &str) -> Result<bool, Error> {
+        Ok(self.other_owner(name).await?.is_some()
+            && self.kind_of(name).await?.is_some_and(|kind| kind != Kind::Table))
     }
 
     pub(crate) async fn table_names(&mut self) -> Result<Vec<String>, Error> {
@@ -111,6 +142,9 @@ impl Remote {
         listener: &dyn Listener,
     ) -> Result<bool, Error> {
         let Some(state) = self.state(name).await? else { return Ok(false) };
+        if self.is_hidden(name).await? {
+            return Ok(false);
+        }
         let has_ended = state.head.state.is_final();
         requests::delete(&*self.port, state.head.job, has_ended).await?;
         if let Err(error) = tables::delete_rest(&*self.port, &state).await {
@@ -156,7 +190,8 @@ impl Remote {
     /// Submits the load that creates a table. If the same load was begun before, this continues it.
     async fn submit_head(&mut self, job: &Job) -> Result<JobSpec, Error> {
         let name = job.prepared.plan.name();
-        let begun = self.state(name).await?.map(|state| state.head);
+        let begun = self.states().await?.iter().find(|state| state.name == name);
+        let begun = begun.map(|state| state.head.clone());
         if let Some(failed) = &begun
             && matches!(failed.state, JobState::Failed { .. } | JobState::Cancelled)
         {

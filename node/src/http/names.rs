@@ -13,7 +13,7 @@ use axum::response::Response;
 use cortado_protocol::JobId;
 use cortado_protocol::job::{JobState, ListedJob};
 use cortado_protocol::rights::{Caller, Right};
-use cortado_report::newest;
+use cortado_report::{newest, of_name};
 
 use super::answer::Refused;
 use super::jobs;
@@ -61,11 +61,8 @@ pub(super) async fn listed_now(
 
 fn pick(all: &[ListedJob], asker: Asker<'_>, name: &str) -> Result<ListedJob, Refused> {
     let stream = match asker {
-        // The list has the streams of all clients, and an admin's stream must not hide a client's own.
-        Asker::Caller(caller, _) => {
-            newest(all, &caller.stream_name(name), "").or_else(|| newest(all, name, &caller.name))
-        }
-        Asker::Publisher => newest(all, name, "").filter(|stream| stream.plan == name),
+        Asker::Caller(caller, _) => newest(all, name, &caller.name),
+        Asker::Publisher => of_name(all, name),
     };
     let stream =
         stream.ok_or_else(|| Refused::not_found(format!("there is no stream '{name}'")))?;

@@ -29,7 +29,7 @@ impl Session {
     pub(super) async fn show_tables(&mut self) -> Result<Answer, Error> {
         let mut rows = Vec::new();
         for name in self.backend.table_names().await? {
-            let Some(table) = self.backend.table(&name).await? else { continue };
+            let Some(table) = self.backend.listed_table(&name).await? else { continue };
             let bytes = table.loads.iter().map(|load| load.bytes).fold(0, u64::saturating_add);
             let counts =
                 [table.rows(), table.columns.len() as u64, bytes, table.loads.len() as u64];

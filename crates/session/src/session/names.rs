@@ -19,6 +19,11 @@ impl Session {
         if_not_exists: bool,
     ) -> Result<bool, Error> {
         let Some(found) = self.backend.kind_of(name).await? else { return Ok(true) };
+        if let (Kind::Table, Backend::Remote(remote)) = (found, &mut self.backend)
+            && let Some(owner) = remote.other_owner(name).await?
+        {
+            turn.listener.tell(Event::Warning(&format!("the table '{name}' belongs to '{owner}'")));
+        }
         let exists = format!("the {found} '{name}' exists");
         let advice = match found {
             _ if found != kind => format!("choose another name for the {kind}"),

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use cortado_engine::view::View;
 use cortado_protocol::JobId;
 use cortado_protocol::job::{JobState, ListedJob};
+use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::SchemaFile;
 use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse, ViewStatus};
-use cortado_report::newest;
+use cortado_report::{newest, of_name};
 use cortado_stream::{Columns, StreamPlan};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
@@ -164,8 +165,14 @@ impl Directory {
     }
 
     pub(crate) fn stream(&self, name: &str) -> Option<NamedStream> {
-        let has_data = |of: &&ListedJob| matches!(of.state, JobState::Running | JobState::Done);
-        let listed = self.newest(name).filter(has_data)?;
+        self.named(self.newest(name)?)
+    }
+
+    /// A stream with its name, if it has data.
+    fn named(&self, listed: &ListedJob) -> Option<NamedStream> {
+        if !matches!(listed.state, JobState::Running | JobState::Done) {
+            return None;
+        }
         let short = &listed.plan[prefix(&listed.plan).len()..];
         let name = if self.newest(short) == Some(listed) { short } else { &listed.plan };
         Some(NamedStream { name: name.to_owned(), listed: listed.clone() })
@@ -173,22 +180,26 @@ impl Directory {
 
     /// All streams, the oldest first.
     pub(crate) fn streams(&self) -> Vec<NamedStream> {
-        let named = |job: &ListedJob| self.stream(&job.plan).filter(|of| of.job() == job.job);
-        self.jobs.iter().filter_map(named).collect()
+        let has_name = |job: &&ListedJob| {
+            [self.newest(&job.plan), of_name(&self.jobs, &job.plan)].contains(&Some(*job))
+        };
+        self.jobs.iter().filter(has_name).filter_map(|job| self.named(job)).collect()
     }
 
     /// All jobs that have had a name. The one that has it now is the last.
     pub(crate) fn jobs_of(&self, name: &str) -> Vec<ListedJob> {
         let Some(last) = self.newest(name) else { return Vec::new() };
         let earlier = self.jobs.iter().filter(|of| of.plan == last.plan && of.job != last.job);
-        earlier.chain([last]).cloned().collect()
+        let is_admins = |of: &ListedJob| Caller::is_admins_stream(&of.owner, &of.plan);
+        earlier.filter(|of| is_admins(of) == is_admins(last)).chain([last]).cloned().collect()
     }
 
-    /// The view with a name. If two clients have given it to two views at once, that of the older stream has it.
+    /// The view with a name. Of two such views, the caller's own has it, or else that of the older stream.
     pub(crate) async fn view(&self, name: &str) -> Result<Option<NamedView>, Error> {
         let (owner, bare) = name.split_at(prefix(name).len());
         let mut streams = self.streams();
         streams.retain(|of| prefix(&of.name) == owner || prefix(&of.listed.plan) == owner);
+        streams.sort_by_key(|of| of.listed.owner != self.cluster.caller().name);
         Ok(self.views_of(streams).await?.into_iter().find(|view| view.status.name == bare))
     }
 
