@@ -47,7 +47,7 @@ impl AuditFile {
         let transaction = db.transaction().map_err(failed)?;
         let mut adding = Adding::new(&transaction, plan, *keeps_whole_events).map_err(failed)?;
         let mut rekeying = Rekeying::begin(&transaction, plan, &mut known).map_err(failed)?;
-        let mut document = Document::default();
+        let mut document = Document::exact();
         for event in events {
             let json = document.read(&event.raw).map_err(|error| {
                 let (batch, position) = (event.batch, event.position);
@@ -214,7 +214,7 @@ impl<'t> Adding<'t> {
             match value.and_then(Node::text) {
                 Some(text) => self.insert.raw_bind_parameter(at, text)?,
                 None => {
-                    self.insert.raw_bind_parameter(at, sql_of(value.map(Node::value).as_ref()))?
+                    self.insert.raw_bind_parameter(at, value.map_or(Sql::Null, exact_sql_of))?
                 }
             }
         }
@@ -247,6 +247,25 @@ impl<'t> Adding<'t> {
             }
         };
         metrics.iter().try_for_each(|metric| self.contribute.execute([*metric, event]).map(drop))
+    }
+}
+
+/// The value of a column that copies a field of an event. A number that SQLite would round stays a text.
+fn exact_sql_of(field: Node<'_>) -> Sql {
+    let value = field.value();
+    if value.is_null() || value.is_boolean() || value.is_string() || value.is_i64() {
+        return sql_of(Some(&value));
+    }
+    let mut json = Vec::new();
+    field.write(&mut json);
+    let json = String::from_utf8_lossy(&json).into_owned();
+    let digits = |number: &str| {
+        let mantissa = number.split(['e', 'E']).next().unwrap_or_default();
+        mantissa.replace(['-', '.'], "").trim_matches('0').to_owned()
+    };
+    match json.parse::<f64>() {
+        Ok(float) if digits(&format!("{float:e}")) == digits(&json) => float.into(),
+        _ => json.into(),
     }
 }
 

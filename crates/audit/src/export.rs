@@ -3,8 +3,9 @@
 
 use std::path::Path;
 
+use cortado_json::Document;
 use cortado_stream::StreamPlan;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::error::AuditError;
 use crate::file::AuditFile;
@@ -27,7 +28,7 @@ impl AuditFile {
     /// If SQLite can't read the file, or an event is no JSON.
     pub fn export<E>(
         &self,
-        mut visit: impl FnMut(Value) -> Result<(), E>,
+        mut visit: impl FnMut(String) -> Result<(), E>,
     ) -> Result<Result<(), E>, AuditError> {
         let mut all = self.sql(self.db.prepare(
             "SELECT publisher, generation, batch, position, contribution_type, payload_json
@@ -42,14 +43,24 @@ impl AuditFile {
                 String,
                 String,
             ) = self.sql(row)?;
-            let event: Value = serde_json::from_str(&raw)
-                .map_err(|error| AuditError::Other(format!("an event can't be read: {error}")))?;
-            let line = json!({ "publisher": publisher, "generation": generation, "batch": batch,
-                               "position": position, "contribution_type": kind, "event": event });
+            let (kind, publisher) = (Value::from(kind), Value::from(publisher));
+            let event = compact(&raw)?;
+            let line = format!(
+                "{{\"batch\":{batch},\"contribution_type\":{kind},\"event\":{event},\
+                 \"generation\":{generation},\"position\":{position},\"publisher\":{publisher}}}"
+            );
             if let Err(error) = visit(line) {
                 return Ok(Err(error));
             }
         }
         Ok(Ok(()))
     }
+}
+
+/// An event on one line, with its numbers as they were sent.
+fn compact(raw: &str) -> Result<String, AuditError> {
+    let (mut document, mut json) = (Document::exact(), Vec::with_capacity(raw.len()));
+    let unreadable = |error| AuditError::Other(format!("an event can't be read: {error}"));
+    document.read(raw.as_bytes()).map_err(unreadable)?.write(&mut json);
+    Ok(String::from_utf8_lossy(&json).into_owned())
 }

@@ -282,3 +282,33 @@ fn a_late_event_neither_counts_nor_displaces_the_one_that_came_in_time() {
     file.add_events(&in_time, &[later(event(1, 0, "x", "pending"), -60_000)], 2).unwrap();
     assert_eq!(kinds(), ["conflict", "conflict", "too_late", "too_late", "counted"]);
 }
+
+#[test]
+fn payloads_columns_and_exports_keep_every_digit() {
+    let long = [
+        "987654321098.765432",
+        "2.000000000000000007",
+        "18446744073709551615",
+        "1e-400",
+        "[0.10000000000000000001]",
+    ];
+    let short = [("0.250", json!(0.25)), ("-9007199254740993", json!(-9_007_199_254_740_993_i64))];
+    for (number, column) in long.map(|number| (number, json!(number))).into_iter().chain(short) {
+        let folder = tempfile::tempdir().unwrap();
+        let (path, payload) = (folder.path().join("a.db"), format!(r#"{{"n":{number}}}"#));
+        let line = format!(r#"{{"correlation_id":{number},"payload":{payload}}}"#);
+        let events = [StoredEvent { raw: line.clone().into(), ..event(0, 0, "x", "") }];
+        let mut file = AuditFile::open(&path, "job", &plan()).unwrap();
+        file.add_events(&publisher("p"), &events, 1).unwrap();
+        assert_eq!(
+            all(&path, "SELECT correlation_id, payload_json FROM events_in"),
+            [[column, json!(payload)]]
+        );
+
+        let mut file = AuditFile::for_export(&folder.path().join("b.db"), "job", &plan()).unwrap();
+        file.add_events(&publisher("\"p"), &events, 1).unwrap();
+        let first = file.export(Err).unwrap().unwrap_err();
+        assert!(first.contains(&line), "{first}");
+        assert_eq!(first.parse::<Value>().unwrap()["publisher"], "\"p");
+    }
+}

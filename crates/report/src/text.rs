@@ -3,15 +3,21 @@
 use std::collections::BTreeMap;
 
 use cortado_protocol::stream::Row;
+use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
 /// What a row says; `None` if it is no JSON object.
 #[must_use]
 pub fn object_of(row: &Row) -> Option<Map<String, Value>> {
-    match serde_json::from_str(&row.json) {
-        Ok(Value::Object(object)) => Some(object),
-        _ => None,
+    let mut object: Map<String, Value> = serde_json::from_str(&row.json).ok()?;
+    if object.values().any(Value::is_f64) {
+        // The parser may miss the last digit of a long float, such as an alert's probability.
+        let texts: BTreeMap<String, &RawValue> = serde_json::from_str(&row.json).ok()?;
+        for (name, value) in object.iter_mut().filter(|(_, value)| value.is_f64()) {
+            *value = texts.get(name)?.get().parse::<f64>().ok()?.into();
+        }
     }
+    Some(object)
 }
 
 /// The text in a field of a row.
@@ -51,4 +57,20 @@ pub fn has_lists(row: &Map<String, Value>) -> bool {
 /// Takes the lists of events out of a row.
 pub fn strip_lists(row: &mut Map<String, Value>) {
     row.retain(|field, _| !LISTS.contains(&field.as_str()));
+}
+
+#[cfg(test)]
+mod tests {
+    use cortado_protocol::Edge;
+
+    use super::*;
+
+    #[test]
+    fn a_float_is_read_as_it_was_published() {
+        for divisor in 1..200 {
+            let json = serde_json::json!({ "probability": 1e-9 / f64::from(divisor) }).to_string();
+            let row = Row { edge: Edge::JOB, batch: 0, row: 0, json };
+            assert_eq!(Value::from(object_of(&row).unwrap()).to_string(), row.json);
+        }
+    }
 }

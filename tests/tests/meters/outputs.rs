@@ -121,3 +121,37 @@ fn a_new_follower_gets_the_rows_whose_publications_are_retired() {
     assert_eq!(sent.filter(|sent| sent.data.to_string().contains("quiet")).count(), 1);
     assert_eq!(total(rows), 505);
 }
+
+#[test]
+fn every_way_out_keeps_all_digits() {
+    let (webhook, amount) = (Webhook::start(), "987654321098.765432");
+    let view = format!(
+        "CREATE MATERIALIZED VIEW cost WITH (webhook = '{}') AS SELECT price, sum(price) AS cost FROM usage GROUP BY ALL",
+        webhook.url()
+    );
+    let meter = Meter::up(1, &[&usage("retention = '90d'"), &view]);
+    let events = [prompt(1, "11-05T10:00", "acme", 1), prompt(2, "11-05T10:00", "acme", "dead")];
+    let body = Value::from(events).to_string().replace("\"0.001\"", amount);
+    assert_eq!(meter.send("POST", "streams/usage/events", &body).json()["dead_count"], 1);
+    meter.events(&["stop", "--wait"]);
+    let written = |command: &str, option: &str| {
+        let file = meter.write("out.ndjson", "");
+        meter.events(&[command, option, &file]);
+        std::fs::read_to_string(file).unwrap()
+    };
+    let letter = meter.events(&["dead", "--json"]).json();
+    let dead_id = letter["dead_id"].as_str().unwrap();
+    for text in [
+        written("audit", "--jsonl"),
+        meter.events(&["audit", "--sql", "SELECT payload_json FROM events_in"]).stdout,
+        meter.events(&["tail", "cost"]).json_lines()[0]["cost"].to_string(),
+        meter.events(&["dead", "show", dead_id]).stdout,
+        letter.to_string(),
+        meter.send("GET", &format!("streams/usage/dead/{dead_id}"), "").json().to_string(),
+        meter.rows("SELECT price FROM usage").to_string(),
+        webhook.taken()[0].1["cost"].to_string(),
+    ] {
+        assert!(text.contains(amount), "{text}");
+    }
+    assert_eq!(meter.events(&["trace", &format!("cost/{amount}")]).stdout, "api/1\n");
+}
