@@ -11,3 +11,4 @@ mod outputs;
 mod queries;
 mod replays;
 mod retention;
+mod warnings;

@@ -231,6 +231,12 @@ impl Plan {
         self.compiled.ranges.times.get(stream).cloned().unwrap_or(ALL_TIMES)
     }
 
+    /// Whether it reads the column with this place of the stream with this name.
+    #[must_use]
+    pub fn reads_column(&self, stream: &str, place: usize) -> bool {
+        self.compiled.ranges.columns.get(stream).is_some_and(|read| read.contains(&place))
+    }
+
     /// The table that it loads.
     #[must_use]
     pub fn target(&self) -> Option<&str> {

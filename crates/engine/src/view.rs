@@ -9,6 +9,7 @@
 
 mod attempt;
 mod compiled;
+mod copies;
 mod counter;
 mod definition;
 mod draft;
@@ -27,6 +28,7 @@ mod value_reader;
 mod window;
 
 pub use self::compiled::View;
+pub use self::copies::Freshness;
 pub use self::draft::Draft;
 pub use self::folder::{EmitState, Folder};
 pub use self::json::{EmitRow, is_text_in_json};

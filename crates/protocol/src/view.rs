@@ -135,7 +135,8 @@ pub struct ViewStatus {
     pub expired_ms: Option<i64>,
     /// All rows that had changed as of this cut are published (postcard). Rows of a later cut may be under way.
     pub published: Bytes,
-    /// Events that it leaves out, because one of its expressions can't be computed for them.
+    /// Events that it leaves out, because one of its expressions can't be computed for them, and events with
+    /// a stored value that an added column can't read.
     pub failed: u64,
     /// Why that is so for one of them.
     pub error: Option<String>,

@@ -1,7 +1,9 @@
 //! Runs statements one after the other.
 
 mod describing;
+mod joins;
 mod loading;
+mod misfits;
 mod names;
 mod planning;
 mod queries;

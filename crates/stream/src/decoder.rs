@@ -1,15 +1,34 @@
 //! Decodes stored events into the engine's columns.
 
-use cortado_engine::DeltaError;
 use cortado_engine::view::{EventChunk, EventColumn, EventRows, Value};
+use cortado_engine::{DeltaError, Type};
 use cortado_json::Document;
 
 use crate::plan::{Column, Columns};
+
+/// How the name of a [`misfit_marker`] begins.
+const MARKER: &str = "misfit of ";
+
+/// A column that is true where the column with this name has a stored value that does not fit, and null elsewhere.
+/// A scan can read it since protocol 24.
+#[must_use]
+pub fn misfit_marker(column: &str) -> EventColumn {
+    EventColumn { name: format!("{MARKER}{column}"), ty: Type::Bool }
+}
+
+/// A stored value that does not fit its column.
+pub(crate) struct Misfit<'c> {
+    /// The number of its event in the chunk.
+    pub(crate) event: usize,
+    pub(crate) pane: i64,
+    pub(crate) column: &'c Column,
+}
 
 /// Collects some columns of events. A value that does not fit is null: its event is older than the column.
 pub struct Decoder<'c> {
     inputs: Vec<Input<'c>>,
     rows: EventRows,
+    misfits: Vec<Misfit<'c>>,
     /// The memory for the next event.
     spare: Document<'static>,
 }
@@ -18,6 +37,8 @@ pub struct Decoder<'c> {
 struct Input<'c> {
     column: &'c Column,
     is_time: bool,
+    /// Whether its [`misfit_marker`] is wanted instead of its value.
+    is_marker: bool,
     buffer: Vec<u8>,
 }
 
@@ -29,10 +50,20 @@ impl<'c> Decoder<'c> {
     pub fn new(columns: &'c Columns, wanted: &[EventColumn]) -> Result<Self, String> {
         let input = |wanted: &EventColumn| {
             let is_time = columns.time() == Some(&wanted.name);
-            Ok(Input { column: columns.input(wanted)?, is_time, buffer: Vec::new() })
+            let marked = wanted.name.strip_prefix(MARKER).and_then(|name| columns.get(name));
+            let (column, is_marker) = match (columns.input(wanted), marked) {
+                (Err(_), Some(marked)) if wanted.ty == Type::Bool => (marked, true),
+                (column, _) => (column?, false),
+            };
+            Ok(Input { column, is_time, is_marker, buffer: Vec::new() })
         };
         let inputs = wanted.iter().map(input).collect::<Result<_, String>>()?;
-        Ok(Self { inputs, rows: EventRows::new(wanted), spare: Document::exact() })
+        Ok(Self {
+            inputs,
+            rows: EventRows::new(wanted),
+            misfits: Vec::new(),
+            spare: Document::exact(),
+        })
     }
 
     /// Adds the event with this time and this line.
@@ -46,10 +77,17 @@ impl<'c> Decoder<'c> {
         }
         let mut document = std::mem::replace(&mut self.spare, Document::exact());
         let event = document.read(line).map_err(|_| DeltaError::Malformed("line of an event"))?;
-        let values = self.inputs.iter_mut().map(|input| {
-            let value = input.column.read(event, &mut input.buffer).unwrap_or(Value::Null);
-            if input.is_time { time_of(value, at_ms) } else { value }
-        });
+        let number = self.rows.len();
+        let values =
+            self.inputs.iter_mut().map(|input| match input.column.read(event, &mut input.buffer) {
+                value if input.is_time => time_of(value.unwrap_or(Value::Null), at_ms),
+                value if input.is_marker => value.map_or(Value::Number(1), |_| Value::Null),
+                Some(value) => value,
+                None => {
+                    self.misfits.push(Misfit { event: number, pane, column: input.column });
+                    Value::Null
+                }
+            });
         self.rows.push(pane, values);
         self.spare = document.recycle();
         Ok(())
@@ -69,7 +107,12 @@ impl<'c> Decoder<'c> {
 
     /// Takes the events that were added.
     pub fn take(&mut self) -> EventChunk {
-        self.rows.take()
+        self.take_with_misfits().0
+    }
+
+    /// The same, and the values that became null, in the order of their events.
+    pub(crate) fn take_with_misfits(&mut self) -> (EventChunk, Vec<Misfit<'c>>) {
+        (self.rows.take(), std::mem::take(&mut self.misfits))
     }
 }
 

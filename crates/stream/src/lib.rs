@@ -60,7 +60,7 @@ pub use compressed::Compressed;
 pub use counting::Counting;
 pub use cut::Cut;
 pub use ddl::{alter, plan_of, slots_of_stream};
-pub use decoder::Decoder;
+pub use decoder::{Decoder, misfit_marker};
 pub use dedup::SlotIds;
 pub use defect::Defect;
 pub use delivery::{failed_row, for_readers, key_of, key_of_view};

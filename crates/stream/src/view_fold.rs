@@ -11,7 +11,7 @@ use cortado_engine::{FinalError, Scratch};
 use cortado_protocol::{Slot, frame};
 
 use crate::batch_set::{batch_of, contains};
-use crate::decoder::Decoder;
+use crate::decoder::{Decoder, Misfit};
 use crate::dedup::{Dedup, Role, Sighting};
 use crate::delta::Delta;
 use crate::event::Facts;
@@ -176,7 +176,7 @@ impl Views<'_> {
         if self.decoder.is_empty() {
             return Ok(());
         }
-        let (chunk, adds) = (self.decoder.take(), effect == Effect::Adds);
+        let ((chunk, misfits), adds) = (self.decoder.take_with_misfits(), effect == Effect::Adds);
         for (at, folder) in self.folders.iter_mut().enumerate() {
             let Ok(folder) = folder else { continue };
             let (partials, of_view) = (&mut state.partials[at], &mut state.folded.views[at]);
@@ -190,8 +190,30 @@ impl Views<'_> {
                     .into_iter()
                     .for_each(|(pane, events)| *of_view.failed.entry(pane).or_default() += events);
                 of_view.error = of_view.error.take().or(error);
+                count_misfits(of_view, self.views[at], folder, &misfits);
             }
         }
         Ok(self.scratch.between()?)
+    }
+}
+
+/// Counts the events of the last chunk as failed that a view has folded without one of their values.
+fn count_misfits(
+    folded: &mut FoldedView,
+    view: &View,
+    folder: &Folder<'_>,
+    misfits: &[Misfit<'_>],
+) {
+    let is_lost = |of: &&Misfit<'_>| {
+        !folder.has_left_out(of.event)
+            && view.inputs().iter().any(|input| input.name == of.column.name())
+    };
+    let by_event = misfits.chunk_by(|a, b| a.event == b.event);
+    for Misfit { pane, column, .. } in by_event.filter_map(|of| of.iter().find(is_lost)) {
+        *folded.failed.entry(*pane).or_default() += 1;
+        folded.error.get_or_insert_with(|| {
+            let (name, ty) = (column.name(), column.spelling());
+            format!("a stored value of the added column '{name}' is no {ty}, and counts as null")
+        });
     }
 }

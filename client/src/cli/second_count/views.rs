@@ -135,9 +135,11 @@ impl Source<'_> {
             };
             let totals = self.recount(&published, drop, visit).await?;
             for (Published { status, .. }, (name, verdict)) in published.iter().zip(&mut verdicts) {
+                // Nodes before protocol 24 count no misfits.
+                let expected = verdict.failed..=verdict.failed + verdict.misfits;
                 if extent.has_ended
                     && extent.retired_ms.is_none()
-                    && status.failed != verdict.failed
+                    && !expected.contains(&status.failed)
                 {
                     let (published, recounted) = (status.failed.into(), verdict.failed.into());
                     verdict.wrong.push(Difference {
@@ -196,7 +198,7 @@ impl Compared {
     }
 
     pub(super) fn json(&self) -> Value {
-        let view = |(name, of): &(String, Verdict)| json!({ "name": name, "rows": of.compared, "skipped": of.skipped, "pending": of.pending, "failed": of.failed });
+        let view = |(name, of): &(String, Verdict)| json!({ "name": name, "rows": of.compared, "skipped": of.skipped, "pending": of.pending, "failed": of.failed, "unreadable": of.misfits });
         self.verdicts.iter().map(view).collect()
     }
 
@@ -207,6 +209,7 @@ impl Compared {
                 (of.skipped, "rows were skipped because events of their windows are retired"),
                 (of.pending, "rows wait for their next revision"),
                 (of.failed, "events fail"),
+                (of.misfits, "events have a value that an added column can't read"),
             ];
             let remarks = remarks.into_iter().filter(|(count, _)| *count > 0);
             let remarks: String =

@@ -27,6 +27,7 @@ pub(super) struct Definition {
     pub(super) columns: Vec<Field>,
     /// The column with the time of an event.
     pub(super) time: Option<String>,
+    /// The joined tables, and behind them [their fingerprints](super::copies).
     pub(super) tables: Vec<Frozen>,
 }
 

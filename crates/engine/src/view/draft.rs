@@ -48,6 +48,13 @@ impl Draft {
         }))
     }
 
+    /// Lets the view tell later whether its tables are still as in this catalog; see [`View::freshness`].
+    #[must_use]
+    pub fn with_fingerprints(mut self, catalog: &Catalog) -> Self {
+        self.0.add_fingerprints(catalog);
+        self
+    }
+
     /// The key of its stream in the catalog.
     #[must_use]
     pub fn stream(&self) -> &str {
@@ -66,7 +73,7 @@ impl Draft {
                 place: None,
             }
         };
-        self.0.tables.iter().map(query).collect()
+        self.0.copies().map(query).collect()
     }
 
     /// The definition, given the result file of each of the [`Draft::queries`].
@@ -78,8 +85,9 @@ impl Draft {
     }
 
     fn encode(mut self, results: Vec<impl BufRead>) -> Result<Bytes, String> {
-        if results.len() != self.0.tables.len() {
-            return Err(format!("the view needs the rows of {} tables", self.0.tables.len()));
+        let tables = self.0.copies().count();
+        if results.len() != tables {
+            return Err(format!("the view needs the rows of {tables} tables"));
         }
         for (table, result) in self.0.tables.iter_mut().zip(results) {
             table.rows = freeze(table, result)

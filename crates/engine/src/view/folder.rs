@@ -88,6 +88,12 @@ impl<'v> Folder<'v> {
         Ok(())
     }
 
+    /// Whether the last [`Folder::add`] has left out the event with this number.
+    #[must_use]
+    pub fn has_left_out(&self, event: usize) -> bool {
+        self.attempt.failed.get(event) == Some(&true)
+    }
+
     /// By pane, how many events were left out since the last call, and why one of them was.
     pub fn take_failed(&mut self) -> (BTreeMap<i64, u64>, Option<String>) {
         (std::mem::take(&mut self.failed), self.attempt.error.take())

@@ -12,7 +12,7 @@ use crate::wire::DeltaError;
 /// A chunk as bytes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Encoded {
-    rows: u64,
+    pub(super) rows: u64,
     bytes: Bytes,
 }
 

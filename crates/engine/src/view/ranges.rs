@@ -24,6 +24,8 @@ pub(crate) struct Ranges {
     pub(crate) keys: BTreeMap<String, KeyRange>,
     /// In milliseconds since the Unix epoch.
     pub(crate) times: BTreeMap<String, Range<i64>>,
+    /// The places of the columns that are read of each stream.
+    pub(crate) columns: BTreeMap<String, BTreeSet<usize>>,
 }
 
 /// A scan, and the conditions that all its rows have to meet.
@@ -45,7 +47,11 @@ impl Ranges {
                     let scan = Filtered { columns, conditions, scalars: &plan.scalars };
                     match &plan.tables[*table] {
                         Table::View(view) => ranges.add_keys(&view.name, scan.keys(view)),
-                        Table::Stream(stream) => ranges.add_times(&stream.name, scan.times(stream)),
+                        Table::Stream(stream) => {
+                            ranges.add_times(&stream.name, scan.times(stream));
+                            let read = ranges.columns.entry(stream.name.clone()).or_default();
+                            read.extend(columns.iter().map(|(_, place)| place));
+                        }
                         Table::Stored(_) => {}
                     }
                 }

@@ -73,6 +73,8 @@ impl Session {
             let read = sources.read(&*port, &prepared.plan, &self.options.temporary, turn.listener);
             if let Some(pages) = read.await? {
                 let prepared = prepare_again(turn, name, &work, &sources.catalog)?;
+                self.warn_of_stale_joins(turn, &sources).await?;
+                self.warn_of_misfits(turn, &sources, &prepared.plan).await?;
                 return Ok(Ready { prepared, work, sources, pages });
             }
             self.backend.remote()?.forget_streams();
@@ -134,7 +136,7 @@ impl Session {
     }
 }
 
-fn prepare_again(
+pub(super) fn prepare_again(
     turn: Turn<'_>,
     name: &str,
     work: &Work,

@@ -60,11 +60,12 @@ impl Session {
                            as the stream keeps the window's events";
             turn.listener.tell(Event::Warning(warning));
         }
+        let draft = draft.with_fingerprints(&sources.catalog);
         let spec = ViewSpec { definition: self.define(turn, draft).await?, ..spec };
         requests::record(&*port, stream.job(), ViewRequest::Create(spec)).await?;
         for table in sources.catalog.stored.keys() {
             let note = format!(
-                "the view keeps the present rows of the table '{table}', and ignores later changes"
+                "the view keeps the present rows of the table '{table}', and its queries warn of later changes"
             );
             turn.listener.tell(Event::Note(&note));
         }

@@ -19,7 +19,7 @@ pub(crate) fn of_view(
         let events = if status.failed == 1 { "event" } else { "events" };
         let example = status.error.as_ref().map_or(String::new(), |error| format!(": {error}"));
         warnings.push(format!(
-            "the view '{name}' leaves out {} {events} for which its query fails{example}",
+            "the view '{name}' leaves out {} {events}, wholly or in part{example}",
             grouped(status.failed)
         ));
     }

@@ -41,6 +41,8 @@ pub struct Verdict {
     pub pending: u64,
     /// Events that count, and for which an expression of the view fails.
     pub failed: u64,
+    /// Other events that count, and have a value that does not fit its column.
+    pub misfits: u64,
     /// Rows that are wrong as of their own cuts.
     pub wrong: Vec<Difference>,
     /// Keys that lack a row, or a revision, that should be published.
@@ -81,9 +83,11 @@ impl<'r> RecountedView<'r, '_> {
         let settled = if extent.has_ended { whole } else { self.settled };
         let groups = self.groups(extent.times.as_ref())?;
         let mut verdict = self.check_keys(&groups, extent);
-        verdict.failed =
-            self.partials.failed.iter().filter(|event| self.events.counts(**event, whole)).count()
-                as u64;
+        let counted = |events: &[usize]| {
+            events.iter().filter(|event| self.events.counts(**event, whole)).count() as u64
+        };
+        (verdict.failed, verdict.misfits) =
+            (counted(&self.partials.failed), counted(&self.partials.misfits));
         let (mut published, mut behind) = (Vec::new(), Vec::new());
         let is_whole = self.wholeness(extent);
         for group in &groups {

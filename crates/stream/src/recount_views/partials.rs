@@ -29,6 +29,8 @@ pub struct Partials<'v> {
     pub(super) states: Vec<u8>,
     /// The events for which an expression fails.
     pub(super) failed: Vec<usize>,
+    /// The other events with a value that does not fit its column.
+    pub(super) misfits: Vec<usize>,
 }
 
 impl<'v> Partials<'v> {
@@ -45,6 +47,7 @@ impl<'v> Partials<'v> {
             by_key: HashMap::new(),
             states: Vec::new(),
             failed: Vec::new(),
+            misfits: Vec::new(),
         })
     }
 
@@ -65,12 +68,16 @@ impl<'v> Partials<'v> {
     }
 
     fn fold(&mut self) -> Result<(), FinalError> {
-        self.folder.add(&self.decoder.take(), &mut |key, event, state| {
+        let (events, mut misfits) = self.decoder.take_with_misfits();
+        self.folder.add(&events, &mut |key, event, state| {
             let start = self.states.len();
             self.states.extend_from_slice(state);
             let partials = self.by_key.entry_ref(key).or_insert_with(|| Vec::with_capacity(1));
             partials.push(Partial { event: event as usize, state: start..self.states.len() });
         })?;
+        misfits.dedup_by_key(|of| of.event);
+        misfits.retain(|of| !self.folder.has_left_out(of.event));
+        self.misfits.extend(misfits.iter().map(|of| of.pane as usize));
         self.failed.extend(self.folder.take_failed().0.into_keys().map(|event| event as usize));
         Ok(())
     }

@@ -89,14 +89,6 @@ pub(super) fn published(wanted: &[Located], records: &dyn Records) -> Result<Str
     })
 }
 
-/// Reads the round with which some consecutive entries begin.
-pub(super) fn round(entries: &[Located], records: &dyn Records) -> Result<OutputBatch, Stop> {
-    let missing = || Stop::Unreadable(Vec::new());
-    let first = read(entries.first().ok_or_else(missing)?, records)?;
-    let more = entries[1..].get(..first.more() as usize).ok_or_else(missing)?;
-    state_of(first, more, records)
-}
-
 /// What coordinators keep of the round with this first entry and these further ones.
 fn state_of(
     first: OutputEntry,

@@ -13,7 +13,7 @@ use cortado_stream::views::{
 };
 use cortado_stream::{Attachment, Cut, EncodedRound, OutputBatch, PackedRows};
 
-use super::outputs::{read, round};
+use super::outputs::read;
 use super::values::{Change, StreamOutput};
 use crate::storage::reading::{Records, Stop};
 use crate::storage::record::Located;
@@ -37,8 +37,8 @@ pub enum ViewTask {
     Page(Segments, Readable, PageRequest),
     /// Find the views of a stream that has ended, in the last batch of each edge of outputs.
     End(Vec<Located>),
-    /// Find the baseline of a view in the checkpoint with which these entries begin.
-    Checkpoint(Vec<Located>, ViewId),
+    /// Find the baseline of a view in a checkpoint.
+    Checkpoint(Located, ViewId),
     /// Read rows of a baseline for a new follower.
     Baseline {
         /// Its segments.
@@ -136,7 +136,7 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
         ViewTask::Page(segments, view, PageRequest { range, from, .. }) => segments
             .read(records, |reading| view.page(&range, &from, reading))
             .map(StreamOutput::Page),
-        ViewTask::Checkpoint(entries, view) => baseline_in(round(&entries, records)?, view),
+        ViewTask::Checkpoint(located, view) => baseline_in(read(&located, records)?.batch, view),
         ViewTask::Baseline { segments, baseline, after: mut cursor, kept_from } => {
             let rows = segments
                 .read(records, |reading| baseline.page(&mut cursor, segments.label(), reading))?;

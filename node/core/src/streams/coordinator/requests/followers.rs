@@ -34,12 +34,13 @@ pub(super) fn begin(
     if kept_from == Cursor::default() || after.edges().any(|edge| edge != Baseline::EDGE) {
         return None;
     }
-    if after.of(Baseline::EDGE).0 >= Baseline::batches(floors.before_ms).end {
-        let message = "the stream's coordinator lacks the checkpoint that the cursor names";
+    let (edge, number) = floors.checkpoint;
+    let is_newest = after.of(Baseline::EDGE).0 < Baseline::batches(floors.before_ms).end;
+    let Some(checkpoint) = facts.located_at(job, edge, number).filter(|_| is_newest) else {
+        let message = "the stream's coordinator does not have the newest checkpoint yet";
         return Some(now(ClientResponse::error(ErrorKind::Unavailable, message)));
-    }
-    let (edge, first) = floors.checkpoint;
-    let task = ViewTask::Checkpoint(reading::run(facts, job, edge, first, u64::MAX).entries, view);
+    };
+    let task = ViewTask::Checkpoint(checkpoint, view);
     let follower = Follower { origin, job, view, after: after.clone(), kept_from };
     Some(run(out, job, task, Purpose::Baseline(Box::new(follower))))
 }

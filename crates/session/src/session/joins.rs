@@ -1,0 +1,43 @@
+//! Warns of a view whose copy of a joined table is out of date.
+
+use cortado_engine::sql::StoredTable;
+use cortado_engine::view::Freshness;
+use cortado_protocol::table::LoadId;
+
+use super::{Session, Turn};
+use crate::Error;
+use crate::listener::Event;
+use crate::sources::Sources;
+
+impl Session {
+    pub(super) async fn warn_of_stale_joins(
+        &mut self,
+        turn: Turn<'_>,
+        sources: &Sources,
+    ) -> Result<(), Error> {
+        for (view, open) in &sources.views {
+            for name in open.view.joined_tables() {
+                let change = match self.backend.listed_table(&name).await? {
+                    None => "was dropped since, or is not yours to read",
+                    Some(table) => match open.view.freshness(&name, &table) {
+                        Freshness::Stale => "has changed since",
+                        Freshness::SameSize if has_predecessor(&table) => {
+                            "may have been replaced since"
+                        }
+                        Freshness::SameSize | Freshness::Fresh => continue,
+                    },
+                };
+                turn.listener.tell(Event::Warning(&format!(
+                    "the view '{view}' joins the table '{name}' as it was when the view was created, and that table \
+                     {change}; create another view, or join the table in the query"
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether another table had its name before.
+fn has_predecessor(table: &StoredTable) -> bool {
+    table.loads.iter().filter_map(|load| LoadId::of(load.job)).any(|load| load.generation > 0)
+}
