@@ -118,7 +118,7 @@ fn a_new_follower_gets_the_rows_whose_publications_are_retired() {
     assert_eq!(quiet["state"], "final");
     assert_eq!(tail("hourly", rows[0]["cursor"].as_str().unwrap())[0], rows[1]);
     let sent = meter.cluster.http("node-1").events("/api/v1/streams/usage/hourly", None);
-    assert_eq!(sent.filter(|sent| format!("{sent:?}").contains("quiet")).count(), 1);
+    assert_eq!(sent.filter(|(_, row)| row.contains("quiet")).count(), 1);
     assert_eq!(total(rows), 505);
 }
 

@@ -7,9 +7,9 @@ use std::ops::Range;
 use cortado_engine::Plan;
 use cortado_engine::sql::{Catalog, Query, StreamTable};
 use cortado_engine::view::EventColumn;
+use cortado_protocol::Edge;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
-use cortado_protocol::{Edge, Rules};
 use cortado_report::grouped;
 use cortado_stream::{misfit_marker, parse_time, time_text};
 
@@ -44,12 +44,17 @@ impl Session {
                     type_name(*ty)
                 )));
             };
-            // Nodes that lack later rules can't count them.
-            if port.terms().await?.1 <= Rules::V2 {
-                added.iter().for_each(|column| warn(column, "an unknown number of stored values"));
-                continue;
-            }
-            let counts = self.count_misfits(turn, table, &added, plan.time_range(name)).await?;
+            let counts = match self.count_misfits(turn, table, &added, plan.time_range(name)).await
+            {
+                // The job fails at a node of an earlier release, which can still run the query.
+                Err(Error::Ended(_)) => {
+                    added
+                        .iter()
+                        .for_each(|column| warn(column, "an unknown number of stored values"));
+                    continue;
+                }
+                counts => counts?,
+            };
             for (column, count) in added.iter().zip(counts) {
                 match count {
                     0 => {}

@@ -45,7 +45,7 @@ fn entries_have_their_released_bytes() {
     golden.check();
 }
 
-fn job_entries() -> [JobEntry; 18] {
+fn job_entries() -> [JobEntry; 19] {
     let files = vec![ResultFile { name: "q.csv".to_owned(), bytes: 10, rows: 2 }];
     let tables = vec![TableTotal { batches: 5, rows: 6, bytes: 7, rejects: 8 }];
     let name = "p".to_owned();

@@ -44,6 +44,8 @@ pub(super) struct Followed {
     pieces: RowPages,
     /// Whether rows were retired before they were read.
     has_gap: bool,
+    /// The rows from this one on were read without a cursor, after the stream's end.
+    pub(super) read_again_from: usize,
     has_ended: bool,
 }
 
@@ -145,6 +147,7 @@ impl Followed {
             cursor: Cursor::default(),
             pieces: RowPages::default(),
             has_gap: false,
+            read_again_from: 0,
             has_ended: false,
         }
     }
@@ -245,6 +248,9 @@ impl Analyst {
             self.ending.is_allowed.set(true);
         }
         for (at, view) in self.views.iter_mut().enumerate() {
+            if self.phase == Phase::Ended {
+                (view.cursor, view.read_again_from) = (Cursor::default(), view.rows.len());
+            }
             self.steps.extend(view.exists.then_some(Step::Rows(at)));
             if view.create_at.take_if(|due| *due <= now).is_some() {
                 self.steps.extend([Step::Create(at), Step::Identify(at)]);
@@ -333,6 +339,9 @@ impl Analyst {
                 view.rows.append(&mut view.pieces.take());
                 (view.cursor, view.has_ended) = (cursor, ended);
                 view.has_gap |= gone > 0;
+                if self.phase == Phase::Ended && !ended {
+                    self.steps.push_front(Step::Rows(at));
+                }
             }
             (Some(step), ClientResponse::Stream(StreamResponse::View(response))) => {
                 if let Some(again) = self.on_view_answer(step, response, tail)? {

@@ -55,6 +55,9 @@ impl Analyst {
                 )
             })?;
         }
+        for answer in self.readings.last().into_iter().flat_map(|last| &last.answers) {
+            new_follower(&self.views[answer.view], answer)?;
+        }
         checker.counts(owner, end)?;
         for view in &self.views {
             let name = view.definition.name;
@@ -69,6 +72,19 @@ impl Analyst {
         }
         Ok(checker.checked)
     }
+}
+
+/// Checks that a follower that began after the stream's end has got each row of the last query.
+fn new_follower(view: &Followed, answer: &Answer) -> Result<(), String> {
+    let rows = view.rows[view.read_again_from..].iter().map(|row| Published::parse(&row.json));
+    let rows: Vec<_> = rows.collect::<Result<_, _>>()?;
+    let winners = rows::winners(&rows);
+    let got = answer
+        .rows
+        .keys()
+        .filter_map(|group| Some((group.clone(), winners.get(group)?.values.clone()?)));
+    rows::compare(&answer.rows, &got.collect())
+        .map_err(|wrong| format!("a new follower of {}: {wrong}", view.definition.name))
 }
 
 impl Checker<'_> {
@@ -155,7 +171,7 @@ impl Checker<'_> {
         let (mut tables, mut published) = (BTreeMap::new(), Vec::new());
         for stored in all.into_values() {
             let row = Published::parse(&stored.json)?;
-            let cut = journal.cut_of(stored, &row.cut);
+            let cut = journal.cut_of(stored).filter(|cut| cut.hash_text() == row.cut);
             let cut = cut.ok_or_else(|| format!("{row:?} names another cut than its entry"))?;
             let expected =
                 tables.entry(row.cut.clone()).or_insert_with(|| as_of(cut)).get(&row.group);

@@ -42,14 +42,15 @@ impl Journal {
         }
     }
 
-    /// The cut of the entry that has a row, if it has this hash. A row of a baseline has no entry of its own.
-    pub(super) fn cut_of(&self, row: &Row, hash: &str) -> Option<&Cut> {
-        let place = (row.edge, row.batch);
-        let entries = match row.edge {
-            Baseline::EDGE => self.outputs.range(..),
-            _ => self.outputs.range(place..=place),
-        };
-        entries.map(|(_, entry)| &entry.batch.cut).find(|cut| cut.hash_text() == hash)
+    /// The cut of the entry that has a row. For a row of a baseline, that is its checkpoint.
+    pub(super) fn cut_of(&self, row: &Row) -> Option<&Cut> {
+        if row.edge != Baseline::EDGE {
+            return self.outputs.get(&(row.edge, row.batch)).map(|entry| &entry.batch.cut);
+        }
+        let has_row = |of: &Checkpoint| Baseline::batches(of.before_ms).contains(&row.batch);
+        let batches = self.outputs.values().map(|entry| &entry.batch);
+        let checkpoints = batches.filter(|batch| batch.retired.as_deref().is_some_and(has_row));
+        checkpoints.map(|batch| &batch.cut).find(|cut| row.json.contains(&cut.hash_text()))
     }
 
     /// The checkpoints on which the last one before `limit_ms` builds.
