@@ -197,7 +197,7 @@ impl<'s> Reader<'s> {
                 if self.takes(&[Keyword::AS]) { self.query()? } else { self.without_rows()? };
             Statement::CreateTable { name, if_not_exists, query }
         } else if self.takes(&[INSERT, INTO]) {
-            let name = self.name("table")?;
+            let name = self.known_name("table")?;
             let list = |parser: &mut Parser<'_>| {
                 parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)
             };
@@ -208,7 +208,10 @@ impl<'s> Reader<'s> {
                 query: self.query()?,
             }
         } else if self.takes(&[DROP, TABLE]) {
-            Statement::DropTable { if_exists: self.takes(&[IF, EXISTS]), name: self.name("table")? }
+            Statement::DropTable {
+                if_exists: self.takes(&[IF, EXISTS]),
+                name: self.known_name("table")?,
+            }
         } else if self.takes(&[SHOW, TABLES]) {
             Statement::ShowTables
         } else {

@@ -62,7 +62,7 @@ impl Reader<'_> {
     }
 
     /// The name of something that exists. In double quotes it may have its owner in front: `"alice:usage"`.
-    fn known_name(&mut self, kind: &str) -> Result<String, Problem> {
+    pub(super) fn known_name(&mut self, kind: &str) -> Result<String, Problem> {
         match self.parser.peek_token().token {
             Token::Word(word)
                 if word.quote_style.is_some() && word.value.len() <= 2 * NAME_BYTES + 1 =>
