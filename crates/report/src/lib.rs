@@ -17,6 +17,8 @@ pub use job::{File, Job, Rejected, Stage, Table};
 pub use metrics::{MetricFilter, latest_metrics};
 pub use news::{Content, Line, News};
 pub use number::grouped;
-pub use stream::{Events, Publisher, RetirementHold, Stream, StreamName, View, newest, of_name, streams};
+pub use stream::{
+    Events, Publisher, RetirementHold, Stream, StreamName, View, newest, of_name, streams,
+};
 pub use terminal::{escaped, escaped_inline};
 pub use text::{has_lists, object_of, rank_of, strip_lists, text_of};
