@@ -6,6 +6,8 @@
 //! "Atomic Snapshots of Shared Memory", JACM 40(4), 1993).
 
 mod census;
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -32,6 +34,7 @@ const ANSWER_WITHIN: Duration = Duration::from_millis(1_500);
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(20);
 /// Most bytes of a page.
 const PAGE_BYTES: usize = HEAD_BYTES / 2;
+const CHANGING: &str = "the tables change too fast to be listed";
 
 /// A client's request in progress.
 struct Listing {
@@ -46,6 +49,8 @@ struct Listing {
     silent: BTreeSet<NodeId>,
     /// The loads that the last complete census showed as done.
     done: Vec<JobId>,
+    /// Why the last census that ran to its end gave no list.
+    refusal: Option<String>,
 }
 
 /// The requests in progress at this node, by their tickets.
@@ -65,8 +70,9 @@ impl Catalog {
             return out.reply(ticket, ClientResponse::Error(refused), Bytes::new());
         }
         let (until, began) = (facts.now + PATIENCE, facts.now);
-        let (number, census, open, silent, done) = Default::default();
-        let mut listing = Listing { asked, until, number, began, census, open, silent, done };
+        let (number, census, open, silent, done, refusal) = Default::default();
+        let mut listing =
+            Listing { asked, until, number, began, census, open, silent, done, refusal };
         listing.ask(facts, out);
         self.listings.insert(ticket, listing);
     }
@@ -145,19 +151,19 @@ impl Listing {
         let response = match self.census.loads(facts, &self.asked.caller) {
             Ok(loads) if done_of(&loads) == self.done => ClientResponse::JobStates(page(loads)),
             Ok(loads) if !is_late => {
-                self.done = done_of(&loads);
+                (self.done, self.refusal) = (done_of(&loads), Some(CHANGING.to_owned()));
                 self.ask(facts, out);
                 return false;
             }
-            Ok(_) => ClientResponse::error(
-                ErrorKind::Unavailable,
-                "the tables change too fast to be listed",
-            ),
+            Ok(_) => ClientResponse::error(ErrorKind::Unavailable, CHANGING),
             // The client does better to ask another node.
             Err(why) if is_late || facts.sees_few() => {
-                ClientResponse::error(ErrorKind::Unavailable, why)
+                // A census that is cut short takes members for silent that had no time to answer.
+                let earlier = self.refusal.take().filter(|_| self.waits(facts));
+                ClientResponse::error(ErrorKind::Unavailable, earlier.unwrap_or(why))
             }
-            Err(_) => {
+            Err(why) => {
+                self.refusal = Some(why);
                 // The next census waits for all members again: the silent ones may settle the doubt.
                 (self.number, self.began) = (None, facts.now + ASK_AGAIN_AFTER);
                 self.open.clear();
