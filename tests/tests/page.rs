@@ -60,6 +60,26 @@ fn saw(state: &str) -> String {
     format!("window.seen.has('{state}')")
 }
 
+#[test]
+fn the_page_denies_streams_and_jobs_only_after_an_answer() {
+    let cluster = Cluster::up(1);
+    let Some(browser) = Browser::start(&cluster) else { return };
+    browser.open(&format!("http://{}/", cluster.http("node-1").addr()));
+    browser.wait_until("the node", 20, "document.querySelector('[data-node]') !== null");
+    for (tab, denial) in [("events", "No stream yet"), ("jobs", "No jobs yet")] {
+        let denies = format!("document.body.innerText.includes('{denial}')");
+        let early = browser.run_until_done(&format!(
+            "const [send, gate] = [window.fetch, new Promise((open) => {{ window.answer = open; }})];
+             window.fetch = (...request) => gate.then(() => send(...request));
+             document.getElementById('tab-{tab}').click();
+             requestAnimationFrame(() => requestAnimationFrame(() => done({denies})));"
+        ));
+        assert_eq!(early, json!(false), "{denial}");
+        let _ = browser.run("window.answer()");
+        browser.wait_until(denial, 20, &denies);
+    }
+}
+
 /// The page shows that a node dies and returns, and that a job continues.
 #[test]
 fn a_node_is_seen_down_and_revived_and_a_job_done() {

@@ -13,7 +13,8 @@ import { goTo, place } from './tabs.js';
 import { ViewChart } from './views.js';
 import { showWindows } from './windows.js';
 
-let streams = [];
+/** Null until a node has listed them. */
+let streams = null;
 let feed = null;
 /** The chart of the views, if the stream was made by SQL. */
 let views = null;
@@ -48,7 +49,8 @@ function drawTiles() {
 
 function state() {
   if (problem) return problem;
-  if (!feed) return 'No stream yet. Start one with: cortado events start';
+  if (!streams) return 'Asking for the streams.';
+  if (!feed) return 'No stream yet. CREATE STREAM or cortado events start makes one.';
   if (!status) return 'Asking for its state.';
   const what = status.ended ? 'has ended' : status.stopping ? 'is to end' : 'runs';
   const windows = views ? '' : ` ${number(status.open_windows)} windows open, ${number(status.closed_windows)} closed.`;

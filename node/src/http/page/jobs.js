@@ -63,7 +63,7 @@ function draw() {
   const found = wanted();
   const some = found.slice(0, shown);
   keyed(byId('job-list'), some, (job) => job.job, make, update);
-  hide(byId('no-jobs'), all.length > 0);
+  hide(byId('no-jobs'), source === null || all.length > 0);
   const more = byId('more-jobs');
   hide(more, found.length <= shown);
   text(more, `Show more (${number(found.length - some.length)} left)`);
