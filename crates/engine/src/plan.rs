@@ -1,5 +1,5 @@
 //! Plans: the tables of a job and the queries over them. A plan is data (TOML or SQL); no code here or
-//! below knows any particular plan. `docs/plans.md` describes the format. Client and nodes parse the same
+//! below knows any particular plan. `docs/reference/plans.md` describes the format. Client and nodes parse the same
 //! text.
 //!
 //! A plan compiles into *pipelines* (what is computed over the batches of one table),
@@ -51,7 +51,7 @@ const PLAN_BYTES: usize = 256 << 10;
 
 /// A parsed and checked plan. Cloning is cheap.
 ///
-/// `docs/plans.md` describes the format.
+/// `docs/reference/plans.md` describes the format.
 /// ```
 /// let plan = cortado_engine::Plan::parse(cortado_engine::COFFEE).unwrap();
 /// assert_eq!(plan.outputs().next(), Some("q1.csv"));

@@ -1,4 +1,4 @@
-//! SQL: from the text of a script to the plans of jobs. `docs/sql.md` describes the language.
+//! SQL: from the text of a script to the plans of jobs. `docs/reference/sql.md` describes the language.
 //!
 //! [`parse`] cuts a script into [`Statement`]s. [`prepare`] plans a statement's queries against a [`Catalog`], and
 //! names each file pattern or table that the catalog still lacks. The text of the plan holds the queries and the

@@ -48,9 +48,14 @@ pub struct ColumnType {
     pub nullable: bool,
 }
 
+/// `{}` is the name in TOML plans and stored formats. `{:#}` is the name in SQL, as `DESCRIBE` shows it.
 impl fmt::Display for Type {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Int if f.alternate() => f.write_str("bigint"),
+            Self::Decimal(scale) if f.alternate() => write!(f, "decimal({MAX_DIGITS}, {scale})"),
+            Self::Float if f.alternate() => f.write_str("double"),
+            Self::Bool if f.alternate() => f.write_str("boolean"),
             Self::Int => f.write_str("int"),
             Self::Decimal(scale) => write!(f, "decimal({scale})"),
             Self::Float => f.write_str("float64"),

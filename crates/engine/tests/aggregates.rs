@@ -232,7 +232,7 @@ fn mistakes_in_calls_are_named() {
         ("count(*) filter (where x > 1)", "no aggregate"),
         ("count(distinct x, k)", "one value"),
         ("variance(t)", "text can't be added up"),
-        ("sum(b)", "bool can't be added up"),
+        ("sum(b)", "boolean can't be added up"),
     ] {
         let columns = "k = 'int', x = 'float64', t = 'text', b = 'bool'";
         let error = Plan::parse(&plan(columns, &format!("r = '{call}'"))).unwrap_err();

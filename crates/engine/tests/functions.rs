@@ -119,7 +119,7 @@ fn choices_of_our_own_are_as_documented() {
 #[test]
 fn mistakes_say_what_was_expected() {
     for (expression, parts) in [
-        ("upper(n)", vec!["'upper' can't be applied to int", "cast(n as text)"]),
+        ("upper(n)", vec!["'upper' can't be applied to bigint", "cast(n as text)"]),
         ("substring(t, 'a')", vec!["whole numbers", "'a'"]),
         ("round(d, n)", vec!["whole number"]),
         ("round(t)", vec!["expected a number"]),
@@ -131,7 +131,7 @@ fn mistakes_say_what_was_expected() {
         ("case when t like 'a' escape 'ab' then 1 end", vec!["expected one character"]),
         ("cast(n as blob)", vec!["no type", "decimal(DIGITS, SCALE)"]),
         ("cast(n as decimal(39))", vec!["decimal(DIGITS, SCALE)"]),
-        ("cast(n as date)", vec!["int can't be cast to date"]),
+        ("cast(n as date)", vec!["bigint can't be cast to date"]),
         ("date_trunc('fortnight', at)", vec!["no unit", "quarter"]),
         ("extract(century from at)", vec!["no part 'CENTURY'", "isoyear"]),
         ("date_diff('week', at, at)", vec!["can't count weeks", "/ 7"]),
@@ -139,9 +139,9 @@ fn mistakes_say_what_was_expected() {
         ("at - at", vec!["date_diff('second'"]),
         ("at + interval '1.5 days'", vec!["interval '1 month 2 days'"]),
         ("interval '1 day'", vec!["stands alone"]),
-        ("at + 1", vec!["timestamp and int"]),
+        ("at + 1", vec!["timestamp and bigint"]),
         ("date '2024-02-30'", vec!["not a date"]),
-        ("frobnicate(n)", vec!["unknown function", "docs/expressions.md"]),
+        ("frobnicate(n)", vec!["unknown function", "docs/reference/functions.md"]),
         ("regex_replace(t, 'a', 'b')", vec!["did you mean 'regexp_replace'?"]),
         ("t ~ '(a'", vec!["'(a' is no regular expression: unclosed group"]),
         ("t ~ 'a(?=b)'", vec!["look-around"]),

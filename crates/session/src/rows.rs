@@ -30,13 +30,7 @@ pub struct Rows {
 /// The name of a type in `CAST` and in `--types`.
 #[must_use]
 pub fn type_name(ty: Type) -> String {
-    match ty {
-        Type::Int => "bigint".to_owned(),
-        Type::Decimal(scale) => format!("decimal(38, {scale})"),
-        Type::Float => "double".to_owned(),
-        Type::Bool => "boolean".to_owned(),
-        _ => ty.to_string(),
-    }
+    format!("{ty:#}")
 }
 
 impl Rows {

@@ -129,7 +129,7 @@ impl Block<'_, '_> {
         let value = if is_number { self.binder.typed(value, Type::Int) } else { value };
         let (name, ty) = (call.name, self.binder.ty(value));
         if is_number && !ty.is_number() {
-            let message = format!("'{name}' can't be applied to {ty}; expected a number");
+            let message = format!("'{name}' can't be applied to {ty:#}; expected a number");
             return Err(wrong(message, call.at));
         }
         Ok(filter.map_or(value, |filter| self.binder.plan.scalars.only_if(filter, value)))

@@ -108,7 +108,7 @@ impl<'b, 'c> Block<'b, 'c> {
         let node = self.binder.typed(node, Type::Bool);
         match self.binder.ty(node) {
             Type::Bool => Ok(node),
-            ty => Err(wrong(format!("'{expr}' is {ty}; expected a condition"), expr.span())),
+            ty => Err(wrong(format!("'{expr}' is {ty:#}; expected a condition"), expr.span())),
         }
     }
 

@@ -36,7 +36,9 @@ impl Binder<'_> {
             };
             let from = self.ty(node);
             if !is_assignable(from, to) {
-                return Err(fail(format!("column '{name}' is {to}, but the query gives {from}")));
+                return Err(fail(format!(
+                    "column '{name}' is {to:#}, but the query gives {from:#}"
+                )));
             }
             let node = self.converted(node, to);
             values

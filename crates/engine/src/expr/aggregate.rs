@@ -251,7 +251,7 @@ pub(crate) fn parse_aggregate(
     let input = compiler.program.ty(node);
     let rule = kind.rule();
     if rule.numbers_only && !input.ty.is_number() {
-        return Err(format!("'{text}': {} can't be added up; expected a number", input.ty));
+        return Err(format!("'{text}': {:#} can't be added up; expected a number", input.ty));
     }
     Ok(Aggregate::new(kind, node, order, input))
 }

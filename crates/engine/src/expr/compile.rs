@@ -189,7 +189,7 @@ impl Compiler<'_> {
                 let op = Op::Arithmetic(Arithmetic::Subtract, zero, node);
                 Ok(self.node(op, ty, &[node], true))
             }
-            _ => Err(format!("'{op}' can't be applied to {}", self.ty(node))),
+            _ => Err(format!("'{op}' can't be applied to {:#}", self.ty(node))),
         }
     }
 
@@ -270,7 +270,7 @@ impl Compiler<'_> {
         if let Some(l) = self.literal_as(l, rt)? {
             return Ok((l, r));
         }
-        Err(format!("{lt} can't be {verb} with {rt}"))
+        Err(format!("{lt:#} can't be {verb} with {rt:#}"))
     }
 
     fn rescale(&mut self, node: NodeId, scale: u8) -> Compiled {

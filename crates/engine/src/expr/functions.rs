@@ -120,13 +120,15 @@ impl Compiler<'_> {
     fn unknown(&self, name: &str) -> String {
         if UNSUPPORTED.split(' ').any(|known| known == name) {
             return format!(
-                "the aggregate '{name}' is not supported; docs/sql.md lists all aggregates"
+                "the aggregate '{name}' is not supported; docs/reference/functions.md lists all aggregates"
             );
         }
         let more = self.names.as_ref().map(|names| names.functions()).unwrap_or_default();
         match nearest(name, NAMES.split(' ').chain(more)) {
             Some(near) => format!("unknown function '{name}'; did you mean '{near}'?"),
-            None => format!("unknown function '{name}'; docs/expressions.md lists all functions"),
+            None => format!(
+                "unknown function '{name}'; docs/reference/functions.md lists all functions"
+            ),
         }
     }
 
@@ -163,7 +165,7 @@ impl Compiler<'_> {
             ("time", Type::Timestamp) => {
                 Ok(self.node(Op::TimeOf(node), Type::Time, &[node], false))
             }
-            (_, ty) => Err(format!("'{name}' can't be applied to {ty}; expected a timestamp")),
+            (_, ty) => Err(format!("'{name}' can't be applied to {ty:#}; expected a timestamp")),
         }
     }
 }

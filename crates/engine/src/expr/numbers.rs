@@ -27,8 +27,7 @@ impl Compiler<'_> {
             Err(message) if exponent.is_empty() => return Err(message),
             Err(_) => {
                 let number = float::parse(text.as_bytes(), Spelling::PLAIN);
-                let number =
-                    number.map_err(|_| format!("{text} is beyond the range of float64"))?;
+                let number = number.map_err(|_| format!("{text} is beyond the range of double"))?;
                 (i128::from(number), Type::Float)
             }
         };
@@ -39,7 +38,7 @@ impl Compiler<'_> {
     pub(super) fn float(&mut self, node: NodeId) -> Compiled {
         let ty = self.ty(node);
         let Some(scale) = ty.scale() else {
-            let message = format!("{ty} can't be turned into float64; expected a number");
+            let message = format!("{ty:#} can't be turned into double; expected a number");
             return if ty == Type::Float { Ok(node) } else { Err(message) };
         };
         if let Op::Number(number) = self.program.nodes[node].op

@@ -28,7 +28,7 @@ impl ValueReader {
     pub fn new(spelling: &str, format: Option<&str>, zone: Option<&str>) -> Result<Self, String> {
         let Some((ColumnType { ty, nullable: false }, digits)) = ColumnType::parse(spelling) else {
             return Err(format!(
-                "'{spelling}' is no type of a stream's column; expected int, decimal(DIGITS, SCALE), float64, bool, \
+                "'{spelling}' is no type of a stream's column; expected int, decimal(DIGITS, SCALE), double, boolean, \
                  uuid, text, date or timestamp"
             ));
         };
@@ -37,7 +37,7 @@ impl ValueReader {
             (Some(format), Type::Date | Type::Timestamp) => {
                 TimeFormat::parse(format, ty == Type::Date)?
             }
-            (Some(_), _) => return Err(format!("a column of type {ty} has no format")),
+            (Some(_), _) => return Err(format!("a column of type {ty:#} has no format")),
         };
         if zone.is_some() && ty != Type::Timestamp {
             return Err(ONLY_LOCAL_TIMES.to_owned());

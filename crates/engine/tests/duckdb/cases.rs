@@ -2,7 +2,7 @@
 
 use crate::support::Random;
 
-/// Expressions with a value for each row. Each function of docs/expressions.md is among them.
+/// Expressions with a value for each row. Each function of docs/reference/functions.md is among them.
 pub(crate) const EXPRESSIONS: &[&str] = &[
     // Numbers
     "i + j",

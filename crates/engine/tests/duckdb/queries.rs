@@ -31,7 +31,7 @@ enum Verdict {
     EqualAndEmpty,
     /// DuckDB has two answers, and the one without its optimizer is ours.
     EqualWithoutOptimizer,
-    /// Its nested subqueries exceed a limit that docs/sql.md states.
+    /// Its nested subqueries exceed a limit that docs/reference/limits.md states.
     TooLarge,
     DuckDbFails,
     Fails,

@@ -10,7 +10,8 @@ use crate::expr::program::{Comparison, NodeId, Op};
 use crate::types::{ColumnType, Type};
 
 /// The types of casts, for messages.
-const TYPES: &str = "int, decimal(DIGITS, SCALE), float64, bool, text, date, timestamp, time, uuid";
+const TYPES: &str =
+    "bigint, decimal(DIGITS, SCALE), double, boolean, text, date, timestamp, time, uuid";
 /// Fractional digits of a `numeric` without digits that is made of a float or a text.
 const NUMERIC_SCALE: u8 = 9;
 
@@ -100,7 +101,7 @@ impl Compiler<'_> {
             return Ok(node);
         }
         if !known && from != to {
-            return Err(format!("{from} can't be cast to {to}"));
+            return Err(format!("{from:#} can't be cast to {to:#}"));
         }
         // A number with fewer fractional digits is rounded first.
         let node = match (from.scale(), to.scale()) {

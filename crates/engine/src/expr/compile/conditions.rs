@@ -20,7 +20,7 @@ impl Compiler<'_> {
         let node = self.adapt(node, Type::Bool);
         match self.ty(node) {
             Type::Bool => Ok(node),
-            ty => Err(format!("'{expr}' is {ty}; expected a condition")),
+            ty => Err(format!("'{expr}' is {ty:#}; expected a condition")),
         }
     }
 

@@ -62,7 +62,7 @@ impl Compiler<'_> {
         let Some((value, example)) = wanted.literal(&text) else { return Ok(None) };
         let value = value.ok_or_else(|| {
             let text = String::from_utf8_lossy(&text);
-            format!("'{text}' is not a {wanted}; expected for example '{example}'")
+            format!("'{text}' is not a {wanted:#}; expected for example '{example}'")
         })?;
         Ok(Some(self.node(Op::Number(value), wanted, &[], false)))
     }

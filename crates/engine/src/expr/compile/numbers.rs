@@ -15,7 +15,7 @@ impl Compiler<'_> {
         let node = self.argument(arg, Type::Int)?;
         match self.ty(node) {
             ty if ty.is_number() => Ok(node),
-            ty => Err(format!("'{name}' can't be applied to {ty}; expected a number")),
+            ty => Err(format!("'{name}' can't be applied to {ty:#}; expected a number")),
         }
     }
 

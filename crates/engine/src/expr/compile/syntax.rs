@@ -96,7 +96,9 @@ fn unsupported(expr: &Expr) -> String {
         Expr::Exists { .. } | Expr::Subquery(_) | Expr::InSubquery { .. } => {
             ("a subquery in this place", "join its table")
         }
-        _ => return format!("'{expr}' is not supported; docs/expressions.md lists what is"),
+        _ => {
+            return format!("'{expr}' is not supported; docs/reference/functions.md lists what is");
+        }
     };
     format!("{construct} is not supported, as in '{expr}'; {instead}")
 }

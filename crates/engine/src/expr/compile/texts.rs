@@ -19,7 +19,7 @@ impl Compiler<'_> {
         match self.ty(node) {
             Type::Text => Ok(node),
             ty => Err(format!(
-                "'{name}' can't be applied to {ty}; expected a text, as in cast({expr} as text)"
+                "'{name}' can't be applied to {ty:#}; expected a text, as in cast({expr} as text)"
             )),
         }
     }
@@ -34,7 +34,7 @@ impl Compiler<'_> {
                 self.newer("a decimal in the place of an int");
                 self.convert(node, Type::Int)
             }
-            ty => Err(format!("'{name}' takes whole numbers here, and '{expr}' is {ty}")),
+            ty => Err(format!("'{name}' takes whole numbers here, and '{expr}' is {ty:#}")),
         }
     }
 

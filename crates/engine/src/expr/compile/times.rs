@@ -26,7 +26,7 @@ impl Compiler<'_> {
         let part = unit::part(name)
             .ok_or_else(|| format!("there is no part '{name}' of a time; expected {PARTS}"))?;
         let node = self.argument(from, Type::Timestamp)?;
-        let wrong = |ty| Err(format!("'{name}' can't be applied to {ty}; expected a timestamp"));
+        let wrong = |ty| Err(format!("'{name}' can't be applied to {ty:#}; expected a timestamp"));
         match (part, self.ty(node)) {
             (Part::Date(part), Type::Date | Type::Timestamp) => {
                 Ok(self.date_part(part, Type::Int, node))
@@ -74,7 +74,7 @@ impl Compiler<'_> {
         let node = self.argument(expr, Type::Timestamp)?;
         match self.ty(node) {
             Type::Date | Type::Timestamp => Ok(self.as_timestamp(node)),
-            ty => Err(format!("'{name}' can't be applied to {ty}; expected a date or timestamp")),
+            ty => Err(format!("'{name}' can't be applied to {ty:#}; expected a date or timestamp")),
         }
     }
 
@@ -112,7 +112,7 @@ impl Compiler<'_> {
         let (time, zone) = (self.argument(time, Type::Timestamp)?, self.text_literal(&name));
         if self.ty(time) != Type::Timestamp {
             return Err(format!(
-                "'at time zone' can't be applied to {}; expected a timestamp",
+                "'at time zone' can't be applied to {:#}; expected a timestamp",
                 self.ty(time)
             ));
         }
@@ -187,7 +187,7 @@ impl Compiler<'_> {
                 );
             }
             (_, l, r) => {
-                return Err(format!("{l} and {r} can't be calculated with; expected numbers"));
+                return Err(format!("{l:#} and {r:#} can't be calculated with; expected numbers"));
             }
         };
         let op = Op::Call(Function::AddDays, [day, days].into());
