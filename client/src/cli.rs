@@ -13,6 +13,7 @@ mod destination;
 mod events_command;
 mod events_text;
 mod gen_command;
+mod help;
 mod init_command;
 mod job_commands;
 mod job_text;
@@ -37,7 +38,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use clap::{CommandFactory, Parser};
+use clap::{CommandFactory, FromArgMatches};
 use cortado_local::{explain_panics, explained};
 use cortado_report::escaped;
 
@@ -53,7 +54,8 @@ const USAGE: u8 = 2;
 /// Runs the command line of this process.
 #[must_use]
 pub fn main() -> ExitCode {
-    let arguments = match Arguments::try_parse() {
+    let matches = help::in_groups(Arguments::command()).try_get_matches();
+    let arguments = match matches.and_then(|matches| Arguments::from_arg_matches(&matches)) {
         Ok(arguments) => arguments,
         Err(error) => {
             print_usage(&error);

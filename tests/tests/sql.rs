@@ -50,6 +50,14 @@ fn a_query_needs_no_cluster() {
 }
 
 #[test]
+fn one_inserted_row_is_reported_as_one_row() {
+    let statements = "CREATE TABLE t AS SELECT 1 AS a; INSERT INTO t VALUES (2)";
+    let told =
+        sql(&sales(), statements).run().exits(0, &["complete: 1 row,", "inserted 1 row "]).stderr;
+    assert!(!told.contains(" rows"), "{told}");
+}
+
+#[test]
 fn a_table_belongs_to_its_creator_and_survives_a_node() {
     let (data, cluster) = (sales(), Cluster::up(3));
     let run = |text: &str| sql(&data, text).env("CORTADO_CLUSTER", cluster.dir()).run();

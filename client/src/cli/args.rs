@@ -36,8 +36,8 @@ const fn version() -> &'static str {
 
 /// Count data exactly once on a cluster without a broker
 ///
-/// Cortado uploads files to a cluster of equal nodes, answers SQL or computes the reports of a plan, and
-/// proves by a receipt that every row was counted once.
+/// Cortado answers SQL over files and streams of events on a cluster of equal nodes. It counts every
+/// row once, even if nodes fail.
 #[derive(Debug, Parser)]
 #[command(
     name = "cortado",
@@ -54,7 +54,10 @@ Examples:
 
 Exit codes:
   0 ok · 1 the job failed or was cancelled · 2 usage or bad input · 3 not found
-  4 incomplete or mismatch · 5 cluster unreachable (safe to retry) · 130 interrupted"
+  4 incomplete or mismatch · 5 cluster unreachable (safe to retry) · 130 interrupted
+
+Manual:
+  docs/ in the archive or the repository; the Debian package has it in /usr/share/doc/cortado"
 )]
 pub(super) struct Arguments {
     #[command(flatten)]
@@ -104,7 +107,7 @@ pub(super) struct GlobalArguments {
     /// Size of batches, for measurements. `resume` needs the same size, and `verify --recompute` the default
     #[arg(long, global = true, value_name = "BYTES", hide = true)]
     pub(super) batch_bytes: Option<usize>,
-    /// Print JSON (see docs/cli.md)
+    /// Print JSON (see docs/reference/cli.md)
     #[arg(long, global = true)]
     pub(super) json: bool,
     /// Do not ask before ending or deleting views. Only a person at a terminal is asked
@@ -115,30 +118,37 @@ pub(super) struct GlobalArguments {
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Run SQL over files and stored tables
+    /// Run SQL over files, tables, streams and views
     ///
     /// Without statements it reads standard input, or opens a prompt on a terminal. Without a cluster it
     /// computes in this process. Rows go to standard output, everything else to standard error. Ctrl-C
-    /// cancels the job. docs/sql.md describes the language.
+    /// cancels the job. docs/reference/sql.md describes the language.
     #[command(after_help = "\
 Examples:
   cortado sql \"SELECT city, count(*) FROM 'stores/*.csv' GROUP BY ALL\" --data data
   cortado sql \"DESCRIBE 'sales.csv'\" --types zip=text --read 'delimiter=;'
   cortado --cluster demo sql \"CREATE TABLE sales AS SELECT * FROM 'sales/*.parquet'\"
-  cortado --cluster demo sql -f report.sql --out report.parquet")]
+  cortado --cluster demo sql -f report.sql --out report.parquet
+
+A stream of events, and a view that keeps its sums up to date:
+  cortado --cluster demo sql \"
+    CREATE STREAM usage (id text, time timestamp, tokens bigint, PRIMARY KEY (id))
+      WITH (time = 'time');
+    CREATE MATERIALIZED VIEW total AS SELECT sum(tokens) AS tokens FROM usage\"
+  cortado --cluster demo events publish --stream usage --from events.ndjson
+  cortado --cluster demo sql \"SELECT * FROM total\"")]
     Sql(SqlArguments),
     /// Run a cluster of node processes on this machine (Linux only)
     #[command(subcommand)]
     Local(LocalCommand),
-    /// Make what nodes on other hosts or in containers need: authorities, certificates,
-    /// configurations, and a profile
+    /// Make the certificates and settings of nodes, profiles of clients, and tokens
     #[command(after_help = "\
 Examples:
   cortado init --dir c --hosts 10.0.0.1,10.0.0.2,10.0.0.3
   cortado init client alice --role client --dir c --out alice
   cortado --cluster c init token ci --role reader")]
     Init(InitArguments),
-    /// Make a dataset
+    /// Make a sample dataset
     #[command(subcommand)]
     Gen(GenCommand),
     /// Upload a dataset, wait, and write the reports
@@ -229,7 +239,7 @@ Examples:
         #[arg(long, short)]
         follow: bool,
     },
-    /// Count a stream of events: make it, publish, watch its windows
+    /// Publish events to a stream, follow its rows, and check them
     #[command(subcommand)]
     Events(EventsCommand),
     /// Cause faults on purpose: kill nodes, cut their network, fill their disks
@@ -283,7 +293,7 @@ pub(super) struct RunArguments {
     #[arg(long, value_name = "DIR")]
     pub(super) out: Option<PathBuf>,
     /// Read files in another way than the plan says: delimiter=; or encoding=latin1 for all tables,
-    /// TABLE.KEY=VALUE for one. docs/formats.md has the keys
+    /// TABLE.KEY=VALUE for one. docs/reference/formats.md has the keys
     #[arg(long, value_name = "KEY=VALUE")]
     pub(super) read: Vec<ReadOption>,
     /// For SQL: types of the files' columns, instead of guessed ones

@@ -155,7 +155,7 @@ fn act_text(act: &Act) -> String {
     format!("{:6.1} s  {}{note}", act.at.as_secs_f64(), sentence(&act.fault, act.lasts))
 }
 
-/// A fault as JSON; see docs/cli.md.
+/// A fault as JSON; see docs/reference/cli.md.
 fn fault_json(fault: &Fault, lasts: Duration, silent: &[NodeId]) -> Value {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     json!({

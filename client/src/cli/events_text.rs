@@ -3,7 +3,7 @@
 use cortado_report::{Publisher, Stream, View};
 use cortado_stream::parse_time;
 
-use super::output::{fit, grouped, table};
+use super::output::{fit, grouped, row_count, table};
 
 /// Most publishers that a line names.
 const NAMES: usize = 3;
@@ -49,8 +49,10 @@ fn lines(stream: &Stream) -> Vec<String> {
         format!("the stream {state}"),
         format!("watermark: {watermark}"),
         format!(
-            "{windows}: {} open, {} closed, {} rows published",
-            stream.open_windows, stream.closed_windows, stream.published
+            "{windows}: {} open, {} closed, {} published",
+            stream.open_windows,
+            stream.closed_windows,
+            row_count(stream.published)
         ),
         format!(
             "events: {} received, {} counted, {} duplicates, {} dead letters, {} {open}{retired}",
@@ -102,10 +104,10 @@ fn lines(stream: &Stream) -> Vec<String> {
     for of in &stream.webhooks {
         let error = of.error.as_ref().map_or_else(String::new, |error| format!(" ({error})"));
         lines.push(format!(
-            "webhook of {}: {}: {} rows delivered, {} failed, {} waiting{error}",
+            "webhook of {}: {}: {} delivered, {} failed, {} waiting{error}",
             of.output,
             of.webhook,
-            grouped(of.delivered),
+            row_count(of.delivered),
             grouped(of.failed),
             grouped(of.waiting)
         ));

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::destination::Destination;
 use super::job_text;
-use super::output::{Output, table, warn};
+use super::output::{Output, receipt_line, table, warn};
 use super::results::finish;
 use crate::cluster::unexpected;
 use crate::{Cluster, Error, job, verify};
@@ -96,7 +96,7 @@ pub(super) async fn verify(
         "problems": verified.problems,
     });
     output.show(&value, |_| {
-        let mut text = format!("receipt: {sentence}");
+        let mut text = format!("receipt: {}", receipt_line(&verified.receipt));
         if !verified.compared.is_empty() && verified.problems.is_empty() {
             text.push_str(&format!(
                 "\nrecomputed in one process, same bytes: {}",

@@ -6,6 +6,7 @@ use std::io::{self, BufRead, BufReader, IsTerminal, Read, Write};
 use std::path::Path;
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
+use cortado_engine::Receipt;
 pub(super) use cortado_report::grouped;
 use cortado_report::{Content, escaped, escaped_inline};
 use serde::Serialize;
@@ -236,6 +237,16 @@ pub(super) fn bytes(number: u64) -> String {
         unit += 1;
     }
     if unit == 0 { format!("{number} B") } else { format!("{value:.1} {}", UNITS[unit]) }
+}
+
+/// `1 row`, `1,200 rows`.
+pub(super) fn row_count(rows: u64) -> String {
+    if rows == 1 { "1 row".to_owned() } else { format!("{} rows", grouped(rows)) }
+}
+
+/// A receipt's sentence for people. The receipt itself has no singular, because its bytes are stored and compared.
+pub(super) fn receipt_line(receipt: &Receipt) -> String {
+    receipt.sentence().replacen(": 1 rows,", ": 1 row,", 1)
 }
 
 #[cfg(test)]

@@ -85,7 +85,7 @@ pub(super) async fn finish(
         output::note(&files_table(&files));
         output::note(&format!("written to {}", out.display()));
     }
-    output.or_note(to.is_pipe(), &format!("{sentence}{hint}"))?;
+    output.or_note(to.is_pipe(), &format!("{}{hint}", output::receipt_line(&receipt)))?;
     Ok(receipt)
 }
 
@@ -124,8 +124,8 @@ fn shown(file: &ResultFile, rows: &[Vec<String>]) -> String {
     let names: Vec<_> = header.iter().map(String::as_str).collect();
     let count = match rows.len() as u64 {
         1 if file.rows == 1 => "1 row".to_owned(),
-        all if all == file.rows => format!("{} rows", grouped(all)),
-        some => format!("{} of {} rows", grouped(some), grouped(file.rows)),
+        all if all == file.rows => output::row_count(all),
+        some => format!("{} of {}", grouped(some), output::row_count(file.rows)),
     };
     format!("{}: {count}\n{}\n", file.name, table(&names, &right, rows))
 }

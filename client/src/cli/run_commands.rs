@@ -220,7 +220,7 @@ fn look(
     }
     if !rules.checks_files() {
         output::warn(&format!(
-            "not all nodes are upgraded, so the files are read by rules {rules} (docs/upgrading.md)"
+            "not all nodes are upgraded, so the files are read by rules {rules} (docs/reference/compatibility.md)"
         ));
     }
     let sniffed = dataset::sniff(data, &source.plan.clone().under(rules))?;

@@ -43,7 +43,11 @@ impl SqlProgress {
         if let Err(error) = check_accepted(receipt) {
             *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(error.into());
         }
-        let sentence = receipt.sentence();
+        // A receipt counts the input, and a query such as `VALUES (1)` has none.
+        if receipt.tables.is_empty() && receipt.cuts.is_empty() {
+            return;
+        }
+        let sentence = output::receipt_line(receipt);
         let has_rejects = receipt.tables.iter().any(|table| table.rows_rejected > 0);
         let text = match job {
             Some(job) if has_rejects => {

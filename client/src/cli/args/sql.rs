@@ -29,7 +29,7 @@ pub(in crate::cli) struct SqlArguments {
     #[arg(long, value_name = "COLUMN=TYPE,…")]
     pub(in crate::cli) types: Vec<Types>,
     /// Say how files are written: delimiter=; or encoding=latin1 for all, PATTERN.KEY=VALUE for one pattern.
-    /// docs/formats.md has the keys
+    /// docs/reference/formats.md has the keys
     #[arg(long, value_name = "KEY=VALUE")]
     pub(in crate::cli) read: Vec<ReadOption>,
     /// Print the job's id once everything is uploaded, and do not wait for the rows

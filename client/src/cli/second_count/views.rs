@@ -214,7 +214,7 @@ impl Compared {
             let remarks = remarks.into_iter().filter(|(count, _)| *count > 0);
             let remarks: String =
                 remarks.map(|(count, what)| format!(", {} {what}", grouped(count))).collect();
-            format!("view {name}: {} rows were recomputed{remarks}\n", grouped(of.compared))
+            format!("view {name}: {} recomputed{remarks}\n", output::row_count(of.compared))
         };
         let lines: String = self.verdicts.iter().map(line).collect();
         format!(

@@ -13,7 +13,7 @@ use cortado_session::{Answer, Rows, Script, Stage};
 use serde_json::json;
 
 use crate::cli::args::{RowFormat, SqlArguments};
-use crate::cli::output::{self, Output, grouped};
+use crate::cli::output::{self, Output, grouped, row_count};
 use crate::result::{ResultFormat, write_report};
 use crate::{Error, files};
 
@@ -124,10 +124,13 @@ impl Printer {
             Answer::Created { table, rows } => {
                 let until =
                     if is_local { "; without a cluster, it ends with this command" } else { "" };
-                output::note(&format!("created the table {table} with {}{until}", counted(*rows)));
+                output::note(&format!(
+                    "created the table {table} with {}{until}",
+                    row_count(*rows)
+                ));
             }
             Answer::Inserted { table, rows } => {
-                output::note(&format!("inserted {} into {table}", counted(*rows)));
+                output::note(&format!("inserted {} into {table}", row_count(*rows)));
             }
             Answer::Defined { kind, name } => output::note(&format!("created the {kind} {name}")),
             Answer::Altered(stream) => output::note(&format!("altered the stream {stream}")),
@@ -183,7 +186,7 @@ impl Printer {
             let _ = fs::remove_file(&part);
             return Err(error);
         }
-        output::note(&format!("wrote {} to {}", counted(rows.count), path.display()));
+        output::note(&format!("wrote {} to {}", row_count(rows.count), path.display()));
         Ok(())
     }
 
@@ -235,17 +238,13 @@ fn is_device(path: &Path) -> bool {
     !path.is_dir() && fs::symlink_metadata(path).is_ok_and(|data| !data.is_file())
 }
 
-fn counted(rows: u64) -> String {
-    if rows == 1 { "1 row".to_owned() } else { format!("{} rows", grouped(rows)) }
-}
-
 /// A stage, with its rows and its time behind its first line.
 fn block(stage: &Stage) -> String {
     let text = stage.text.trim_end();
     let Some(rows) = stage.rows else { return text.to_owned() };
     let (head, rest) = text.split_at(text.find('\n').unwrap_or(text.len()));
     let time = stage.millis.map_or(String::new(), |millis| format!(", {} ms", grouped(millis)));
-    format!("{head}  [{}{time}]{rest}", counted(rows))
+    format!("{head}  [{}{time}]{rest}", row_count(rows))
 }
 
 /// The first rows as a table, and how many there are.
@@ -257,8 +256,8 @@ fn table(rows: &Rows, most: usize) -> Result<String, Error> {
     let shown = |value: Option<String>| value.unwrap_or_else(|| "NULL".to_owned());
     let values = rows.values(most)?.into_iter().map(|row| row.into_iter().map(shown).collect());
     let count = match (most as u64) < rows.count {
-        true => format!("{most} of {}; --format table shows all", counted(rows.count)),
-        false => counted(rows.count),
+        true => format!("{most} of {}; --format table shows all", row_count(rows.count)),
+        false => row_count(rows.count),
     };
     Ok(format!("{}\n({count})", output::table(&names, &right, values.collect())))
 }

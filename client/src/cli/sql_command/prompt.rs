@@ -28,7 +28,7 @@ CREATE STREAM usage (…) WITH (time = 'time');    also ALTER STREAM, DROP STREA
 CREATE MATERIALIZED VIEW hourly AS SELECT …;     also DROP MATERIALIZED VIEW and SHOW VIEWS
 COPY (SELECT …) TO 'report.csv';                 also .ndjson and .parquet
 EXPLAIN ANALYZE SELECT …;                        the stages of a query
-quit                                             docs/sql.md describes the language";
+quit                                             docs/reference/sql.md describes the language";
 
 type LineEditor = Editor<Completion, FileHistory>;
 
