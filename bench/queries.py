@@ -77,7 +77,11 @@ def compare(cluster: Cluster, data: Path, arguments: argparse.Namespace) -> bool
     """Prints a line for each query. Returns whether all results are equal."""
     peer = duckdb.connect(config={"threads": 2})
     for table in TABLES:
-        peer.read_parquet(str(data / f"{table}.parquet")).create_view(table)
+        rows = peer.read_parquet(str(data / f"{table}.parquet"))
+        if arguments.duckdb_tables:
+            rows.create(table)
+        else:
+            rows.create_view(table)
     files = {int(path.stem.lstrip("q")): path for path in (PLANS / "tpch").glob("*.sql")}
     chosen = [int(number) for number in arguments.queries.split(",")] if arguments.queries else sorted(files)
     totals, equal = [0.0, 0.0], 0
@@ -141,6 +145,7 @@ def main() -> None:
     parser.add_argument("--queries", help="only these, such as 1,9")
     parser.add_argument("--seed", type=int, help="draws other legal parameters for the queries")
     parser.add_argument("--memory-mib", type=int, help="memory_mib of each node")
+    parser.add_argument("--duckdb-tables", action="store_true", help="load the data into DuckDB's own tables first")
     parser.add_argument("--kill", action="store_true", help="run each query once more, and kill a node meanwhile")
     parser.add_argument("--keep", action="store_true", help="leave the cluster running, and use it again next time")
     arguments = parser.parse_args()
