@@ -8,7 +8,7 @@
 #
 # The service init makes certificates, configurations and the profile for clients in ./compose,
 # unless they exist, prints what it did, and ends. The nodes bring each other back through the
-# engine's socket, which gives the rights of root on this host; see docs/security.md.
+# engine's socket, which gives the rights of root on this host; see docs/reference/security.md.
 
 x-cortado: &cortado
   image: cortado

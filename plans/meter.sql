@@ -1,4 +1,4 @@
--- Meters the use of an API from CloudEvents. `cortado sql -f plans/meter.sql` starts it; docs/metering.md explains it.
+-- Meters the use of an API from CloudEvents. `cortado sql -f plans/meter.sql` starts it; docs/guides/metering.md explains it.
 CREATE STREAM usage (
   source text, id text, time timestamp, type text, subject text,
   model  text           AS (data.model),

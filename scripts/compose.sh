@@ -11,7 +11,7 @@
 #   CLUSTER_NAME, FIRST_PORT, HTTP_PORT, DOCKER_SOCKET, CORTADO_ALLOW_CHAOS=true: see below
 #
 # The nodes bring each other back through the engine's socket, which gives the rights of root on
-# this host; see docs/security.md. Works with `docker compose` and with docker-compose 1.29.
+# this host; see docs/reference/security.md. Works with `docker compose` and with docker-compose 1.29.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -64,7 +64,7 @@ write() {
 #
 # The service init makes certificates, configurations and the profile for clients in $dir,
 # unless they exist, prints what it did, and ends. The nodes bring each other back through the
-# engine's socket, which gives the rights of root on this host; see docs/security.md.
+# engine's socket, which gives the rights of root on this host; see docs/reference/security.md.
 
 x-cortado: &cortado
 $(image)

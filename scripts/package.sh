@@ -50,6 +50,11 @@ mkdir -p "$out"
 name=cortado-$version-linux-$(uname -m)
 files=()
 
+# Messages cite pages of the manual, and these link to the other files.
+manual() {
+    cp -R --no-preserve=mode README.md CHANGELOG.md deploy docs plans results "$1/"
+}
+
 archive() {
     local program
     mkdir "$work/$name"
@@ -58,6 +63,7 @@ archive() {
         chmod 755 "$work/$name/$program"
     done
     install -m 644 LICENSE "$unit" "$work/$name/"
+    manual "$work/$name"
     tar --create --directory "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 \
         --numeric-owner "$name" | gzip --no-name "-$compression" >"$out/$name.tar.gz"
     files+=("$name.tar.gz")
@@ -77,7 +83,7 @@ END
 }
 
 # The package starts and restarts no node: a node needs a configuration, and an upgrade has an order
-# (docs/upgrading.md). It never deletes data or keys, and so keeps the user that owns them.
+# (docs/guides/upgrading.md). It never deletes data or keys, and so keeps the user that owns them.
 debian_scripts() {
     cat >"$1/postinst" <<'END'
 #!/bin/sh
@@ -116,6 +122,7 @@ debian() {
     mkdir -p "$root/DEBIAN" "$root/usr/bin" "${service%/*}"
     ln "${programs[@]/#/$work/$name/}" "$root/usr/bin/"
     install -D -m 644 LICENSE "$root/usr/share/doc/cortado/copyright"
+    manual "$root/usr/share/doc/cortado"
     debian_unit >"$service"
     grep -q '^ExecStart=/usr/bin/cortado-node ' "$service" || fail "$unit has changed; adapt debian_unit"
     debian_scripts "$root/DEBIAN"

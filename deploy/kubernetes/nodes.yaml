@@ -6,7 +6,7 @@ metadata:
   name: node
 spec:
   serviceName: nodes
-  # The number given to `cortado init`; to change it, see docs/deploy.md.
+  # The number given to `cortado init`; to change it, see docs/guides/deploying.md.
   replicas: 5
   ordinals:
     start: 1
@@ -104,7 +104,7 @@ spec:
             - name: data
               mountPath: /data
             # The whole volume, because Kubernetes never updates a mounted part of one. So each pod can
-            # read the keys of all nodes; see docs/security.md.
+            # read the keys of all nodes; see docs/reference/security.md.
             - name: nodes
               mountPath: /etc/cortado
               readOnly: true

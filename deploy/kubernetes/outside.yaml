@@ -1,6 +1,6 @@
 # For clients outside of Kubernetes: each node gets a UDP port, open on every host. A client must
 # reach each node; `cortado init --published` writes the addresses into its profile. See
-# docs/deploy.md.
+# docs/guides/deploying.md.
 apiVersion: v1
 kind: Service
 metadata:

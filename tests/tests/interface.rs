@@ -37,7 +37,7 @@ fn assert_kept(releases: &[Release], part: &str, today: &Lines) {
     let breaks: Vec<_> = releases.iter().flat_map(|release| release.breaks(part, today)).collect();
     assert!(
         breaks.is_empty(),
-        "this breaks programs that were written against a release (see docs/upgrading.md):\n{}",
+        "this breaks programs that were written against a release (see docs/reference/compatibility.md):\n{}",
         breaks.join("\n")
     );
 }

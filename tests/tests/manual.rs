@@ -54,6 +54,17 @@ fn the_readme_links_to_every_page() {
 }
 
 #[test]
+fn the_pages_that_messages_and_comments_cite_exist() {
+    let sources = ["client", "crates", "deploy", "membership", "node", "plans", "scripts", "tests"];
+    let mut grep = std::process::Command::new("grep");
+    grep.args(["-rIoE", r"\bdocs/[a-z/-]+\.md"]).args(sources).current_dir(root());
+    let cited = String::from_utf8(grep.output().unwrap().stdout).unwrap();
+    let is_broken = |line: &&str| !root().join(line.rsplit(':').next().unwrap()).exists();
+    let broken: Vec<_> = cited.lines().filter(is_broken).collect();
+    assert!(!cited.is_empty() && broken.is_empty(), "{broken:#?}");
+}
+
+#[test]
 fn links_resolve() {
     let (mut links, mut broken) = (0, Vec::new());
     for page in pages() {

@@ -39,7 +39,9 @@ fn the_unpacked_archive_gives_the_reports_of_the_sample() {
     inside(&folder, &["tar", "-xzf", &format!("{name}.tar.gz")]).run().ok();
     let unpacked = folder.join(name);
     let content = ["LICENSE", "cortado", "cortado-node", "cortado-node.service"];
-    assert_eq!(names(&unpacked), content.map(str::to_owned).into());
+    let manual = ["CHANGELOG.md", "README.md", "deploy", "docs", "plans", "results"];
+    assert_eq!(names(&unpacked), content.into_iter().chain(manual).map(str::to_owned).collect());
+    assert!(unpacked.join("docs/reference/sql.md").is_file());
 
     let cluster = Cluster::empty();
     let cortado = |arguments: &[&str]| inside(&unpacked, &["./cortado"]).args(arguments);

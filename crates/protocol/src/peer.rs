@@ -144,8 +144,7 @@ pub struct RosterNews {
     pub barred: Vec<u64>,
 }
 
-/// A message of one node to another. The table in docs/protocol.md says which message answers
-/// which.
+/// A message of one node to another. docs/internals/protocol.md has the rules of their exchanges.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PeerMessage {
     /// Log this entry (encoded in the tail) and answer [`PeerMessage::Stored`] when it is fsynced.

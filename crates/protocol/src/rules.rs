@@ -3,7 +3,7 @@
 //! A batch may be sent again at any time, also after an upgrade, and has to give the bytes that it gave
 //! before: other bytes under the same number are a conflict. So a job keeps the rules that it was submitted
 //! with, and each schema set of a stream keeps those that it was put in force with. A change that maps any
-//! batch differently gets a new version; docs/upgrading.md says how.
+//! batch differently gets a new version; docs/internals/changing-a-format.md says how.
 
 use std::fmt;
 
@@ -54,7 +54,7 @@ impl Rules {
         frame::first_of_postcard(tail).unwrap_or(Self::V1)
     }
 
-    /// Whether files are read as docs/formats.md says. Older rules take quotes as they come, count every line that
+    /// Whether files are read as docs/reference/formats.md says. Older rules take quotes as they come, count every line that
     /// is not blank as a row, know fewer spellings, and read every file that a pattern matches.
     #[must_use]
     pub const fn checks_files(self) -> bool {

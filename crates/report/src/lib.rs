@@ -1,5 +1,5 @@
 //! Reports: what commands print with `--json` and what nodes answer over HTTP. Field names are stable:
-//! docs/cli.md lists them.
+//! docs/reference/cli.md lists them.
 
 mod cluster;
 mod event;

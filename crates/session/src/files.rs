@@ -43,7 +43,7 @@ impl Default for Options {
     }
 }
 
-/// An option of `docs/formats.md`, such as `delimiter`.
+/// An option of `docs/reference/formats.md`, such as `delimiter`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reading {
     /// The pattern that it applies to, as queries write it; `None` for all.

@@ -30,7 +30,7 @@ pub fn check_accepted(receipt: &Receipt) -> Result<(), Error> {
     match receipt.tables.iter().find(|table| table.rows_in > 0 && table.rows_accepted == 0) {
         None => Ok(()),
         Some(table) => Err(Error::Ended(format!(
-            "all rows of {} were rejected; --read says how the files are written (docs/formats.md)",
+            "all rows of {} were rejected; --read says how the files are written (docs/reference/formats.md)",
             table.name
         ))),
     }

@@ -1,4 +1,4 @@
-//! Runs the jobs of a session on a cluster. `docs/protocol.md` describes the steps for stored tables.
+//! Runs the jobs of a session on a cluster. `docs/internals/protocol.md` describes the steps for stored tables.
 
 mod fetching;
 mod tables;

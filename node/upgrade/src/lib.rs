@@ -2,7 +2,7 @@
 //!
 //! A data folder has three versions, which change independently. Each segment of the log names its *framing*.
 //! The state file `formats` names the version of the *payloads* in the log and that of the *state files*, and
-//! the newest protocol that the node has promised to speak. docs/upgrading.md has the table.
+//! the newest protocol that the node has promised to speak. docs/reference/compatibility.md has the table.
 //!
 //! Invariants:
 //! - [`check`] writes nothing. A folder that it refuses is as it was.

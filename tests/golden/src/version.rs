@@ -51,11 +51,11 @@ impl Format {
         if self == Self::Rules {
             "A batch that is sent again must map to the same deltas, and the files of a released \
              version never change. Undo the change, or give the change new rules, see \
-             docs/upgrading.md."
+             docs/internals/changing-a-format.md."
         } else {
             "The files of a released version never change. Undo the change, or keep the old \
              encoding and its sample, and give the new encoding a new version and a new file, see \
-             docs/upgrading.md."
+             docs/internals/changing-a-format.md."
         }
     }
 }

@@ -1,5 +1,4 @@
-//! Messages: leads each message to the component that handles it. `docs/protocol.md` lists them
-//! all.
+//! Messages: leads each message to the component that handles it.
 
 use bytes::Bytes;
 use cortado_protocol::peer::PeerMessage;

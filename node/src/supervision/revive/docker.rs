@@ -2,7 +2,7 @@
 //! `cortado.node`. Other containers are never touched, nor are those of `compose run` or of another
 //! Compose project.
 //!
-//! Access to the engine gives the rights of root on its host; docs/security.md says how to
+//! Access to the engine gives the rights of root on its host; docs/reference/security.md says how to
 //! restrict it.
 
 mod choice;
