@@ -54,6 +54,17 @@ groups:
             and log (loop), its disk (disk), or whether UDP passes to and from its peer port (links). The
             supervisor restarts it after 30 s if it can.
 
+      - alert: CortadoRefillTakesLong
+        # Raise `for` if your nodes need longer to copy a whole disk.
+        expr: max by (cluster) (cortado_members_refilling) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A member of {{ $labels.cluster }} is still being refilled'
+          description: >-
+            It counts for no quorum, and some data may have only one copy. A refill needs all members.
+            `cortado nodes` names those that it waits for: start them, or forget those that will not return.
+
       - alert: CortadoTooFewAlive
         # 2 is the default of `min_copies`. The node that sees the most members counts: one that is cut
         # off sees only itself.

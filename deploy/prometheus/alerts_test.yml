@@ -52,6 +52,18 @@ tests:
         eval_time: 5m
         exp_samples: [{labels: '{cluster="bad", illness="disk", member="node-2"}', value: 1}]
 
+  - interval: 1m
+    input_series:
+      - {series: 'cortado_members_refilling{cluster="bad", job="cortado", instance="b"}', values: '1+0x20'}
+      - {series: 'cortado_members_refilling{cluster="well", job="cortado", instance="w"}', values: '1+0x10 0+0x10'}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="CortadoRefillTakesLong", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: []
+      - expr: count by (cluster) (ALERTS{alertname="CortadoRefillTakesLong", alertstate="firing"})
+        eval_time: 17m
+        exp_samples: [{labels: '{cluster="bad"}', value: 1}]
+
   # A node that is cut off and sees only itself is not enough.
   - interval: 30s
     input_series:
