@@ -46,11 +46,9 @@ pub(crate) async fn of_statement(
 ) -> Result<Option<String>, Error> {
     match statement {
         Statement::DropStream { name, cascade: true, .. } => {
-            let (port, directory) = backend.streams().await?;
-            let mut views = Vec::new();
-            for listed in directory.jobs_of(name) {
-                views.extend(views_of(&*port, listed.job).await?);
-            }
+            let (_, directory) = backend.streams().await?;
+            let views: Vec<_> =
+                directory.views_under(name).await?.iter().map(NamedView::name).collect();
             Ok(of_deleting(name, &views))
         }
         Statement::DropView { name, .. } => {

@@ -51,6 +51,16 @@ fn a_cancelled_stream_that_has_not_ended_can_be_read_and_deleted() {
 }
 
 #[test]
+fn the_views_of_an_ended_stream_stay_when_another_stream_takes_its_name() {
+    let meter = Meter::up(1, &[&usage("idle = '1h'"), TOTALS]);
+    meter.post(&[prompt(1, "11-05T10:00", "acme", 7)]);
+    meter.cluster.cortado(&["cancel", &meter.job()]).run().ok();
+    meter.events(&["start"]);
+    let _ = meter.sql("DROP STREAM usage").run().exits(2, &["has views: totals"]);
+    assert_eq!(meter.rows("SELECT tokens FROM totals"), json!([[7]]));
+}
+
+#[test]
 fn a_person_at_a_terminal_is_asked_before_views_are_lost() {
     let scripted = TOTALS.replace("totals", "scripted");
     let meter =

@@ -73,9 +73,9 @@ impl Session {
 
     /// Checks that a stream can be dropped without `CASCADE`.
     pub(super) async fn check_no_views(&mut self, name: &str) -> Result<(), Error> {
-        let (port, directory) = self.backend.streams().await?;
-        let Some(stream) = directory.stream(name) else { return Ok(()) };
-        let views: Vec<_> = stream.views(&*port).await?.iter().map(NamedView::name).collect();
+        let (_, directory) = self.backend.streams().await?;
+        let views: Vec<_> =
+            directory.views_under(name).await?.iter().map(NamedView::name).collect();
         if views.is_empty() {
             return Ok(());
         }

@@ -174,30 +174,49 @@ impl Directory {
             return None;
         }
         let short = &listed.plan[prefix(&listed.plan).len()..];
-        let name = if self.newest(short) == Some(listed) { short } else { &listed.plan };
+        let is_short = self.newest(short).is_some_and(|newest| are_namesakes(newest, listed));
+        let name = if is_short { short } else { &listed.plan };
         Some(NamedStream { name: name.to_owned(), listed: listed.clone() })
     }
 
     /// All streams, the oldest first.
     pub(crate) fn streams(&self) -> Vec<NamedStream> {
-        let has_name = |job: &&ListedJob| {
-            [self.newest(&job.plan), of_name(&self.jobs, &job.plan)].contains(&Some(*job))
-        };
-        self.jobs.iter().filter(has_name).filter_map(|job| self.named(job)).collect()
+        self.jobs
+            .iter()
+            .filter(|job| self.has_name(job))
+            .filter_map(|job| self.named(job))
+            .collect()
     }
 
     /// All jobs that have had a name. The one that has it now is the last.
     pub(crate) fn jobs_of(&self, name: &str) -> Vec<ListedJob> {
         let Some(last) = self.newest(name) else { return Vec::new() };
-        let earlier = self.jobs.iter().filter(|of| of.plan == last.plan && of.job != last.job);
-        let is_admins = |of: &ListedJob| Caller::is_admins_stream(&of.owner, &of.plan);
-        earlier.filter(|of| is_admins(of) == is_admins(last)).chain([last]).cloned().collect()
+        let earlier = self.jobs.iter().filter(|of| are_namesakes(of, last) && of.job != last.job);
+        earlier.chain([last]).cloned().collect()
+    }
+
+    /// All streams that may have views. `events start` can take the name of an ended stream, whose views stay.
+    fn streams_with_views(&self) -> Vec<NamedStream> {
+        let mut streams = self.streams();
+        let ended = self.jobs.iter().rev().filter(|job| job.state == JobState::Done);
+        let earlier = ended.filter(|job| !self.has_name(job) && !self.is_shadowed(job));
+        streams.extend(earlier.filter_map(|job| self.named(job)));
+        streams
+    }
+
+    fn has_name(&self, job: &ListedJob) -> bool {
+        [self.newest(&job.plan), of_name(&self.jobs, &job.plan)].contains(&Some(job))
+    }
+
+    /// Whether the name of a job stands for the stream of another owner.
+    fn is_shadowed(&self, job: &ListedJob) -> bool {
+        self.newest(&job.plan).is_some_and(|newest| !are_namesakes(newest, job))
     }
 
     /// The view with a name. Of two such views, the caller's own has it, or else that of the older stream.
     pub(crate) async fn view(&self, name: &str) -> Result<Option<NamedView>, Error> {
         let (owner, bare) = name.split_at(prefix(name).len());
-        let mut streams = self.streams();
+        let mut streams = self.streams_with_views();
         streams.retain(|of| prefix(&of.name) == owner || prefix(&of.listed.plan) == owner);
         streams.sort_by_key(|of| of.listed.owner != self.cluster.caller().name);
         Ok(self.views_of(streams).await?.into_iter().find(|view| view.status.name == bare))
@@ -205,13 +224,24 @@ impl Directory {
 
     /// The views of all streams.
     pub(crate) async fn views(&self) -> Result<Vec<NamedView>, Error> {
-        self.views_of(self.streams()).await
+        self.views_of(self.streams_with_views()).await
+    }
+
+    /// The views of all streams that have had a name.
+    pub(crate) async fn views_under(&self, name: &str) -> Result<Vec<NamedView>, Error> {
+        self.views_of(self.jobs_of(name).iter().filter_map(|job| self.named(job)).collect()).await
     }
 
     async fn views_of(&self, streams: Vec<NamedStream>) -> Result<Vec<NamedView>, Error> {
         let asked = stream::iter(streams).map(|of| async move { of.views(&*self.cluster).await });
         asked.buffered(AT_ONCE).try_concat().await
     }
+}
+
+/// Whether one stream takes the name over from the other. An admin's stream and a client's never do.
+fn are_namesakes(one: &ListedJob, other: &ListedJob) -> bool {
+    let is_admins = |of: &ListedJob| Caller::is_admins_stream(&of.owner, &of.plan);
+    one.plan == other.plan && is_admins(one) == is_admins(other)
 }
 
 /// The client's name and the colon with which a name begins, or nothing.
