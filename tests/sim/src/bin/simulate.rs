@@ -52,6 +52,9 @@ struct Flags {
     /// Virtual seconds after which a run that has not ended has failed.
     #[arg(long, default_value_t = 180)]
     limit_seconds: u64,
+    /// Go on after a seed has failed, and print a line for each such seed.
+    #[arg(long)]
+    keep_going: bool,
     /// Write what the cores say to stderr.
     #[arg(long)]
     trace: bool,
@@ -140,7 +143,8 @@ fn main() -> ExitCode {
     let outcomes = match run_all(&flags, limit) {
         Ok(outcomes) => outcomes,
         Err(Failure { seed, scenario, message }) => {
-            report(&flags, seed, &scenario, &message, flags.keep.is_none().then_some(limit));
+            let shrinks = flags.keep.is_none() && !flags.keep_going;
+            report(&flags, seed, &scenario, &message, shrinks.then_some(limit));
             return ExitCode::FAILURE;
         }
     };
@@ -217,7 +221,7 @@ struct Failure {
     message: String,
 }
 
-/// Runs all seeds, on as many threads as wanted, until one fails.
+/// Runs all seeds, on as many threads as wanted. Of those that fail, it returns the lowest.
 fn run_all(flags: &Flags, limit: Duration) -> Result<BTreeMap<u64, Outcome>, Failure> {
     let (next, failure) = (AtomicU64::new(flags.seeds.start), Mutex::new(None::<Failure>));
     let outcomes = Mutex::new(BTreeMap::new());
@@ -234,8 +238,11 @@ fn run_all(flags: &Flags, limit: Duration) -> Result<BTreeMap<u64, Outcome>, Fai
             match run(seed, flags, limit) {
                 Ok(outcome) => drop(locked(&outcomes).insert(seed, outcome)),
                 Err(failed) => {
-                    // No seed is begun any more. Of two that fail at once the lower one is reported.
-                    next.store(flags.seeds.end, Ordering::Relaxed);
+                    if flags.keep_going {
+                        println!("seed {seed}: {:.200}", failed.message);
+                    } else {
+                        next.store(flags.seeds.end, Ordering::Relaxed);
+                    }
                     let mut failure = locked(&failure);
                     if failure.as_ref().is_none_or(|known| failed.seed < known.seed) {
                         *failure = Some(failed);
