@@ -63,7 +63,7 @@ fn mistakes_name_line_problem_and_expectation() {
         (query("where = \"amont > 1\""), 15, vec!["'amont'", "id, shop, amount, at"]),
         (query("where = \"\"\"\namount >\"\"\""), 15, vec!["bad SQL"]),
         (query("where = \"amount > 1 amount\""), 15, vec!["bad SQL", "end of the expression"]),
-        (query("where = \"amount\""), 15, vec!["decimal(2)", "expected a condition"]),
+        (query("where = \"amount\""), 15, vec!["decimal(38, 2)", "expected a condition"]),
         (query("where = \"amount > 'x'\""), 15, vec!["decimal(38, 2) can't be compared with text"]),
         (query("where = \"at > 'x'\""), 15, vec!["'x' is not a timestamp", "2024-01-31"]),
         (query("where = \"yeer(at) = 1\""), 15, vec!["unknown function 'yeer'", "mean 'year'"]),

@@ -18,7 +18,7 @@ use std::ops::Bound;
 use std::time::Duration;
 
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
-use cortado_protocol::{Coverage, EntryKey, JobId, LogId, NodeId, SlotSet};
+use cortado_protocol::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, SlotSet};
 
 use crate::config::PlantedBug;
 use crate::facts::Facts;
@@ -37,7 +37,6 @@ mod tests;
 pub(crate) use done::on_offer_done;
 use done::{DoneJobs, Hashed};
 use incoming::{Incoming, say_have};
-use proof::Proof;
 
 /// Pause between two rounds of offers.
 const OFFER_EVERY: Duration = Duration::from_millis(250);
@@ -92,6 +91,16 @@ pub(crate) struct Have {
     pub(crate) log: LogId,
     pub(crate) held: Vec<EdgeCoverage>,
 }
+
+/// What is still to be proved to one member.
+struct Proof {
+    /// The member, if it has to hold all entries of its slots itself.
+    refilled: Option<NodeId>,
+    jobs: Vec<(JobId, Numbers)>,
+}
+
+/// The numbers of a job's entries, ordered by edge.
+type Numbers = Vec<(Edge, Coverage)>;
 
 /// Offers in progress, and what the owners have confirmed.
 #[derive(Default)]

@@ -44,7 +44,9 @@ fn of_peers(golden: &mut Golden) {
     let terms = Terms { program: "1.2".to_owned(), protocols, replicas: 3, min_copies: 2 };
     golden.value("Protocols", &protocols);
     golden.value("Terms", &terms);
-    golden.value("Versions", &Versions { in_force: Some(23), members: vec![(node(), terms)] });
+    let versions = Versions { in_force: Some(23), members: vec![(node(), terms)] };
+    golden.value("Versions", &versions);
+    golden.value("Versions and revoked certificates", &(versions, vec![5_u64]));
     golden.value("LinkFrame", &LinkFrame::Message { seq: 300, message: PeerMessage::Ping });
     golden.value("LinkFrame", &LinkFrame::Ack { next: 9 });
     for (message, _) in hostile::messages() {

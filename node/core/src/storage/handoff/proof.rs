@@ -5,19 +5,9 @@ use std::collections::BTreeMap;
 
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
 
-use super::{Handoff, covered};
+use super::{Handoff, Numbers, Proof, covered};
 use crate::facts::Facts;
 use crate::storage::ledger::index::JobIndex;
-
-/// What is still to be proved to one member.
-pub(super) struct Proof {
-    /// The member, if it has to hold all entries of its slots itself.
-    refilled: Option<NodeId>,
-    jobs: Vec<(JobId, Numbers)>,
-}
-
-/// The numbers of a job's entries, ordered by edge.
-type Numbers = Vec<(Edge, Coverage)>;
 
 fn numbers_of(held: &JobIndex) -> Numbers {
     let mut numbers: BTreeMap<Edge, Coverage> = BTreeMap::new();
