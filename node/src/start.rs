@@ -121,13 +121,13 @@ pub async fn run(
     let (memory, terms) = (config.memory, config.terms());
     let mut core = Core::new(config);
     disk.restore_state(&mut core)?;
-    disk.notice_copy(&settings.data, settings.restored, &mut core)?;
+    disk.notice_copy(settings.restored, &mut core)?;
     let (departed, barred) = core.departed();
     let register = tls.register().clone();
     register.bar(barred);
     register.bar(core.access().revoked());
     let (saved, state_events) = mpsc::unbounded_channel();
-    let keeper = Keeper::start(disk.state.clone(), saved)?;
+    let keeper = Keeper::start(disk.clone(), saved)?;
 
     history.record(Happening::Started { generation });
     let bind = |port| SocketAddr::new(settings.bind, port);
@@ -151,7 +151,9 @@ pub async fn run(
     };
     let log_config =
         LogConfig { reserve_bytes: settings.disk_reserve_mib << 20, ..LogConfig::default() };
-    let (log, joined) = beside_slow(|| disk.open_log(log_config, seed, &mut core), || join(me))?;
+    let needs_all = settings.replicas == 1 && !settings.restored;
+    let (log, joined) =
+        beside_slow(|| disk.open_log(log_config, seed, needs_all, &mut core), || join(me))?;
     let log = log?;
     let log_id = LogId(log.log_id());
 

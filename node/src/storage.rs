@@ -2,6 +2,7 @@
 
 pub mod crash_marker;
 pub mod disk;
+mod original;
 pub mod scratch;
 pub mod scrub;
 pub mod state_writer;

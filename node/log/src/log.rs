@@ -100,8 +100,13 @@ impl Log {
         if current.exists() {
             segments.add(segment);
             recovered.empty.iter().for_each(|empty| segments.remove(*empty));
-            mark::write_segments(&*storage, log_id, segments.numbers().count())
-                .map_err(io("note the number of segments"))?;
+            let lost = recovery.report.vanished as usize + recovery.report.quarantined.len();
+            mark::write_segments(
+                &*storage,
+                log_id,
+                segments.numbers().count().saturating_add(lost),
+            )
+            .map_err(io("note the number of segments"))?;
             for empty in recovered.empty {
                 storage.delete(&segment_name(empty)).map_err(io("delete an empty segment"))?;
             }
@@ -123,6 +128,15 @@ impl Log {
             scratch: Vec::new(),
         };
         Ok((log, recovery))
+    }
+
+    /// Stops reporting the segments that were lost at this start. Call it once that loss is noted elsewhere, and before
+    /// the first append.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn accept_losses(&self) -> std::io::Result<()> {
+        mark::write_segments(&*self.storage, self.log_id, self.segments.numbers().count())
     }
 
     /// The log's id, which is its disk's: a blank directory gets a new one.

@@ -23,7 +23,7 @@ pub struct Report {
     pub damage: Vec<Damage>,
     /// Files that were renamed to these names, because they contain no record of this log.
     pub quarantined: Vec<String>,
-    /// Segments whose files are gone, although the log has not deleted them. Only one start reports them.
+    /// Segments whose files are gone, although the log has not deleted them.
     pub vanished: u64,
 }
 

@@ -2,10 +2,9 @@
 
 use std::fs::DirBuilder;
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context, bail};
 use cortado_core::{Core, ENTRY_RECORD, RecordRef, StateFile};
@@ -18,13 +17,13 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::chaos::Chaos;
+use crate::storage::original::Original;
 use crate::storage::state_writer::Files;
 
 const GENERATION: &str = "generation";
 pub(crate) const PEERS: &str = "peers";
 const PROBE: &str = "probe";
 const OWNER: &str = "owner";
-const ORIGINAL: &str = "original";
 
 /// State files of a node.
 #[derive(Clone)]
@@ -101,12 +100,6 @@ impl NodeState {
     }
 }
 
-impl Files for NodeState {
-    fn write(&self, name: &str, bytes: &[u8]) -> Result<(), StateError> {
-        self.0.write(name, bytes)
-    }
-}
-
 /// The node that owns the data folder. The log knows its own id, and sets segments of other logs aside.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Owner {
@@ -114,27 +107,22 @@ struct Owner {
     node: NodeId,
 }
 
-/// What tells a file from its copies. A snapshot of a whole file system keeps it.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct FileIdentity {
-    inode: u64,
-    /// Since the Unix epoch, if the file system knows it.
-    created: Option<Duration>,
-}
-
-impl FileIdentity {
-    fn of(file: &Path) -> io::Result<Self> {
-        let metadata = file.metadata()?;
-        let created = metadata.created().ok().and_then(|at| at.duration_since(UNIX_EPOCH).ok());
-        Ok(Self { inode: metadata.ino(), created })
-    }
-}
-
 /// A node's disk, opened and locked.
+#[derive(Clone)]
 pub struct Disk {
     storage: Arc<dyn Storage>,
+    original: Original,
     /// The state files.
     pub state: NodeState,
+}
+
+impl Files for Disk {
+    fn write(&self, name: &str, bytes: &[u8]) -> Result<(), StateError> {
+        if name == StateFile::Marks.name() {
+            self.original.renew()?;
+        }
+        self.state.0.write(name, bytes)
+    }
 }
 
 impl Disk {
@@ -178,7 +166,7 @@ impl Disk {
             }
             Some(_) => {}
         }
-        Ok(Self { storage, state })
+        Ok(Self { storage, original: Original::of(folder), state })
     }
 
     /// Migrates what an earlier release wrote, and notes which protocols the node speaks. Call it before
@@ -198,7 +186,10 @@ impl Disk {
     pub fn restore_state(&self, core: &mut Core) -> anyhow::Result<()> {
         for file in StateFile::all() {
             let name = &file.name();
-            if let Some(bytes) = self.state.0.read(name)? {
+            let read = self.state.0.read(name).context(
+                "repair the disk, or delete the damaged file and start once with --restored, so that peers refill it",
+            );
+            if let Some(bytes) = read? {
                 core.restore_state(file, &bytes)
                     .with_context(|| format!("can't read the state file '{name}'"))?;
             }
@@ -206,29 +197,19 @@ impl Disk {
         Ok(())
     }
 
-    /// Puts the node in doubt if its folder is a copy, which may be out of date: if the operator says that it
-    /// `is_restored`, or if the owner's file is not the one that the last process had. Call it after
+    /// Puts the node in doubt if its folder is a copy, or if the operator says that it `is_restored`. Call it after
     /// [`Self::restore_state`].
     ///
     /// # Errors
     /// If the disk fails.
-    pub fn notice_copy(
-        &self,
-        folder: &Path,
-        is_restored: bool,
-        core: &mut Core,
-    ) -> anyhow::Result<()> {
-        let owner = folder.join(format!("state-{OWNER}"));
-        let found =
-            FileIdentity::of(&owner).with_context(|| format!("can't read {}", owner.display()))?;
-        let original: Option<FileIdentity> = self.state.read(ORIGINAL)?;
-        if is_restored || original.as_ref().is_some_and(|original| *original != found) {
+    pub fn notice_copy(&self, is_restored: bool, core: &mut Core) -> anyhow::Result<()> {
+        if is_restored || self.original.is_copy().context("can't read the file 'original'")? {
             self.note_loss(core)?;
             tracing::warn!(
                 "the data folder is a copy: this node counts for no quorum until it is refilled"
             );
         }
-        if original.as_ref() == Some(&found) { Ok(()) } else { self.state.write(ORIGINAL, &found) }
+        self.original.renew().context("can't write the file 'original'")
     }
 
     /// The next process may not find out what this one has, so the loss is written down at once.
@@ -240,11 +221,12 @@ impl Disk {
     /// Opens the log and restores the core from it.
     ///
     /// # Errors
-    /// If the disk fails, or the log is of another version.
+    /// If the disk fails, the log is of another version, or it `needs_all` its files and some are gone.
     pub fn open_log(
         &self,
         config: LogConfig,
         new_id: u128,
+        needs_all: bool,
         core: &mut Core,
     ) -> anyhow::Result<Log> {
         let mut unreadable = 0_u64;
@@ -264,6 +246,12 @@ impl Disk {
         for damage in &report.damage {
             tracing::error!(?damage, "part of the log is damaged; peers refill it");
         }
+        if needs_all && (report.vanished > 0 || !report.quarantined.is_empty()) {
+            bail!(
+                "files of the log are gone or overwritten, and with replicas = 1 no peer has copies: restore the data \
+                 folder, or start once with --restored to go on without their data"
+            );
+        }
         if report.vanished > 0 {
             tracing::error!(
                 segments = report.vanished,
@@ -272,6 +260,7 @@ impl Disk {
         }
         if report.has_lost_records() {
             self.note_loss(core)?;
+            log.accept_losses().context("can't write to the log")?;
         }
         for file in &report.quarantined {
             tracing::error!(%file, "set aside: not a segment of this log");
@@ -294,7 +283,7 @@ mod tests {
 
     #[test]
     fn no_two_state_files_have_one_name() {
-        let own = [GENERATION, PEERS, PROBE, OWNER, ORIGINAL, "log-id"].map(String::from);
+        let own = [GENERATION, PEERS, PROBE, OWNER, "log-id"].map(String::from);
         let all: Vec<_> = StateFile::all().map(StateFile::name).chain(own).collect();
         assert_eq!(all.iter().collect::<BTreeSet<_>>().len(), all.len(), "{all:?}");
     }

@@ -172,6 +172,7 @@ impl SimNode {
         if std::mem::take(&mut self.is_restored) || recovery.report.has_lost_records() {
             let (file, bytes) = core.has_lost_data();
             self.files.insert(file, (0, bytes));
+            log.accept_losses().ok()?;
         }
         let me = Identity {
             generation,

@@ -261,6 +261,10 @@ fn a_segment_that_has_vanished_or_was_overwritten_is_a_loss() {
     let [whole, vanished, overwritten] = [(); 3].map(|()| copy(&storage));
     vanished.delete(&name).unwrap();
     overwritten.write_at(&name, 0, &[0xAB; 1 << 15]).unwrap();
-    let has_lost = [whole, vanished, overwritten].map(|of| open(&of).1.report.has_lost_records());
-    assert_eq!(has_lost, [false, true, true]);
+    let has_lost = |of| open(of).1.report.has_lost_records();
+    for _ in 0..2 {
+        assert_eq!([&whole, &vanished, &overwritten].map(has_lost), [false, true, true]);
+    }
+    open(&vanished).0.accept_losses().unwrap();
+    assert!(!has_lost(&vanished));
 }

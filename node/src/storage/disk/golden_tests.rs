@@ -1,7 +1,5 @@
 //! The node's own state files have the bytes that the releases wrote (`tests/golden`).
 
-use std::time::Duration;
-
 use cortado_core::StateFile;
 use cortado_membership::KnownPeer;
 use cortado_protocol::JobId;
@@ -10,7 +8,7 @@ use cortado_protocol::version::Protocols;
 use cortado_upgrade::Formats;
 use golden::{Format, Golden};
 
-use super::{Disk, ENTRY_RECORD, FileIdentity, GENERATION, ORIGINAL, OWNER, Owner, PEERS};
+use super::{Disk, ENTRY_RECORD, GENERATION, OWNER, Owner, PEERS};
 
 #[test]
 fn state_files_have_their_released_bytes() {
@@ -36,7 +34,6 @@ fn state_files_have_their_released_bytes() {
     for name in [OWNER, GENERATION, PEERS, &StateFile::Crashes.name()] {
         golden.bytes(name, &state.0.read(name).unwrap().unwrap());
     }
-    golden.value(ORIGINAL, &FileIdentity { inode: 2, created: Some(Duration::new(3, 4)) });
     golden.value("formats", &Formats { payloads: 3, state: 4, protocol: 23 });
     golden.check();
 }
