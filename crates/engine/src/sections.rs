@@ -5,8 +5,8 @@ use bytes::Bytes;
 use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::{Slot, content_hash};
 
-use crate::batch::{Batch, Column};
-use crate::expr::{Aggregate, Evaluation};
+use crate::batch::{Batch, Column, VALUE, Values};
+use crate::expr::{Aggregate, Evaluation, State};
 use crate::group::group_rows;
 use crate::partial::{Grouped, Partial};
 use crate::tally::Tally;
@@ -15,6 +15,8 @@ use crate::wire::{put_bytes, put_uint};
 
 /// Groups whose entries are written together, column by column.
 const RUN: usize = 64;
+/// Most bytes of texts that aggregates may copy from one batch.
+const KEPT_BYTES: usize = 256 << 20;
 
 /// All deltas together are larger than an entry.
 pub(crate) struct Full;
@@ -120,6 +122,9 @@ pub(crate) fn put_groups(
     evaluation: &Evaluation<'_>,
     sections: &mut Sections,
 ) -> Result<(), Full> {
+    if kept_bytes(rows, aggregates, evaluation) > KEPT_BYTES {
+        return Err(Full);
+    }
     let texts = evaluation.texts();
     let groups = group_rows(rows, keys, texts);
     let grouped = Grouped::new(rows, &groups.of_row, groups.first_row.len());
@@ -146,6 +151,24 @@ pub(crate) fn put_groups(
         }
     }
     Ok(())
+}
+
+/// The most that aggregates copy of the texts of these rows. Rows and arguments can share one long text.
+fn kept_bytes(rows: &[u32], aggregates: &[Aggregate], evaluation: &Evaluation<'_>) -> usize {
+    let keepers = aggregates.iter().filter(|of| !matches!(of.kind.rule().state, State::Nothing));
+    let nodes = keepers.flat_map(|of| of.arg.into_iter().chain(of.order.map(|order| order.node)));
+    let bytes = |node| {
+        let Column { values: Values::Texts(spans), states } = evaluation.column(node) else {
+            return 0;
+        };
+        let has_text = |row: &usize| states.get(*row).is_none_or(|state| *state == VALUE);
+        rows.iter()
+            .map(|row| *row as usize)
+            .filter(has_text)
+            .map(|row| (spans[row].1 - spans[row].0) as usize)
+            .sum()
+    };
+    nodes.map(bytes).sum()
 }
 
 /// Ends a run as soon as a column of values of any length has made it too large.

@@ -51,6 +51,12 @@ fn refused(query: &str, told: &str) {
 }
 
 #[test]
+fn ignoring_the_case_of_wide_classes_has_a_budget() {
+    refused(&format!(r"SELECT 'a' ~* '{}\S{}'", "[".repeat(200), "--a]".repeat(200)), "steps");
+    assert_eq!(rows(r"SELECT 'A b' ~* 'a[\s\S]B'").unwrap(), "true");
+}
+
+#[test]
 fn parsing_has_a_budget() {
     let calls = nested(40, "position(", "'a'", ", 'b')");
     refused(&format!("SELECT {calls}"), "steps");

@@ -65,8 +65,28 @@ impl Matcher {
     }
 }
 
+/// About the steps to ignore case. That visits every character of each class, however small the automaton is.
+fn folding_steps(pattern: &str) -> usize {
+    let has_flag =
+        |group: &str| group.chars().take_while(char::is_ascii_alphabetic).any(|flag| flag == 'i');
+    if !pattern.split("(?").skip(1).any(has_flag) {
+        return 0;
+    }
+    let has_escape =
+        |kinds: &[char]| pattern.split('\\').skip(1).any(|rest| rest.starts_with(kinds));
+    let is_wide = has_escape(&['D', 'P', 'S', 'U', 'W', 'p', 'u', 'x'])
+        || pattern.contains(|of| of > '\u{ffff}')
+        || pattern
+            .split("[^")
+            .any(|before| before.matches('[').count() > before.matches(']').count());
+    let classes: usize =
+        ["[", r"\p", r"\P", "&&", "--", "~~"].iter().map(|of| pattern.matches(of).count()).sum();
+    classes * if is_wide { 100_000 } else { 10_000 }
+}
+
 /// Compiles a regular expression, or says what is wrong with it.
 pub(super) fn regex(pattern: &str) -> Result<Regex, String> {
+    fuel::spend(folding_steps(pattern));
     fuel::check()?;
     let within = |bytes: usize| {
         fuel::spend(bytes / 10);

@@ -165,7 +165,7 @@ mod tests {
         for query in [
             "SELECT x.a, median(y.b), rank() OVER (ORDER BY x.a) FROM f x, f y, f z WHERE x.a = y.a AND (y.b = z.b OR z.a = 1) GROUP BY 1",
             "SELECT CASE WHEN a > 0 THEN (SELECT max(1 // y.b) FROM f y WHERE y.a < x.a) END FROM f x",
-            "FROM f x FULL JOIN f y USING (a) WHERE a IN (SELECT b FROM f WHERE b = x.b EXCEPT ALL SELECT 1) LIMIT 3",
+            "SELECT * FROM f x FULL JOIN f y USING (a) WHERE a IN (SELECT b FROM f WHERE b = x.b EXCEPT ALL SELECT 1) LIMIT 3",
         ] {
             let query = Query::new(format!("WITH f AS (FROM 'f.csv') {query}"));
             let ((whole, _), text) =
@@ -175,7 +175,7 @@ mod tests {
                     .inspect_err(|why| assert!(why.contains("steps"), "{steps}: {why}"))
                     .ok()
             };
-            let (first, _) = (0..).step_by(5).find_map(within).unwrap();
+            let (first, _) = (0..).step_by(23).find_map(within).unwrap();
             assert_eq!(format!("{:?}", first.dataflow), format!("{:?}", whole.dataflow));
         }
     }

@@ -44,6 +44,20 @@ impl View {
         groups: &[(&[u8], &[u8])],
         emit: EmitRow<'_>,
     ) -> Result<(), FinalError> {
+        self.first_json_rows(groups, usize::MAX, emit)
+    }
+
+    /// Like [`View::json_rows`], but it may stop once the rows have so many bytes. Expressions can make rows far longer
+    /// than their states.
+    ///
+    /// # Errors
+    /// If the bytes are not of this view.
+    pub fn first_json_rows(
+        &self,
+        groups: &[(&[u8], &[u8])],
+        bytes: usize,
+        emit: EmitRow<'_>,
+    ) -> Result<(), FinalError> {
         let keys = self.key_columns();
         let members = self.columns().iter().enumerate().map(|(at, column)| Member {
             start: format!(",{}:", json!(column.name)),
@@ -58,6 +72,7 @@ impl View {
             value: Vec::new(),
             line: String::new(),
             written: 0,
+            bytes_left: bytes,
             emit,
         };
         groups.chunks(RUN).try_for_each(|groups| writer.rows(groups))
@@ -80,11 +95,15 @@ struct Writer<'w> {
     value: Vec<u8>,
     line: String,
     written: usize,
+    bytes_left: usize,
     emit: EmitRow<'w>,
 }
 
 impl Writer<'_> {
     fn rows(&mut self, groups: &[Group<'_>]) -> Result<(), FinalError> {
+        if self.bytes_left == 0 {
+            return Ok(());
+        }
         let chunks = match (self.view.chunks(groups), groups) {
             (Err(FinalError::Query(why)), [(key, _)]) => {
                 return self.only_keys(key, &format!(",\"error\":{}", json!(why)));
@@ -148,6 +167,7 @@ impl Writer<'_> {
     fn end_row(&mut self) {
         (self.emit)(self.written, &self.keys, &self.line[1..]);
         self.written += 1;
+        self.bytes_left = self.bytes_left.saturating_sub(self.line.len());
         self.line.clear();
     }
 }

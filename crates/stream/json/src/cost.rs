@@ -50,6 +50,11 @@ impl Cost {
 
     fn spend(&mut self, steps: usize) -> Result<(), String> {
         self.steps += steps;
+        self.check()
+    }
+
+    /// Fails if the set has become too costly.
+    pub(crate) fn check(&self) -> Result<(), String> {
         if self.steps <= STEPS {
             return Ok(());
         }

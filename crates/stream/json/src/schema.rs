@@ -120,7 +120,13 @@ impl Schema {
             draft => draft,
         };
         let options = jsonschema::options_for().with_retriever(files.clone());
-        Self::build(options.with_draft(draft).with_base_uri(BASE), &schema)
+        let built = Self::build(options.with_draft(draft).with_base_uri(BASE), &schema);
+        // The validator does not pass on why a file was refused.
+        files
+            .cost
+            .iter()
+            .try_for_each(|cost| cost.lock().unwrap_or_else(PoisonError::into_inner).check())?;
+        built
     }
 
     fn build(options: Options<'_>, schema: &Value) -> Result<Self, String> {

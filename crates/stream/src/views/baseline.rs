@@ -93,16 +93,18 @@ impl Baseline {
         }
         let json = label.json(view, &rows, &self.cut, self.progress.frontiers(view))?;
         let (mut page, mut bytes) = (Vec::new(), 0);
-        let mut next = if goes_on(&scan) { (batch, number) } else { (batch + 1, 0) };
-        for (row, json) in numbers.into_iter().zip(json) {
-            // Expressions may make rows far longer than their states.
+        for (&row, json) in numbers.iter().zip(json) {
             if bytes > reading.step_bytes {
-                next = (batch, row);
                 break;
             }
             bytes += json.len();
             page.push(Row { edge: Self::EDGE, batch, row, json });
         }
+        let next = match numbers.get(page.len()) {
+            Some(row) => (batch, *row),
+            None if goes_on(&scan) => (batch, number),
+            None => (batch + 1, 0),
+        };
         after.advance(Self::EDGE, next.0, next.1);
         Ok(Some(page))
     }

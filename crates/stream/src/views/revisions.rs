@@ -43,6 +43,9 @@ pub fn revision_base(stream: JobId, ViewId(view): ViewId) -> u64 {
     1_000 * stream_ms + STATES.len() as u64 * (view_ms - stream_ms)
 }
 
+/// Bytes of rows after which a step ends.
+const JSON_BYTES: usize = 4 << 20;
+
 /// What the rows of a view are published as.
 #[derive(Clone, Copy, Debug)]
 pub struct Label<'l> {
@@ -54,7 +57,7 @@ pub struct Label<'l> {
 
 impl Label<'_> {
     /// The JSON objects of rows as of a cut. `frontiers` are the first window that is not closed, and the first that
-    /// is not final.
+    /// is not final. If the rows are long, it returns only the first ones.
     pub(super) fn json(
         self,
         view: &View,
@@ -69,7 +72,7 @@ impl Label<'_> {
         };
         let ends: Vec<_> = STATES.into_iter().zip(revisions).map(end).collect();
         let mut json = Vec::with_capacity(groups.len());
-        view.json_rows(&groups, &mut |at, values, members| {
+        view.first_json_rows(&groups, JSON_BYTES, &mut |at, values, members| {
             let key = Value::String(row_key(self.name, values)).to_string();
             let end = &ends[state_of(frontiers, View::window_of(groups[at].0))];
             json.push(["{", members, r#","key":"#, &key, end].concat());

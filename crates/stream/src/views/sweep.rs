@@ -107,9 +107,9 @@ impl Sweep {
             }
             read += group.bytes();
         }
-        Ok(Swept {
-            rows: label.json(view, &rows, &self.cut, now)?,
-            next: scan.peek().map(<[u8]>::to_vec),
-        })
+        let json = label.json(view, &rows, &self.cut, now)?;
+        let next =
+            rows.all().get(json.len()).map(|(key, _)| *key).or(scan.peek()).map(<[u8]>::to_vec);
+        Ok(Swept { rows: json, next })
     }
 }
