@@ -1,15 +1,38 @@
 //! The dead letters of a stream, and their events.
 
 use std::collections::BTreeSet;
+use std::time::Instant;
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
-use cortado_protocol::stream::Place;
+use cortado_protocol::stream::{Place, PublisherStatus};
 use cortado_report::text_of;
 use cortado_stream::parse_time;
 use serde_json::{Map, Value};
 
 use crate::{Cluster, Error, stream};
+
+/// Waits until the dead letters of all batches that the coordinator has now are published.
+pub(crate) async fn await_rows(cluster: &Cluster, job: JobId) -> Result<(), Error> {
+    let (began, first) = (Instant::now(), stream::status(cluster, job).await?);
+    let mut lateness = first.lateness;
+    loop {
+        let unlettered = lateness.unwrap_or_default().unlettered;
+        let is_open = |of: &PublisherStatus| {
+            unlettered.get(&of.publisher.edge()).is_some_and(|at| *at < of.prefix)
+        };
+        if !first.publishers.iter().any(is_open) {
+            return Ok(());
+        }
+        if began.elapsed() >= cluster.patience() {
+            let why =
+                "the newest dead letters are not published yet; `cortado events status` says why";
+            return Err(Error::Unreachable(why.to_owned()));
+        }
+        tokio::time::sleep(stream::POLL_EVERY).await;
+        lateness = stream::status(cluster, job).await?.lateness;
+    }
+}
 
 /// The dead letters of both outputs.
 pub(crate) async fn rows(
@@ -45,6 +68,10 @@ pub(crate) struct Letter {
     /// When its batch was sent, in milliseconds since the Unix epoch.
     pub(crate) sent_at_ms: i64,
     pub(crate) raw: Bytes,
+    /// The tag by which a letter without an id counts once, however often it is sent again.
+    pub(crate) tag: u128,
+    /// Whether it was refused for its time, so that a correction may have any other.
+    pub(crate) has_bad_time: bool,
 }
 
 impl Letter {
@@ -70,13 +97,13 @@ impl Letter {
                 found => found?.2,
             },
         };
-        Ok(Some(Self { place, sent_at_ms, raw }))
+        let tag = u128::from_str_radix(text_of(row, "tag"), 16).unwrap_or_else(|_| tag_of(place));
+        let has_bad_time = text_of(row, "reason").starts_with("the time ");
+        Ok(Some(Self { place, sent_at_ms, raw, tag, has_bad_time }))
     }
+}
 
-    /// The tag by which a letter without an id counts once, however often it is sent again.
-    pub(crate) fn tag(&self) -> u128 {
-        let Place { edge, batch, position } = self.place;
-        // A batch's number has at most 48 bits, and a position fewer than 16.
-        (u128::from(edge.0) << 64) | (u128::from(batch) << 16) | u128::from(position)
-    }
+/// The tag of a letter that was sent without one. A batch's number has at most 48 bits, and a position fewer than 16.
+fn tag_of(Place { edge, batch, position }: Place) -> u128 {
+    (u128::from(edge.0) << 64) | (u128::from(batch) << 16) | u128::from(position)
 }

@@ -17,8 +17,8 @@ pub mod generate;
 pub mod history;
 pub mod init;
 pub mod job;
-#[cfg(target_os = "linux")]
 mod letters;
+#[cfg(target_os = "linux")]
 pub mod local;
 pub mod publish;
 mod replay;

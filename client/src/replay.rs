@@ -7,6 +7,7 @@ mod candidates;
 pub(crate) mod marks;
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
@@ -24,6 +25,9 @@ use crate::publish::outcome::Run;
 use crate::publish::port::ClusterPort;
 use crate::{Cluster, Error, Observer, history, rules, stream};
 
+/// Most letters that are sent without a look for new corrections.
+const AT_ONCE: usize = 1_024;
+
 /// What became of some dead letters.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Replayed {
@@ -35,6 +39,8 @@ pub(crate) struct Replayed {
     pub(crate) replayed_before: u64,
     /// Events whose keys other events have.
     pub(crate) superseded: u64,
+    /// Replayed events whose keys other events got while they were sent.
+    pub(crate) contested: u64,
     /// Rows that go to their webhooks again.
     pub(crate) rows: u64,
     /// Events and rows that are older than the retention.
@@ -73,15 +79,13 @@ impl Replay<'_> {
         if letters.is_empty() {
             return Ok(counts);
         }
-        letters.sort_unstable_by_key(|letter| letter.place);
+        letters.sort_unstable_by_key(|letter| (letter.sent_at_ms, letter.place));
         let plan = history::plan(cluster, job).await?;
         let mut candidates = self.validate(&plan, &letters, &mut counts).await?;
-        counts.superseded = candidates.drop_superseded(cluster, job).await?;
+        candidates.search(cluster, job).await?;
+        self.send(&plan, &mut candidates, &mut counts).await?;
+        counts.superseded = candidates.superseded() - counts.contested;
         counts.replayed = letters.len() as u64 - counts.replayed_before - counts.superseded;
-        let candidates = candidates.into_sorted();
-        if !candidates.is_empty() {
-            counts.too_late += self.send(&plan, &candidates).await?;
-        }
         Ok(counts)
     }
 
@@ -101,7 +105,7 @@ impl Replay<'_> {
         let mut candidates = Candidates::new(plan);
         for letter in letters {
             let line = match plan.id_fields() {
-                [] => Bytes::from([tag(letter.tag()).as_bytes(), &letter.raw].concat()),
+                [] => Bytes::from([tag(letter.tag).as_bytes(), &letter.raw].concat()),
                 _ => letter.raw.clone(),
             };
             let sent_at_ms = if plan.has_arrival_times() { letter.sent_at_ms } else { now_ms() };
@@ -109,15 +113,25 @@ impl Replay<'_> {
                 _ if marks.has(letter) => counts.replayed_before += 1,
                 None => counts.dead += 1,
                 Some(event) if Some(event.at_ms) < retired_ms => counts.too_late += 1,
-                Some(event) => candidates.add(line, event),
+                Some(event) => candidates.add(line, event, letter.has_bad_time),
             }
         }
         Ok(candidates)
     }
 
-    /// Sends events, and returns how many came too late. Each keeps the time of its first arrival.
-    async fn send(&self, plan: &StreamPlan, candidates: &[Candidate]) -> Result<u64, Error> {
+    /// Sends the candidates, each with the time of its first arrival. Corrections may arrive meanwhile, so up to half of
+    /// the time goes to further searches.
+    async fn send(
+        &self,
+        plan: &StreamPlan,
+        candidates: &mut Candidates<'_>,
+        counts: &mut Replayed,
+    ) -> Result<(), Error> {
         let Self { cluster, job, publisher, observer } = *self;
+        let (all, mut sent, mut search_at) = (candidates.sorted(), Vec::new(), Instant::now());
+        if all.is_empty() {
+            return Ok(());
+        }
         let run = Run::begin(cluster, job, publisher).await?;
         let options = LiveOptions {
             name: publisher.to_owned(),
@@ -127,19 +141,29 @@ impl Replay<'_> {
         };
         let mut live = Live::new(ClusterPort::new(cluster, job, observer), plan.clone(), options);
         let date_of = |of: &Candidate| plan.has_arrival_times().then_some(of.at_ms);
-        for of_date in candidates.chunk_by(|a, b| date_of(a) == date_of(b)) {
+        for some in all.chunk_by(|a, b| date_of(a) == date_of(b)).flat_map(|of| of.chunks(AT_ONCE))
+        {
+            let now = Instant::now();
+            if now >= search_at {
+                candidates.search(cluster, job).await?;
+                search_at = now + 2 * now.elapsed();
+            }
             let mut batches = Vec::new();
-            for Candidate { at_ms, line, .. } in of_date {
+            for of in some.iter().filter(|of| !candidates.is_superseded(of)) {
                 Events::push_to(
                     &mut batches,
-                    Line { text: line, claimed: Some(Claimed::At(*at_ms)) },
+                    Line { text: &of.line, claimed: Some(Claimed::At(of.at_ms)) },
                 );
+                sent.push(of);
             }
             for events in &batches {
-                live.send_dated(events, date_of(&of_date[0])).await?;
+                live.send_dated(events, date_of(&some[0])).await?;
             }
         }
         live.end().await?;
-        Ok(run.too_late(candidates.len() as u64).await?.events)
+        counts.too_late += run.too_late(sent.len() as u64).await?.events;
+        candidates.search(cluster, job).await?;
+        counts.contested = sent.iter().filter(|of| candidates.is_superseded(of)).count() as u64;
+        Ok(())
     }
 }

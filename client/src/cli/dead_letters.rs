@@ -80,24 +80,32 @@ pub(super) async fn replay(
     output: Output,
 ) -> Result<(), Error> {
     let job = stream::find(&cluster, &list.stream.stream).await?;
+    letters::await_rows(&cluster, job).await?;
     let rows = letters::rows(&cluster, job, list.reason.as_deref()).await?;
     let (publisher, observer) = (&new_name(REPLAY), &Counts::default());
     let counts = Replay { cluster: &cluster, job, publisher, observer }.run(&rows).await?;
+    if counts.contested > 0 {
+        super::output::warn(&format!(
+            "other events with the ids of {} of the letters arrived while these were sent, and may not count; \
+             `cortado events dead` lists the conflicts",
+            grouped(counts.contested)
+        ));
+    }
     let mut value = json!(counts);
     if counts.replayed > 0 {
         value["publisher"] = json!(publisher);
     }
     let lines = [
-        (counts.replayed - counts.dead - counts.too_late, "dead letters are replayed"),
-        (counts.replayed_before, "dead letters were replayed before"),
-        (counts.superseded, "dead letters are left out: the stream has events with their ids"),
-        (counts.dead, "dead letters are still not valid"),
-        (counts.too_late, "dead letters are too late: their windows are retired"),
-        (counts.gone, "dead letters are older than the stream's retention and gone"),
-        (counts.rows, "rows are sent to their webhooks again"),
+        (counts.replayed - counts.dead - counts.too_late, "dead letters replayed"),
+        (counts.replayed_before, "replayed before"),
+        (counts.superseded, "left out, because the stream has events with their ids"),
+        (counts.dead, "still not valid"),
+        (counts.too_late, "too late, because their windows are retired"),
+        (counts.gone, "gone with the stream's retention or its end"),
+        (counts.rows, "rows sent to their webhooks again"),
     ];
     let lines = lines.iter().filter(|(count, _)| *count > 0);
-    let lines: Vec<_> = lines.map(|(count, what)| format!("{} {what}", grouped(*count))).collect();
+    let lines: Vec<_> = lines.map(|(count, what)| format!("{what}: {}", grouped(*count))).collect();
     output.show(&value, |_| {
         if lines.is_empty() { "no dead letters to replay".to_owned() } else { lines.join("\n") }
     })

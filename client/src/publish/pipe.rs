@@ -45,9 +45,12 @@ pub(super) async fn publish(
             std::iter::from_fn(|| framed.try_recv().ok()).find(|more| !events.try_append(more));
         live.send(&events).await?;
     }
-    // Also after bad input: the stream must not wait for a publisher that can't go on.
-    live.end().await?;
-    read.await?
+    // Windows must not wait for a publisher that can't go on. But a backfill keeps its hold for the next attempt.
+    let read = read.await?;
+    if read.is_ok() || !backfill {
+        live.end().await?;
+    }
+    read
 }
 
 fn read(input: &Input, plan: StreamPlan, sender: &mpsc::Sender<Events>) -> Result<(), Error> {

@@ -1,6 +1,6 @@
 //! The dead letters that are valid now, and the stored events that supersede them.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -11,6 +11,7 @@ use cortado_protocol::{Coverage, JobId};
 use cortado_stream::rekey::rekeyed;
 use cortado_stream::{StreamPlan, batch_set};
 
+use super::marks::REPLAY;
 use crate::{Cluster, Error, history, stream, views};
 
 /// Each pass reads the batches that have arrived during the one before it.
@@ -19,23 +20,14 @@ const PASSES: usize = 4;
 const GAP_MS: i64 = 3_600_000;
 
 /// A dead letter that is valid now.
+#[derive(Clone)]
 pub(super) struct Candidate {
     pub(super) at_ms: i64,
     /// Its place among the candidates.
     number: usize,
     pub(super) line: Bytes,
-}
-
-impl Candidate {
-    /// The times of the events that supersede it if they have its key. A correction may arrive at any later time.
-    fn reach(&self, plan: &StreamPlan) -> Range<i64> {
-        let end = self.at_ms.saturating_add(plan.horizon_ms()).saturating_add(1);
-        self.at_ms.saturating_sub(plan.horizon_ms())..if plan.has_arrival_times() {
-            i64::MAX
-        } else {
-            end
-        }
-    }
+    /// The times of the events that supersede it if they have its key.
+    reach: Range<i64>,
 }
 
 /// Candidates by the values of their keys.
@@ -43,11 +35,15 @@ pub(super) struct Candidates<'p> {
     plan: &'p StreamPlan,
     by_key: HashMap<String, Vec<Candidate>>,
     added: usize,
+    /// The batches that were searched, once there was a search.
+    searched: Option<BatchSet>,
+    /// The numbers of those that were found there.
+    superseded: HashSet<usize>,
 }
 
 impl<'p> Candidates<'p> {
     pub(super) fn new(plan: &'p StreamPlan) -> Self {
-        Self { plan, by_key: HashMap::new(), added: 0 }
+        Self { plan, by_key: HashMap::new(), added: 0, searched: None, superseded: HashSet::new() }
     }
 
     fn key_of(&self, event: StoredEvent) -> String {
@@ -55,34 +51,40 @@ impl<'p> Candidates<'p> {
     }
 
     /// Adds the line that will be stored as this event.
-    pub(super) fn add(&mut self, line: Bytes, event: StoredEvent) {
-        let candidate = Candidate { at_ms: event.at_ms, number: self.added, line };
+    pub(super) fn add(&mut self, line: Bytes, event: StoredEvent, had_bad_time: bool) {
+        let (at_ms, horizon_ms) = (event.at_ms, self.plan.horizon_ms());
+        let reach = match at_ms.saturating_sub(horizon_ms) {
+            _ if had_bad_time => i64::MIN..i64::MAX,
+            // A correction may arrive at any later time.
+            start if self.plan.has_arrival_times() => start..i64::MAX,
+            start => start..at_ms.saturating_add(horizon_ms).saturating_add(1),
+        };
+        let candidate = Candidate { at_ms, number: self.added, line, reach };
         self.by_key.entry(self.key_of(event)).or_default().push(candidate);
         self.added += 1;
     }
 
-    /// Drops those for whose keys the stream has events already, and returns their number.
-    pub(super) async fn drop_superseded(
-        &mut self,
-        cluster: &Arc<Cluster>,
-        job: JobId,
-    ) -> Result<u64, Error> {
-        let (mut read, mut dropped) = (BatchSet::new(), 0);
+    /// Searches the batches that are new since the last call for events with their keys. Later calls skip replays, which
+    /// send these same letters.
+    pub(super) async fn search(&mut self, cluster: &Arc<Cluster>, job: JobId) -> Result<(), Error> {
+        let (skips_replays, mut read) =
+            (self.searched.is_some(), self.searched.take().unwrap_or_default());
         for _ in 0..PASSES {
-            if self.by_key.is_empty() || self.plan.id_fields().is_empty() {
+            if self.by_key.is_empty() {
                 break;
             }
             let unread = batch_set::minus(&self.batches_in_reach(cluster, job).await?, &read);
             if unread.is_empty() {
                 break;
             }
-            for of in stream::status(cluster, job).await?.publishers {
+            let mut publishers = stream::status(cluster, job).await?.publishers;
+            publishers.retain(|of| !(skips_replays && of.publisher.name.starts_with(REPLAY)));
+            for of in publishers {
                 for &(from, to) in
                     unread.get(&of.publisher.edge()).into_iter().flat_map(Coverage::intervals)
                 {
                     let compare = |events: Vec<_>, _| {
-                        dropped +=
-                            events.into_iter().map(|event| self.supersede(event)).sum::<u64>();
+                        events.into_iter().for_each(|event| self.supersede(event));
                         Ok(())
                     };
                     let (next, ..) =
@@ -97,14 +99,25 @@ impl<'p> Candidates<'p> {
             }
             batch_set::extend(&mut read, &unread);
         }
-        Ok(dropped)
+        self.searched = Some(read);
+        Ok(())
     }
 
-    /// Drops those that a stored event supersedes, and returns their number.
-    fn supersede(&mut self, event: StoredEvent) -> u64 {
+    fn supersede(&mut self, event: StoredEvent) {
         let (at_ms, key) = (event.at_ms, self.key_of(event));
-        let Some(of_key) = self.by_key.get_mut(&key) else { return 0 };
-        of_key.extract_if(.., |of| of.reach(self.plan).contains(&at_ms)).count() as u64
+        let Some(of_key) = self.by_key.get_mut(&key) else { return };
+        self.superseded
+            .extend(of_key.extract_if(.., |of| of.reach.contains(&at_ms)).map(|of| of.number));
+    }
+
+    /// Whether a search has found an event with the key of a candidate.
+    pub(super) fn is_superseded(&self, candidate: &Candidate) -> bool {
+        self.superseded.contains(&candidate.number)
+    }
+
+    /// The number of such candidates.
+    pub(super) fn superseded(&self) -> u64 {
+        self.superseded.len() as u64
     }
 
     async fn batches_in_reach(&self, cluster: &Cluster, job: JobId) -> Result<BatchSet, Error> {
@@ -115,20 +128,19 @@ impl<'p> Candidates<'p> {
                 .map(|of| (of.publisher.edge(), Coverage::range(0, of.prefix)))
                 .collect());
         }
-        let mut spans: Vec<_> =
-            self.by_key.values().flatten().map(|of| of.reach(self.plan)).collect();
+        let mut spans: Vec<_> = self.by_key.values().flatten().map(|of| &of.reach).collect();
         spans.sort_unstable_by_key(|span| span.start);
         let mut batches = BatchSet::new();
         for near in spans.chunk_by(|a, b| b.start <= a.end.saturating_add(GAP_MS)) {
-            let times = near[0].start..near[near.len() - 1].end;
+            let times = near[0].start..near.iter().fold(i64::MIN, |end, span| end.max(span.end));
             batch_set::extend(&mut batches, &views::batches_in(cluster, job, times).await?);
         }
         Ok(batches)
     }
 
-    /// The candidates in the order of deduplication, so that none displaces one that was sent before it.
-    pub(super) fn into_sorted(self) -> Vec<Candidate> {
-        let mut all: Vec<_> = self.by_key.into_values().flatten().collect();
+    /// The other candidates in the order of deduplication, so that none displaces one that was sent before it.
+    pub(super) fn sorted(&self) -> Vec<Candidate> {
+        let mut all: Vec<_> = self.by_key.values().flatten().cloned().collect();
         all.sort_unstable_by_key(|of| (of.at_ms, of.number));
         all
     }

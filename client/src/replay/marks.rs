@@ -60,7 +60,7 @@ impl Marks {
 
     pub(crate) fn has(&self, letter: &Letter) -> bool {
         let key =
-            if self.plan.id_fields().is_empty() { letter.tag() } else { wide_hash(&letter.raw) };
+            if self.plan.id_fields().is_empty() { letter.tag } else { wide_hash(&letter.raw) };
         // With arrival times, the same line is a new event after the horizon.
         let from_ms = letter.sent_at_ms.saturating_sub(self.plan.horizon_ms());
         self.latest_ms

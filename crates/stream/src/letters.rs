@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::defect::Defect;
 use crate::plan::{DEAD_PROCESSING, DEAD_VALIDATION};
 use crate::schema::SchemaSet;
+use crate::tag::split;
 use crate::time::time_text;
 
 /// The start of the reason for a line that is no JSON object.
@@ -51,6 +52,9 @@ pub struct DeadLetter {
     pub path: String,
     /// The line as it was sent.
     pub raw: Bytes,
+    /// The [tag](crate::tag()) of the line, which its retries share. Only a [`CodedLetter`] stores it.
+    #[serde(skip)]
+    pub tag: Option<String>,
 }
 
 /// An event that is not counted, with the reason as a code.
@@ -60,8 +64,13 @@ pub struct CodedLetter {
     pub position: u32,
     /// What is wrong with it.
     pub defect: Defect,
-    /// The line as it was sent.
+    /// The line as it was sent; from rules 3 on with its tag, if a replay can make it count.
     pub raw: Bytes,
+}
+
+/// Whether a letter keeps its tag. Its event is JSON then, so no part of it looks like one.
+pub(crate) fn keeps_tag(defect: &Defect) -> bool {
+    !matches!(defect, Defect::TooLarge { .. } | Defect::NotJson)
 }
 
 impl CodedLetter {
@@ -69,10 +78,12 @@ impl CodedLetter {
     #[must_use]
     pub fn explain(self, schemas: &SchemaSet) -> DeadLetter {
         let Self { position, defect, raw } = self;
+        let (tag, event) = if keeps_tag(&defect) { split(&raw) } else { (None, &*raw) };
+        let (tag, raw) = (tag.map(str::to_owned), raw.slice_ref(event));
         let is_valid = matches!(defect, Defect::Field { .. });
         let kind = if is_valid { Kind::Processing } else { Kind::Validation };
         let Invalid { reason, path } = explain(&defect, &raw, schemas);
-        DeadLetter { position, kind, reason, path, raw }
+        DeadLetter { position, kind, reason, path, raw, tag }
     }
 }
 

@@ -15,7 +15,7 @@ use crate::counting::Counting;
 use crate::defect::Defect;
 use crate::delta::{self, Encoded};
 use crate::event::{Fact, Facts, Spelling};
-use crate::letters::{CodedLetter, DeadLetter, DeadLetters, pointer};
+use crate::letters::{CodedLetter, DeadLetter, DeadLetters, keeps_tag, pointer};
 use crate::plan::{StreamPlan, WindowKey, start_of};
 use crate::schema::SchemaSet;
 use crate::summary::{Summary, WindowCount};
@@ -223,8 +223,10 @@ impl<'b> Reader<'b> {
 
     /// Reads the line at a position of the batch.
     fn read(&mut self, position: u32, line: &'b [u8]) -> Result<Event<'b>, (&'b [u8], Defect)> {
-        let (tag, line) = untagged(self.plan, line);
-        self.read_untagged(position, tag, line).map_err(|defect| (line, defect))
+        let ((tag, event), rules) = (untagged(self.plan, line), self.schemas.rules());
+        self.read_untagged(position, tag, event).map_err(|defect| {
+            (if rules > Rules::V2 && keeps_tag(&defect) { line } else { event }, defect)
+        })
     }
 
     fn read_untagged(

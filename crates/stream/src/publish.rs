@@ -192,6 +192,7 @@ fn letter_row(
     row.insert("sent_at".into(), time_text(header.sent_at_ms).into());
     row.insert("raw".into(), shortened(&letter.raw).into());
     row.insert("raw_bytes".into(), letter.raw.len().into());
+    row.extend(letter.tag.as_deref().map(|tag| ("tag".into(), tag.into())));
     OutputRow::new(letter.kind.output(), row)
 }
 

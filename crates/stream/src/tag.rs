@@ -19,10 +19,14 @@ pub fn tag(id: u128) -> String {
 
 /// The tag of a line, and the event behind it.
 pub(crate) fn untagged<'l>(plan: &StreamPlan, line: &'l [u8]) -> (Option<&'l str>, &'l [u8]) {
+    if plan.id_fields().is_empty() { split(line) } else { (None, line) }
+}
+
+/// The same for a line of a stream without ids.
+pub(crate) fn split(line: &[u8]) -> (Option<&str>, &[u8]) {
     let split = || {
         let (tag, event) = line.strip_prefix(&[MARK])?.split_at_checked(DIGITS)?;
-        let is_tag = plan.id_fields().is_empty() && tag.iter().all(u8::is_ascii_hexdigit);
-        is_tag.then(|| (std::str::from_utf8(tag).ok(), event))
+        tag.iter().all(u8::is_ascii_hexdigit).then(|| (std::str::from_utf8(tag).ok(), event))
     };
     split().unwrap_or((None, line))
 }

@@ -339,3 +339,8 @@ fn a_node_may_die_or_lose_its_disk_in_the_stages_of_sql() {
         }
     }
 }
+
+#[test]
+fn followers_get_the_rows_of_a_coordinator_that_began_on_an_old_copy_without_its_promise() {
+    run(221, Scenario::with_loss(221));
+}

@@ -97,3 +97,29 @@ fn the_publisher_and_the_queries_of_their_windows_tell_of_late_events() {
     meter.events(&["stop", "--wait"]);
     check_warnings();
 }
+
+#[test]
+fn a_backfill_keeps_its_hold_after_bad_input_and_while_its_stream_is_full() {
+    let meter = Meter::up(1, &[&usage("retention = '2d', quota_bytes = 100000"), HOURLY]);
+    let publish = [
+        "events",
+        "publish",
+        "--stream",
+        "usage",
+        "--backfill",
+        "--publisher",
+        "import",
+        "--from",
+        "-",
+    ];
+    let (publisher, mut pipe) = meter.cluster.cortado(&publish).piped();
+    pipe.write_all(b"\x1f\x8b\x08 a broken gzip").unwrap();
+    drop(pipe);
+    assert_ne!(publisher.wait().code, Some(0));
+    meter.post(&Vec::from_iter((0..1_000).map(|id| prompt(id, "12-01T10:00", "acme", 1))));
+    let full = wait_for("the quota", 30, || {
+        meter.try_post(&[prompt(0, "12-01T10:00", "acme", 1)]);
+        Some(status(&meter)).filter(|status| status.to_string().contains("\"full\""))
+    });
+    assert_eq!(full["retirement_hold"]["publishers"], json!(["import"]));
+}

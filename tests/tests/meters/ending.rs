@@ -32,10 +32,23 @@ fn cancel_keeps_the_views_and_waits_for_no_publisher_or_failing_webhook() {
 }
 
 #[test]
+fn cancel_delivers_the_final_rows_to_a_webhook_that_has_failed_before() {
+    let webhook = Webhook::start();
+    webhook.refuse(true);
+    let options = format!("webhook = '{}', attempts = 1", webhook.url());
+    let meter =
+        Meter::up(1, &[&usage("idle = '1h'"), &HOURLY.replace("retention = '400d'", &options)]);
+    meter.post(&[prompt(1, "11-05T10:00", "acme", 7)]);
+    wait_for("the failed row", 30, || meter.events(&["dead", "--json"]).json_lines().pop());
+    webhook.refuse(false);
+    meter.cluster.cortado(&["cancel", &meter.job()]).run().ok();
+    assert!(webhook.taken().iter().any(|(_, row)| row["state"] == "final" && row["tokens"] == 7));
+}
+
+#[test]
 fn a_cancelled_stream_that_has_not_ended_can_be_read_and_deleted() {
     // Under protocol 23, the stream waits for its publisher.
-    let meter =
-        Meter::on(Cluster::up_with(1, "max_protocol = 23"), &[&usage("idle = '1h'"), TOTALS]);
+    let meter = Meter::on(Cluster::up_held(1, 23), &[&usage("idle = '1h'"), TOTALS]);
     let publish = ["events", "publish", "--stream", "usage", "--from", "-"];
     let (publisher, mut pipe) = meter.cluster.cortado(&publish).piped();
     writeln!(pipe, "{}", prompt(1, "11-05T10:00", "acme", 7)).unwrap();

@@ -27,6 +27,10 @@ fn the_object_of_another_owner_never_answers_for_the_callers_own() {
     meter.sql("INSERT INTO usage VALUES (2)").run().exits(2, &["is a stream"]);
     meter.sql("DROP TABLE IF EXISTS totals").run().exits(2, &["is a view"]);
     meter.sql("CREATE TABLE IF NOT EXISTS prices (n bigint)").run().exits(0, &["belongs to 'eve'"]);
+    meter
+        .sql(&format!("DROP MATERIALIZED VIEW totals; {TOTALS}"))
+        .run()
+        .exits(0, &["belongs to 'eve'"]);
     meter.csv(&TOTALS.replace("totals", "IF NOT EXISTS totals"));
     meter.csv("INSERT INTO \"eve:usage\" VALUES (2); DROP TABLE \"eve:prices\"");
     assert_eq!((meter.rows(&total("usage")), meter.csv("SHOW TABLES").len()), (json!([[3]]), 2));

@@ -1,5 +1,7 @@
 //! Dead letters that are sent again.
 
+use std::time::UNIX_EPOCH;
+
 use serde_json::{Value, json};
 use tests::cluster::wait_for;
 
@@ -62,4 +64,38 @@ fn replays_side_by_side_count_a_letter_once_at_the_time_of_its_arrival() {
         );
         assert_eq!(meter.events(&["dead", "replay", "--json"]).json()["replayed_before"], 2);
     }
+}
+
+#[test]
+fn a_replay_counts_the_retries_of_a_post_without_ids_once() {
+    let meter =
+        Meter::up(1, &[&usage("id = false").replace("PRIMARY KEY (source, id)", "note text")]);
+    let post = || {
+        let headers = [("Authorization", &*meter.token), ("Idempotency-Key", "k")];
+        let event = prompt(1, "05-05T08:00", "acme", 4.5).to_string();
+        meter
+            .cluster
+            .http("node-1")
+            .send("POST", "/api/v1/streams/usage/events", &headers, event.as_bytes())
+            .json()
+    };
+    assert_eq!([post(), post()].map(|receipt| receipt["dead_count"].clone()), [1, 1]);
+    meter.csv(WIDEN);
+    meter.events(&["dead", "replay"]);
+    assert_eq!(meter.csv(TOTAL), ["4.5"]);
+    assert_eq!(post()["dead_count"], 0);
+    assert_eq!(meter.csv(TOTAL), ["4.5"]);
+}
+
+#[test]
+fn a_letter_with_a_wrong_time_is_superseded_at_any_time() {
+    let meter = Meter::up(1, &[&usage("retention = '4000d', future = '1ms'")]);
+    let mut early = prompt(1, "05-05T08:00", "acme", 7);
+    let now_ms = UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
+    early["time"] = cortado_stream::time_text(now_ms + 10_000).into();
+    assert_eq!(meter.post(&[early, prompt(1, "05-05T08:00", "acme", 7)])["dead_count"], 1);
+    let replay = || meter.events(&["dead", "replay", "--json"]).json();
+    let said =
+        wait_for("the letter's time", 60, || Some(replay()).filter(|said| said["dead"] == 0));
+    assert_eq!((&said["superseded"], meter.csv(TOTAL)), (&json!(1), vec!["7".to_owned()]));
 }

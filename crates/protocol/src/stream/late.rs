@@ -10,13 +10,15 @@ use crate::Edge;
 /// Most spans of [`LateTimes`].
 const SPANS: usize = 256;
 
-/// What a coordinator says of late events, beside their total.
+/// What a coordinator says of late and invalid events, beside their totals.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lateness {
     /// Why no windows are retired now, if a backfill is the reason.
     pub hold: Option<RetirementHold>,
     /// The number of events that came too late, for each publisher that may have any; `None` if it is not known.
     pub too_late: BTreeMap<Edge, Option<u64>>,
+    /// For each publisher with dead letters that may not be published yet: the first batch that may have one.
+    pub unlettered: BTreeMap<Edge, u64>,
 }
 
 /// Backfills that have not ended keep all windows from being retired.

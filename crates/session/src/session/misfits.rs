@@ -122,7 +122,7 @@ async fn unchecked_columns(
     let publishers = streams::status(cluster, table.job).await?.publishers.into_iter();
     let sets: BTreeMap<Edge, _> =
         publishers.map(|of| (of.publisher.edge(), of.publisher.schema_set)).collect();
-    let oldest = table.cut.kept.iter().map(|(edge, _)| sets.get(edge).copied().unwrap_or(0)).min();
+    let oldest = table.cut.batches().map(|(edge, _)| sets.get(edge).copied().unwrap_or(0)).min();
     let read =
         table.columns.iter().enumerate().filter(|(at, _)| plan.reads_column(&table.name, *at));
     let mut checked: Vec<_> = read.map(|(_, column)| column.clone()).collect();

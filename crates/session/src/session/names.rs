@@ -23,6 +23,9 @@ impl Session {
             && let Some(owner) = remote.other_owner(name).await?
         {
             turn.listener.tell(Event::Warning(&format!("the table '{name}' belongs to '{owner}'")));
+            if kind != Kind::Table {
+                return Ok(true);
+            }
         }
         let exists = format!("the {found} '{name}' exists");
         let advice = match found {

@@ -19,7 +19,11 @@ fn late_times() -> LateTimes {
 fn tails_have_their_released_bytes_and_begin_as_in_protocol_23() {
     let mut golden = Golden::new(Format::Protocol, "late");
     let hold = Some(RetirementHold { publishers: vec!["p".to_owned()], left_ms: 2 });
-    let lateness = Some(Lateness { hold, too_late: [(publisher(), Some(3))].into() });
+    let lateness = Some(Lateness {
+        hold,
+        too_late: [(publisher(), Some(3))].into(),
+        unlettered: [(publisher(), 5)].into(),
+    });
     let full = Stall { cause: StallCause::Full, for_ms: 4, why: "why".to_owned() };
     for (name, stall) in [("Status", None), ("Status with a stall", Some(full))] {
         let status = StreamStatus { stall, lateness: lateness.clone(), ..StreamStatus::default() };

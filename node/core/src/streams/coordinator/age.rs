@@ -64,6 +64,13 @@ impl Age {
         self.bytes += held.bytes;
     }
 
+    /// Keeps no batch longer than one whose last event has this time.
+    pub(super) fn cap(&mut self, step_ms: i64, until_ms: i64) {
+        for run in std::mem::replace(self, Self::from(self.floor)).runs {
+            self.add(step_ms, run.until_ms.min(until_ms), run.batches, run.held);
+        }
+    }
+
     /// Adds batches that do not count.
     pub(super) fn pass(&mut self, batches: u64) {
         match self.runs.back_mut() {

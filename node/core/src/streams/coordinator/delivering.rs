@@ -31,6 +31,10 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const LETTERS: usize = 1_024;
 /// Longest pause that a receiver can ask for.
 const LONGEST_PAUSE: Duration = Duration::from_secs(3_600);
+/// Longest pause between attempts once the stream is cancelled.
+const HALTED_PAUSE: Duration = Duration::from_secs(1);
+/// A cancelled stream gives a webhook up when one row has failed so often.
+const HALTED_ATTEMPTS: u32 = 4;
 
 impl Stream {
     /// Begins and ends deliveries, so that each webhook of the plan and of the views has one.
@@ -79,7 +83,11 @@ impl Stream {
         for place in 0..self.deliveries.all.len() {
             let Deliveries { all, letters, .. } = &mut self.deliveries;
             let of = &mut all[place];
-            of.is_gone |= is_halted && of.error.is_some();
+            if is_halted {
+                let latest = facts.now + HALTED_PAUSE;
+                of.paused_until = of.paused_until.min(latest);
+                of.rows.iter_mut().for_each(|sending| sending.due = sending.due.min(latest));
+            }
             if of.is_gone {
                 let open: Vec<_> = (0..of.rows.len()).filter(|at| !of.rows[*at].is_over).collect();
                 letters.extend(open.into_iter().map(|at| of.give_up(at)));
@@ -217,6 +225,7 @@ impl Streams {
     ) {
         let Some(stream) = self.all.get_mut(&job) else { return };
         let Deliveries { all, letters, .. } = &mut stream.deliveries;
+        let is_halted = facts.jobs.get(job).is_some_and(|log| log.stream().is_halted);
         let of = |sending: &Sending| {
             !sending.is_over && sending.attempt.is_some_and(|(of, _)| of == ticket)
         };
@@ -234,6 +243,7 @@ impl Streams {
             sending.due =
                 facts.now + with_jitter(delivery.webhook.pause_ms(sending.failed), ticket);
             let is_last = sending.failed >= delivery.webhook.attempts;
+            let is_gone = is_gone || is_halted && sending.failed >= HALTED_ATTEMPTS;
             let paused_until = facts.now + pause.unwrap_or_default().min(LONGEST_PAUSE);
             delivery.paused_until = delivery.paused_until.max(paused_until);
             if !delivery.is_gone {

@@ -41,6 +41,10 @@ impl Stream {
         if let Some(task) = reading::published(facts, job, &self.state) {
             return self.read(out, job, task);
         }
+        // Only a member that had lost its promise can have let such a round become durable.
+        if self.state.has_void_round(self.edge) {
+            self.edge = Edge::output(facts.config.node, out.fresh_id());
+        }
         self.committed.look(facts, out, reads, (job, &self.state));
         let may_write = !is_suspended && self.is_settled_here(facts, job);
         for _ in Duty::ALL {

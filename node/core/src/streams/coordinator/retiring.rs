@@ -1,7 +1,6 @@
 //! The coordinator's part of retention; see [`crate::streams::retention`].
 
 use cortado_protocol::peer::PeerMessage;
-use cortado_protocol::stream::{RetirementHold, StallCause};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId};
 use cortado_stream::views::Manifest;
 use cortado_stream::{Fence, OutputBatch};
@@ -12,7 +11,6 @@ use super::{Streams, reading};
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
 use crate::outbox::Outbox;
-use crate::streams::log::StreamLog;
 use crate::streams::retention::Promised;
 
 impl Streams {
@@ -97,7 +95,7 @@ impl Stream {
             {
                 None
             }
-            None if self.retirement_hold(facts, log.stream()).is_some() => {
+            None if self.state.retirement_hold(log.stream(), &self.plan, facts.now).is_some() => {
                 self.state.postpone_retirement();
                 None
             }
@@ -108,12 +106,6 @@ impl Stream {
         if due.is_none() {
             self.retired_at = facts.now;
         }
-    }
-
-    /// The backfills that keep windows from being retired. A full stream is not held: only a retirement makes room.
-    pub(super) fn retirement_hold(&self, facts: &Facts, log: &StreamLog) -> Option<RetirementHold> {
-        let is_full = self.held.as_ref().is_some_and(|held| held.cause == StallCause::Full);
-        self.state.retirement_hold(log, &self.plan, facts.now).filter(|_| !is_full)
     }
 
     /// Members hold outputs that can't be read here: asks them again whether they still do.

@@ -30,8 +30,17 @@ pub(super) fn live_status(
     let status = status_of(facts, job, (log, stream));
     let waits_for = waits_for(facts, (log, stream), &status);
     let stall = stall(facts, stream, &status, waits_for.as_deref());
-    let hold = stream.retirement_hold(facts, log.stream());
-    let lateness = Some(Lateness { hold, too_late: stream.state.too_late_by_edge() });
+    let hold = stream.state.retirement_hold(log.stream(), &stream.plan, facts.now);
+    let unlettered = status.publishers.iter().filter_map(|of| {
+        let (edge, end) =
+            (of.publisher.edge(), of.sealed.as_ref().map_or(of.prefix, |seal| seal.end));
+        Some((edge, stream.state.lettered_of(edge))).filter(|(_, first)| *first < end)
+    });
+    let lateness = Some(Lateness {
+        hold,
+        too_late: stream.state.too_late_by_edge(),
+        unlettered: unlettered.collect(),
+    });
     StreamStatus { coordinator: Some(facts.config.node), waits_for, stall, lateness, ..status }
 }
 

@@ -133,8 +133,13 @@ impl State {
         self.fence.clone()
     }
 
-    /// The number of output batches of each edge that were read and count. A void round is the last one of its
-    /// coordinator, which never saw it durable.
+    /// Whether the checkpoint has ruled out a round of an edge.
+    pub(in crate::streams::coordinator) fn has_void_round(&self, edge: Edge) -> bool {
+        self.void.contains_key(&edge)
+    }
+
+    /// The number of output batches of each edge that were read and count. None counts behind a void round, so its
+    /// coordinator goes on with another edge.
     pub(in crate::streams::coordinator) fn counted_outputs(&self) -> Vec<(Edge, u64)> {
         let counted = |(edge, read): (&Edge, &u64)| (*edge, *self.void.get(edge).unwrap_or(read));
         self.outputs.iter().map(counted).filter(|(_, counted)| *counted > 0).collect()

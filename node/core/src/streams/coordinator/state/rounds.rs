@@ -108,10 +108,27 @@ impl State {
             spans: self.spans(plan, keys),
             recent: self.recent(plan, keys),
             first: self.first(plan, keys),
-            until_ms: self.until_ms,
+            until_ms: self.age_of_rows(plan),
             outputs: self.outputs.iter().map(|(edge, read)| (*edge, *read)).collect(),
             left_out: None,
         }
+    }
+
+    /// The time from which the rows of a round age: that of the newest valid event. If that says nothing about the
+    /// next watermark, the rows of dead letters age from their arrival.
+    fn age_of_rows(&self, plan: &StreamPlan) -> i64 {
+        let is_by_arrival = plan.has_arrival_times() || self.until_ms == 0;
+        let senders = self.dead.keys().filter_map(|(edge, _)| self.sources.get(edge));
+        senders
+            .filter(|_| is_by_arrival)
+            .map(|source| source.sent_at_ms)
+            .fold(self.until_ms, i64::max)
+    }
+
+    /// The batches of a publisher whose invalid events all have their rows: a prefix.
+    pub(in crate::streams::coordinator) fn lettered_of(&self, edge: Edge) -> u64 {
+        let first = self.dead.range((edge, 0)..=(edge, u64::MAX)).next();
+        first.map_or_else(|| self.read_of(edge), |((_, number), _)| *number)
     }
 
     /// The last revisions of the windows that have alerts, and of those with which they are compared.

@@ -36,7 +36,7 @@ pub(in crate::streams::coordinator) struct Source {
     /// When its low watermark last grew.
     grown_at: Duration,
     /// The publisher's clock when the last of them was sent, in milliseconds since the Unix epoch.
-    sent_at_ms: i64,
+    pub(super) sent_at_ms: i64,
     /// No event of these batches is later, in milliseconds since the Unix epoch.
     pub(super) until_ms: i64,
     /// The batches that name each schema set.
@@ -83,6 +83,7 @@ impl Source {
         }
         let kinds = brief.windows.chunk_by(|a, b| a.key.0 == b.key.0);
         let ends = kinds.filter_map(|of_kind| of_kind.iter().map(|of| plan.end_of(of.key)).max());
+        let had_valid_event = self.newest_ms.is_some();
         self.newest_ms = self.newest_ms.max(ends.min());
         let before_ms = self.watermark_ms;
         if last {
@@ -100,12 +101,18 @@ impl Source {
             self.grown_at = now;
         }
         let ends = brief.windows.iter().map(|count| plan.end_of(count.key));
-        // Dead letters are as old as the valid events before them. Without any, they age from their arrival.
-        let arrival_ms = (dead > 0 && self.newest_ms.is_none()).then_some(sent_at_ms);
-        let until_ms = ends.max().max(self.reached_ms).max(arrival_ms).unwrap_or(i64::MIN);
+        let until_ms = ends.max().max(self.reached_ms).unwrap_or(i64::MIN);
         self.until_ms = self.until_ms.max(until_ms);
+        // Dead letters are as old as the valid events before them. Without any, they age from their arrival,
+        // or from the first valid events if those are older: no later batch could go before them.
+        let arrival_ms = (dead > 0 && self.newest_ms.is_none()).then_some(sent_at_ms);
+        let until_ms = arrival_ms.unwrap_or(i64::MIN).max(until_ms);
         let held = Held { rows: received, dead, bytes: brief.bytes };
-        self.age.add(plan.retention_step_ms().unwrap_or(i64::MAX), until_ms, batches, held);
+        let step_ms = plan.retention_step_ms().unwrap_or(i64::MAX);
+        if !had_valid_event && self.newest_ms.is_some() {
+            self.age.cap(step_ms, until_ms);
+        }
+        self.age.add(step_ms, until_ms, batches, held);
     }
 
     /// Whether windows do not wait for the publisher. For the plan's `idle` it has sent no valid event, or its

@@ -597,3 +597,18 @@ fn a_backfill_holds_retirement_across_a_seal_until_it_ends_or_is_silent_for_an_h
         assert_eq!(left_s(&mut state, &log, 4_000), left);
     }
 }
+
+#[test]
+fn the_arrival_of_a_dead_letter_keeps_its_row_and_ages_nothing_else() {
+    let (import, plan, mut state) = (publisher("import", true), plan(), State::default());
+    state.expect(seconds(0), &log(std::slice::from_ref(&import)));
+    let sent_at_ms = 1 << 40;
+    let dead = Brief { dead: 10, windows: Vec::new(), sent_at_ms, ..brief(&import, 0, 0, 0) };
+    state.read((seconds(1), false), &plan, vec![dead], None);
+    assert_eq!((state.until_ms(), state.known(&plan, &[]).until_ms), (0, sent_at_ms));
+    assert_eq!(state.lettered_of(import.edge()), 0);
+    let retired = |state: &State| state.sources[&import.edge()].age.after(sent_at_ms / 2).0;
+    assert_eq!(retired(&state), 0);
+    state.read((seconds(2), false), &plan, vec![brief(&import, 1, 0, 0)], None);
+    assert_eq!(retired(&state), 2, "old events do not stay for the letter before them");
+}
