@@ -1,4 +1,4 @@
-//! For each planted bug, a scenario in which the bug does harm under most seeds.
+//! For each planted bug, a scenario in which the bug does harm under many seeds.
 
 use std::time::Duration;
 
@@ -24,24 +24,21 @@ pub fn aimed_at(bug: PlantedBug, seed: u64) -> Scenario {
         PlantedBug::SkipDuplicateCheck => Scenario { repeats: 0.5, ..jobs },
         PlantedBug::DropCancel => Scenario { cancels: 2, ..jobs },
         // New owners lack the first batches.
-        PlantedBug::ForgetHandoff | PlantedBug::FinishWithGap => {
+        PlantedBug::ForgetHandoff => {
             Scenario { faults: every(100, 4, Fault::Join), travel_us: 20_000, ..jobs }
         }
-        // One disk of two is slow, and the other one is replaced before the second copy is written.
-        PlantedBug::CountLostCopies => {
-            let faults =
-                [vec![(ms(4_500), Fault::HangSync)], every(500, 8, Fault::Wipe)[3..].to_vec()];
-            Scenario {
-                nodes: 3,
-                clients: 1,
-                upload: ms(4_000),
-                sync_ms: 1_000,
-                faults: faults.concat(),
-                ..jobs
-            }
+        // Owners refuse batches, which others store in their place.
+        PlantedBug::FinishWithGap => {
+            Scenario { upload: ms(3_000), faults: every(500, 6, Fault::FullDisk), ..jobs }
         }
+        // Disks are slow, so the first copy's disk is replaced before the second copy is written.
+        PlantedBug::CountLostCopies => {
+            let faults = every(300, 30, Fault::Wipe);
+            Scenario { nodes: 3, clients: 3, upload: ms(6_000), sync_ms: 1_500, faults, ..jobs }
+        }
+        // The peers take a new process for the old one, and never refill it.
         PlantedBug::ReuseNumbers => {
-            Scenario { nodes: 2, upload: ms(2_000), faults: every(1_500, 2, Fault::Crash), ..jobs }
+            Scenario { nodes: 3, upload: ms(2_000), faults: every(1_500, 2, Fault::Wipe), ..jobs }
         }
         // A node that is cut off sees no sign of life of an upload that goes on.
         PlantedBug::ExpireAlone => {
@@ -50,7 +47,7 @@ pub fn aimed_at(bug: PlantedBug, seed: u64) -> Scenario {
         }
         // Publishers bring events of windows that are published already.
         PlantedBug::DropLate | PlantedBug::IgnoreTouches => {
-            Scenario { publishers: 8, begin: ms(500)..ms(20_000), ..stream }
+            Scenario { publishers: 16, begin: ms(3_000)..ms(40_000), ..stream }
         }
         PlantedBug::IgnoreDisplaced | PlantedBug::SkipBarrier => {
             let views = Views { round_part: 2 << 20, head_start: ms(2_000), pace: ms(200) };
