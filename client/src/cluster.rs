@@ -22,7 +22,7 @@ use cortado_protocol::client::{
     MemberState, MemberView,
 };
 use cortado_protocol::limits::BATCH_TARGET_BYTES;
-use cortado_protocol::listing::JobRow;
+use cortado_protocol::listing::{JobRow, Listing};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::version::Versions;
 use cortado_protocol::{NodeId, limits};
@@ -268,24 +268,18 @@ impl Cluster {
     /// the cluster's patience.
     pub async fn request(&self, request: &ClientRequest) -> Result<(ClientResponse, Bytes), Error> {
         if *request == ClientRequest::Jobs {
-            return Ok((ClientResponse::Jobs(self.all_jobs().await?), Bytes::new()));
+            return Ok((ClientResponse::Jobs(self.all_jobs().await?.jobs), Bytes::new()));
         }
         self.request_any(request).await
     }
 
     /// All jobs, fetched page by page.
-    pub(crate) async fn all_jobs<Row: JobRow>(&self) -> Result<Vec<Row>, Error> {
-        let mut jobs = Vec::new();
+    pub(crate) async fn all_jobs<Row: JobRow>(&self) -> Result<Listing<Row>, Error> {
+        let mut listing = Listing::default();
         loop {
-            let after = jobs.last().map(Row::job);
-            let (answer, _) = self.request_any(&Row::request(after)).await?;
-            let page = Row::page(answer).map_err(|other| unexpected(&other))?;
-            // Only larger ids are accepted, so the loop ends whatever the node answers.
-            let news = page.into_iter().filter(|row| after.is_none_or(|after| row.job() > after));
-            let before = jobs.len();
-            jobs.extend(news);
-            if jobs.len() - before < limits::JOBS_PER_ANSWER {
-                return Ok(jobs);
+            let (answer, tail) = self.request_any(&Row::request(listing.after())).await?;
+            if listing.add(Row::page(answer).map_err(|other| unexpected(&other))?, &tail) {
+                return Ok(listing);
             }
         }
     }

@@ -151,7 +151,7 @@ pub async fn cancel(cluster: &Cluster, job: JobId) -> Result<JobStatus, Error> {
 /// # Errors
 /// Like [`Cluster::request`].
 pub async fn list<Row: JobRow>(cluster: &Cluster) -> Result<Vec<Row>, Error> {
-    cluster.all_jobs().await
+    Ok(cluster.all_jobs().await?.jobs)
 }
 
 /// The specification that was submitted under this id.

@@ -13,7 +13,7 @@ use cortado_protocol::stream::{
     StreamResponse, StreamStatus,
 };
 use cortado_protocol::{Edge, JobId, Rules, frame};
-use cortado_report::{newest, object_of};
+use cortado_report::object_of;
 use cortado_session::streams::{self, NewStream, Started};
 use cortado_stream::{Cut, EVENTS, EVENTS_SCHEMAS, SchemaSet, StreamPlan};
 use serde_json::Value;
@@ -152,11 +152,10 @@ pub fn read_schemas(folder: &Path) -> Result<Vec<SchemaFile>, Error> {
 /// # Errors
 /// [`Error::NotFound`] if there is none; otherwise like [`Cluster::request`].
 pub async fn find(cluster: &Cluster, name: &str) -> Result<JobId, Error> {
-    let found =
-        newest(&job::list(cluster).await?, name, &cluster.caller().name).map(|status| status.job);
+    let found = streams::find(&Through(cluster), name).await?.map(|listed| listed.job);
     found.ok_or_else(|| {
         Error::NotFound(format!(
-            "there is no stream '{name}'; `cortado events start --stream {name}` makes it"
+            "there is no stream '{name}'; CREATE STREAM or `cortado events start --stream {name}` makes it"
         ))
     })
 }

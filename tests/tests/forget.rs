@@ -55,7 +55,7 @@ fn a_forgotten_node_stays_forgotten_and_may_join_again_with_a_new_certificate() 
         await_four(&cluster, node);
     }
     // The forgotten node does not return with its old data, and its log says why.
-    let _ = cluster.local("start").args(&[DEAD]).within(20).run();
+    let _ = cluster.local("start").args(&[DEAD]).run().exits(5, &["was forgotten"]);
     cluster.await_line(DEAD, "was forgotten");
     // The others do not add it again, not even after each of them was restarted.
     for node in OTHERS {

@@ -65,10 +65,16 @@ fn put_an_old_folder_back(is_snapshot: bool) {
         .ok();
 
     cluster.kill_together(&["node-1", "node-2"]);
-    fs::remove_dir_all(&data).and_then(|()| fs::rename(&copy, &data)).unwrap();
+    for name in fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name()) {
+        if !copy.join(&name).exists() {
+            fs::remove_file(data.join(name)).unwrap();
+        }
+    }
+    // In place, so that the files keep their inodes.
+    assert!(Command::new("cp").arg("-aT").args([&copy, &data]).status().unwrap().success());
     if is_snapshot {
         // The node can't tell a snapshot from its own folder. It is told once, and has to remember that.
-        fs::remove_file(data.join("state-original")).unwrap();
+        fs::remove_file(data.join("original")).unwrap();
         cluster.local("start").args(&["node-1"]).env("CORTADO_RESTORED", "true").run().ok();
         cluster.await_line("node-1", "the data folder is a copy");
         cluster.kill("node-1");
@@ -96,4 +102,68 @@ fn a_folder_that_is_put_back_from_a_copy_counts_only_after_its_refill() {
 #[test]
 fn a_node_that_starts_as_restored_counts_only_after_its_refill() {
     put_an_old_folder_back(true);
+}
+
+#[test]
+fn a_stream_that_only_an_absent_member_has_is_neither_denied_nor_made_again() {
+    let cluster = Cluster::up(3);
+    cluster.kill("node-3");
+    cluster.cortado(&["events", "start", "--stream", "s"]).run().ok();
+    cluster.kill_together(&["node-1", "node-2"]);
+    cluster.local("wipe-disk").args(&["node-2"]).run().ok();
+    cluster.start("node-2");
+    cluster.start("node-3");
+    let waits = "being refilled, counts for no quorum; waits for node-1";
+    for node in ["node-2", "node-3"] {
+        wait_for(waits, 30, || {
+            reasons(&cluster, node).filter(|all| all.iter().any(|why| why.starts_with(waits)))
+        });
+        let _ = cluster
+            .cortado(&["jobs", "--connect", &cluster.address(node)])
+            .run()
+            .exits(0, &["node-1 did not answer"]);
+    }
+    for command in ["status", "start"] {
+        let _ = cluster
+            .cortado(&["events", command, "--stream", "s", "--timeout", "3"])
+            .run()
+            .exits(5, &[]);
+    }
+    assert_eq!(
+        cluster.http("node-3").send("GET", "/api/v1/streams/s/status", &[], b"").status,
+        503
+    );
+    let _ = cluster.cortado(&["forget", "node-1"]).run().exits(0, &["the last copy"]);
+}
+
+#[test]
+fn a_node_that_is_added_beside_a_dead_one_needs_no_refill() {
+    let cluster = Cluster::up(3);
+    sql(&cluster, "CREATE TABLE t AS SELECT 7 AS n");
+    // A process that has read its roster from disk tells a newcomer from the first members.
+    cluster.kill("node-1");
+    cluster.start("node-1");
+    cluster.await_members();
+    cluster.local("pause").args(&["node-3"]).run().ok();
+    let _adding = cluster.local("add").spawn();
+    cluster.await_line("node-1", "node-4 is alive");
+    cluster.await_line("node-4", "this node counts for quorums");
+    assert_eq!(sql(&cluster, "SELECT n FROM t"), "7");
+}
+
+#[test]
+fn a_lone_node_whose_log_lacks_a_file_starts_only_as_restored() {
+    let cluster = Cluster::up(1);
+    sql(&cluster, "CREATE TABLE t AS SELECT 7 AS n");
+    cluster.kill("node-1");
+    let files = fs::read_dir(cluster.nodes()[0].path().join("data")).unwrap().map(Result::unwrap);
+    fs::remove_file(files.max_by_key(|file| file.metadata().unwrap().len()).unwrap().path())
+        .unwrap();
+    let start = || cluster.local("start").args(&["node-1"]);
+    for _ in 0..2 {
+        let _ = start().run().exits(5, &["no peer has copies"]);
+    }
+    start().env("CORTADO_RESTORED", "true").run().ok();
+    cluster.kill("node-1");
+    start().run().ok();
 }

@@ -7,7 +7,7 @@ use cortado_protocol::client::{
 use cortado_protocol::version::Versions;
 use serde_json::json;
 
-use super::output::{Output, grouped, table};
+use super::output::{Output, grouped, table, warn};
 use crate::cluster::unexpected;
 use crate::{Cluster, Error};
 
@@ -58,9 +58,26 @@ pub(super) async fn drain(cluster: &Cluster, node: NodeId, output: Output) -> Re
     }
 }
 
+/// Why a dead node may have the last copies of acknowledged data, if it may.
+pub(super) async fn risk_of_forgetting(
+    cluster: &Cluster,
+    node: NodeId,
+) -> Result<Option<String>, Error> {
+    let view = cluster.view().await?;
+    let is_refilled =
+        |of: &&MemberView| of.reason.as_ref().is_some_and(|why| why.starts_with("being refilled"));
+    let lacking = 1 + view.members.iter().filter(|of| of.id != node).filter(is_refilled).count();
+    let is_dead = view.members.iter().all(|of| of.id != node || of.state == MemberState::Down);
+    Ok((is_dead && lacking >= view.min_copies.into()).then(|| {
+        format!("{node} may have the last copy of acknowledged data. Without {node}, queries may leave that data out.")
+    }))
+}
+
 pub(super) async fn forget(cluster: &Cluster, node: NodeId, output: Output) -> Result<(), Error> {
+    let risk = risk_of_forgetting(cluster, node).await?;
     match cluster.request(&ClientRequest::Forget(node)).await? {
         (ClientResponse::Accepted, _) => {
+            risk.iter().for_each(|risk| warn(risk));
             output.show(&json!({ "node": node, "state": "forgotten" }), |_| {
                 format!(
                     "{node} is forgotten: it counts no more, and its certificate opens nothing. A node of \

@@ -1,4 +1,4 @@
-//! Asks the person at a terminal before a command ends or deletes views. Scripts are not asked.
+//! Asks the person at a terminal before a command gives up data that can't be made again. Scripts are not asked.
 
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
@@ -7,6 +7,7 @@ use cortado_protocol::job::JobState;
 use cortado_session::losses;
 
 use super::args::{Command, EventsCommand, GlobalArguments};
+use super::cluster_commands::risk_of_forgetting;
 use super::output;
 use crate::requests::Through;
 use crate::{Cluster, Error, job, stream};
@@ -16,13 +17,14 @@ pub(super) fn is_wanted(global: &GlobalArguments) -> bool {
     !global.yes && !global.json && io::stdin().is_terminal() && io::stderr().is_terminal()
 }
 
-/// Asks if a command ends or deletes a stream with views.
+/// Asks if a command ends or deletes a stream with views, or forgets the last copy of some data.
 pub(super) async fn command(cluster: &Cluster, command: &Command) -> Result<(), Error> {
     let id = match command {
         Command::Cancel { job } | Command::Delete { job } => *job,
         Command::Events(EventsCommand::Stop { stream, .. }) => {
             stream::find(cluster, &stream.stream).await?
         }
+        Command::Forget { node } => return ask(risk_of_forgetting(cluster, *node).await?).await,
         _ => return Ok(()),
     };
     let views = losses::views_of(&Through(cluster), id).await?;
@@ -48,7 +50,7 @@ pub(super) async fn ask(loss: Option<String>) -> Result<(), Error> {
     match line.trim().to_lowercase().as_str() {
         "y" | "yes" => Ok(()),
         _ => Err(Error::BadInput(
-            "not confirmed, so the views stay as they are; --yes confirms in advance".to_owned(),
+            "not confirmed, so nothing has changed; --yes confirms in advance".to_owned(),
         )),
     }
 }

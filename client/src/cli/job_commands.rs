@@ -7,6 +7,7 @@ use std::time::Duration;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobState, JobStatus, ListedJob};
+use cortado_protocol::listing::JobRow;
 use cortado_report::escaped_inline;
 use serde_json::json;
 
@@ -19,16 +20,22 @@ use crate::{Cluster, Error, job, verify};
 
 pub(super) async fn jobs(cluster: &Cluster, output: Output) -> Result<(), Error> {
     if output.json {
-        let jobs: Vec<JobStatus> = job::list(cluster).await?;
+        let jobs: Vec<JobStatus> = list(cluster).await?;
         let jobs: Vec<_> = jobs.iter().map(cortado_report::Job::from).collect();
         return output.show(&jobs, |_| String::new());
     }
-    let jobs: Vec<ListedJob> = job::list(cluster).await?;
+    let jobs: Vec<ListedJob> = list(cluster).await?;
     if jobs.is_empty() {
         return output.line("no jobs");
     }
     let row = |job: ListedJob| vec![job.job.to_string(), job.plan, job.state.name().to_owned()];
     output.line(&table(&["JOB", "PLAN", "STATE"], &[], jobs.into_iter().map(row).collect()))
+}
+
+async fn list<Row: JobRow>(cluster: &Cluster) -> Result<Vec<Row>, Error> {
+    let listing = cluster.all_jobs().await?;
+    listing.gap.iter().for_each(|gap| warn(gap));
+    Ok(listing.jobs)
 }
 
 pub(super) async fn status(cluster: &Cluster, id: JobId, output: Output) -> Result<(), Error> {

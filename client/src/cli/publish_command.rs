@@ -211,7 +211,7 @@ async fn report(
     for (late, of) in [(too_late, ""), (earlier, " of the interrupted run")] {
         if late > 0 {
             output::warn(&format!(
-                "{} events{of} came too late and do not count: their windows are retired. Import old events before \
+                "{} of the events{of} came too late and do not count: their windows are retired. Import old events before \
                  newer ones, as one --backfill, or into a stream with a longer retention",
                 grouped(late)
             ));

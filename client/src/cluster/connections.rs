@@ -39,6 +39,12 @@ impl NoAnswer {
         Self { reason: reason.to_string(), tells: Tells::Failure }
     }
 
+    /// Whether asking again is useless.
+    #[cfg(target_os = "linux")]
+    pub(crate) fn is_refusal(&self) -> bool {
+        self.tells == Tells::Refusal
+    }
+
     pub(crate) fn silence(reason: impl ToString) -> Self {
         Self { reason: reason.to_string(), tells: Tells::Silence }
     }

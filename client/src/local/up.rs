@@ -17,6 +17,8 @@ use crate::{Cluster, Error, Timing};
 const UP_TIME: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(2));
 /// Pause between two requests to the nodes.
 const ASK_EVERY: Duration = Duration::from_millis(50);
+/// Time limit for one answer of a node.
+const ANSWER_TIME: Duration = Duration::from_secs(2);
 /// Lines of each node's log in the error message.
 const LOG_LINES: usize = 5;
 
@@ -155,7 +157,11 @@ pub async fn start(folder: &Folder, node: &NodeFolder) -> Result<bool, Error> {
     let started = node.start()?;
     let cluster = Cluster::from_folder(folder.path())?;
     let deadline = Instant::now() + time_for(1);
-    while cluster_view(&cluster, node.client_addr()).await.is_none() {
+    while let Err(why) = cluster.ask(node.client_addr(), &ClientRequest::Cluster, ANSWER_TIME).await
+    {
+        if why.is_refusal() {
+            return Err(Error::Unreachable(format!("{} has started, but {why}", node.name())));
+        }
         give_up(deadline, std::slice::from_ref(node), "does not answer")?;
         tokio::time::sleep(ASK_EVERY).await;
     }
@@ -215,7 +221,7 @@ async fn start_all(folder: &Folder) -> Result<UpReport, Error> {
 }
 
 async fn cluster_view(cluster: &Cluster, addr: SocketAddr) -> Option<ClusterView> {
-    match cluster.ask(addr, &ClientRequest::Cluster, Duration::from_secs(2)).await {
+    match cluster.ask(addr, &ClientRequest::Cluster, ANSWER_TIME).await {
         Ok((ClientResponse::Cluster(view), _)) => Some(view),
         _ => None,
     }

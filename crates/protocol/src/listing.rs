@@ -77,3 +77,37 @@ impl JobRow for ListedJob {
         self.coordinator
     }
 }
+
+/// The pages of a list so far.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Listing<Row> {
+    /// The jobs, in the order of their ids.
+    pub jobs: Vec<Row>,
+    /// Why jobs may be missing. The tail of a page says that in a sentence, if too few members have answered.
+    pub gap: Option<String>,
+}
+
+impl<Row> Default for Listing<Row> {
+    fn default() -> Self {
+        Self { jobs: Vec::new(), gap: None }
+    }
+}
+
+impl<Row: JobRow> Listing<Row> {
+    /// The id after which the next page begins.
+    #[must_use]
+    pub fn after(&self) -> Option<JobId> {
+        self.jobs.last().map(Row::job)
+    }
+
+    /// Adds a page, and returns whether it is the last one. Only larger ids are accepted, so a list ends whatever a node
+    /// answers.
+    pub fn add(&mut self, page: Vec<Row>, tail: &[u8]) -> bool {
+        let (before, after) = (self.jobs.len(), self.after());
+        self.jobs.extend(page.into_iter().filter(|row| Some(row.job()) > after));
+        if !tail.is_empty() {
+            self.gap = Some(String::from_utf8_lossy(tail).into_owned());
+        }
+        self.jobs.len() - before < crate::limits::JOBS_PER_ANSWER
+    }
+}

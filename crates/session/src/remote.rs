@@ -62,7 +62,7 @@ impl Remote {
         if let Some(directory) = &self.directory {
             return Ok(Arc::clone(directory));
         }
-        // Unlike the list of streams, that of tables fails if so many nodes are away that it might be incomplete.
+        // The list of tables waits for a cluster that forms, and says best why nodes are missed.
         self.states().await?;
         let directory = Directory::list(Arc::<dyn Port>::clone(&self.port)).await?;
         Ok(Arc::clone(self.directory.insert(Arc::new(directory))))
@@ -144,6 +144,9 @@ impl Remote {
         let Some(state) = self.state(name).await? else { return Ok(false) };
         if self.is_hidden(name).await? {
             return Ok(false);
+        }
+        if state.name == name && state.owner != self.port.caller().name {
+            listener.tell(Event::Note(&format!("the table '{name}' belongs to '{}'", state.owner)));
         }
         let has_ended = state.head.state.is_final();
         requests::delete(&*self.port, state.head.job, has_ended).await?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobStatus, ListedJob};
-use cortado_protocol::limits::JOBS_PER_ANSWER;
+use cortado_protocol::listing::Listing;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::{JobId, Rules};
 use futures_util::future::BoxFuture;
@@ -61,19 +61,16 @@ pub(crate) async fn chunk(cluster: &dyn Requests, job: JobId, chunk: u64) -> Res
 pub(crate) async fn list(
     cluster: &dyn Requests,
     page_after: fn(Option<JobId>) -> ClientRequest,
-) -> Result<Vec<ListedJob>, Error> {
-    let mut jobs: Vec<ListedJob> = Vec::new();
+) -> Result<Listing<ListedJob>, Error> {
+    let mut listing = Listing::default();
     loop {
-        let (before, after) = (jobs.len(), jobs.last().map(|listed| listed.job));
-        match cluster.ask(page_after(after)).await? {
-            // Only larger ids are accepted, so the loop ends whatever the node answers.
-            (ClientResponse::JobStates(page), _) => {
-                jobs.extend(page.into_iter().filter(|listed| Some(listed.job) > after));
-            }
-            _ => return Err(Error::unexpected()),
-        }
-        if jobs.len() - before < JOBS_PER_ANSWER {
-            return Ok(jobs);
+        let (ClientResponse::JobStates(page), tail) =
+            cluster.ask(page_after(listing.after())).await?
+        else {
+            return Err(Error::unexpected());
+        };
+        if listing.add(page, &tail) {
+            return Ok(listing);
         }
     }
 }

@@ -80,14 +80,42 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
 
 /// The jobs of all streams that the caller may see, in the order of their ids.
 pub(crate) async fn list(cluster: &dyn Requests) -> Result<Vec<ListedJob>, Error> {
-    let mut jobs = requests::list(cluster, |after| ClientRequest::JobStates { after }).await?;
-    jobs.retain(|job| job.is_stream);
-    Ok(jobs)
+    list_until(cluster, |_| false).await
+}
+
+/// The same, but some may be missing if the others are enough for the caller.
+async fn list_until(
+    cluster: &dyn Requests,
+    are_enough: impl Fn(&[ListedJob]) -> bool,
+) -> Result<Vec<ListedJob>, Error> {
+    let began = Instant::now();
+    loop {
+        let mut listing =
+            requests::list(cluster, |after| ClientRequest::JobStates { after }).await?;
+        listing.jobs.retain(|job| job.is_stream);
+        match listing.gap.filter(|_| !are_enough(&listing.jobs)) {
+            None => return Ok(listing.jobs),
+            Some(gap) if began.elapsed() >= cluster.patience() => {
+                return Err(Error::Unreachable(gap));
+            }
+            Some(_) => tokio::time::sleep(LOOK_EVERY).await,
+        }
+    }
+}
+
+/// The stream of a name: the one that runs, otherwise the newest.
+///
+/// # Errors
+/// [`Error::Unreachable`] if none is found to run, and silent members may have one; otherwise like [`Requests::ask`].
+pub async fn find(cluster: &dyn Requests, name: &str) -> Result<Option<ListedJob>, Error> {
+    let pick = |streams: &[ListedJob]| newest(streams, name, &cluster.caller().name).cloned();
+    let runs =
+        |streams: &[ListedJob]| pick(streams).is_some_and(|of| of.state == JobState::Running);
+    Ok(pick(&list_until(cluster, runs).await?))
 }
 
 async fn running(cluster: &dyn Requests, name: &str) -> Result<Option<JobId>, Error> {
-    let streams = list(cluster).await?;
-    let found = newest(&streams, name, &cluster.caller().name);
+    let found = find(cluster, name).await?;
     Ok(found.filter(|found| found.state == JobState::Running).map(|found| found.job))
 }
 

@@ -125,10 +125,11 @@ pub enum StateFile {
     Tombstones(u8),
     /// What this node agreed to, and for how long jobs have shown no sign of life.
     Expiry,
+    /// Which log each member had, and which members are in doubt. It is written before the roster, so that no crash
+    /// leaves a member forgotten and nobody in doubt.
+    Peers,
     /// The roster.
     Members,
-    /// Which log each member had, and which members have lost one.
-    Peers,
     /// What this node promised about the windows of streams, and which windows are retired.
     Retention,
     /// Tokens and revocations.

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use cortado_protocol::job::{JobStatus, ListedJob};
+use cortado_protocol::listing::Listing;
 use cortado_stream::StreamPlan;
 use serde_json::{Map, Value};
 use tracing::Instrument;
@@ -143,8 +144,8 @@ impl<T: Clone + Send + 'static> Kept<T> {
 #[derive(Default)]
 pub(super) struct Cache {
     pub(super) answers: Kept<Answer>,
-    pub(super) jobs: Kept<Arc<Vec<JobStatus>>>,
-    pub(super) job_states: Kept<Arc<Vec<ListedJob>>>,
+    pub(super) jobs: Kept<Arc<Listing<JobStatus>>>,
+    pub(super) job_states: Kept<Arc<Listing<ListedJob>>>,
     pub(super) plans: Kept<Arc<StreamPlan>>,
     pub(super) metrics: Kept<Arc<Vec<Map<String, Value>>>>,
 }
@@ -169,7 +170,7 @@ mod tests {
     /// Whether a list is made again after a job has changed.
     async fn is_made_again<T: Send + Sync + 'static>(
         cache: &Cache,
-        kept: &Kept<Arc<Vec<T>>>,
+        kept: &Kept<Arc<Listing<T>>>,
     ) -> bool {
         let list = || kept.get("list", FOREVER, async { Ok(Arc::default()) });
         let before = list().await.unwrap();

@@ -16,8 +16,8 @@ use cortado_protocol::JobId;
 use cortado_protocol::Rules;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobStatus, ListedJob, Manifest, ResultFile};
-use cortado_protocol::limits::{CHUNK_BYTES, JOBS_PER_ANSWER};
-use cortado_protocol::listing::JobRow;
+use cortado_protocol::limits::CHUNK_BYTES;
+use cortado_protocol::listing::{JobRow, Listing};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_report::{Job, Rejected};
 use cortado_session::streams::await_cancelled;
@@ -34,26 +34,24 @@ use super::site::Site;
 const JOBS: usize = 10_000;
 
 /// All jobs that live members know, in the order of their ids; streams are among them.
-async fn all<Row: JobRow>(site: Arc<Site>) -> Result<Arc<Vec<Row>>, Refused> {
-    let mut all = Vec::new();
+async fn all<Row: JobRow>(site: Arc<Site>) -> Result<Arc<Listing<Row>>, Refused> {
+    let mut all = Listing::default();
     loop {
-        let (answer, _) = site.ask(Row::request(all.last().map(Row::job))).await?;
+        let (answer, tail) = site.ask(Row::request(all.after())).await?;
         let page = Row::page(answer).map_err(|other| Refused::unexpected(&other))?;
-        let is_last = page.len() < JOBS_PER_ANSWER || all.len() >= JOBS;
-        all.extend(page);
-        if is_last {
+        if all.add(page, &tail) || all.jobs.len() > JOBS {
             return Ok(Arc::new(all));
         }
     }
 }
 
 /// The state of all jobs and streams, without their progress.
-pub(super) async fn states(site: &Arc<Site>) -> Result<Arc<Vec<ListedJob>>, Refused> {
+pub(super) async fn states(site: &Arc<Site>) -> Result<Arc<Listing<ListedJob>>, Refused> {
     site.cache.job_states.get("states", SHORT, all(Arc::clone(site))).await
 }
 
 /// The same, with all that happened before this call.
-pub(super) async fn fresh_states(site: &Arc<Site>) -> Result<Arc<Vec<ListedJob>>, Refused> {
+pub(super) async fn fresh_states(site: &Arc<Site>) -> Result<Arc<Listing<ListedJob>>, Refused> {
     site.cache.job_states.fresh("states", all(Arc::clone(site))).await
 }
 
@@ -111,7 +109,7 @@ pub(super) async fn jobs(
     let question = site.question("jobs", &caller);
     let ask = async move {
         let all = of.cache.jobs.get("jobs", SHORT, all(Arc::clone(&of))).await?;
-        let seen = all.iter().filter(|status| caller.sees(&status.owner));
+        let seen = all.jobs.iter().filter(|status| caller.sees(&status.owner));
         Ok(Answer::json(&seen.map(Job::from).collect::<Vec<_>>()))
     };
     site.answer(&question, &headers, ask).await

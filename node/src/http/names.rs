@@ -11,7 +11,9 @@ use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::Response;
 use cortado_protocol::JobId;
+use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::job::{JobState, ListedJob};
+use cortado_protocol::listing::Listing;
 use cortado_protocol::rights::{Caller, Right};
 use cortado_report::{newest, of_name};
 
@@ -44,7 +46,7 @@ pub(super) async fn listed(
     asker: Asker<'_>,
     name: &str,
 ) -> Result<ListedJob, Refused> {
-    match pick(&jobs::states(site).await?, asker, name) {
+    match pick(&*jobs::states(site).await?, asker, name) {
         Ok(stream) if stream.state == JobState::Running => Ok(stream),
         _ => listed_now(site, asker, name).await,
     }
@@ -56,14 +58,20 @@ pub(super) async fn listed_now(
     asker: Asker<'_>,
     name: &str,
 ) -> Result<ListedJob, Refused> {
-    pick(&jobs::fresh_states(site).await?, asker, name)
+    pick(&*jobs::fresh_states(site).await?, asker, name)
 }
 
-fn pick(all: &[ListedJob], asker: Asker<'_>, name: &str) -> Result<ListedJob, Refused> {
+fn pick(all: &Listing<ListedJob>, asker: Asker<'_>, name: &str) -> Result<ListedJob, Refused> {
     let stream = match asker {
-        Asker::Caller(caller, _) => newest(all, name, &caller.name),
-        Asker::Publisher => of_name(all, name),
+        Asker::Caller(caller, _) => newest(&all.jobs, name, &caller.name),
+        Asker::Publisher => of_name(&all.jobs, name),
     };
+    // A producer would give its events up after a 404 or a 409.
+    if let Some(gap) = &all.gap
+        && stream.is_none_or(|stream| stream.state != JobState::Running)
+    {
+        return Err(ClientError::new(ErrorKind::Unavailable, gap.clone()).into());
+    }
     let stream =
         stream.ok_or_else(|| Refused::not_found(format!("there is no stream '{name}'")))?;
     if let Asker::Caller(caller, right) = asker {

@@ -109,7 +109,7 @@ pub(super) async fn seen_streams(
     caller: &Caller,
 ) -> Result<Vec<StreamName>, Refused> {
     let all = jobs::states(site).await?;
-    let seen = all.iter().filter(|status| caller.sees(&status.owner)).cloned();
+    let seen = all.jobs.iter().filter(|status| caller.sees(&status.owner)).cloned();
     Ok(cortado_report::streams(&seen.collect::<Vec<_>>()))
 }
 

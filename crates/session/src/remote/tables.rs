@@ -18,7 +18,7 @@ const AT_ONCE: usize = 8;
 /// The state of every name that this client may see, at one moment.
 pub(super) async fn list(cluster: &dyn Requests) -> Result<Vec<TableState>, Error> {
     let loads =
-        requests::list(cluster, |after| ClientRequest::Loads { table: None, after }).await?;
+        requests::list(cluster, |after| ClientRequest::Loads { table: None, after }).await?.jobs;
     Ok(table::states(&loads))
 }
 

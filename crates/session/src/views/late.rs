@@ -43,5 +43,7 @@ fn warning(
         1 => "1 event".to_owned(),
         events => format!("{} events", grouped(events)),
     };
-    Some(format!("{source} leaves out {events} that came too late for the retired windows {times}"))
+    Some(format!(
+        "{source} leaves out {events} that came too late for the retired windows {times} (retries included)"
+    ))
 }

@@ -243,20 +243,20 @@ impl Forwarding {
     fn finish_listing(&mut self, facts: &Facts, out: &mut Outbox, id: u64, tick: bool) {
         let Some(listing) = self.listings.get(&id) else { return };
         let over = listing.open.is_empty() || (tick && facts.now >= listing.until);
-        if over && let Some(listing) = self.listings.remove(&id) {
-            // Streams are found by this list, so a timeout must not shorten it.
-            let response = match listing.open.is_empty() || facts.are_read_quorum(&listing.answered)
-            {
-                true => listing.page.finish(),
-                false => {
-                    let silent = names_of(&Vec::from_iter(listing.open));
-                    let message = format!("{silent} did not list their jobs in time: try again");
-                    ClientResponse::error(ErrorKind::Unavailable, message)
-                }
-            };
-            out.reply(listing.ticket, response, Bytes::new());
+        if over && let Some(Listing { ticket, answered, page, .. }) = self.listings.remove(&id) {
+            out.reply(ticket, page.finish(), gap(facts, &answered).into());
         }
     }
+}
+
+/// Why a list may lack jobs, if it has the answers of these members; empty if it can't.
+fn gap(facts: &Facts, answered: &BTreeSet<NodeId>) -> String {
+    if facts.are_read_quorum(answered) {
+        return String::new();
+    }
+    let silent = Vec::from_iter(facts.roster.known().filter(|node| !answered.contains(node)));
+    let silent = if silent.is_empty() { "some members".to_owned() } else { names_of(&silent) };
+    format!("{silent} did not answer, and may have further jobs and streams; see `cortado nodes`")
 }
 
 #[cfg(test)]
@@ -272,6 +272,17 @@ mod tests {
 
     const JOB: JobId = JobId(1);
     const TICKET: u64 = 7;
+
+    #[test]
+    fn a_list_has_a_gap_unless_a_read_quorum_has_answered() {
+        let (mut facts, [a, b]) =
+            (facts_of(&["a", "b", "c"]), ["a", "b"].map(crate::testing::node));
+        facts.roster.see(Duration::ZERO, &facts.members, 0);
+        assert_eq!(gap(&facts, &[a, b].into()), "");
+        assert!(gap(&facts, &[a].into()).starts_with("b and c did not answer"));
+        facts.peers.has_lost_data(b);
+        assert!(gap(&facts, &[a, b].into()).starts_with("c did not answer"));
+    }
 
     /// Node `a` of three, with a request about a job in progress.
     struct Bench {

@@ -53,6 +53,8 @@ pub(crate) struct Peers {
     /// Whether this node is in doubt without knowing of a loss of its own: it has started with an empty log, or a
     /// member has gone without handing over.
     is_unproved: bool,
+    /// Whether the only reason for that is that this process has begun on an empty disk.
+    is_blank: bool,
     /// Whether [`PeersFile`] has changed since it was written.
     is_changed: bool,
 }
@@ -81,7 +83,18 @@ impl Peers {
     /// This node is in doubt, although it may have lost nothing.
     pub(crate) fn needs_proof(&mut self) {
         self.is_changed |= !self.is_unproved;
-        self.is_unproved = true;
+        (self.is_unproved, self.is_blank) = (true, false);
+    }
+
+    /// This process has begun on an empty disk, so it can't know whether its node had another one.
+    pub(crate) fn begins_empty(&mut self) {
+        self.needs_proof();
+        self.is_blank = true;
+    }
+
+    /// Whether nothing else puts this node in doubt.
+    pub(crate) fn is_blank(&self, me: NodeId) -> bool {
+        self.is_blank && !self.lost.contains(&me)
     }
 
     /// Whether this node is in doubt for that reason. It may not know all members then.

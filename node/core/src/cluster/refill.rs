@@ -60,6 +60,18 @@ impl Round {
     }
 }
 
+/// Whether the answers to the first step show that this node has never acknowledged anything on another disk. Then it
+/// needs no proof, and can take the place of a dead member. W members have settled every earlier member, so one of them
+/// would have answered with [`PeerMessage::LogLost`].
+fn is_newcomer(facts: &Facts, answered: &BTreeSet<NodeId>) -> bool {
+    let me = facts.config.node;
+    let counts = |node: &NodeId| *node == me || answered.contains(node) && facts.vouches(*node);
+    let others = facts.expected_members() - facts.roster.known().filter(counts).count();
+    facts.peers.is_blank(me)
+        && facts.roster.has_joined_with(me, facts.config.boot)
+        && others < facts.config.min_copies.into()
+}
+
 /// The last request of a member.
 struct Asked {
     round: u64,
@@ -109,6 +121,7 @@ impl Refill {
         match &own.voided {
             // This node has learned of a further member.
             Some(voided) if !facts.are_all(voided) => *own = Round::new(out, None),
+            None if facts.away() > 0 && is_newcomer(facts, &own.answered) => return true,
             _ if !facts.are_all(&own.answered) => {}
             Some(_) => return true,
             None => *own = Round::new(out, Some(std::mem::take(&mut own.answered))),

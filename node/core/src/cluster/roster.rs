@@ -174,6 +174,11 @@ impl Roster {
         self.settled.get(&node).is_none_or(|settled| settled <= left)
     }
 
+    /// Whether a member has joined a whole cluster, and was no member before this generation.
+    pub(crate) fn has_joined_with(&self, node: NodeId, generation: u64) -> bool {
+        !self.is_counted(node, generation.saturating_sub(1)) && !self.is_new(node)
+    }
+
     /// Whether a member is new.
     pub(crate) fn has_new(&self) -> bool {
         self.departed.keys().any(|node| self.is_known(*node) && self.is_new(*node))

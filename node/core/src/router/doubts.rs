@@ -46,7 +46,8 @@ impl Core {
 
     /// A member has gone for good without handing over all that it had acknowledged. Nobody knows which entries lack a
     /// copy now, so each remaining member is in doubt.
-    pub(super) fn after_loss_of_member(&mut self) {
+    pub(super) fn after_loss_of_member(&mut self, member: NodeId) {
+        self.replicator.void(&self.facts, member);
         self.facts.peers.needs_proof();
         self.begin_doubt();
     }
@@ -116,7 +117,7 @@ impl Core {
 
     /// The proof is complete.
     pub(super) fn end_doubt(&mut self) {
-        tracing::info!("all members have proved their copies: this node counts for quorums");
+        tracing::info!("the refill is complete: this node counts for quorums");
         self.count_again();
         self.refill.stop();
         self.facts.peers.is_refilled(self.facts.config.node);

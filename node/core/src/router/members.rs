@@ -170,9 +170,10 @@ impl Core {
         if self.facts.roster.hear(from, told) {
             // The certificates of a forgotten member are barred.
             let is_forgotten = self.facts.roster.barred() != barred;
-            let mut left = before.into_iter().filter(|node| self.facts.roster.has_left(*node));
-            if left.any(|node| is_forgotten || !self.facts.vouches(node)) {
-                self.after_loss_of_member();
+            for node in before {
+                if self.facts.roster.has_left(node) && (is_forgotten || !self.facts.vouches(node)) {
+                    self.after_loss_of_member(node);
+                }
             }
             self.save_roster();
             self.tell_departed();
@@ -230,7 +231,7 @@ impl Core {
         }
         tracing::warn!(%node, "forgotten: it counts no more, and its certificate opens nothing");
         self.facts.roster.forget(node);
-        self.after_loss_of_member();
+        self.after_loss_of_member(node);
         self.tell_departed();
         self.save_roster();
         let roster = Fact::Roster(self.facts.roster.news());

@@ -36,7 +36,10 @@ impl Core {
             }
             StateFile::Expiry => self.restore_expiry(frame::from_postcard(bytes)?),
             StateFile::Members => self.facts.roster = Roster::decode(bytes)?,
-            StateFile::Peers => self.facts.peers = Peers::decode(bytes)?,
+            StateFile::Peers => {
+                self.facts.peers = Peers::decode(bytes)?;
+                self.restoring.knows_doubts = true;
+            }
             StateFile::Marks => self.standings = Standings::decode(bytes)?,
             StateFile::Access => self.facts.access = frame::from_postcard(bytes)?,
             StateFile::Crashes => self.crashes.restore(frame::from_postcard(bytes)?),
@@ -105,10 +108,10 @@ impl Core {
 
     /// Everything was restored. Some batches were read before it was known that their job is done.
     pub(super) fn restored(&mut self) {
-        self.restoring = Restoring::default();
+        let Restoring { knows_doubts, .. } = std::mem::take(&mut self.restoring);
         self.plan_restored();
-        if self.facts.ledger.jobs().next().is_none() {
-            self.facts.peers.needs_proof();
+        if !knows_doubts && self.facts.ledger.jobs().next().is_none() {
+            self.facts.peers.begins_empty();
         }
         if !self.facts.vouches(self.facts.config.node) {
             self.begin_doubt();

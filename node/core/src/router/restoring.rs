@@ -43,6 +43,8 @@ pub(super) struct Restoring {
     pub(super) idle: BTreeMap<JobId, IdleJob>,
     /// Groups that are not needed any more, and of which records were found.
     pub(super) dropped: BTreeSet<Group>,
+    /// Whether an earlier process wrote down which members are in doubt.
+    pub(super) knows_doubts: bool,
 }
 
 impl Restoring {

@@ -27,6 +27,6 @@ pub(super) fn is_pending(facts: &Facts, log: &JobLog) -> bool {
 /// Members that are away may have acknowledged a view that this node lacks.
 fn may_have_views(facts: &Facts, log: &JobLog) -> bool {
     let plan = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
-    let has_columns = log.is_running_stream() && plan.is_some_and(|plan| plan.has_columns());
-    log.has_views() || has_columns && !finds_all(facts)
+    let may_have_columns = log.is_running_stream() && plan.is_none_or(|plan| plan.has_columns());
+    log.has_views() || may_have_columns && !finds_all(facts)
 }

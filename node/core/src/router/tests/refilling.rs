@@ -167,15 +167,6 @@ fn a_member_that_is_forgotten_or_leaves_in_doubt_puts_the_others_in_doubt() {
 }
 
 #[test]
-fn a_list_of_jobs_is_refused_if_too_many_members_are_silent() {
-    let mut bench = Bench::new(1).under(24);
-    bench.input(request_of(1, ClientRequest::JobStates { after: None }));
-    bench.idle(16);
-    let [(1, ClientResponse::Error(error))] = &bench.replies[..] else { panic!("a list") };
-    assert_eq!(error.message, "b and c did not list their jobs in time: try again");
-}
-
-#[test]
 fn under_protocol_23_a_loss_is_reported_before_each_answer_until_all_members_were_there() {
     let mut bench = Bench::new(1).under(23);
     bench.core.has_lost_data();
