@@ -40,9 +40,9 @@ fn long_rows_of_a_view_are_published_in_steps() {
     let wide = "CREATE MATERIALIZED VIEW wide AS
         SELECT subject, repeat(repeat('x', 1000), 1000 + count(*)) AS long FROM usage GROUP BY ALL";
     let meter = Meter::up(1, &[&usage("retention = '4000d'"), wide]);
-    meter.post(&Vec::from_iter((0..300).map(|id| prompt(id, "11-30T21:05", &id.to_string(), 1))));
+    meter.post(&Vec::from_iter((0..800).map(|id| prompt(id, "11-30T21:05", &id.to_string(), 1))));
     let published = || meter.events(&["status", "--json"]).json()["published"].as_u64();
-    assert_eq!(wait_for("the rows", 120, || published().filter(|rows| *rows >= 300)), 300);
+    assert_eq!(wait_for("the rows", 120, || published().filter(|rows| *rows >= 800)), 800);
     let peak = meter.cluster.memory("node-1").peak;
-    assert!(peak < 300 << 20, "{peak}");
+    assert!(peak < 600 << 20, "{peak} bytes for 800 MB of rows");
 }

@@ -44,7 +44,7 @@ pub fn revision_base(stream: JobId, ViewId(view): ViewId) -> u64 {
 }
 
 /// Bytes of rows after which a step ends.
-const JSON_BYTES: usize = 4 << 20;
+const JSON_BYTES: usize = 16 << 20;
 
 /// What the rows of a view are published as.
 #[derive(Clone, Copy, Debug)]

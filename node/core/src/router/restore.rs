@@ -27,6 +27,7 @@ impl Core {
         file: StateFile,
         bytes: &[u8],
     ) -> Result<(), frame::FrameError> {
+        self.restoring.knows_doubts |= file == StateFile::Peers;
         match file {
             StateFile::Tombstones(_) => {
                 let forgotten: Vec<(JobId, Forgotten)> = frame::from_postcard(bytes)?;
@@ -36,10 +37,7 @@ impl Core {
             }
             StateFile::Expiry => self.restore_expiry(frame::from_postcard(bytes)?),
             StateFile::Members => self.facts.roster = Roster::decode(bytes)?,
-            StateFile::Peers => {
-                self.facts.peers = Peers::decode(bytes)?;
-                self.restoring.knows_doubts = true;
-            }
+            StateFile::Peers => self.facts.peers = Peers::decode(bytes)?,
             StateFile::Marks => self.standings = Standings::decode(bytes)?,
             StateFile::Access => self.facts.access = frame::from_postcard(bytes)?,
             StateFile::Crashes => self.crashes.restore(frame::from_postcard(bytes)?),

@@ -46,7 +46,8 @@ impl Stream {
             self.edge = Edge::output(facts.config.node, out.fresh_id());
         }
         self.committed.look(facts, out, reads, (job, &self.state));
-        let may_write = !is_suspended && self.is_settled_here(facts, job);
+        let may_write =
+            !is_suspended && self.is_settled_here(facts, job) && !self.may_miss_retirement(facts);
         for _ in Duty::ALL {
             let duty = self.duty;
             self.duty = duty.next();

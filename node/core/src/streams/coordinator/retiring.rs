@@ -108,6 +108,14 @@ impl Stream {
         }
     }
 
+    /// Whether windows may be retired without this node's knowledge, and members in doubt may have lost their promises.
+    /// They would store a row that supersedes a final one.
+    pub(super) fn may_miss_retirement(&self, facts: &Facts) -> bool {
+        self.plan.retention_step_ms().is_some()
+            && facts.misses_too_many()
+            && facts.doubted().next().is_some()
+    }
+
     /// Members hold outputs that can't be read here: asks them again whether they still do.
     pub(super) fn ask_again(&mut self, facts: &Facts, job: JobId) {
         if self.retiring.as_ref().is_some_and(|of| of.asked.is_enough(facts))

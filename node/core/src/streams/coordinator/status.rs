@@ -202,6 +202,12 @@ fn waits_for(
         ));
     }
     let named = |publisher: &PublisherStatus| publisher.publisher.name.clone();
+    if stream.may_miss_retirement(facts) {
+        return Some(
+            "publishes nothing while a refill waits for absent members: see `cortado nodes`"
+                .to_owned(),
+        );
+    }
     // A publisher that is not silent still sends what is missing.
     let has_gap = |publisher: &&PublisherStatus| publisher.beyond_gap > 0 && publisher.idle;
     let gaps = status.publishers.iter().filter(has_gap);
