@@ -1,10 +1,11 @@
 //! What only the summaries of all batches can tell about a job of SQL: whether a row fails it, and what it has loaded.
 
+use cortado_exec::error::FinalError;
+use cortado_exec::report::ReportFile;
+use cortado_logical::{Load, StoredTable};
 use cortado_protocol::job::JobSpec;
+use cortado_sql::TABLE_FILE;
 
-use crate::error::FinalError;
-use crate::report::ReportFile;
-use crate::sql::{Load, StoredTable, TABLE_FILE};
 use crate::stages::Merged;
 use crate::summary::SummaryFold;
 

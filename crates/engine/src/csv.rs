@@ -1,35 +1,9 @@
-//! CSV: RFC 4180 with the additions of real exports, in any [`Dialect`]. Clients cut files with it,
-//! and nodes decode batches with it.
-//!
-//! A byte-order mark is skipped, lines end in CRLF or LF or at the end of the file, blank lines are
-//! not records, and a quote opens a quoted field only at the start of a field.
-//!
-//! A record with text after a closing quote, or with a quote that is never closed, is *malformed*. It costs its first
-//! line, and the next record starts on the next line. So a stray quote can't swallow the rows behind it.
-//!
-//! Clients convert files in other formats to CSV, too: see [`Row`].
+//! CSV: cuts and reads input files and result files.
 
-mod converted;
-mod cutter;
-mod dialect;
-mod header;
-mod quoted;
-mod records;
-mod result;
-mod scan;
-mod separators;
 mod spreadsheet;
-mod survey;
 
-pub(crate) use converted::REJECT_ROW_BYTES;
-pub use converted::{ROW_END, Row};
-pub use cutter::{Cut, Cutter};
-pub use dialect::Dialect;
-pub use header::{HeaderRead, HeaderReadError, read_header, read_header_in};
-pub(crate) use quoted::Quoted;
-pub use records::Records;
-pub use result::{ResultRow, ResultRows};
-pub(crate) use scan::{Field, Scan, Scanner, scan_record};
-pub(crate) use separators::{BREAK, separators};
+pub use cortado_formats::csv::{
+    Cut, Cutter, Dialect, HeaderRead, HeaderReadError, ROW_END, Records, ResultRow, ResultRows,
+    Row, Survey, read_header, read_header_in,
+};
 pub use spreadsheet::FormulaGuard;
-pub use survey::Survey;

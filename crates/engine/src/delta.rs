@@ -1,7 +1,8 @@
 //! Reads the sections of deltas and pieces: number, entries, content.
 
+use cortado_types::wire::{DeltaError, Reader};
+
 use crate::plan::Plan;
-use crate::wire::{DeltaError, Reader};
 
 const UNKNOWN_SECTION: DeltaError = DeltaError::Malformed("unknown section");
 

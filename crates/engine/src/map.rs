@@ -6,21 +6,23 @@
 //! table with their keys.
 
 use bytes::Bytes;
+use cortado_exec::chunk::Vector;
+use cortado_exec::sections::{Full, Sections, put_groups, put_rows};
+use cortado_exec::stored;
+use cortado_expr::{Aggregate, Evaluation};
+use cortado_formats::decode::{Decoded, Problem, decode};
+use cortado_formats::schema::Layout;
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::{META_SLOT, Slot};
+use cortado_types::ColumnType;
+use cortado_types::batch::{Batch, Column, ERROR, VALUE, Values};
+use cortado_types::budget::{MAP_BYTES, MapError};
+use cortado_types::wire::put_uint;
 
-use crate::batch::{Batch, Column, ERROR, VALUE, Values};
-use crate::budget::{MAP_BYTES, MapError};
-use crate::chunk::Vector;
-use crate::decode::{Decoded, Problem, decode};
-use crate::expr::{Aggregate, Evaluation};
 use crate::map_memory::map_bytes;
-use crate::plan::{Keying, Layout, Pipeline, Plan, Shape};
-use crate::sections::{Full, Sections, put_groups, put_rows};
+use crate::plan::{Keying, Pipeline, Plan, Shape};
 use crate::summary::{BatchSummary, Failure, PipelineCount};
-use crate::types::ColumnType;
-use crate::wire::put_uint;
-use crate::{stored, whole};
+use crate::whole;
 
 /// The result of mapping a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,8 +1,9 @@
 //! Estimates the memory that mapping takes. Mapping checks it before it evaluates a batch.
 
-use crate::expr::{Aggregate, State};
+use cortado_expr::{Aggregate, State};
+use cortado_types::Type;
+
 use crate::plan::{Plan, Shape};
-use crate::types::Type;
 
 /// Most bytes that the evaluation of `rows` rows of a table takes: a column for each expression,
 /// the groups, and the states of the aggregates, one query at a time.

@@ -7,44 +7,34 @@
 //! rows to the files, which is lowered to stages. Queries over the same rows and keys share a pipeline.
 
 mod compiled;
-mod discovered;
-mod document;
-mod files;
 mod from_toml;
-mod layout;
 mod names;
 mod parser;
-mod pattern;
 mod push_into_upload;
 mod query;
 mod sources;
 pub(crate) mod sql;
 mod steps;
-mod tables;
 mod types;
 
 use std::sync::Arc;
 
+use cortado_exec::dataflow::Dataflow;
+use cortado_exec::sections::slot_of;
+use cortado_expr::Program;
+use cortado_expr::fuel::{self, Budget};
+use cortado_formats::schema::document::{Source, Table};
+use cortado_formats::schema::{HeaderError, Layout, PlanError, TableSchema, tables};
+use cortado_logical::{StoredTable, StreamTable, ViewTable};
 use cortado_protocol::view::{ALL_TIMES, KeyRange};
 use cortado_protocol::{Rules, Slot, content_hash};
-pub use document::PlanError;
-pub use files::{Compression, FileOptions, Format};
-pub use layout::{Filler, HeaderError, Layout};
-pub use pattern::FilePattern;
-pub use tables::{ColumnSchema, TableSchema};
+use cortado_types::ColumnType;
 use toml::de::DeTable;
 pub(crate) use types::{Keying, Pipeline, Shape};
 
 use self::compiled::Compiled;
-use self::document::{Source, Table};
 use self::parser::QueryParser;
 use self::types::LIST_LIMIT;
-use crate::expr::Program;
-use crate::fuel::{self, Budget};
-use crate::sections::slot_of;
-use crate::sql::{StoredTable, StreamTable, ViewTable};
-use crate::stages::dataflow::Dataflow;
-use crate::types::ColumnType;
 
 /// Longest plan in bytes.
 const PLAN_BYTES: usize = 256 << 10;
@@ -273,6 +263,12 @@ impl Plan {
 
     pub(crate) fn pipelines(&self) -> &[Pipeline] {
         &self.compiled.pipelines
+    }
+
+    /// The names of the result files that a pipeline serves, for a message.
+    pub(crate) fn outputs_of(&self, pipeline: usize) -> String {
+        let results = self.compiled.results.iter().filter(|of| of.pipelines.contains(&pipeline));
+        results.map(|of| of.name.as_str()).collect::<Vec<_>>().join(", ")
     }
 
     pub(crate) fn keyings(&self) -> &[Keying] {

@@ -2,12 +2,12 @@
 //! holds no times, names of machines or job ids: the same input and plan give the same receipt. The
 //! coordinator issues it; clients check it.
 
+use cortado_exec::error::FinalError;
+use cortado_exec::report::ReportFile;
 use cortado_protocol::content_hash;
 use serde::{Deserialize, Serialize};
 
-use crate::error::FinalError;
 use crate::names::RECEIPT_FILE;
-use crate::report::ReportFile;
 
 pub(crate) const FORMAT: u32 = 1;
 

@@ -1,17 +1,17 @@
 //! Issues receipts from the fold of all batch summaries, once no batch is missing. The coordinator
 //! and `verify --recompute` call it.
 
+use cortado_exec::error::FinalError;
+use cortado_exec::report::{Report, hash_of};
+use cortado_logical::{Load, StoredTable};
 use cortado_protocol::job::JobSpec;
+use cortado_types::Tally;
 
-use crate::error::FinalError;
 use crate::receipt::{
     CutReceipt, Durability, FORMAT, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt,
     ResultReceipt, TableReceipt, hex,
 };
-use crate::report::{Report, hash_of};
-use crate::sql::{Load, StoredTable};
 use crate::summary::{NO_DATA, ReasonCount, SummaryFold, TableSummary};
-use crate::tally::Tally;
 
 impl SummaryFold {
     /// The receipt of a result. `ends` are the declared numbers of batches by table; `folded` is

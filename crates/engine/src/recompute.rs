@@ -5,16 +5,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cortado_exec::chunk::VisitEvents;
+use cortado_exec::error::FinalError;
+use cortado_exec::report::{Report, ReportFile};
+use cortado_exec::spill::{Block, Scratch, Space, Spool};
+use cortado_formats::schema::Layout;
 use cortado_protocol::job::{BatchHeader, JobSpec};
 use cortado_protocol::{JobId, META_SLOT, Slot, client_key};
+use cortado_types::Field;
 
-use crate::chunk::{Field, VisitEvents};
-use crate::error::FinalError;
 use crate::map::{Mapped, map_batch};
-use crate::plan::{Layout, Plan};
+use crate::plan::Plan;
 use crate::receipt::Durability;
-use crate::report::{Report, ReportFile};
-use crate::spill::{Block, Scratch, Space, Spool};
 use crate::stages::{Batches, Held, Source, Stages, compute_watched};
 use crate::summary::SummaryFold;
 use crate::view::page;

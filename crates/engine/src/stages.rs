@@ -11,18 +11,17 @@
 
 mod batches;
 mod compute;
-pub(crate) mod dataflow;
 mod explain;
 mod graph;
-pub(crate) mod lower;
 mod piece;
 mod scan;
 mod sink;
 mod task;
 
+pub use cortado_exec::dataflow::Source;
+
 pub use self::batches::{Batches, Deltas, Held};
 pub(crate) use self::compute::compute_watched;
 pub use self::compute::{Computed, Merged, compute, compute_all};
-pub use self::dataflow::Source;
 pub use self::graph::{Stage, Stages};
 pub use self::piece::Output;

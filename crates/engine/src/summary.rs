@@ -8,20 +8,21 @@ mod failure;
 mod rows;
 mod sentence;
 
+use cortado_formats::columns::Columns;
+use cortado_formats::decode::{Problem, has_columns};
+use cortado_formats::schema::TableSchema;
 use cortado_protocol::client::Reject;
 use cortado_protocol::frame::FrameError;
 use cortado_protocol::job::{BatchHeader, JobSpec, TableTotal};
 use cortado_protocol::limits::REJECTS_KEPT;
 use cortado_protocol::{Coverage, content_hash, frame};
+use cortado_types::Tally;
+use cortado_types::wire::DeltaError;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::failure::Failure;
 use self::rows::{count_lines, rejected_row};
-use crate::columns::Columns;
-use crate::decode::{Problem, has_columns};
-use crate::plan::{Plan, TableSchema};
-use crate::tally::Tally;
-use crate::wire::DeltaError;
+use crate::plan::Plan;
 
 /// Most rejected rows that one batch keeps in full.
 pub(crate) const REJECTS_PER_BATCH: usize = 250;
@@ -135,7 +136,9 @@ impl BatchSummary<Problem> {
     /// The same summary with sentences for its codes.
     fn in_words(self, plan: &Plan, table: &TableSchema) -> BatchSummary<String> {
         let Self { file, content, bytes, rows, rejected, pipelines, reasons, kept } = self;
-        let words = |problem: Problem| problem.reason(plan, table);
+        let words = |problem: Problem| {
+            problem.reason(plan.rules(), table, |pipeline| plan.outputs_of(pipeline))
+        };
         let count = |ReasonCount { pipeline, reason, rows }| ReasonCount {
             pipeline,
             reason: words(reason),

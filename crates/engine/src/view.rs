@@ -24,8 +24,10 @@ pub(crate) mod ranges;
 mod recount;
 mod rows;
 mod rules;
-mod value_reader;
 mod window;
+
+pub use cortado_exec::chunk::{EventChunk, EventRows, VisitEvents};
+pub use cortado_types::{Field as EventColumn, Value, ValueReader};
 
 pub use self::compiled::View;
 pub use self::copies::Freshness;
@@ -34,6 +36,4 @@ pub use self::folder::{EmitState, Folder};
 pub use self::json::{EmitRow, is_text_in_json};
 pub use self::merger::Merger;
 pub use self::recount::Events;
-pub use self::value_reader::ValueReader;
-pub use crate::chunk::{EventChunk, EventRows, Field as EventColumn, Value, VisitEvents};
 pub use counter::Counter;

@@ -7,8 +7,7 @@
 use bytes::Bytes;
 use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::{META_SLOT, Slot, content_hash};
-
-use crate::wire::{DeltaError, Reader, put_bytes};
+use cortado_types::wire::{DeltaError, Reader, put_bytes};
 
 const PLAIN: u8 = 0;
 /// The length of the body in four bytes, then a block of LZ4.

@@ -1,8 +1,9 @@
 //! Keeps spreadsheets from running the texts of a result as formulas (CWE-1236). Such a text gets an apostrophe
 //! before it. Numbers and times stay as they are.
 
+use cortado_types::Type;
+
 use crate::plan::Plan;
-use crate::types::Type;
 
 /// What a formula can begin with. East Asian spreadsheets take the wide forms, too.
 const SIGNS: [&str; 11] = ["=", "+", "-", "@", "\t", "\r", "\n", "＝", "＋", "－", "＠"];

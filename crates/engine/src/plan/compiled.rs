@@ -2,16 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use super::tables::TableSchema;
+use cortado_exec::dataflow::{Dataflow, Scan, Source};
+use cortado_exec::fold::Grouping;
+use cortado_exec::lower::{Mapped, lower};
+use cortado_expr::Program;
+use cortado_formats::schema::TableSchema;
+use cortado_logical::{Logical, Relation, StoredTable, StreamTable, Table, Upload, ViewTable};
+use cortado_sql::Target;
+use cortado_types::{ColumnType, Type};
+
 use super::types::{Keying, Pipeline, Shape};
-use crate::expr::Program;
-use crate::fold::Grouping;
-use crate::logical::{Logical, Relation, Table, Upload};
 use crate::names::RECEIPT_FILE;
-use crate::sql::{StoredTable, StreamTable, Target, ViewTable};
-use crate::stages::dataflow::{Dataflow, Scan, Source};
-use crate::stages::lower::{Mapped, lower};
-use crate::types::{ColumnType, Type};
 use crate::view::ranges::Ranges;
 
 /// See the module's description.

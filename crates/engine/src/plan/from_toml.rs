@@ -1,12 +1,13 @@
 //! Makes the logical plan of the queries of a TOML plan.
 
-use super::compiled::Compiled;
-use super::tables::TableSchema;
-use super::types::{Order, Query};
-use crate::expr::Program;
-use crate::logical::{
+use cortado_expr::Program;
+use cortado_formats::schema::TableSchema;
+use cortado_logical::{
     ColumnId, Join, JoinKey, JoinKind, Logical, Output, Relation, Scalars, SortKey, Top, Upload,
 };
+
+use super::compiled::Compiled;
+use super::types::{Order, Query};
 
 /// Completes a plan that has its pipelines and keyings.
 pub(super) fn complete(

@@ -1,11 +1,12 @@
 //! The state of the parser while it reads the queries of a plan.
 
-use super::document::Source;
+use cortado_expr::{Compiler, Program};
+use cortado_formats::schema::TableSchema;
+use cortado_formats::schema::document::Source;
+use cortado_types::ColumnType;
+
 use super::names;
-use super::tables::TableSchema;
 use super::types::{Keying, Pipeline, Query};
-use crate::expr::{Compiler, Program};
-use crate::types::ColumnType;
 
 /// Compiles queries into pipelines, keyings and the steps after them.
 pub(super) struct QueryParser<'a> {

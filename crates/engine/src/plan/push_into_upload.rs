@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use cortado_expr::{Aggregate, NodeId, Op, Program, fuel};
+use cortado_logical::{ColumnId, Relation, Scalars, Upload};
+use cortado_types::Type;
+
 use super::types::{Pipeline, Shape};
-use crate::expr::{Aggregate, NodeId, Op, Program};
-use crate::fuel;
-use crate::logical::{ColumnId, Relation, Scalars, Upload};
-use crate::types::Type;
 
 /// The pipelines of a plan, while they are found.
 #[derive(Default)]

@@ -1,13 +1,14 @@
 //! Parses the queries of a plan.
 
+use cortado_expr::{Aggregate, Compiler, NodeId, Outcome, Program, parse_aggregate};
+use cortado_formats::schema::document::{Located, Source, Table, Value};
+use cortado_formats::schema::{PlanError, TableSchema};
+
 use super::compiled::check_output;
-use super::document::{Located, PlanError, Source, Table, Value};
 use super::names;
 use super::parser::{Columns, QueryParser, with_names};
 use super::steps::{mentioned_names, renamed};
-use super::tables::TableSchema;
 use super::types::{LIST_LIMIT, NODES, Pipeline, Query, Shape};
-use crate::expr::{Aggregate, Compiler, NodeId, Outcome, Program, parse_aggregate};
 
 const KEYS: [&str; 12] = [
     "output",
@@ -84,8 +85,7 @@ impl<'a> QueryParser<'a> {
         let joins = match query.optional("joins") {
             None => Vec::new(),
             Some(joins) => {
-                let join =
-                    |join: &super::document::Value<'a>| self.join(&join.table()?, &mut columns);
+                let join = |join: &Value<'a>| self.join(&join.table()?, &mut columns);
                 let list = joins.list()?;
                 if list.len() > LIST_LIMIT {
                     return Err(joins.error(format!("a query has at most {LIST_LIMIT} joins")));

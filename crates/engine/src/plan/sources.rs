@@ -1,10 +1,12 @@
 //! Parses the tables of a query, and the condition on its groups.
 
-use super::document::{PlanError, Value};
+use cortado_expr::{Compiler, Program, State};
+use cortado_formats::schema::PlanError;
+use cortado_formats::schema::document::Value;
+use cortado_types::Type;
+
 use super::parser::{Columns, QueryParser, with_names};
 use super::types::{Having, LIST_LIMIT, NODES, Shape};
-use crate::expr::{Compiler, Program, State};
-use crate::types::Type;
 
 impl<'a> QueryParser<'a> {
     /// The tables that `from` names: one, or several with the same columns.

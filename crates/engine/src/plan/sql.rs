@@ -1,18 +1,18 @@
 //! Plans of SQL. Their text is JSON with the queries and with what they name, and each node plans them again.
 
+use cortado_expr::fuel::{self, Budget};
+use cortado_expr::{Aggregate, AggregateKind};
+use cortado_formats::schema::TableSchema;
+use cortado_logical::{Logical, Output, Relation, SortKey, StoredColumn, Table, Upload};
+use cortado_sql::binder::bind;
+use cortado_sql::optimizer::optimize;
+use cortado_sql::{Catalog, SqlError, Target, Unprepared, Work};
+use cortado_types::Type;
 use serde::{Deserialize, Serialize};
 
 use super::compiled::{Compiled, check_output};
 use super::push_into_upload::{Chain, Uploads};
-use super::tables::TableSchema;
 use super::types::{LIST_LIMIT, Shape};
-use crate::binder::bind;
-use crate::expr::{Aggregate, AggregateKind};
-use crate::fuel::{self, Budget};
-use crate::logical::{Logical, Output, Relation, SortKey, Table, Upload};
-use crate::optimizer::optimize;
-use crate::sql::{Catalog, SqlError, StoredColumn, Target, Unprepared, Work};
-use crate::types::Type;
 
 /// How the text begins. No TOML does.
 pub(super) const MARK: &str = "{\"sql\":";
@@ -153,8 +153,10 @@ fn load(name: &str, logical: &mut Logical, uploads: &mut Uploads) -> Result<Targ
 
 #[cfg(test)]
 mod tests {
+    use cortado_formats::schema::FileTable;
+    use cortado_sql::Query;
+
     use super::*;
-    use crate::sql::{FileTable, Query};
 
     /// The rules return early wherever the budget ends.
     #[test]

@@ -1,13 +1,14 @@
 //! Parses the steps after a query's pipeline: top n, joins, orders, and the names in them.
 
+use cortado_expr::parse_sql;
+use cortado_formats::schema::PlanError;
+use cortado_formats::schema::document::{Located, Table};
+use cortado_types::ColumnType;
 use sqlparser::ast::{BinaryOperator, Expr};
 
-use super::document::{Located, PlanError, Table};
 use super::names;
 use super::parser::{Columns, QueryParser};
 use super::types::{Join, Keying, Order, Top};
-use crate::expr::parse_sql;
-use crate::types::ColumnType;
 
 impl<'a> QueryParser<'a> {
     pub(super) fn column(&self, name: &Located, columns: &Columns) -> Result<usize, PlanError> {

@@ -1,7 +1,7 @@
 //! The parts of a compiled plan: pipelines, keyings and the steps after them.
 
-use crate::expr::{Aggregate, NodeId, Program};
-use crate::types::ColumnType;
+use cortado_expr::{Aggregate, NodeId, Program};
+use cortado_types::ColumnType;
 
 /// Most queries of a plan, and most entries of any list in it.
 pub(super) const LIST_LIMIT: usize = 64;

@@ -1,8 +1,7 @@
 //! Makes the text of a job's plan.
 
-use super::catalog::Catalog;
-use super::error::Unprepared;
-use super::spec::Work;
+use cortado_sql::{Catalog, Unprepared, Work};
+
 use crate::plan::{self, Plan};
 
 /// A plan and its text, from which [`Plan::parse`] makes the same plan.

@@ -3,11 +3,11 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use cortado_exec::chunk::VisitEvents;
+use cortado_exec::dataflow::Source;
+use cortado_exec::error::FinalError;
 use cortado_protocol::Slot;
-
-use super::dataflow::Source;
-use crate::chunk::{Field, VisitEvents};
-use crate::error::FinalError;
+use cortado_types::Field;
 
 /// The batches in a task's slots.
 pub trait Batches {

@@ -1,18 +1,18 @@
 //! Computes a task: proves its input, and runs the fragments of its stage, or merges their lines.
 
+use cortado_exec::dataflow::{Sends, Source};
+use cortado_exec::error::FinalError;
+use cortado_exec::report::Report;
+use cortado_exec::spill::{Run, Sorter, Space};
 use cortado_protocol::{Slot, SlotSet};
+use cortado_types::Tally;
+use cortado_types::wire::DeltaError;
 
 use super::batches::Batches;
-use super::dataflow::{Sends, Source};
 use super::graph::Stages;
 use super::piece::{Input, Output};
 use super::sink::Sink;
 use super::task::Task;
-use crate::error::FinalError;
-use crate::report::Report;
-use crate::spill::{Run, Sorter, Space};
-use crate::tally::Tally;
-use crate::wire::DeltaError;
 
 /// What a task has made.
 pub enum Computed {

@@ -1,12 +1,13 @@
 //! The stages of a plan as text.
 
-use super::dataflow::{Dataflow, Does, Operator, Sends};
+use cortado_exec::dataflow::{Dataflow, Does, Operator, Sends};
+use cortado_exec::fold::Grouping;
+use cortado_exec::operators::expressions::Expressions;
+use cortado_exec::operators::join::HashJoin;
+use cortado_logical::{JoinKind, SortKey};
+use cortado_types::Field;
+
 use super::graph::Stages;
-use crate::chunk::Field;
-use crate::fold::Grouping;
-use crate::logical::{JoinKind, SortKey};
-use crate::operators::expressions::Expressions;
-use crate::operators::join::HashJoin;
 use crate::plan::Plan;
 
 impl Plan {

@@ -1,8 +1,8 @@
 //! Which stages a job has, and what each reads.
 
+use cortado_exec::dataflow::{Dataflow, Kind, Source, Step};
 use cortado_protocol::limits::SLOTS;
 
-use super::dataflow::{Dataflow, Kind, Source, Step};
 use crate::plan::Plan;
 
 /// The name of a stage.

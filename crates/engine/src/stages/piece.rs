@@ -6,16 +6,16 @@
 
 use std::collections::BTreeMap;
 
+use cortado_exec::error::FinalError;
+use cortado_exec::spill::{Block, Cursor, Run};
 use cortado_protocol::stage::Exchanged;
 use cortado_protocol::{META_SLOT, Slot, SlotSet, frame};
+use cortado_types::Tally;
+use cortado_types::wire::{DeltaError, put_bytes};
 use serde::{Deserialize, Serialize};
 
 use super::graph::Stages;
 use crate::delta::section;
-use crate::error::FinalError;
-use crate::spill::{Block, Cursor, Run};
-use crate::tally::Tally;
-use crate::wire::{DeltaError, put_bytes};
 
 /// What a task has made for the stages that read it.
 pub struct Output {

@@ -4,20 +4,19 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use bytes::Bytes;
+use cortado_exec::chunk::{Builder, CHUNK_ROWS, Chunk, Emit};
+use cortado_exec::dataflow::{Scan, Source};
+use cortado_exec::error::FinalError;
+use cortado_exec::spill::Space;
+use cortado_exec::stored::StoredBatch;
 use cortado_protocol::Slot;
+use cortado_types::wire::{Cell, DeltaError, Reader};
+use cortado_types::{ColumnType, Field, Tally, Type};
 
 use super::batches::{Batches, Held};
-use super::dataflow::{Scan, Source};
-use crate::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Field};
 use crate::delta::{Section, check_table, section};
-use crate::error::FinalError;
 use crate::plan::Plan;
-use crate::spill::Space;
-use crate::stored::StoredBatch;
-use crate::tally::Tally;
-use crate::types::{ColumnType, Type};
 use crate::whole;
-use crate::wire::{Cell, DeltaError, Reader};
 
 /// A scan in one task. Each of its functions returns what it has read.
 pub(super) struct Scanner<'s> {

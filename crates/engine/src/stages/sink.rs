@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use cortado_exec::chunk::{Builder, CHUNK_ROWS, COPY_BYTES, Chunk};
+use cortado_exec::error::FinalError;
+use cortado_exec::spill::{Run, ScratchError, Space};
 use cortado_protocol::{Slot, SlotSet};
+use cortado_types::wire::{put_bytes, put_uint};
+use cortado_types::{Field, Tally};
 
 use super::piece::Output;
-use crate::chunk::{Builder, CHUNK_ROWS, COPY_BYTES, Chunk, Field};
-use crate::error::FinalError;
-use crate::spill::{Run, ScratchError, Space};
-use crate::tally::Tally;
-use crate::wire::{put_bytes, put_uint};
 
 /// The stage and the partition that read some entries, and their exchange.
 pub(super) type Address = (u8, Slot, usize);

@@ -2,26 +2,26 @@
 
 use std::cell::{Cell, RefCell};
 
+use cortado_exec::chunk::{Chunk, Emit, Spooled};
+use cortado_exec::dataflow::{Does, Fragment, Operator, Sends};
+use cortado_exec::error::FinalError;
+use cortado_exec::operators::aggregate::{Combiner, complete, of_nothing};
+use cortado_exec::operators::bloom::Bloom;
+use cortado_exec::operators::filter::passing;
+use cortado_exec::operators::project::{project, values};
+use cortado_exec::operators::top::top;
+use cortado_exec::operators::window::window;
+use cortado_exec::sections::slot_of;
+use cortado_exec::spill::{Space, put_record};
+use cortado_logical::Side;
 use cortado_protocol::{META_SLOT, Slot, SlotSet};
+use cortado_types::Tally;
 
 use super::batches::Batches;
-use super::dataflow::{Does, Fragment, Operator, Sends};
 use super::graph::Stages;
 use super::piece::Input;
 use super::scan::Scanner;
 use super::sink::{Scatter, Sink};
-use crate::chunk::{Chunk, Emit, Spooled};
-use crate::error::FinalError;
-use crate::logical::Side;
-use crate::operators::aggregate::{Combiner, complete, of_nothing};
-use crate::operators::bloom::Bloom;
-use crate::operators::filter::passing;
-use crate::operators::project::{project, values};
-use crate::operators::top::top;
-use crate::operators::window::window;
-use crate::sections::slot_of;
-use crate::spill::{Space, put_record};
-use crate::tally::Tally;
 
 /// See the module's description.
 pub(super) struct Task<'t> {

@@ -2,17 +2,16 @@
 //!
 //! Invariant: the row is the first one by table, file and line, however the files were cut into batches.
 
+use cortado_formats::columns::Columns;
+use cortado_formats::csv::Records;
+use cortado_formats::decode::{Problem, ValueProblem, has_columns, is_code};
+use cortado_formats::schema::{ColumnSchema, Format, Layout, TableSchema};
 use cortado_protocol::job::BatchHeader;
+use cortado_types::decimal::{self, MAX_DIGITS};
+use cortado_types::{Type, float, instant, unit};
 use serde::{Deserialize, Serialize};
 
 use super::rows::{count_lines, rejected_row};
-use crate::columns::Columns;
-use crate::csv::Records;
-use crate::decimal::{self, MAX_DIGITS};
-use crate::decode::{Problem, ValueProblem, has_columns, is_code};
-use crate::plan::{ColumnSchema, Format, Layout, TableSchema};
-use crate::types::Type;
-use crate::{float, instant, unit};
 
 /// Most bytes of a value or a row that the sentence shows.
 const SHOWN_BYTES: usize = 300;

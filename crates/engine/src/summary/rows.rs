@@ -1,8 +1,8 @@
 //! Finds rows and their lines in the text of a batch.
 
-use crate::csv::{Dialect, REJECT_ROW_BYTES, Records, Scan, Scanner};
-use crate::decode::Problem;
-use crate::plan::TableSchema;
+use cortado_formats::csv::{Dialect, REJECT_ROW_BYTES, Records, Scan, Scanner};
+use cortado_formats::decode::Problem;
+use cortado_formats::schema::TableSchema;
 
 /// What is kept of the row that starts there.
 pub(super) fn rejected_row(

@@ -5,17 +5,18 @@
 
 use std::collections::BTreeMap;
 
+use cortado_exec::chunk::{CHUNK_ROWS, Chunk, Emit, rows_where};
+use cortado_exec::dataflow::{Dataflow, Does, Operator};
+use cortado_exec::error::FinalError;
+use cortado_exec::lower::lost_column;
+use cortado_exec::operators::filter::{failing, passing};
+use cortado_exec::operators::join::Prober;
+use cortado_exec::operators::project::{project, values};
+use cortado_exec::spill::Space;
+use cortado_logical::Side;
+
 use super::definition::Definition;
 use super::rules::{FAN_OUT, TABLE_ROWS};
-use crate::chunk::{CHUNK_ROWS, Chunk, Emit, rows_where};
-use crate::error::FinalError;
-use crate::logical::Side;
-use crate::operators::filter::{failing, passing};
-use crate::operators::join::Prober;
-use crate::operators::project::{project, values};
-use crate::spill::Space;
-use crate::stages::dataflow::{Dataflow, Does, Operator};
-use crate::stages::lower::lost_column;
 
 /// Most bytes of the texts that one run computes.
 const COMPUTED_BYTES: usize = 32 << 20;

@@ -1,18 +1,19 @@
 //! A view that is ready to run.
 
 use bytes::Bytes;
+use cortado_exec::error::FinalError;
+use cortado_exec::operators::expressions::Expressions;
+use cortado_expr::fuel::Budget;
+use cortado_expr::{Aggregate, AggregateKind, Arithmetic, Op};
+use cortado_logical::ViewTable;
+use cortado_sql::Query;
+use cortado_types::Field;
 
 use super::definition::Definition;
 use super::folder::Folder;
 use super::key::{self, NO_WINDOW};
 use super::merger::Merger;
 use super::planner::ViewPlan;
-use crate::chunk::Field;
-use crate::error::FinalError;
-use crate::expr::{Aggregate, AggregateKind, Arithmetic, Op};
-use crate::fuel::Budget;
-use crate::operators::expressions::Expressions;
-use crate::sql::{Query, ViewTable};
 
 /// A materialized view. It has no state: its caller keeps the keys and states that it makes.
 #[derive(Debug)]

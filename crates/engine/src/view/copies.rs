@@ -3,10 +3,12 @@
 //! A definition notes the fingerprint of each table as a further table, which has no columns and which its query does
 //! not name. So the definition keeps its version, and the nodes and clients of all releases read it.
 
+use cortado_logical::StoredTable;
+use cortado_sql::Catalog;
+
 use super::compiled::View;
 use super::definition::{Definition, Frozen};
 use super::page::Encoded;
-use crate::sql::{Catalog, StoredTable};
 
 /// How a view's copy compares with a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

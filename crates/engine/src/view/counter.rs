@@ -1,8 +1,8 @@
 //! `count(*)` grouped by dictionary codes, for the windows of a stream's plan.
 
-use crate::batch::{Column, Texts, Values};
-use crate::group::group_rows;
-use crate::partial::Grouped;
+use cortado_exec::group::group_rows;
+use cortado_exec::partial::Grouped;
+use cortado_types::batch::{Column, Texts, Values};
 
 /// Counts rows by their keys.
 #[derive(Debug)]

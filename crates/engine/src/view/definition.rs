@@ -3,14 +3,15 @@
 //! The bytes are the version, the length of the body in four bytes, and the body (postcard) as a block of LZ4.
 
 use bytes::Bytes;
+use cortado_exec::chunk::EventChunk;
+use cortado_exec::error::FinalError;
+use cortado_logical::{StoredColumn, StoredTable, StreamTable};
 use cortado_protocol::frame;
+use cortado_sql::Catalog;
+use cortado_types::{Field, MAX_SCALE};
 use serde::{Deserialize, Serialize};
 
 use super::page::Encoded;
-use crate::chunk::{EventChunk, Field};
-use crate::error::FinalError;
-use crate::sql::{Catalog, StoredColumn, StoredTable, StreamTable};
-use crate::types::MAX_SCALE;
 
 /// It also stands for the encoding of keys and states.
 const VERSION: u8 = 1;

@@ -3,20 +3,20 @@
 use std::io::BufRead;
 
 use bytes::Bytes;
+use cortado_exec::chunk::Builder;
+use cortado_expr::fuel::Budget;
+use cortado_formats::csv::ResultRows;
+use cortado_logical::Table;
 use cortado_protocol::view::DEFINITION_BYTES;
+use cortado_sql::{Catalog, Query, SqlError, Unprepared};
+use cortado_types::{Value, ValueReader};
 
 use super::compiled::View;
 use super::definition::{BODY_BYTES, Definition, Frozen};
 use super::page::Encoded;
 use super::planner::ViewPlan;
 use super::rules::TABLE_ROWS;
-use super::value_reader::ValueReader;
-use crate::chunk::{Builder, Value};
-use crate::csv::ResultRows;
-use crate::fuel::Budget;
-use crate::logical::Table;
 use crate::receipt::thousands;
-use crate::sql::{Catalog, Query, SqlError, Unprepared};
 
 /// A query that a view can maintain. Its definition still lacks the rows of the tables that it joins.
 #[derive(Debug)]

@@ -3,21 +3,22 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use cortado_exec::chunk::{Builder, CHUNK_ROWS, COPY_BYTES, Chunk, EventChunk, Vector, rows_where};
+use cortado_exec::dataflow::{Does, Operator, Sends};
+use cortado_exec::error::FinalError;
+use cortado_exec::group::group_rows;
+use cortado_exec::operators::expressions::Evaluated;
+use cortado_exec::partial::Grouped;
+use cortado_expr::NodeId;
+use cortado_types::batch::VALUE;
+use cortado_types::wire::Cell;
+
 use super::attempt::{Attempt, halves, numbers, too_long, too_many_rows};
 use super::definition::{BODY_BYTES, Definition};
 use super::histogram::Histogram;
 use super::key;
 use super::planner::ViewPlan;
 use super::rules::TEXT_BYTES;
-use crate::batch::VALUE;
-use crate::chunk::{Builder, CHUNK_ROWS, COPY_BYTES, Chunk, EventChunk, Vector, rows_where};
-use crate::error::FinalError;
-use crate::expr::NodeId;
-use crate::group::group_rows;
-use crate::operators::expressions::Evaluated;
-use crate::partial::Grouped;
-use crate::stages::dataflow::{Does, Operator, Sends};
-use crate::wire::Cell;
 
 /// Events that go through joins together. Each may become many rows.
 const JOINED_EVENTS: usize = 512;

@@ -4,11 +4,10 @@
 
 use std::collections::BTreeMap;
 
+use cortado_exec::accumulate::TOO_MANY;
+use cortado_expr::{Nearest, Rank, Selection};
+use cortado_types::wire::{Cell, DeltaError, Reader, put_uint};
 use ethnum::U256;
-
-use crate::accumulate::TOO_MANY;
-use crate::expr::{Nearest, Rank, Selection};
-use crate::wire::{Cell, DeltaError, Reader, put_uint};
 
 /// See the module's description. It has numbers or texts, not both.
 #[derive(Clone, Default)]

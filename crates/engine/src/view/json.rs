@@ -1,13 +1,13 @@
 //! Writes the rows of a view as JSON.
 
+use cortado_exec::chunk::Vector;
+use cortado_exec::error::FinalError;
+use cortado_types::Type;
+use cortado_types::wire::DeltaError;
 use serde_json::json;
 
 use super::compiled::View;
 use super::rows::Group;
-use crate::chunk::Vector;
-use crate::error::FinalError;
-use crate::types::Type;
-use crate::wire::DeltaError;
 
 /// Most digits that every program keeps of a number: those that a double holds.
 const SAFE_DIGITS: usize = 15;

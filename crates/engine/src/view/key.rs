@@ -1,7 +1,7 @@
 //! The key of a view's row: its keys but the window in the encoding of deltas, and then eight bytes that sort as the
 //! windows do. No key begins with another one.
 
-use crate::wire::{Cell, DeltaError};
+use cortado_types::wire::{Cell, DeltaError};
 
 /// The window of a row that has none.
 pub(super) const NO_WINDOW: i64 = i64::MAX;

@@ -1,10 +1,11 @@
 //! Merges the partial states of one row of a view.
 
+use cortado_exec::accumulate::Accumulator;
+use cortado_types::ColumnType;
+use cortado_types::wire::{DeltaError, Reader};
+
 use super::histogram::Histogram;
 use super::planner::ViewPlan;
-use crate::accumulate::Accumulator;
-use crate::types::ColumnType;
-use crate::wire::{DeltaError, Reader};
 
 /// Merges states in any order, for one row after the other.
 pub struct Merger<'v> {

@@ -1,13 +1,13 @@
 //! Finished rows of a view on their way to a query.
 
 use bytes::Bytes;
+use cortado_exec::chunk::{Chunk, EventChunk, VisitEvents};
+use cortado_exec::error::FinalError;
+use cortado_exec::spill::Block;
 use cortado_protocol::frame;
+use cortado_types::Field;
+use cortado_types::wire::DeltaError;
 use serde::{Deserialize, Serialize};
-
-use crate::chunk::{Chunk, EventChunk, Field, VisitEvents};
-use crate::error::FinalError;
-use crate::spill::Block;
-use crate::wire::DeltaError;
 
 /// A chunk as bytes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -4,20 +4,20 @@
 
 use std::collections::BTreeSet;
 
+use cortado_exec::dataflow::{Dataflow, Operator};
+use cortado_exec::fold::Grouping;
+use cortado_exec::lower::{lost_column, lower_fragment};
+use cortado_exec::operators::expressions::Expressions;
+use cortado_expr::fuel::{self, Budget};
+use cortado_expr::{Aggregate, NodeId};
+use cortado_logical::{ColumnId, Logical, Output, Relation, Scalars, Side, StreamTable, Table};
+use cortado_sql::binder::bind_view;
+use cortado_sql::optimizer::optimize_as_written;
+use cortado_sql::{Catalog, Query, SqlError, Unprepared};
+use cortado_types::{ColumnType, Field, Type};
+
 use super::rules;
 use super::window::Window;
-use crate::binder::bind_view;
-use crate::chunk::Field;
-use crate::expr::{Aggregate, NodeId};
-use crate::fold::Grouping;
-use crate::fuel::{self, Budget};
-use crate::logical::{ColumnId, Logical, Output, Relation, Scalars, Side, Table};
-use crate::operators::expressions::Expressions;
-use crate::optimizer::optimize_as_written;
-use crate::sql::{Catalog, Query, SqlError, StreamTable, Unprepared};
-use crate::stages::dataflow::{Dataflow, Operator};
-use crate::stages::lower::{lost_column, lower_fragment};
-use crate::types::{ColumnType, Type};
 
 /// See the module's description.
 #[derive(Debug)]

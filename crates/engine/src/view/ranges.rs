@@ -3,14 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use cortado_expr::{Comparison, Function, NodeId, Op, fuel};
+use cortado_logical::{ColumnId, Logical, Relation, Scalars, StreamTable, Table, ViewTable};
 use cortado_protocol::view::{ALL_TIMES, KeyRange};
+use cortado_types::instant;
 
 use super::key;
-use crate::expr::{Comparison, Function, NodeId, Op};
-use crate::fuel;
-use crate::instant;
-use crate::logical::{ColumnId, Logical, Relation, Scalars, Table};
-use crate::sql::{StreamTable, ViewTable};
 
 /// Most bytes of the prefixes of one scan. Beyond them, a key does not narrow the scan.
 const PREFIX_BYTES: usize = 64 << 10;

@@ -1,11 +1,15 @@
 //! Computes a view's rows a second time, as an ordinary query: without its keys, panes and stored states.
 
+use cortado_exec::chunk::VisitEvents;
+use cortado_exec::error::FinalError;
+use cortado_exec::report::Report;
+use cortado_exec::spill::Space;
+use cortado_logical::ViewTable;
+use cortado_sql::{Catalog, Query, Work};
+use cortado_types::Field;
+
 use super::compiled::View;
-use crate::chunk::{Field, VisitEvents};
-use crate::error::FinalError;
-use crate::report::Report;
-use crate::spill::Space;
-use crate::sql::{Catalog, Query, ViewTable, Work, prepare};
+use crate::sql::prepare;
 use crate::stages::{Batches, Held, Source, Stages, compute_all};
 
 /// Visits some events.

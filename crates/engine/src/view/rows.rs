@@ -1,15 +1,15 @@
 //! Finishes the keys and states of a view as its rows.
 
 use bytes::Bytes;
+use cortado_exec::chunk::{Builder, Chunk, Emit, ROW_BYTES, too_wide};
+use cortado_exec::error::FinalError;
+use cortado_exec::operators::project::project;
 use cortado_protocol::frame;
+use cortado_types::wire::{Cell, DeltaError, Reader};
 
 use super::compiled::View;
 use super::key::{self, NO_WINDOW};
 use super::page::{Encoded, Page};
-use crate::chunk::{Builder, Chunk, Emit, ROW_BYTES, too_wide};
-use crate::error::FinalError;
-use crate::operators::project::project;
-use crate::wire::{Cell, DeltaError, Reader};
 
 /// The key and the state of a row.
 pub(super) type Group<'g> = (&'g [u8], &'g [u8]);

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use cortado_logical::{JoinKind, Relation, StreamTable, Table};
+use cortado_sql::{Place, Query, SqlError, syntax};
+use cortado_types::Field;
 use sqlparser::tokenizer::Token;
-
-use crate::chunk::Field;
-use crate::logical::{JoinKind, Relation, Table};
-use crate::sql::{Place, Query, SqlError, StreamTable, syntax};
 
 /// Most rows of a table that a view joins.
 pub(super) const TABLE_ROWS: usize = 250_000;

@@ -5,17 +5,16 @@
 
 use std::rc::Rc;
 
+use cortado_exec::chunk::{Chunk, Vector};
+use cortado_exec::operators::expressions::Expressions;
+use cortado_exec::operators::project::project;
+use cortado_expr::{DatePart, Function, NodeId, Op, Unit};
+use cortado_logical::{ColumnId, Relation, Scalars};
+use cortado_types::calendar::NANOS_PER_DAY;
+use cortado_types::instant;
+use cortado_types::wire::Cell;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
-
-use crate::calendar::NANOS_PER_DAY;
-use crate::chunk::{Chunk, Vector};
-use crate::expr::{DatePart, Function, NodeId, Op, Unit};
-use crate::instant;
-use crate::logical::{ColumnId, Relation, Scalars};
-use crate::operators::expressions::Expressions;
-use crate::operators::project::project;
-use crate::wire::Cell;
 
 const DAY: i128 = NANOS_PER_DAY as i128;
 /// No change of the clocks has moved them further.

@@ -1,6 +1,7 @@
+use cortado_formats::decode::decode;
+use cortado_formats::schema::FileTable;
+
 use super::*;
-use crate::decode::decode;
-use crate::sql::FileTable;
 use crate::summary::REJECTS_PER_BATCH;
 
 /// A table whose column `v` has this guessed type.

@@ -1,0 +1,398 @@
+//! Aggregates per group: each aggregate keeps a column of states. Batches update states from
+//! columns, and folds merge states from deltas; merging is commutative and associative.
+
+mod distinct;
+mod kept;
+mod moments;
+mod ordered;
+mod sums;
+
+use std::cmp::Ordering;
+
+use cortado_expr::{Aggregate, Outcome, State};
+use cortado_types::batch::{Column, Texts, VALUE};
+use cortado_types::wire::{Cell, DeltaError, Reader, put_int, put_too_large, put_uint, signed};
+use cortado_types::{ColumnType, Type, float, number};
+
+use self::distinct::Distinct;
+use self::kept::Kept;
+use self::moments::Moments;
+use self::ordered::Ordered;
+use self::sums::Sums;
+use crate::exact::ExactSums;
+use crate::nearest;
+
+pub const TOO_MANY: DeltaError = DeltaError::Malformed("count beyond 64 bits");
+
+/// The states of one aggregate, indexed by group.
+pub struct Accumulator {
+    states: States,
+    outcome: Outcome,
+    input: ColumnType,
+    output: Type,
+    /// Whether a group may have no value.
+    nullable: bool,
+    /// Values that are not null; of `count(distinct x)` only the different ones.
+    counts: Vec<u64>,
+    /// A fault that the simulator must find: sums in floating point, which lose digits.
+    float_sums: bool,
+}
+
+/// What is kept of the groups' values, beside their number.
+enum States {
+    Nothing,
+    Sums(Sums),
+    FloatSums(ExactSums),
+    /// The value for which the comparison with all others has this outcome.
+    Extremes(Kept, Ordering),
+    Ordered(Ordered),
+    Moments(Moments),
+    Distinct(Distinct),
+}
+
+impl States {
+    fn new(aggregate: &Aggregate) -> Self {
+        let input = aggregate.input;
+        let ordered = |wanted| {
+            let (key, descending) =
+                aggregate.order.map_or((input, false), |o| (o.ty, o.descending));
+            Self::Ordered(Ordered::new(key, input, descending, wanted))
+        };
+        match aggregate.kind.rule().state {
+            State::Nothing => Self::Nothing,
+            State::Sum if input.ty == Type::Float => Self::FloatSums(ExactSums::default()),
+            State::Sum => Self::Sums(Sums::default()),
+            State::Least => Self::Extremes(Kept::new(input), Ordering::Less),
+            State::Greatest => Self::Extremes(Kept::new(input), Ordering::Greater),
+            State::First => ordered(Ordering::Less),
+            State::Last => ordered(Ordering::Greater),
+            State::Moments => Self::Moments(Moments::default()),
+            State::Distinct => Self::Distinct(Distinct::default()),
+        }
+    }
+}
+
+impl Accumulator {
+    pub fn new(aggregate: &Aggregate) -> Self {
+        Self {
+            states: States::new(aggregate),
+            outcome: aggregate.kind.rule().outcome,
+            input: aggregate.input,
+            output: aggregate.output.ty,
+            nullable: aggregate.input.nullable || aggregate.order.is_some_and(|o| o.ty.nullable),
+            counts: Vec::new(),
+            float_sums: false,
+        }
+    }
+
+    pub(crate) fn plant_float_sums(&mut self) {
+        self.float_sums = true;
+    }
+
+    /// Bytes of memory that the states take.
+    pub(crate) fn bytes(&self) -> usize {
+        let states = match &self.states {
+            States::Nothing => 0,
+            States::Sums(sums) => sums.bytes(),
+            States::FloatSums(sums) => sums.bytes(),
+            States::Extremes(values, _) => values.bytes(),
+            States::Ordered(values) => values.bytes(),
+            States::Moments(moments) => moments.bytes(),
+            States::Distinct(values) => values.bytes(),
+        };
+        self.counts.capacity() * size_of::<u64>() + states
+    }
+
+    /// Makes room for `groups` groups.
+    pub fn resize(&mut self, groups: usize) {
+        self.counts.resize(groups, 0);
+        match &mut self.states {
+            States::Nothing => {}
+            States::Sums(sums) => sums.numbers.resize(groups, 0),
+            States::FloatSums(sums) => sums.resize(groups),
+            States::Extremes(values, _) => values.resize(groups),
+            States::Ordered(values) => values.resize(groups),
+            States::Moments(moments) => moments.resize(groups),
+            States::Distinct(values) => values.resize(groups),
+        }
+    }
+
+    /// Makes all groups empty.
+    pub fn clear(&mut self) {
+        self.counts.fill(0);
+        match &mut self.states {
+            // The first value of an empty group replaces what is kept.
+            States::Nothing | States::Extremes(..) | States::Ordered(_) => {}
+            States::Sums(sums) => sums.clear(),
+            States::FloatSums(sums) => sums.clear(),
+            States::Moments(moments) => moments.clear(),
+            States::Distinct(values) => {
+                *values = Distinct::default();
+                values.resize(self.counts.len());
+            }
+        }
+    }
+
+    /// Adds the rows of a batch: `rows[i]` belongs to `groups[i]`. An
+    /// `order` belongs to `first` and `last`.
+    pub(crate) fn update(
+        &mut self,
+        rows: &[u32],
+        groups: &[u32],
+        column: &Column,
+        order: Option<&Column>,
+        texts: Texts<'_>,
+    ) {
+        let order = order.unwrap_or(column);
+        for (&row, &group) in rows.iter().zip(groups) {
+            let (row, group) = (row as usize, group as usize);
+            if column.state(row) == VALUE && order.state(row) == VALUE {
+                self.add(group, column.cell(row, texts), || order.cell(row, texts));
+            }
+        }
+    }
+
+    /// Adds a value to a group; `key` is its place in the order.
+    pub fn add<'a>(&mut self, group: usize, value: Cell<'a>, key: impl FnOnce() -> Cell<'a>) {
+        let empty = self.counts[group] == 0;
+        match (&mut self.states, value) {
+            (States::Sums(sums), Cell::Number(number)) => sums.add(group, 0, number),
+            (States::FloatSums(sums), Cell::Number(number)) => {
+                let (number, exponent) = float::parts(number as i64);
+                sums.add(group, number, exponent);
+            }
+            (States::Moments(moments), Cell::Number(number)) => {
+                moments.add(group, number, self.input.ty);
+            }
+            // A plan that calculates with texts is refused.
+            (States::Sums(_) | States::FloatSums(_) | States::Moments(_), Cell::Text(_)) => {}
+            (States::Nothing, _) => {}
+            (States::Extremes(values, wanted), value) => {
+                if empty || value.cmp(&values.get(group)) == *wanted {
+                    values.set(group, value);
+                }
+            }
+            (States::Ordered(values), value) => values.offer(group, empty, key(), value),
+            (States::Distinct(values), value) => {
+                if !values.insert(group, value) {
+                    return;
+                }
+            }
+        }
+        self.counts[group] += 1;
+    }
+
+    /// Whether the encoded state has the number of values: it is needed for the result, or to tell
+    /// null from a value.
+    pub(crate) fn sends_count(&self) -> bool {
+        let needed = match self.outcome {
+            Outcome::Count | Outcome::Mean | Outcome::Spread(_) => true,
+            Outcome::State => false,
+        };
+        needed || self.nullable
+    }
+
+    /// If the encoded state of a group with values is only varints: the least value of each. A count comes
+    /// first.
+    pub(crate) fn least_numbers(&self) -> Option<&'static [u64]> {
+        let with_value: &[u64] = if self.sends_count() { &[1, 0] } else { &[0] };
+        match &self.states {
+            States::Nothing => Some(&[1]),
+            States::Sums(_) => Some(with_value),
+            States::Extremes(values, _) => (!values.is_text()).then_some(with_value),
+            States::FloatSums(_) | States::Ordered(_) => None,
+            States::Moments(_) | States::Distinct(_) => None,
+        }
+    }
+
+    /// Merges a state of [`Accumulator::least_numbers`] into each of the groups. One begins at every
+    /// `width`-th number. The first `known` groups have had a state before. Returns how many numbers a state has.
+    pub(crate) fn merge_numbers(
+        &mut self,
+        groups: &[u32],
+        numbers: &[u64],
+        width: usize,
+        known: usize,
+    ) -> Result<usize, DeltaError> {
+        let (own, has_count) = (self.least_numbers().map_or(1, <[u64]>::len), self.sends_count());
+        let state = |at: usize| {
+            let count = if has_count { numbers[at * width] } else { 1 };
+            (count, signed(numbers[at * width + own - 1]))
+        };
+        let all = groups.iter().enumerate().map(|(at, group)| (*group as usize, state(at)));
+        // A count that is not sent only tells whether its group is empty.
+        let counts = (&mut self.counts[..], if has_count { 0 } else { known });
+        match &mut self.states {
+            States::Nothing => count_each(all, counts, |_, _, _| ()),
+            States::Sums(sums) => {
+                count_each(all, counts, |group, _, value| sums.add(group, 0, value))
+            }
+            States::Extremes(kept, wanted) => {
+                let (kept, greatest) = (&mut kept.numbers[..], wanted.is_gt());
+                count_each(all, counts, |group, empty, value| {
+                    if empty || if greatest { value > kept[group] } else { value < kept[group] } {
+                        kept[group] = value;
+                    }
+                })
+            }
+            States::FloatSums(_)
+            | States::Ordered(_)
+            | States::Moments(_)
+            | States::Distinct(_) => Err(DeltaError::Malformed("numbers for another state")),
+        }?;
+        Ok(own)
+    }
+
+    /// Whether it counts distinct values.
+    pub(crate) fn is_distinct(&self) -> bool {
+        matches!(self.states, States::Distinct(_))
+    }
+
+    /// The encoded distinct values of a group; none for other aggregates.
+    pub(crate) fn distinct_values(&self, group: usize) -> impl Iterator<Item = &[u8]> {
+        let distinct =
+            if let States::Distinct(values) = &self.states { Some(values) } else { None };
+        distinct.into_iter().flat_map(move |values| values.of(group))
+    }
+
+    /// Counts a value of a group that the caller knows to be new, without keeping it.
+    pub(crate) fn count_distinct(&mut self, group: usize) {
+        self.counts[group] += 1;
+    }
+
+    /// Appends the state of a group.
+    pub fn encode(&self, group: usize, out: &mut Vec<u8>) {
+        if self.sends_count() {
+            put_uint(out, self.counts[group]);
+        }
+        if self.counts[group] == 0 {
+            return;
+        }
+        match &self.states {
+            States::Nothing => {}
+            States::Sums(sums) => sums.encode(group, out),
+            States::FloatSums(sums) => sums.encode(group, out),
+            States::Extremes(values, _) => values.get(group).put(out),
+            States::Ordered(values) => values.encode(group, out),
+            States::Moments(moments) => moments.encode(group, out),
+            States::Distinct(values) => {
+                values.of(group).for_each(|value| out.extend_from_slice(value))
+            }
+        }
+    }
+
+    /// Merges a state written by [`Accumulator::encode`].
+    pub fn merge(&mut self, group: usize, reader: &mut Reader<'_>) -> Result<(), DeltaError> {
+        let mut count = if self.sends_count() { reader.uint()? } else { 1 };
+        if count == 0 {
+            return Ok(());
+        }
+        let (empty, is_text) = (self.counts[group] == 0, self.input.ty.is_text());
+        match &mut self.states {
+            States::Nothing => {}
+            States::Sums(sums) => {
+                sums.merge(group, reader)?;
+                if self.float_sums {
+                    sums.numbers[group] = sums.numbers[group] as f64 as i128;
+                }
+            }
+            States::FloatSums(sums) => sums.merge(group, reader)?,
+            States::Extremes(values, wanted) => {
+                let value = reader.cell(is_text)?;
+                if empty || value.cmp(&values.get(group)) == *wanted {
+                    values.set(group, value);
+                }
+            }
+            States::Ordered(values) => values.merge(group, empty, reader)?,
+            States::Moments(moments) => moments.merge(group, reader)?,
+            States::Distinct(values) => count = values.merge(group, count, is_text, reader)?,
+        }
+        let total = self.counts[group].checked_add(count);
+        self.counts[group] = total.ok_or(TOO_MANY)?;
+        Ok(())
+    }
+
+    /// Appends the result of a group as a value of the aggregate's type.
+    pub fn finish(&self, group: usize, ty: ColumnType, out: &mut Vec<u8>) {
+        let count = self.counts[group];
+        // A sample of one value has no variance.
+        let least = match self.outcome {
+            Outcome::Count => 0,
+            Outcome::State | Outcome::Mean => 1,
+            Outcome::Spread(spread) => 1 + u64::from(spread.sample),
+        };
+        if ty.nullable {
+            out.push(u8::from(count >= least));
+            if count < least {
+                return;
+            }
+        }
+        match self.result(group) {
+            _ if count < least => put_int(out, 0),
+            Some(result) => result.put(out),
+            None => put_too_large(out),
+        }
+    }
+
+    /// The result of a group with enough values; `None` if it does not fit its type.
+    fn result(&self, group: usize) -> Option<Cell<'_>> {
+        let count = self.counts[group];
+        let float = |value: Option<f64>| Some(Cell::Number(i128::from(float::pack(value?)?)));
+        match self.outcome {
+            Outcome::Count => Some(Cell::Number(i128::from(count))),
+            Outcome::State => match &self.states {
+                States::Sums(sums) => {
+                    let (carry, sum) = sums.get(group);
+                    (carry == 0).then_some(Cell::Number(sum))
+                }
+                States::FloatSums(sums) => float(mean(sums, group, 1)),
+                States::Extremes(values, _) => Some(values.get(group)),
+                States::Ordered(values) => Some(values.get(group)),
+                States::Nothing | States::Moments(_) | States::Distinct(_) => None,
+            },
+            Outcome::Mean => match &self.states {
+                States::Sums(sums) => {
+                    let shift = self.output.scale()?.saturating_sub(self.input.ty.scale()?);
+                    number::mean(sums.get(group), count, shift).map(Cell::Number)
+                }
+                States::FloatSums(sums) => float(mean(sums, group, count)),
+                States::Nothing | States::Extremes(..) | States::Ordered(_) => None,
+                States::Moments(_) | States::Distinct(_) => None,
+            },
+            Outcome::Spread(spread) => match &self.states {
+                States::Moments(moments) => {
+                    let scale = self.input.ty.scale().unwrap_or(0);
+                    float(moments.spread(group, count, scale, spread))
+                }
+                States::Nothing | States::Sums(_) | States::FloatSums(_) => None,
+                States::Extremes(..) | States::Ordered(_) | States::Distinct(_) => None,
+            },
+        }
+    }
+}
+
+/// Adds counts to the groups from `first` on. `add` gets each group, whether it was empty, and the number for it.
+#[inline(never)]
+fn count_each(
+    all: impl Iterator<Item = (usize, (u64, i128))>,
+    (counts, first): (&mut [u64], usize),
+    mut add: impl FnMut(usize, bool, i128),
+) -> Result<(), DeltaError> {
+    for (group, (count, value)) in all {
+        let empty = group >= first && counts[group] == 0;
+        if group >= first {
+            counts[group] = counts[group].checked_add(count).ok_or(TOO_MANY)?;
+        }
+        add(group, empty, value);
+    }
+    Ok(())
+}
+
+/// A sum divided by a number, as the nearest float.
+fn mean(sums: &ExactSums, group: usize, count: u64) -> Option<f64> {
+    let (sum, exponent) = sums.get(group);
+    nearest::quotient(&sum, &count.into(), exponent)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,83 @@
+//! What variances and standard deviations follow from: the exact sums of values and of their squares.
+//! The result is rounded once, so it has no error from the subtraction of large numbers.
+
+use cortado_expr::Spread;
+use cortado_types::wire::{DeltaError, Reader};
+use cortado_types::{Type, float};
+use num_bigint::{BigInt, BigUint};
+
+use crate::exact::ExactSums;
+use crate::nearest;
+
+/// The sums of each group.
+#[derive(Default)]
+pub(super) struct Moments {
+    sums: ExactSums,
+    squares: ExactSums,
+}
+
+impl Moments {
+    pub(super) fn bytes(&self) -> usize {
+        self.sums.bytes() + self.squares.bytes()
+    }
+
+    pub(super) fn resize(&mut self, groups: usize) {
+        self.sums.resize(groups);
+        self.squares.resize(groups);
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.sums.clear();
+        self.squares.clear();
+    }
+
+    /// Adds a value of the given type: a packed float, or a mantissa.
+    pub(super) fn add(&mut self, group: usize, value: i128, ty: Type) {
+        let (number, exponent) =
+            if ty == Type::Float { float::parts(value as i64) } else { (value, 0) };
+        self.sums.add(group, number, exponent);
+        match number.checked_mul(number) {
+            Some(square) => self.squares.add(group, square, 2 * exponent),
+            None => self.squares.add_big(group, &BigInt::from(number).pow(2), 2 * exponent),
+        }
+    }
+
+    pub(super) fn encode(&self, group: usize, out: &mut Vec<u8>) {
+        self.sums.encode(group, out);
+        self.squares.encode(group, out);
+    }
+
+    pub(super) fn merge(
+        &mut self,
+        group: usize,
+        reader: &mut Reader<'_>,
+    ) -> Result<(), DeltaError> {
+        self.sums.merge(group, reader)?;
+        self.squares.merge(group, reader)
+    }
+
+    /// The variance or standard deviation of a group of `count` values whose numbers have `scale`
+    /// fractional digits; `None` if it is beyond all floats.
+    pub(super) fn spread(
+        &self,
+        group: usize,
+        count: u64,
+        scale: u8,
+        spread: Spread,
+    ) -> Option<f64> {
+        let (sum, of_sum) = self.sums.get(group);
+        let (squares, of_squares) = self.squares.get(group);
+        // (n * sum(x^2) - sum(x)^2) / (n * (n - 1)), or / n^2 for the whole population.
+        let exponent = of_squares.min(2 * of_sum);
+        let squares = (squares * count) << (of_squares - exponent);
+        let numerator = squares - (sum.pow(2) << (2 * of_sum - exponent));
+        let divisor = if spread.sample { count.checked_sub(1)? } else { count };
+        let unit = BigUint::from(10u8).pow(2 * u32::from(scale));
+        let denominator = BigUint::from(count) * divisor * unit;
+        if spread.root {
+            nearest::root(numerator.magnitude(), &denominator, exponent)
+        } else {
+            nearest::quotient(&numerator, &denominator, exponent)
+        }
+    }
+}

@@ -1,0 +1,21 @@
+//! Chunks: the rows between operators, a few thousand at a time, as columns (Boncz, Zukowski and Nes,
+//! "MonetDB/X100", CIDR 2005).
+
+mod builder;
+mod encoding;
+mod events;
+mod keys;
+mod rows;
+mod spooled;
+mod vector;
+mod width;
+
+pub use self::builder::Builder;
+pub(crate) use self::encoding::Coding;
+pub use self::events::{EventChunk, EventRows, VisitEvents};
+pub(crate) use self::rows::Feed;
+pub use self::rows::{CHUNK_ROWS, COPY_BYTES, Chunk, Emit, rows_where};
+pub use self::spooled::Spooled;
+pub use self::vector::Vector;
+pub(crate) use self::width::check_encoded;
+pub use self::width::{ROW_BYTES, too_wide};

@@ -1,0 +1,245 @@
+//! The bytes of a vector, in exchanges, scratch files and stored tables.
+//!
+//! They are a byte for the form, a bit for each row if there are nulls, and the values. Numbers are packed. Texts are
+//! their packed lengths and their bytes, or a dictionary of this form and a packed code for each row.
+
+use std::borrow::Cow;
+use std::rc::Rc;
+
+use bytes::Bytes;
+use cortado_protocol::content_hash;
+use cortado_types::batch::{Column, Span, VALUE, Values};
+use cortado_types::packed::{numbers, put_numbers};
+use cortado_types::wire::{Cell, DeltaError, Reader, put_bytes, put_uint};
+use cortado_types::{Field, Type};
+use hashbrown::HashTable;
+
+use super::builder::checked;
+use super::{Chunk, Vector};
+
+const NUMBERS: u8 = 0;
+const WIDE: u8 = 1;
+const TEXTS: u8 = 2;
+const DICTIONARY: u8 = 3;
+/// Added to the form.
+const HAS_NULLS: u8 = 0x80;
+/// Most values of an encoded chunk. Equal ones take no bytes, so only this bounds the memory of its reader.
+const VALUES: u64 = 1 << 23;
+const DAMAGED: DeltaError = DeltaError::Malformed("column");
+
+/// How much time an encoding is worth.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Coding {
+    /// It is read once.
+    Quick,
+    /// It is kept: texts that repeat get a dictionary.
+    Compact,
+}
+
+impl Vector {
+    /// Appends its bytes, which depend on its values only. Returns the size of the dictionary, if it made one.
+    pub(crate) fn encode(&self, coding: Coding, out: &mut Vec<u8>) -> Option<usize> {
+        let (states, form) = (&self.column.states, out.len());
+        let has_nulls = states.iter().any(|state| *state != VALUE);
+        out.push(if has_nulls { HAS_NULLS } else { 0 });
+        if has_nulls {
+            let byte = |states: &[u8]| {
+                states.iter().rfold(0, |byte, state| byte << 1 | u8::from(*state != VALUE))
+            };
+            out.extend(states.chunks(8).map(byte));
+        }
+        match &self.column.values {
+            Values::Numbers(values) => put_numbers(out, &filled(values, states)),
+            Values::Wide(values) => {
+                let values = filled(values, states);
+                match values
+                    .iter()
+                    .map(|value| i64::try_from(*value))
+                    .collect::<Result<Vec<_>, _>>()
+                {
+                    Ok(narrow) => put_numbers(out, &narrow),
+                    Err(_) => {
+                        out[form] |= WIDE;
+                        values.iter().for_each(|value| out.extend_from_slice(&value.to_le_bytes()));
+                    }
+                }
+            }
+            Values::Texts(spans) => {
+                let text =
+                    |row| if let Some(Cell::Text(text)) = self.cell(row) { text } else { &[][..] };
+                let texts: Vec<_> = (0..spans.len()).map(text).collect();
+                if let Some((entries, codes)) =
+                    (coding == Coding::Compact).then(|| dictionary(&texts)).flatten()
+                {
+                    out[form] |= DICTIONARY;
+                    put_uint(out, entries.len() as u64);
+                    put_texts(out, &entries);
+                    put_numbers(out, &codes);
+                    return Some(entries.len());
+                }
+                out[form] |= TEXTS;
+                put_texts(out, &texts);
+            }
+        }
+        None
+    }
+
+    /// Reads so many rows. The texts stay in `bytes`.
+    pub(crate) fn decode(bytes: &Bytes, ty: Type, rows: usize) -> Result<Self, DeltaError> {
+        let mut reader = Reader(bytes);
+        let (form, mut states) = (reader.byte()?, Vec::new());
+        if form & HAS_NULLS != 0 {
+            let bits = reader.take(rows.div_ceil(8) as u64)?;
+            states.extend((0..rows).map(|row| bits[row / 8] >> (row % 8) & 1));
+        }
+        let (values, texts) = match (form & !HAS_NULLS, ty) {
+            (TEXTS, Type::Text) => {
+                let (spans, texts) = texts(&mut reader, rows)?;
+                (Values::Texts(spans), texts)
+            }
+            (DICTIONARY, Type::Text) => {
+                let count = reader.uint()?.min(rows as u64) as usize;
+                let (entries, texts) = texts(&mut reader, count)?;
+                let codes = numbers(&mut reader, rows)?;
+                if codes.iter().fold(false, |wrong, code| wrong | (*code as u64 >= count as u64)) {
+                    return Err(DAMAGED);
+                }
+                (Values::Texts(codes.iter().map(|code| entries[*code as usize]).collect()), texts)
+            }
+            (_, Type::Text) => return Err(DAMAGED),
+            (NUMBERS, _) => (Values::Numbers(within(ty, numbers(&mut reader, rows)?)?), &[][..]),
+            (WIDE, Type::Int | Type::Decimal(_) | Type::Uuid) => {
+                let values = reader.take(16 * rows as u64)?.as_chunks().0;
+                (Values::Wide(values.iter().copied().map(i128::from_le_bytes).collect()), &[][..])
+            }
+            _ => return Err(DAMAGED),
+        };
+        if !reader.is_empty() {
+            return Err(DAMAGED);
+        }
+        Ok(Self { column: Column { values, states }, texts: bytes.slice_ref(texts) })
+    }
+}
+
+impl Chunk {
+    pub fn encode(&self, out: &mut Vec<u8>) {
+        let mut column = Vec::new();
+        for vector in &self.vectors {
+            column.clear();
+            vector.encode(Coding::Quick, &mut column);
+            put_bytes(out, &column);
+        }
+    }
+
+    pub fn decode(bytes: &Bytes, fields: &[Field], rows: u64) -> Result<Self, DeltaError> {
+        let (mut reader, rows) = (Reader(bytes), Self::bounded(rows, fields.len())?);
+        let vector = |field: &Field| {
+            Vector::decode(&bytes.slice_ref(reader.bytes()?), field.ty, rows).map(Rc::new)
+        };
+        let vectors = fields.iter().map(vector).collect::<Result<_, _>>()?;
+        if reader.is_empty() { Ok(Self { rows, vectors }) } else { Err(DAMAGED) }
+    }
+
+    /// The rows of an encoded chunk with so many columns, if it can have them.
+    pub(crate) fn bounded(rows: u64, columns: usize) -> Result<usize, DeltaError> {
+        (rows.saturating_mul(columns.max(1) as u64) <= VALUES)
+            .then_some(rows as usize)
+            .ok_or(DAMAGED)
+    }
+}
+
+/// The numbers with the first value in the place of each null, which must not widen the others.
+fn filled<'v, T: Copy + Default>(values: &'v [T], states: &[u8]) -> Cow<'v, [T]> {
+    if states.is_empty() {
+        return values.into();
+    }
+    let other =
+        states.iter().position(|state| *state == VALUE).map_or_else(T::default, |row| values[row]);
+    values
+        .iter()
+        .zip(states)
+        .map(|(value, state)| if *state == VALUE { *value } else { other })
+        .collect()
+}
+
+fn within(ty: Type, values: Vec<i64>) -> Result<Vec<i64>, DeltaError> {
+    if !ty.is_number()
+        && let Some(&first) = values.first()
+    {
+        let (least, most) =
+            values.iter().fold((first, first), |(least, most), n| (least.min(*n), most.max(*n)));
+        checked(ty, least.into()).and(checked(ty, most.into()))?;
+    }
+    Ok(values)
+}
+
+/// The different texts and the code of each row, if a text is in four rows on average.
+fn dictionary<'t>(texts: &[&'t [u8]]) -> Option<(Vec<&'t [u8]>, Vec<i64>)> {
+    let (mut table, mut entries) = (HashTable::<u32>::new(), Vec::<&[u8]>::new());
+    let code = |text: &&'t [u8]| {
+        let same = |code: &u32| entries[*code as usize] == *text;
+        let entry =
+            table.entry(content_hash(text), same, |code| content_hash(entries[*code as usize]));
+        let code = *entry.or_insert(entries.len() as u32).get();
+        if code as usize == entries.len() {
+            entries.push(text);
+        }
+        (4 * entries.len() <= texts.len()).then_some(i64::from(code))
+    };
+    let codes = texts.iter().map(code).collect::<Option<_>>()?;
+    Some((entries, codes))
+}
+
+fn put_texts(out: &mut Vec<u8>, texts: &[&[u8]]) {
+    put_numbers(out, &texts.iter().map(|text| text.len() as i64).collect::<Vec<_>>());
+    put_uint(out, texts.iter().map(|text| text.len() as u64).sum());
+    texts.iter().for_each(|text| out.extend_from_slice(text));
+}
+
+fn texts<'b>(reader: &mut Reader<'b>, count: usize) -> Result<(Vec<Span>, &'b [u8]), DeltaError> {
+    let (lengths, texts, mut end) = (numbers(reader, count)?, reader.bytes()?, 0_u64);
+    let span = |length: &i64| {
+        let start = end;
+        end += u64::from(*length as u32);
+        (start as u32, end as u32)
+    };
+    let spans = lengths.iter().map(span).collect();
+    if end == texts.len() as u64 { Ok((spans, texts)) } else { Err(DAMAGED) }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::chunk::Builder;
+
+    proptest! {
+        #[test]
+        fn a_vector_has_the_same_values_after_its_encoding_and_no_damage_makes_a_panic(
+            numbers in prop::collection::vec(prop::option::of(any::<i128>()), 0..40),
+            shift in 0..128u32,
+            damage: (usize, u8),
+        ) {
+            let texts: Vec<_> = numbers.iter().map(|of| of.map(|number| (number >> shift).to_string())).collect();
+            let mut builder = Builder::of_types([Type::Decimal(2), Type::Text]);
+            for (number, text) in numbers.iter().zip(&texts) {
+                let text = text.as_ref().map(|text| Cell::Text(text.as_bytes()));
+                builder.push([number.map(|number| Cell::Number(number >> shift)), text]);
+            }
+            for (vector, ty) in builder.take().vectors.iter().zip([Type::Decimal(2), Type::Text]) {
+                for coding in [Coding::Quick, Coding::Compact] {
+                    let (mut bytes, rows) = (Vec::new(), numbers.len());
+                    vector.encode(coding, &mut bytes);
+                    let read = Vector::decode(&bytes.clone().into(), ty, rows).unwrap();
+                    prop_assert!((0..rows).all(|row| read.cell(row) == vector.cell(row)));
+                    let at = damage.0 % bytes.len();
+                    bytes[at] ^= damage.1;
+                    if let Ok(read) = Vector::decode(&bytes.into(), ty, rows) {
+                        prop_assert_eq!((0..rows).map(|row| read.cell(row)).collect::<Vec<_>>().len(), rows);
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! A column of a chunk, which owns its texts.
+
+use bytes::Bytes;
+use cortado_types::Type;
+use cortado_types::batch::{Column, NULL, Texts, VALUE, Values};
+use cortado_types::wire::Cell;
+
+/// See the module's description. Its states are values and nulls. A null has some value, which means nothing.
+#[derive(Clone, Debug)]
+pub struct Vector {
+    pub column: Column,
+    /// What the spans refer to. Rows may share bytes, and some bytes may belong to no row.
+    pub texts: Bytes,
+}
+
+impl Vector {
+    /// Numbers without nulls.
+    pub fn numbers(values: Vec<i64>) -> Self {
+        Self {
+            column: Column { values: Values::Numbers(values), states: Vec::new() },
+            texts: Bytes::new(),
+        }
+    }
+
+    pub(crate) fn nulls(ty: Type, rows: usize) -> Self {
+        let values = if ty.is_text() {
+            Values::Texts(vec![(0, 0); rows])
+        } else {
+            Values::repeated(0, rows)
+        };
+        Self { column: Column { values, states: vec![NULL; rows] }, texts: Bytes::new() }
+    }
+
+    /// Takes a column of a batch, with a copy of its texts.
+    pub fn owning(mut column: Column, texts: Texts<'_>) -> Self {
+        let mut own = Vec::new();
+        if let Values::Texts(spans) = &mut column.values {
+            // A literal is the same span in all rows.
+            let mut last = ((0, 0), (0, 0));
+            for span in spans {
+                if *span != last.0 {
+                    let start = own.len() as u32;
+                    own.extend_from_slice(texts.get(*span));
+                    last = (*span, (start, own.len() as u32));
+                }
+                *span = last.1;
+            }
+        }
+        Self { column, texts: own.into() }
+    }
+
+    pub(crate) fn texts(&self) -> Texts<'_> {
+        Texts { payload: &self.texts, side: &[] }
+    }
+
+    /// The value of a row; `None` if it is null.
+    #[inline]
+    pub fn cell(&self, row: usize) -> Option<Cell<'_>> {
+        (self.column.state(row) == VALUE).then(|| self.column.cell(row, self.texts()))
+    }
+
+    /// Its values, if all are numbers of 64 bits and none is null.
+    pub fn plain(&self) -> Option<&[i64]> {
+        match &self.column {
+            Column { values: Values::Numbers(values), states } if states.is_empty() => Some(values),
+            _ => None,
+        }
+    }
+
+    /// These of its rows, in this order.
+    pub(crate) fn gather(&self, rows: &[u32]) -> Self {
+        Self { column: self.column.gather(rows), texts: self.texts.clone() }
+    }
+
+    /// Appends the value of a row in the format of results, without quotes; nothing for null.
+    pub fn write(&self, row: usize, ty: Type, out: &mut Vec<u8>) {
+        match self.cell(row) {
+            None => {}
+            Some(Cell::Text(text)) => out.extend_from_slice(text),
+            Some(Cell::Number(number)) => ty.write(number, out),
+        }
+    }
+}

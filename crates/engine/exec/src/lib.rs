@@ -1,0 +1,23 @@
+//! Execution: the physical plan and its operators.
+//!
+//! [`lower`] turns a logical plan into a [`dataflow`] of [`operators`]. They pass rows as a [`chunk`] at a time, and
+//! [`spill`] what does not fit their memory.
+
+#![expect(missing_docs, reason = "inside the engine, an item whose name says it all has none")]
+
+pub mod accumulate;
+pub mod chunk;
+pub mod dataflow;
+pub mod error;
+mod exact;
+pub mod fold;
+pub mod group;
+pub mod lower;
+mod nearest;
+pub mod operators;
+pub mod partial;
+pub mod report;
+pub mod sections;
+mod sort_key;
+pub mod spill;
+pub mod stored;

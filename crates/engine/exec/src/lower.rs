@@ -1,0 +1,220 @@
+//! Lowers a logical plan to a dataflow: puts exchanges where an operator needs rows together, and cuts the trees there.
+
+mod flow;
+mod joins;
+mod leaves;
+mod lowering;
+mod text_memory;
+
+use std::sync::Arc;
+
+use cortado_expr::{Aggregate, NodeId, fuel};
+use cortado_logical::{ColumnId, Logical, Output, Relation, Scalars, SortKey, Table, Top, Window};
+use cortado_types::{ColumnType, Field, Type};
+
+pub use self::flow::lost_column;
+use self::flow::{Flow, Reads};
+pub use self::lowering::Mapped;
+pub(crate) use self::lowering::Uploads;
+use self::lowering::{Lowering, Needed};
+use crate::dataflow::{Dataflow, Does, Kind, Operator, Sends};
+use crate::fold::Grouping;
+use crate::operators::sort::Lines;
+
+/// The dataflow of a plan that has no files and no dependent joins left. See [`Lines::marks_empty`].
+pub fn lower(
+    plan: &mut Logical,
+    uploads: Uploads<'_>,
+    marks_empty: bool,
+) -> Result<Dataflow, String> {
+    let Logical { scalars, tables, outputs, .. } = plan;
+    let (dataflow, blooms) = Default::default();
+    let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms };
+    let lines = outputs.iter().map(|output| lowering.output(output, marks_empty));
+    let lines = lines.collect::<Result<Vec<_>, _>>()?;
+    lowering.dataflow.add_merge(lines.into_iter());
+    text_memory::divide(&mut lowering.dataflow);
+    Ok(lowering.dataflow)
+}
+
+/// The last fragment of a relation without uploads, with exactly these columns, and the fragments that it reads.
+pub fn lower_fragment(
+    relation: &Relation,
+    columns: Vec<ColumnId>,
+    scalars: &mut Scalars,
+    tables: &[Table],
+) -> Result<(Operator, Dataflow), String> {
+    let (dataflow, blooms) = Default::default();
+    let uploads = &|_| (Vec::new(), Mapped::Rows(Vec::new()));
+    let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms };
+    let flow = lowering
+        .lower(relation, &columns.iter().copied().collect())?
+        .pick(lowering.scalars, columns)?;
+    flow.reads.check(0)?;
+    Ok((flow.operator, lowering.dataflow))
+}
+
+impl Lowering<'_> {
+    fn output(&mut self, output: &Output, marks_empty: bool) -> Result<usize, String> {
+        let Output { name, relation, select, order, offset, limit } = output;
+        let needed =
+            select.iter().map(|(_, column)| *column).chain(order.iter().map(|by| by.column));
+        let mut flow = self.exactly(relation, &needed.collect())?;
+        let order = placed(&flow, order)?;
+        if let Some(limit) = limit {
+            let n = limit.saturating_add(*offset);
+            let (top, columns) = (
+                Top { per: Vec::new(), by: order.clone(), offset: 0, n, all_ties: false },
+                flow.columns.clone(),
+            );
+            flow = flow.then(self.scalars, columns, |input| Does::Top(input, top));
+        }
+        let field = |(name, column): &(String, ColumnId)| {
+            Ok((
+                Field { name: name.clone(), ty: self.scalars.column_type(*column) },
+                flow.place(*column)?,
+            ))
+        };
+        let select = select.iter().map(field).collect::<Result<_, String>>()?;
+        let lines = Lines {
+            name: name.clone(),
+            select,
+            order,
+            offset: *offset,
+            limit: *limit,
+            marks_empty,
+        };
+        self.dataflow.add_fragment(Sends::Lines(flow.operator, lines), flow.reads)
+    }
+
+    /// A relation with exactly these columns, by ascending ids.
+    fn exactly(&mut self, relation: &Relation, needed: &Needed) -> Result<Flow, String> {
+        self.lower(relation, needed)?.pick(self.scalars, needed.iter().copied().collect())
+    }
+
+    fn lower(&mut self, relation: &Relation, needed: &Needed) -> Result<Flow, String> {
+        fuel::check()?;
+        match relation {
+            Relation::Values { columns, rows } => {
+                let row = |row: &Vec<NodeId>| self.expressions(row, &[]);
+                let rows = rows.iter().map(row).collect::<Result<_, _>>()?;
+                Ok(Flow::new(self.scalars, columns.clone(), Does::Values(rows), Reads::default()))
+            }
+            Relation::Files { .. } => Err(lost_column()),
+            Relation::Stored { table, columns } => Ok(self.stored(*table, columns, &[], needed)),
+            Relation::Upload { upload, columns } => self.upload(*upload, columns, needed),
+            Relation::Filter { input, conditions } => {
+                let read = needed | &self.scalars.columns_of(conditions.iter().copied());
+                let flow = match &**input {
+                    Relation::Stored { table, columns } => {
+                        self.stored(*table, columns, conditions, &read)
+                    }
+                    input => self.lower(input, &read)?,
+                };
+                let columns: Vec<_> = needed.iter().copied().collect();
+                let (kept, conditions) =
+                    (flow.places(&columns)?, self.expressions(conditions, &flow.columns)?);
+                Ok(flow.then(self.scalars, columns, |input| Does::Filter(input, kept, conditions)))
+            }
+            Relation::Project { input, columns } => {
+                let columns: Vec<_> =
+                    columns.iter().copied().filter(|(id, _)| needed.contains(id)).collect();
+                let flow = self.lower(
+                    input,
+                    &self.scalars.columns_of(columns.iter().map(|(_, node)| *node)),
+                )?;
+                self.project(flow, &columns)
+            }
+            Relation::Aggregate { input, keys, aggregates } => {
+                let aggregates = aggregates.iter().copied().filter(|(id, _)| needed.contains(id));
+                self.aggregate(input, keys, aggregates.collect())
+            }
+            Relation::Join(join) => self.join(join, needed),
+            Relation::Bloom { input, number, keys } => self.bloom(input, (*number, keys), needed),
+            Relation::Window { input, window } => self.window(input, window),
+            Relation::Top { input, top } => self.top(input, top),
+            Relation::Union { columns, inputs } => {
+                let of = |all: &[ColumnId]| -> Vec<_> {
+                    columns
+                        .iter()
+                        .zip(all)
+                        .filter(|(id, _)| needed.contains(id))
+                        .map(|(_, own)| *own)
+                        .collect()
+                };
+                let flow = |(input, own): &(Relation, Vec<ColumnId>)| {
+                    self.lower(input, &of(own).into_iter().collect())?.pick(self.scalars, of(own))
+                };
+                let inputs = inputs.iter().map(flow).collect::<Result<_, _>>()?;
+                Ok(self.union(of(columns), inputs))
+            }
+        }
+    }
+
+    fn aggregate(
+        &mut self,
+        input: &Relation,
+        keys: &[(ColumnId, NodeId)],
+        mut aggregates: Vec<(ColumnId, Aggregate)>,
+    ) -> Result<Flow, String> {
+        if keys.is_empty() && aggregates.is_empty() {
+            aggregates.push((self.scalars.declare("count", Type::Int), Aggregate::count()));
+        }
+        let arguments = aggregates.iter().flat_map(|(_, aggregate)| aggregate.arguments());
+        let nodes: Vec<_> = keys.iter().map(|(_, node)| *node).chain(arguments).collect();
+        let flow = self.lower(input, &self.scalars.columns_of(nodes.iter().copied()))?;
+        let expressions = self.expressions(&nodes, &flow.columns)?;
+        let root = |node| {
+            nodes.iter().position(|other| *other == node).map_or(node, |at| expressions.roots[at])
+        };
+        let grouping = Arc::new(Grouping {
+            keys: keys
+                .iter()
+                .map(|(_, node)| ColumnType { ty: self.scalars.ty(*node), nullable: true })
+                .collect(),
+            aggregates: aggregates.iter().map(|(_, aggregate)| aggregate.over(root)).collect(),
+        });
+        let sends = Sends::Groups(flow.operator, Arc::clone(&grouping), expressions);
+        let exchange = self.dataflow.add_fragment(sends, flow.reads)?;
+        let columns = keys.iter().map(|(id, _)| *id).chain(aggregates.iter().map(|(id, _)| *id));
+        Ok(self.complete((exchange, grouping), (0..aggregates.len()).collect(), columns.collect()))
+    }
+
+    /// All columns take part, since they break ties.
+    fn window(&mut self, input: &Relation, window: &Window) -> Result<Flow, String> {
+        let flow = self.exactly(input, &input.columns().into_iter().collect())?;
+        let flow = self.exchanged(flow, &window.partition, Kind::Window)?;
+        let (mut columns, mut calls) = (flow.columns.clone(), window.calls.clone());
+        for call in &mut calls {
+            columns.push(std::mem::replace(&mut call.column, columns.len()));
+            for column in call.function.arguments(&mut call.frame) {
+                *column = flow.place(*column)?;
+            }
+        }
+        let window = Window {
+            partition: flow.places(&window.partition)?,
+            order: placed(&flow, &window.order)?,
+            calls,
+        };
+        Ok(flow.then(self.scalars, columns, |input| Does::Window(input, window)))
+    }
+
+    /// Each task takes its own top before the exchange. All columns take part, since they break ties.
+    fn top(&mut self, input: &Relation, top: &Top) -> Result<Flow, String> {
+        let flow = self.exactly(input, &input.columns().into_iter().collect())?;
+        let (whole, columns) = (
+            Top { per: flow.places(&top.per)?, by: placed(&flow, &top.by)?, ..*top },
+            flow.columns.clone(),
+        );
+        let partial = Top { offset: 0, n: top.n.saturating_add(top.offset), ..whole.clone() };
+        let flow = flow.then(self.scalars, columns.clone(), |input| Does::Top(input, partial));
+        Ok(self
+            .exchanged(flow, &top.per, Kind::Top)?
+            .then(self.scalars, columns, |input| Does::Top(input, whole)))
+    }
+}
+
+/// An order by the places of its columns.
+fn placed(flow: &Flow, order: &[SortKey]) -> Result<Vec<SortKey>, String> {
+    order.iter().map(|by| Ok(SortKey { column: flow.place(by.column)?, ..*by })).collect()
+}

@@ -1,0 +1,13 @@
+//! The operators. Each takes chunks and emits chunks, and spills what does not fit its memory.
+//!
+//! Invariant: the rows that an operator emits depend neither on the order of its input nor on its memory.
+
+pub mod aggregate;
+pub mod bloom;
+pub mod expressions;
+pub mod filter;
+pub mod join;
+pub mod project;
+pub mod sort;
+pub mod top;
+pub mod window;

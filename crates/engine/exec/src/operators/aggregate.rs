@@ -1,0 +1,151 @@
+//! Aggregation in two halves. Before the exchange, a task combines all its rows into groups with partial states, so a
+//! query with few keys sends almost nothing. Behind it, each partition's groups are completed.
+
+use bytes::Bytes;
+use cortado_expr::Outcome;
+use cortado_protocol::Slot;
+use cortado_types::wire::{Cell, DeltaError, Reader};
+
+use super::expressions::Expressions;
+use crate::chunk::{Builder, Chunk, Emit};
+use crate::error::FinalError;
+use crate::fold::{Fold, Grouping};
+use crate::sections::{Sections, put_groups};
+use crate::spill::{Run, ScratchError, Space};
+
+/// Most bytes of lists that are collected before their groups are combined.
+const WAITING_BYTES: usize = 16 << 20;
+/// Most memory of combined groups. One group is one record, and records have a limit.
+const COMBINED_BYTES: usize = 256 << 20;
+
+/// Takes a list of groups of a partition, with its number of entries.
+pub(crate) type Send<'s> = &'s mut dyn FnMut(Slot, u64, &[u8]) -> Result<(), ScratchError>;
+
+/// The first half. Groups that do not fit in memory leave early.
+pub struct Combiner<'c> {
+    grouping: &'c Grouping,
+    /// By partition: the groups, and the lists that wait for them.
+    groups: Vec<(Fold<'c>, Vec<(u64, Bytes)>)>,
+    waiting_bytes: usize,
+    space: &'c Space<'c>,
+    send: Send<'c>,
+}
+
+impl<'c> Combiner<'c> {
+    pub fn new(
+        grouping: &'c Grouping,
+        partitions: usize,
+        space: &'c Space<'c>,
+        send: Send<'c>,
+    ) -> Self {
+        let groups = (0..partitions).map(|_| (Fold::new(grouping), Vec::new())).collect();
+        Self { grouping, groups, waiting_bytes: 0, space, send }
+    }
+
+    pub fn plant_float_sums(&mut self) {
+        self.groups.iter_mut().for_each(|(fold, _)| fold.plant_float_sums());
+    }
+
+    /// Adds rows. The first expressions are the keys, and the grouping's aggregates name the others.
+    pub fn add_rows(&mut self, expressions: &Expressions, chunk: &Chunk) -> Result<(), FinalError> {
+        let Grouping { keys: types, aggregates } = self.grouping;
+        expressions.evaluate(chunk, &mut |of| {
+            expressions
+                .roots
+                .iter()
+                .try_for_each(|node| expressions.check(&of, *node, |_| true))?;
+            let keys =
+                expressions.roots[..types.len()].iter().map(|node| of.evaluation.column(*node));
+            let (keys, rows): (Vec<_>, Vec<_>) =
+                (keys.collect(), (0..of.chunk.rows as u32).collect());
+            let mut sections = Sections::new(self.groups.len(), 0);
+            if put_groups(&rows, &keys, types, aggregates, of.evaluation, &mut sections).is_err() {
+                return Ok(false);
+            }
+            sections.into_open().try_for_each(|(partition, entries, list)| {
+                self.add_list(partition, entries, list)
+            })?;
+            Ok(true)
+        })
+    }
+
+    /// Adds encoded groups of a partition.
+    pub fn add_list(
+        &mut self,
+        partition: Slot,
+        entries: u64,
+        list: Bytes,
+    ) -> Result<(), FinalError> {
+        let groups = self.groups.get_mut(usize::from(partition.0));
+        self.waiting_bytes += list.len() + size_of::<(u64, Bytes)>();
+        groups.ok_or(DeltaError::Malformed("unknown partition"))?.1.push((entries, list));
+        // States take several times the bytes of their lists.
+        if self.waiting_bytes >= WAITING_BYTES.min(self.space.working() / 16) {
+            self.combine()?;
+            let bytes: usize = self.groups.iter().map(|(fold, _)| fold.bytes()).sum();
+            if bytes > COMBINED_BYTES.min(self.space.working() / 2) {
+                self.drain()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Combines partition by partition: the state of one fits the processor's caches, that of all does not.
+    fn combine(&mut self) -> Result<(), FinalError> {
+        self.waiting_bytes = 0;
+        for (fold, waiting) in self.groups.iter_mut().filter(|(_, waiting)| !waiting.is_empty()) {
+            fold.merge(&std::mem::take(waiting))?;
+        }
+        self.space.between()?;
+        Ok(())
+    }
+
+    fn drain(&mut self) -> Result<(), ScratchError> {
+        let mut folds = (0..=u8::MAX).map(Slot).zip(&mut self.groups);
+        folds.try_for_each(|(partition, (fold, _))| {
+            fold.drain(|entries, list| (self.send)(partition, entries, list))
+        })
+    }
+
+    pub fn finish(mut self) -> Result<(), FinalError> {
+        self.combine()?;
+        Ok(self.drain()?)
+    }
+}
+
+/// The second half: emits the keys and these aggregates of each group. One partition at a time is in memory.
+pub fn complete(
+    (grouping, aggregates): (&Grouping, &[usize]),
+    partitions: impl Iterator<Item = Vec<(u64, Run)>>,
+    space: &Space<'_>,
+    emit: Emit<'_>,
+) -> Result<(), FinalError> {
+    let types = grouping.row(aggregates);
+    let mut rows = Builder::of_types(types.iter().map(|column| column.ty));
+    for lists in partitions {
+        let mut fold = Fold::new(grouping);
+        for (entries, list) in lists {
+            fold.merge(&[(entries, list.read()?)])?;
+            // A fold is in memory more than once while it grows and spills.
+            if 4 * fold.bytes() > space.working() {
+                fold.spill(space)?;
+            }
+            space.between()?;
+        }
+        fold.finish(aggregates, space, |row| {
+            rows.push_encoded(&types, &mut Reader(row))?;
+            rows.emit_full(emit)
+        })?;
+    }
+    rows.emit_rest(emit)
+}
+
+/// The row of these aggregates over no rows.
+pub fn of_nothing(grouping: &Grouping, aggregates: &[usize]) -> Chunk {
+    let aggregates = aggregates.iter().map(|at| grouping.aggregates[*at]);
+    let mut row = Builder::of_types(aggregates.clone().map(|aggregate| aggregate.output.ty));
+    row.push(
+        aggregates.map(|of| (of.kind.rule().outcome == Outcome::Count).then_some(Cell::Number(0))),
+    );
+    row.take()
+}

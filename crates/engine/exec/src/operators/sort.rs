@@ -1,0 +1,104 @@
+//! Order, limit and CSV: the rows of a query become its result file. Each task sorts its lines, and the last one merges
+//! them.
+
+use cortado_logical::SortKey;
+use cortado_types::Field;
+use cortado_types::wire::Cell;
+
+use crate::chunk::{Chunk, Feed};
+use crate::error::FinalError;
+use crate::report::Report;
+use crate::spill::{Merge, Sorter, Space, Writer};
+
+/// How rows become a result file. Columns are places in the chunks.
+#[derive(Clone, Debug)]
+pub struct Lines {
+    pub name: String,
+    pub(crate) select: Vec<(Field, usize)>,
+    pub order: Vec<SortKey>,
+    pub(crate) offset: u64,
+    pub(crate) limit: Option<u64>,
+    /// Whether the empty text has quotes, which tell it from null. Otherwise only an empty line has them.
+    pub(crate) marks_empty: bool,
+}
+
+impl Lines {
+    /// The lines of the input, behind the keys that order them.
+    pub fn sort(&self, input: Feed<'_>, space: &Space<'_>) -> Result<Merge, FinalError> {
+        let (mut sorter, mut key, mut line) = (Sorter::default(), Vec::new(), Vec::new());
+        let selected: Vec<_> = self.select.iter().map(|(_, column)| *column).collect();
+        input(&mut |chunk| {
+            chunk.pick(&selected).check_width()?;
+            for row in 0..chunk.rows {
+                key.clear();
+                line.clear();
+                chunk.put_sort_key(&self.order, row, &mut key)?;
+                self.write_line(&chunk, row, &mut line);
+                sorter.push(space, &key, &line)?;
+            }
+            Ok(())
+        })?;
+        sorter.finish(space)
+    }
+
+    /// The file with the header and the wanted lines.
+    pub fn report(&self, mut lines: Merge, space: &Space<'_>) -> Result<Report, FinalError> {
+        let (mut file, mut skipped, mut rows) = (Writer::default(), 0, 0);
+        for (at, (field, _)) in self.select.iter().enumerate() {
+            file.buffer.extend((at > 0).then_some(b','));
+            self.write_text(field.name.as_bytes(), &mut file.buffer);
+        }
+        self.end_line(&mut file.buffer);
+        while let Some((_, line)) =
+            lines.peek().filter(|_| self.limit.is_none_or(|limit| rows < limit))
+        {
+            if skipped < self.offset {
+                skipped += 1;
+            } else {
+                file.buffer.extend_from_slice(line);
+                file.wrote(space)?;
+                rows += 1;
+            }
+            lines.advance()?;
+        }
+        Ok(Report { name: self.name.clone(), content: file.finish(space)?, rows })
+    }
+
+    #[inline]
+    fn write_line(&self, chunk: &Chunk, row: usize, line: &mut Vec<u8>) {
+        for (at, (field, column)) in self.select.iter().enumerate() {
+            line.extend((at > 0).then_some(b','));
+            match chunk.vectors[*column].cell(row) {
+                None => {}
+                Some(Cell::Number(number)) => field.ty.write(number, line),
+                Some(Cell::Text(text)) => self.write_text(text, line),
+            }
+        }
+        self.end_line(line);
+    }
+
+    fn end_line(&self, line: &mut Vec<u8>) {
+        if line.is_empty() && !self.marks_empty {
+            line.extend_from_slice(b"\"\"");
+        }
+        line.push(b'\n');
+    }
+
+    /// Quotes a text only where necessary.
+    fn write_text(&self, text: &[u8], out: &mut Vec<u8>) {
+        let is_special = text
+            .iter()
+            .fold(false, |found, byte| found | matches!(byte, b',' | b'"' | b'\n' | b'\r'));
+        if !(is_special || self.marks_empty && text.is_empty()) {
+            return out.extend_from_slice(text);
+        }
+        out.push(b'"');
+        for byte in text {
+            if *byte == b'"' {
+                out.push(b'"');
+            }
+            out.push(*byte);
+        }
+        out.push(b'"');
+    }
+}

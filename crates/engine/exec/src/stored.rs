@@ -1,0 +1,234 @@
+//! A batch of a stored table: its columns one by one, so that a scan reads only those that it needs.
+//!
+//! The delta begins like a whole batch, with eight bytes of its identity and a byte for the codec. Then come the key of
+//! the table's owner in eight bytes, the length of the head in four, the head, and the columns. The head describes each
+//! column, with a hash of its bytes before compression. The identity is a hash of the owner and that description.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use cortado_protocol::limits::ENTRY_BYTES;
+use cortado_protocol::{content_hash, frame};
+use cortado_types::wire::Cell;
+use cortado_types::{Tally, Type};
+use serde::{Deserialize, Serialize};
+
+use crate::chunk::{Chunk, Coding, Vector};
+use crate::error::FinalError;
+
+const CODEC: u8 = 2;
+const OWNER: Range<usize> = 9..17;
+/// Where the head begins.
+const HEAD: usize = 21;
+/// The range of texts that have too many different values for a dictionary.
+const MANY_TEXTS: (i64, i64) = (1, u32::MAX as i64);
+
+/// Reads some bytes of a batch without a check; `None` beyond its end.
+pub(crate) type Parts<'p> = &'p dyn Fn(Range<usize>) -> Option<Bytes>;
+
+/// What a batch holds, however it is compressed.
+#[derive(Serialize, Deserialize)]
+struct Content {
+    rows: u32,
+    columns: Vec<Described>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Described {
+    len: u32,
+    hash: u64,
+    /// See [`StoredBatch::range`].
+    range: Option<(i64, i64)>,
+}
+
+impl Content {
+    fn tally(&self) -> Tally {
+        let mut tally = Tally::default();
+        tally.add(self.rows.into(), &frame::to_postcard(self));
+        tally
+    }
+}
+
+fn identity(owner: u64, tally: Tally) -> [u8; 8] {
+    content_hash([owner, tally.hash].map(u64::to_le_bytes).as_flattened()).to_le_bytes()
+}
+
+/// The batch of these columns with what a scan counts of it; `None` if it is larger than an entry, or if a column is
+/// missing for that reason. It has no owner yet.
+pub fn pack(
+    rows: usize,
+    columns: impl Iterator<Item = Option<(Vector, Type)>>,
+) -> Option<(Tally, Bytes)> {
+    let mut content = Content { rows: rows as u32, columns: Vec::new() };
+    let (mut lengths, mut body, mut plain, mut all) = (Vec::new(), Vec::new(), Vec::new(), 0);
+    for column in columns {
+        let (vector, ty) = column?;
+        plain.clear();
+        let dictionary = vector.encode(Coding::Compact, &mut plain);
+        // Whether a batch fits an entry must not depend on the compressor.
+        all += plain.len() + size_of::<Described>();
+        if all > ENTRY_BYTES {
+            return None;
+        }
+        let range = match dictionary {
+            Some(texts) => Some((1, texts as i64)),
+            None if ty.is_text() => Some(MANY_TEXTS).filter(|_| rows > 0),
+            None => range_of(&vector, rows),
+        };
+        content.columns.push(Described {
+            len: plain.len() as u32,
+            hash: content_hash(&plain),
+            range,
+        });
+        // Each scan pays for the compression, so it has to halve the bytes.
+        let compressed = ty.is_text().then(|| lz4_flex::block::compress(&plain));
+        let stored = compressed
+            .as_ref()
+            .filter(|compressed| 2 * compressed.len() < plain.len())
+            .unwrap_or(&plain);
+        lengths.push(stored.len() as u32);
+        body.extend_from_slice(stored);
+    }
+    let (tally, head) = (content.tally(), frame::to_postcard(&(&content, lengths)));
+    let len = (head.len() as u32).to_le_bytes();
+    // Until it gets its owner, the place of the owner keeps the hash.
+    Some((
+        tally,
+        [&[0; 8][..], &[CODEC], &tally.hash.to_le_bytes(), &len, &head, &body].concat().into(),
+    ))
+}
+
+/// Completes what [`pack`] has made.
+pub fn owned_by(batch: Bytes, owner: u64) -> Bytes {
+    let mut batch = Vec::from(batch);
+    if let Some(hash) =
+        batch.get(OWNER).and_then(|hash| hash.try_into().ok()).map(u64::from_le_bytes)
+    {
+        batch[..8].copy_from_slice(&identity(owner, Tally { hash, ..Tally::default() }));
+        batch[OWNER].copy_from_slice(&owner.to_le_bytes());
+    }
+    batch.into()
+}
+
+fn range_of(vector: &Vector, rows: usize) -> Option<(i64, i64)> {
+    let number = |row| match vector.cell(row)? {
+        Cell::Number(number) => Some(number.clamp(i64::MIN.into(), i64::MAX.into()) as i64),
+        Cell::Text(_) => None,
+    };
+    (0..rows)
+        .filter_map(number)
+        .map(|number| (number, number))
+        .reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)))
+}
+
+/// A batch whose head is read and checked.
+pub struct StoredBatch<'p> {
+    parts: Parts<'p>,
+    content: Content,
+    /// Where each column is.
+    places: Vec<Range<usize>>,
+    pub owner: u64,
+    pub tally: Tally,
+}
+
+impl<'p> StoredBatch<'p> {
+    pub fn open(parts: Parts<'p>) -> Result<Self, FinalError> {
+        let open = || {
+            let fixed = parts(0..HEAD).filter(|fixed| fixed.get(8) == Some(&CODEC))?;
+            let owner = u64::from_le_bytes(fixed.get(OWNER)?.try_into().ok()?);
+            let mut end = HEAD + u32::from_le_bytes(*fixed.last_chunk()?) as usize;
+            let (content, lengths): (Content, Vec<u32>) =
+                frame::from_postcard(&parts(HEAD..end)?).ok()?;
+            let place = |len: &u32| {
+                let start = end;
+                end += *len as usize;
+                start..end
+            };
+            let (places, tally) = (lengths.iter().map(place).collect(), content.tally());
+            let is_intact =
+                fixed[..8] == identity(owner, tally) && lengths.len() == content.columns.len();
+            is_intact.then_some(Self { parts, content, places, owner, tally })
+        };
+        open().ok_or(FinalError::Damaged)
+    }
+
+    pub fn rows(&self) -> Result<usize, FinalError> {
+        Ok(Chunk::bounded(self.content.rows.into(), 1)?)
+    }
+
+    pub fn width(&self) -> usize {
+        self.places.len()
+    }
+
+    /// The least and the greatest number of a column, cut to 64 bits; `None` if it has only nulls. Of texts it is 1 and
+    /// their number of different values.
+    pub fn range(&self, column: usize) -> Option<(i64, i64)> {
+        self.content.columns.get(column)?.range
+    }
+
+    pub fn column(&self, column: usize, ty: Type) -> Result<Vector, FinalError> {
+        let read = || {
+            let Described { len, hash, .. } = *self.content.columns.get(column)?;
+            let (mut bytes, len) = ((self.parts)(self.places[column].clone())?, len as usize);
+            if bytes.len() != len {
+                // No block of LZ4 grows by more.
+                bytes =
+                    lz4_flex::block::decompress(&bytes, len.min(255 * bytes.len())).ok()?.into();
+            }
+            (content_hash(&bytes) == hash).then_some(bytes)
+        };
+        Ok(Vector::decode(&read().ok_or(FinalError::Damaged)?, ty, self.rows()?)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::chunk::Builder;
+
+    const TYPES: [Type; 3] = [Type::Date, Type::Text, Type::Text];
+
+    fn read(batch: &Bytes) -> Result<(u64, Vec<String>), FinalError> {
+        let parts = |range: Range<usize>| batch.get(range).map(|part| batch.slice_ref(part));
+        let batch = StoredBatch::open(&parts)?;
+        let mut last = Vec::new();
+        for (column, ty) in TYPES.into_iter().enumerate() {
+            let mut text = Vec::new();
+            batch.column(column, ty)?.write(batch.rows()? - 1, ty, &mut text);
+            last.push(format!("{} {:?}", String::from_utf8(text).unwrap(), batch.range(column)));
+        }
+        Ok((batch.owner, last))
+    }
+
+    #[test]
+    fn a_batch_keeps_its_values_and_no_damaged_byte_changes_them() {
+        let mut builder = Builder::of_types(TYPES);
+        for row in 0..16 {
+            let (kind, note) =
+                (["tea", "coffee"][row % 2], format!("the same long beginning {row}"));
+            let day = (row > 0).then_some(Cell::Number(row as i128));
+            builder.push([
+                day,
+                Some(Cell::Text(kind.as_bytes())),
+                Some(Cell::Text(note.as_bytes())),
+            ]);
+        }
+        let columns =
+            builder.take().vectors.into_iter().map(|vector| Vector::clone(&vector)).zip(TYPES);
+        let batch = owned_by(pack(16, columns.map(Some)).unwrap().1, 7);
+        let right = [
+            "1970-01-16 Some((1, 15))",
+            "coffee Some((1, 2))",
+            "the same long beginning 15 Some((1, 4294967295))",
+        ];
+        let right = Ok((7, right.map(str::to_owned).to_vec()));
+        assert_eq!(read(&batch), right);
+        assert!(batch.len() < 300, "{} bytes", batch.len());
+        for at in 0..batch.len() {
+            let mut damaged = batch.to_vec();
+            damaged[at] ^= 0x81;
+            assert_eq!(read(&damaged.into()), Err(FinalError::Damaged), "byte {at}");
+            assert_eq!(read(&batch.slice(..at)), Err(FinalError::Damaged), "{at} bytes");
+        }
+    }
+}

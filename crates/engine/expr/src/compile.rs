@@ -1,0 +1,314 @@
+//! Compiles SQL expressions into typed nodes. The plan's parser calls it.
+
+pub(super) mod casts;
+mod choices;
+mod conditions;
+mod constants;
+mod numbers;
+mod patterns;
+mod syntax;
+mod texts;
+pub(super) mod times;
+
+use cortado_types::{ColumnType, MAX_SCALE, Type, number};
+use sqlparser::ast::{BinaryOperator, Expr, UnaryOperator, Value};
+
+use crate::constant::Constant;
+use crate::fuel;
+use crate::function::Function;
+use crate::parse::parse_sql;
+use crate::program::{Arithmetic, Comparison, Node, NodeId, Op, Program, quotient_scale};
+
+/// Compiles expressions over one table's columns.
+pub struct Compiler<'a> {
+    pub table: &'a str,
+    pub columns: &'a [(String, ColumnType)],
+    pub program: &'a mut Program,
+    /// It is asked first about every expression.
+    pub names: Option<&'a mut dyn Names>,
+}
+
+/// The parts of expressions that only a query knows: its columns, parameters, aggregates and subqueries.
+pub trait Names {
+    /// The node of such a part; `None` leaves the expression to the compiler.
+    fn resolve(&mut self, program: &mut Program, expr: &Expr) -> Result<Option<NodeId>, String>;
+
+    /// The functions that it knows, which an error can suggest.
+    fn functions(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+
+    /// This expression can't be compiled. The innermost one comes first.
+    fn failed(&mut self, expr: &Expr);
+}
+
+pub type Compiled = Result<NodeId, String>;
+
+impl Compiler<'_> {
+    /// Compiles a condition.
+    pub fn condition(&mut self, text: &str) -> Compiled {
+        let node = self.truth(&parse_sql(text)?)?;
+        Ok(self.program.root(node))
+    }
+
+    /// Compiles a value.
+    pub fn value(&mut self, text: &str) -> Compiled {
+        let expr = parse_sql(text)?;
+        self.value_of(&expr)
+    }
+
+    pub(crate) fn value_of(&mut self, expr: &Expr) -> Compiled {
+        let node = self.expression(expr)?;
+        Ok(self.program.root(node))
+    }
+
+    pub(super) fn ty(&self, node: NodeId) -> Type {
+        self.program.ty(node).ty
+    }
+
+    /// Whether it compiles an SQL query. Only then may it make fewer nodes, or fewer that can fail, than the first
+    /// release did: in a TOML plan both decide what a batch maps to.
+    pub(super) fn is_query(&self) -> bool {
+        self.names.is_some()
+    }
+
+    /// Notes a construct that needs rules 2.
+    pub(super) fn newer(&mut self, construct: &str) {
+        self.program.newer.get_or_insert_with(|| construct.to_owned());
+    }
+
+    /// Adds a node whose nullability and fallibility follow from its operands. One over literals is computed now if
+    /// it can be, and not for each row.
+    pub(super) fn node(&mut self, op: Op, ty: Type, operands: &[NodeId], fails: bool) -> NodeId {
+        let nullable = operands.iter().any(|id| self.program.ty(*id).nullable);
+        let fallible = fails || operands.iter().any(|id| self.program.nodes[*id].fallible);
+        let node = Node { op, ty: ColumnType { ty, nullable }, fallible };
+        let is_known = |id: &NodeId| match self.program.nodes[*id].op {
+            Op::Number(_) => self.is_query() || !ty.is_text(),
+            Op::Text(..) | Op::Null => self.is_query(),
+            _ => false,
+        };
+        let known = !operands.is_empty() && operands.iter().all(is_known);
+        match known.then(|| self.program.constant(&node)).flatten() {
+            Some(Constant::Number(value)) => self.program.apply(Op::Number(value), ty),
+            Some(Constant::Text(text)) => self.text_literal(&text),
+            Some(Constant::Null) if self.is_query() => self.null(ty),
+            _ => self.program.add(node.op, node.ty, node.fallible),
+        }
+    }
+
+    /// Adds a call, as [`Self::node`] does.
+    pub(super) fn call(
+        &mut self,
+        function: Function,
+        ty: Type,
+        operands: &[NodeId],
+        fails: bool,
+    ) -> NodeId {
+        self.node(Op::Call(function, operands.into()), ty, operands, fails)
+    }
+
+    pub fn expression(&mut self, expr: &Expr) -> Compiled {
+        fuel::spend(16);
+        fuel::check()?;
+        let resolved = self.names.as_mut().map(|names| names.resolve(self.program, expr));
+        let compiled = resolved.and_then(Result::transpose).unwrap_or_else(|| self.plain(expr));
+        if let (Err(_), Some(names)) = (&compiled, &mut self.names) {
+            names.failed(expr);
+        }
+        compiled
+    }
+
+    fn plain(&mut self, expr: &Expr) -> Compiled {
+        match expr {
+            Expr::Identifier(name) => self.column(&name.value),
+            Expr::Nested(inner) => self.expression(inner),
+            Expr::Value(value) => self.literal(&value.value),
+            Expr::UnaryOp { op, expr: inner } => self.unary(*op, inner),
+            Expr::BinaryOp { op: BinaryOperator::StringConcat, .. } => self.joined(expr),
+            Expr::BinaryOp { left, op, right } => self.binary(left, op, right),
+            Expr::Function(function) => self.function(function),
+            other => self.special(other),
+        }
+    }
+
+    fn column(&mut self, name: &str) -> Compiled {
+        match self.columns.iter().position(|(column, _)| column == name) {
+            Some(index) => Ok(self.program.column(index, self.columns[index].1)),
+            None => {
+                let names: Vec<_> = self.columns.iter().map(|(name, _)| name.as_str()).collect();
+                Err(format!(
+                    "unknown column '{name}'; the columns of '{}' are: {}",
+                    self.table,
+                    names.join(", ")
+                ))
+            }
+        }
+    }
+
+    fn literal(&mut self, value: &Value) -> Compiled {
+        match value {
+            Value::Number(text, _) => self.number(text),
+            Value::SingleQuotedString(text) => Ok(self.text_literal(text)),
+            Value::Boolean(value) => {
+                Ok(self.node(Op::Number(i128::from(*value)), Type::Bool, &[], false))
+            }
+            Value::EscapedStringLiteral(text) | Value::UnicodeStringLiteral(text) => {
+                self.newer("E'…'");
+                Ok(self.text_literal(text))
+            }
+            Value::Null => {
+                self.newer("null");
+                Ok(self.null(Type::Text))
+            }
+            other => Err(format!("{other} is no literal; expected a number or a 'text'")),
+        }
+    }
+
+    pub(super) fn text_literal(&mut self, text: &str) -> NodeId {
+        self.program.text(text.as_bytes())
+    }
+
+    fn unary(&mut self, op: UnaryOperator, inner: &Expr) -> Compiled {
+        if op == UnaryOperator::Not {
+            let node = self.truth(inner)?;
+            return Ok(self.negate_if(true, node));
+        }
+        let node = self.argument(inner, Type::Int)?;
+        match op {
+            UnaryOperator::Plus if self.ty(node).is_number() => Ok(node),
+            UnaryOperator::Minus if self.ty(node).is_number() => {
+                let ty = self.ty(node);
+                if let Op::Number(value) = self.program.nodes[node].op
+                    && let Some(negative) = value.checked_neg()
+                {
+                    return Ok(self.node(Op::Number(negative), ty, &[], false));
+                }
+                let zero = self.node(Op::Number(0), ty, &[], false);
+                let op = Op::Arithmetic(Arithmetic::Subtract, zero, node);
+                Ok(self.node(op, ty, &[node], true))
+            }
+            _ => Err(format!("'{op}' can't be applied to {:#}", self.ty(node))),
+        }
+    }
+
+    fn binary(&mut self, left: &Expr, op: &BinaryOperator, right: &Expr) -> Compiled {
+        if let Some(shifted) = self.shifted(left, op, right)? {
+            return Ok(shifted);
+        }
+        use BinaryOperator as Sign;
+        let comparison = match op {
+            Sign::And | Sign::Or => {
+                let (l, r) = (self.truth(left)?, self.truth(right)?);
+                let op = if *op == Sign::And { Op::And(l, r) } else { Op::Or(l, r) };
+                return Ok(self.node(op, Type::Bool, &[l, r], false));
+            }
+            Sign::Plus => return self.calculation(Arithmetic::Add, left, right),
+            Sign::Minus => return self.calculation(Arithmetic::Subtract, left, right),
+            Sign::Multiply => return self.calculation(Arithmetic::Multiply, left, right),
+            Sign::Divide => return self.calculation(Arithmetic::Divide, left, right),
+            Sign::Modulo => return self.calculation(Arithmetic::Remainder, left, right),
+            Sign::DuckIntegerDivide => return self.quotient("//", [left, right]),
+            Sign::Lt => Comparison::Less,
+            Sign::LtEq => Comparison::LessEqual,
+            Sign::Eq => Comparison::Equal,
+            Sign::NotEq => Comparison::NotEqual,
+            Sign::GtEq => Comparison::GreaterEqual,
+            Sign::Gt => Comparison::Greater,
+            Sign::PGRegexMatch
+            | Sign::PGRegexIMatch
+            | Sign::PGRegexNotMatch
+            | Sign::PGRegexNotIMatch => {
+                return self.regex_operator(left, op, right);
+            }
+            // The parser would let it bind less tightly than `+`.
+            Sign::BitwiseXor => {
+                return Err("operator '^' is not supported; write power(x, y)".to_owned());
+            }
+            other => {
+                return Err(format!(
+                    "operator '{other}' is not supported; expected and, or, = <> < <= > >= + - * / // % || ~ ~* !~ !~*"
+                ));
+            }
+        };
+        let (l, r) = (self.expression(left)?, self.expression(right)?);
+        self.compare(comparison, l, r)
+    }
+
+    pub(super) fn calculation(&mut self, op: Arithmetic, left: &Expr, right: &Expr) -> Compiled {
+        let (l, r) = (self.expression(left)?, self.expression(right)?);
+        self.arithmetic(op, l, r)
+    }
+
+    /// Gives two values one type: the same scale to numbers, and to a text literal or a bare null the type of the
+    /// other side.
+    pub fn unify(&mut self, l: NodeId, r: NodeId, verb: &str) -> Result<(NodeId, NodeId), String> {
+        let (l, r) = self.adapted(l, r);
+        let (lt, rt) = (self.ty(l), self.ty(r));
+        if lt == rt {
+            return Ok((l, r));
+        }
+        if let (Some(ls), Some(rs)) = (lt.scale(), rt.scale()) {
+            let scale = ls.max(rs);
+            return Ok((self.rescale(l, scale)?, self.rescale(r, scale)?));
+        }
+        if lt.is_number() && rt.is_number() {
+            return Ok((self.float(l)?, self.float(r)?));
+        }
+        if let (Type::Date, Type::Timestamp) | (Type::Timestamp, Type::Date) = (lt, rt) {
+            return Ok((self.as_timestamp(l), self.as_timestamp(r)));
+        }
+        if let Some(r) = self.literal_as(r, lt)? {
+            return Ok((l, r));
+        }
+        if let Some(l) = self.literal_as(l, rt)? {
+            return Ok((l, r));
+        }
+        Err(format!("{lt:#} can't be {verb} with {rt:#}"))
+    }
+
+    fn rescale(&mut self, node: NodeId, scale: u8) -> Compiled {
+        let ty = self.program.ty(node);
+        let by = scale - ty.ty.scale().unwrap_or(scale);
+        if by == 0 {
+            return Ok(node);
+        }
+        let factor = number::power_of_ten(by).ok_or("scale is out of range")?;
+        if let Op::Number(value) = self.program.nodes[node].op {
+            let value = value.checked_mul(factor).ok_or("literal is out of range")?;
+            return Ok(self.node(Op::Number(value), Type::Decimal(scale), &[], false));
+        }
+        let fails = !(self.is_query() && always_fits(ty.ty, scale));
+        Ok(self.node(Op::Rescale(node, factor), Type::Decimal(scale), &[node], fails))
+    }
+
+    pub fn arithmetic(&mut self, op: Arithmetic, l: NodeId, r: NodeId) -> Compiled {
+        let (l, r) = (self.adapt(l, Type::Int), self.adapt(r, Type::Int));
+        let (Some(ls), Some(rs)) = (self.ty(l).scale(), self.ty(r).scale()) else {
+            if self.ty(l).is_number() && self.ty(r).is_number() {
+                let (l, r) = (self.float(l)?, self.float(r)?);
+                return Ok(self.node(Op::Arithmetic(op, l, r), Type::Float, &[l, r], true));
+            }
+            return self.date_arithmetic(op, l, r);
+        };
+        let whole = self.ty(l) == Type::Int && self.ty(r) == Type::Int;
+        let typed = |scale| if whole { Type::Int } else { Type::Decimal(scale) };
+        let (l, r, ty) = match op {
+            Arithmetic::Add | Arithmetic::Subtract | Arithmetic::Remainder => {
+                let scale = ls.max(rs);
+                (self.rescale(l, scale)?, self.rescale(r, scale)?, typed(scale))
+            }
+            Arithmetic::Multiply if ls + rs > MAX_SCALE => {
+                return Err(format!("product has more than {MAX_SCALE} fractional digits"));
+            }
+            Arithmetic::Multiply => (l, r, typed(ls + rs)),
+            Arithmetic::Divide => (l, r, Type::Decimal(quotient_scale(ls, rs))),
+        };
+        Ok(self.node(Op::Arithmetic(op, l, r), ty, &[l, r], true))
+    }
+}
+
+/// Whether every value of a type has room for so many fractional digits: 64 bits have 19 of the 38 digits.
+fn always_fits(ty: Type, scale: u8) -> bool {
+    ty == Type::Int && scale <= 19
+}

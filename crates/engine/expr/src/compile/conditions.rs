@@ -1,0 +1,137 @@
+//! Compiles comparisons, `between`, `in` and the tests with `is`.
+
+use std::collections::BTreeMap;
+
+use cortado_types::{ColumnType, Type, instant, number};
+use sqlparser::ast::Expr;
+
+use super::{Compiled, Compiler};
+use crate::function::Function;
+use crate::program::{Comparison, NodeId, Op};
+
+/// From so many literals on, a set is faster than comparisons.
+const SET: usize = 3;
+
+impl Compiler<'_> {
+    /// Compiles an expression that must be a condition.
+    pub(crate) fn truth(&mut self, expr: &Expr) -> Compiled {
+        let node = self.expression(expr)?;
+        let node = self.adapt(node, Type::Bool);
+        match self.ty(node) {
+            Type::Bool => Ok(node),
+            ty => Err(format!("'{expr}' is {ty:#}; expected a condition")),
+        }
+    }
+
+    pub(super) fn negate_if(&mut self, negated: bool, node: NodeId) -> NodeId {
+        if negated { self.node(Op::Not(node), Type::Bool, &[node], false) } else { node }
+    }
+
+    pub fn compare(&mut self, op: Comparison, left: NodeId, right: NodeId) -> Compiled {
+        let (left, right) = self.comparable(left, right)?;
+        Ok(self.node(Op::Compare(op, left, right), Type::Bool, &[left, right], false))
+    }
+
+    /// Two values of one representation, which are in the same order as these.
+    fn comparable(&mut self, left: NodeId, right: NodeId) -> Result<(NodeId, NodeId), String> {
+        let (left, right) = self.adapted(left, right);
+        let (left, right) = (self.as_day_beside(left, right), self.as_day_beside(right, left));
+        match (self.ty(left).scale(), self.ty(right).scale()) {
+            (Some(l), Some(r)) => Ok((self.align(left, r)?, self.align(right, l)?)),
+            _ => self.unify(left, right, "compared"),
+        }
+    }
+
+    /// A literal midnight as its day if the other value is a date, so that no row's date has to be converted.
+    fn as_day_beside(&mut self, node: NodeId, other: NodeId) -> NodeId {
+        if self.is_query()
+            && (self.ty(node), self.ty(other)) == (Type::Timestamp, Type::Date)
+            && let Op::Number(time) = self.program.nodes[node].op
+            && let (day, 0) = instant::parts(time as i64)
+        {
+            return self.program.apply(Op::Number(day.into()), Type::Date);
+        }
+        node
+    }
+
+    /// A number with at least so many fractional digits, for a comparison only.
+    fn align(&mut self, node: NodeId, scale: u8) -> Compiled {
+        let by = scale.saturating_sub(self.ty(node).scale().unwrap_or(scale));
+        if by == 0 {
+            return Ok(node);
+        }
+        let factor = number::power_of_ten(by).ok_or("scale is out of range")?;
+        Ok(self.node(Op::Align(node, factor), Type::Decimal(scale), &[node], false))
+    }
+
+    pub(super) fn between(&mut self, [value, low, high]: [&Expr; 3]) -> Compiled {
+        let value = self.expression(value)?;
+        let (low, high) = (self.expression(low)?, self.expression(high)?);
+        let above = self.compare(Comparison::GreaterEqual, value, low)?;
+        let below = self.compare(Comparison::LessEqual, value, high)?;
+        Ok(self.node(Op::And(above, below), Type::Bool, &[above, below], false))
+    }
+
+    /// Compiles `x in (a, b, …)`.
+    pub(super) fn in_list(&mut self, value: &Expr, list: &[Expr]) -> Compiled {
+        let value = self.expression(value)?;
+        // By the form in which the value is compared with them.
+        let mut literals = BTreeMap::<NodeId, Vec<NodeId>>::new();
+        let mut tests = Vec::new();
+        for item in list {
+            let item = self.expression(item)?;
+            let (value, item) = self.comparable(value, item)?;
+            if self.is_query() && self.program.literal(item).is_some() {
+                literals.entry(value).or_default().push(item);
+            } else {
+                tests.push(self.compare(Comparison::Equal, value, item)?);
+            }
+        }
+        for (value, mut items) in literals {
+            if items.len() < SET {
+                for item in items {
+                    tests.push(self.compare(Comparison::Equal, value, item)?);
+                }
+            } else {
+                items.insert(0, value);
+                tests.push(self.call(Function::In, Type::Bool, &items, false));
+            }
+        }
+        // A query's tests form a tree of little depth, and a TOML plan's a chain.
+        let width = if self.is_query() { 2 } else { usize::MAX };
+        while tests.len() > 1 {
+            let mut or = |l, r| self.node(Op::Or(l, r), Type::Bool, &[l, r], false);
+            let any = |tests: &[NodeId]| tests.iter().copied().reduce(&mut or);
+            tests = tests.chunks(width).filter_map(any).collect();
+        }
+        tests.pop().ok_or_else(|| "'in' has an empty list".to_owned())
+    }
+
+    pub(super) fn is_null(&mut self, inner: &Expr) -> Compiled {
+        let node = self.expression(inner)?;
+        Ok(self.never_null(Op::IsNull(node)))
+    }
+
+    /// Compiles `x is true`, `x is false` and, without a value, `x is unknown`.
+    pub(super) fn is_truth(&mut self, inner: &Expr, value: Option<bool>) -> Compiled {
+        self.newer(value.map_or("is unknown", |value| if value { "is true" } else { "is false" }));
+        let node = self.truth(inner)?;
+        let Some(value) = value else { return Ok(self.never_null(Op::IsNull(node))) };
+        let node = self.negate_if(!value, node);
+        let otherwise = self.program.apply(Op::Number(0), Type::Bool);
+        Ok(self.never_null(Op::Coalesce(node, otherwise)))
+    }
+
+    /// Compiles `a is not distinct from b`.
+    pub(super) fn same(&mut self, left: &Expr, right: &Expr) -> Compiled {
+        self.newer("is distinct from");
+        let (left, right) = (self.expression(left)?, self.expression(right)?);
+        let operands = self.comparable(left, right)?;
+        Ok(self.never_null(Op::Call(Function::Same, <[_; 2]>::from(operands).into())))
+    }
+
+    fn never_null(&mut self, op: Op) -> NodeId {
+        let fallible = op.operands().iter().any(|node| self.program.nodes[*node].fallible);
+        self.program.add(op, ColumnType { ty: Type::Bool, nullable: false }, fallible)
+    }
+}

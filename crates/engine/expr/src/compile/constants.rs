@@ -1,0 +1,104 @@
+//! Compiles literals that take their type from where they stand, and arguments that must be the same for all rows.
+//!
+//! A bare null is a null of type text, as in PostgreSQL. Like a text literal, it can become a value of another type.
+
+use cortado_types::Type;
+use cortado_types::wire::Cell;
+use sqlparser::ast::Expr;
+
+use super::{Compiled, Compiler};
+use crate::call::{text_literal, whole_literal};
+use crate::constant::Constant;
+use crate::program::{NodeId, Op};
+
+impl Compiler<'_> {
+    /// Whether the node is a null that can take any type.
+    pub(crate) fn is_bare_null(&self, node: NodeId) -> bool {
+        self.program.nodes[node].op == Op::Null && self.ty(node) == Type::Text
+    }
+
+    /// A bare null as a null of the wanted type, and a text literal as a number if one is wanted. Any other node
+    /// stays as it is.
+    pub(crate) fn adapt(&mut self, node: NodeId, wanted: Type) -> NodeId {
+        if wanted != Type::Text && self.is_bare_null(node) {
+            self.newer("null");
+            return self.null(wanted);
+        }
+        if wanted.is_number()
+            && let Some(Cell::Text(text)) = self.program.literal(node)
+        {
+            let text = String::from_utf8_lossy(text).into_owned();
+            if let Ok(number) = self.number(text.trim()) {
+                self.newer("a text in the place of a number");
+                return number;
+            }
+        }
+        node
+    }
+
+    /// Adapts each of two values to the type of the other.
+    pub(super) fn adapted(&mut self, l: NodeId, r: NodeId) -> (NodeId, NodeId) {
+        (self.adapt(l, self.ty(r)), self.adapt(r, self.ty(l)))
+    }
+
+    /// Compiles an argument, which gets the wanted type if it has none of its own. The caller checks the type.
+    pub(crate) fn argument(&mut self, expr: &Expr, wanted: Type) -> Compiled {
+        let node = self.expression(expr)?;
+        let Some(literal) = self.literal_as(node, wanted)? else {
+            return Ok(self.adapt(node, wanted));
+        };
+        self.newer(&format!("a text in the place of a {wanted}"));
+        Ok(literal)
+    }
+
+    /// A text literal as a value of the wanted type; `None` if the node is not a text literal.
+    pub(super) fn literal_as(
+        &mut self,
+        node: NodeId,
+        wanted: Type,
+    ) -> Result<Option<NodeId>, String> {
+        let Op::Text(start, end) = self.program.nodes[node].op else { return Ok(None) };
+        let text = self.program.literals[start as usize..end as usize].to_vec();
+        let Some((value, example)) = wanted.literal(&text) else { return Ok(None) };
+        let value = value.ok_or_else(|| {
+            let text = String::from_utf8_lossy(&text);
+            format!("'{text}' is not a {wanted:#}; expected for example '{example}'")
+        })?;
+        Ok(Some(self.node(Op::Number(value), wanted, &[], false)))
+    }
+
+    /// The value and type of an expression that is the same for all rows.
+    pub(super) fn known(&mut self, expr: &Expr) -> Result<Option<(Constant, Type)>, String> {
+        self.newer("a constant in the place of a literal");
+        let node = self.expression(expr)?;
+        Ok(self.program.constant(&self.program.nodes[node]).map(|value| (value, self.ty(node))))
+    }
+
+    /// A text that is the same for all rows, or `None` for a null. `what` is its role.
+    pub(crate) fn known_text(&mut self, expr: &Expr, what: &str) -> Result<Option<String>, String> {
+        if let Some(text) = text_literal(expr) {
+            return Ok(Some(text.to_owned()));
+        }
+        match self.known(expr)? {
+            Some((Constant::Text(text), _)) => Ok(Some(text)),
+            Some((Constant::Null, _)) => Ok(None),
+            _ => Err(format!(
+                "'{expr}' is no {what}; expected a 'text' that is the same for all rows"
+            )),
+        }
+    }
+
+    /// A whole number that is the same for all rows, or `None` for a null. `name` is the function that needs it.
+    pub(super) fn known_whole(&mut self, expr: &Expr, name: &str) -> Result<Option<i64>, String> {
+        if let Some(number) = whole_literal(expr) {
+            return Ok(Some(number));
+        }
+        match self.known(expr)? {
+            Some((Constant::Number(number), Type::Int)) => Ok(Some(number as i64)),
+            Some((Constant::Null, _)) => Ok(None),
+            _ => Err(format!(
+                "'{name}' needs a whole number that is the same for all rows, not '{expr}'"
+            )),
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! Compiles functions of numbers.
+
+use cortado_types::{Type, number};
+use sqlparser::ast::{CeilFloorKind, DateTimeField, Expr};
+
+use super::{Compiled, Compiler};
+use crate::call::{exactly, optional};
+use crate::function::{FloatFunction, Function, Rounding};
+use crate::program::{Arithmetic, NodeId, Op};
+
+impl Compiler<'_> {
+    /// Compiles an argument that must be a number.
+    pub(super) fn numeric(&mut self, name: &str, arg: &Expr) -> Compiled {
+        let node = self.argument(arg, Type::Int)?;
+        match self.ty(node) {
+            ty if ty.is_number() => Ok(node),
+            ty => Err(format!("'{name}' can't be applied to {ty:#}; expected a number")),
+        }
+    }
+
+    fn float_argument(&mut self, name: &str, arg: &Expr) -> Compiled {
+        let node = self.numeric(name, arg)?;
+        self.float(node)
+    }
+
+    pub(crate) fn absolute(&mut self, [arg]: [&Expr; 1]) -> Compiled {
+        let node = self.numeric("abs", arg)?;
+        Ok(self.call(Function::Absolute, self.ty(node), &[node], true))
+    }
+
+    pub(crate) fn sign(&mut self, [arg]: [&Expr; 1]) -> Compiled {
+        let node = self.numeric("sign", arg)?;
+        Ok(self.call(Function::Sign, Type::Int, &[node], false))
+    }
+
+    /// Compiles `sqrt(x)` and the like.
+    pub(crate) fn float_call(
+        &mut self,
+        name: &str,
+        function: FloatFunction,
+        args: &[&Expr],
+    ) -> Compiled {
+        let [arg] = exactly(name, args)?;
+        let node = self.float_argument(name, arg)?;
+        Ok(self.call(Function::Float(function), Type::Float, &[node], true))
+    }
+
+    /// Compiles `log(x)`, whose base is 10, and `log(base, x)`.
+    pub(crate) fn logarithm(&mut self, args: &[&Expr]) -> Compiled {
+        let ([first], [second]) = optional("log", args)?;
+        let first = self.float_call("log", FloatFunction::Logarithm10, &[first])?;
+        let Some(second) = second else { return Ok(first) };
+        let second = self.float_call("log", FloatFunction::Logarithm10, &[second])?;
+        self.arithmetic(Arithmetic::Divide, second, first)
+    }
+
+    pub(crate) fn power(&mut self, name: &str, [base, exponent]: [&Expr; 2]) -> Compiled {
+        let operands = [self.float_argument(name, base)?, self.float_argument(name, exponent)?];
+        Ok(self.call(Function::Power, Type::Float, &operands, true))
+    }
+
+    /// Compiles `a // b`, the quotient without its fraction.
+    pub(crate) fn quotient(&mut self, name: &str, [left, right]: [&Expr; 2]) -> Compiled {
+        self.newer(name);
+        let (l, r) = (self.numeric(name, left)?, self.numeric(name, right)?);
+        let (l, r) = self.unify(l, r, "divided")?;
+        Ok(match (self.ty(l), self.ty(r)) {
+            (Type::Float, _) => {
+                let quotient = self.arithmetic(Arithmetic::Divide, l, r)?;
+                self.rounded(Rounding::TowardZero, quotient, 0)?
+            }
+            (Type::Int, Type::Int) => self.call(Function::Quotient, Type::Int, &[l, r], true),
+            _ => self.call(Function::Quotient, Type::Decimal(0), &[l, r], true),
+        })
+    }
+
+    /// Compiles `round(x)`, `round(x, digits)` and the same with `trunc`.
+    pub(crate) fn round(&mut self, name: &str, rounding: Rounding, args: &[&Expr]) -> Compiled {
+        let ([value], [digits]) = optional(name, args)?;
+        let digits = digits.map_or(Ok(Some(0)), |digits| self.known_whole(digits, name))?;
+        let node = self.numeric(name, value)?;
+        match digits {
+            Some(digits) => self.rounded(rounding, node, digits),
+            None => Ok(self.null(self.ty(node))),
+        }
+    }
+
+    /// Compiles `floor(x)` and `ceil(x)`.
+    pub(crate) fn floor_or_ceil(
+        &mut self,
+        rounding: Rounding,
+        value: &Expr,
+        kind: &CeilFloorKind,
+    ) -> Compiled {
+        let name = if rounding == Rounding::Floor { "floor" } else { "ceil" };
+        if *kind != CeilFloorKind::DateTimeField(DateTimeField::NoDateTime) {
+            return Err(format!("'{name}' takes 1 argument"));
+        }
+        let node = self.numeric(name, value)?;
+        self.rounded(rounding, node, 0)
+    }
+
+    /// A number with at most this many fractional digits; with less than none, the last whole digits
+    /// are zeros.
+    pub(crate) fn rounded(&mut self, rounding: Rounding, node: NodeId, digits: i64) -> Compiled {
+        let beyond = || format!("numbers can't be rounded to {digits} digits");
+        let Some(scale) = self.ty(node).scale() else {
+            let function = match i8::try_from(digits).map_err(|_| beyond())? {
+                0 => FloatFunction::Round(rounding),
+                digits => {
+                    self.newer("round of a float64 to digits");
+                    FloatFunction::Digits(rounding, digits)
+                }
+            };
+            return Ok(self.call(Function::Float(function), Type::Float, &[node], digits < 0));
+        };
+        if digits >= i64::from(scale) {
+            return Ok(node);
+        }
+        let power = |exponent: i64| u8::try_from(exponent).ok().and_then(number::power_of_ten);
+        let by = digits.checked_neg().and_then(|more| power(more.checked_add(scale.into())?));
+        let (Some(by), Some(times)) = (by, power((-digits).max(0))) else {
+            return Err(beyond());
+        };
+        let ty = match self.ty(node) {
+            Type::Int => Type::Int,
+            _ => Type::Decimal(digits.max(0) as u8),
+        };
+        let op = Op::Call(Function::Round(rounding, by, times), [node].into());
+        Ok(self.node(op, ty, &[node], digits < 0 || !self.is_query()))
+    }
+}

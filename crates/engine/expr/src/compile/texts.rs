@@ -1,0 +1,185 @@
+//! Compiles functions of texts.
+
+use cortado_types::{ColumnType, Type};
+use sqlparser::ast::{BinaryOperator, Expr, TrimWhereField};
+
+use super::{Compiled, Compiler};
+use crate::call::{counted, text_literal};
+use crate::function::{Function, Side};
+use crate::program::{Arithmetic, NodeId, Op};
+
+/// What `trim` removes if nothing else is said: Unicode's space separators.
+const SPACES: &str = " \u{a0}\u{1680}\u{2000}\u{2001}\u{2002}\u{2003}\u{2004}\u{2005}\u{2006}\u{2007}\
+                      \u{2008}\u{2009}\u{200a}\u{202f}\u{205f}\u{3000}";
+
+impl Compiler<'_> {
+    /// Compiles an argument that must be a text.
+    pub(super) fn text(&mut self, name: &str, expr: &Expr) -> Compiled {
+        let node = self.expression(expr)?;
+        match self.ty(node) {
+            Type::Text => Ok(node),
+            ty => Err(format!(
+                "'{name}' can't be applied to {ty:#}; expected a text, as in cast({expr} as text)"
+            )),
+        }
+    }
+
+    /// Compiles an argument that must be a whole number.
+    pub(super) fn whole(&mut self, name: &str, expr: &Expr) -> Compiled {
+        let node = self.argument(expr, Type::Int)?;
+        match self.ty(node) {
+            Type::Int => Ok(node),
+            // Such as a sum of whole numbers.
+            Type::Decimal(0) => {
+                self.newer("a decimal in the place of an int");
+                self.convert(node, Type::Int)
+            }
+            ty => Err(format!("'{name}' takes whole numbers here, and '{expr}' is {ty:#}")),
+        }
+    }
+
+    /// Compiles a function of texts and whole numbers.
+    pub(crate) fn text_call(&mut self, name: &str, function: Function, args: &[&Expr]) -> Compiled {
+        use Type::{Bool, Int, Text};
+        let (types, result): (&[Type], _) = match function {
+            Function::Length => (&[Text], Int),
+            Function::Replace => (&[Text, Text, Text], Text),
+            Function::Left | Function::Right | Function::Repeat => (&[Text, Int], Text),
+            Function::Has(_) => (&[Text, Text], Bool),
+            Function::Position => (&[Text, Text], Int),
+            Function::SplitPart => (&[Text, Text, Int], Text),
+            Function::Pad(_) => (&[Text, Int, Text], Text),
+            _ => (&[Text], Text),
+        };
+        let is_pad = matches!(function, Function::Pad(_));
+        counted(name, args, types.len() - usize::from(is_pad), types.len())?;
+        let mut nodes = Vec::new();
+        for (arg, ty) in args.iter().zip(types) {
+            nodes.push(if *ty == Text { self.text(name, arg)? } else { self.whole(name, arg)? });
+        }
+        if nodes.len() < types.len() {
+            nodes.push(self.text_literal(" "));
+        }
+        // There is no part 0.
+        let fails = function == Function::SplitPart
+            && !matches!(self.program.nodes[nodes[2]].op, Op::Number(part) if part != 0);
+        Ok(self.call(function, result, &nodes, fails))
+    }
+
+    pub(crate) fn substring(
+        &mut self,
+        text: &Expr,
+        from: Option<&Expr>,
+        length: Option<&Expr>,
+    ) -> Compiled {
+        let mut nodes = vec![self.text("substring", text)?];
+        nodes.push(match from {
+            Some(from) => self.whole("substring", from)?,
+            None => self.node(Op::Number(1), Type::Int, &[], false),
+        });
+        if let Some(length) = length {
+            nodes.push(self.whole("substring", length)?);
+        }
+        // A length can be negative.
+        let fails = nodes.get(2).is_some_and(|length| {
+            !(self.is_query() && matches!(self.program.nodes[*length].op, Op::Number(0..)))
+        });
+        let op = Op::Call(Function::Substring, nodes.as_slice().into());
+        Ok(self.node(op, Type::Text, &nodes, fails))
+    }
+
+    pub(crate) fn trim(
+        &mut self,
+        name: &str,
+        side: Side,
+        text: &Expr,
+        characters: Option<&Expr>,
+    ) -> Compiled {
+        let text = self.text(name, text)?;
+        let characters = match characters.map(|given| (given, text_literal(given))) {
+            None => self.text_literal(SPACES),
+            Some((_, Some(literal))) => self.text_literal(literal),
+            Some((given, None)) => {
+                self.newer("trim with characters that are no literal");
+                self.text(name, given)?
+            }
+        };
+        let op = Op::Call(Function::Trim(side), [text, characters].into());
+        Ok(self.node(op, Type::Text, &[text, characters], false))
+    }
+
+    /// Compiles `concat(a, b, …)`, in which a null is an empty text.
+    pub(crate) fn concat(&mut self, args: &[&Expr]) -> Compiled {
+        let mut nodes = Vec::new();
+        for arg in args {
+            let node = self.any_as_text(arg)?;
+            nodes.push(self.or_empty(node));
+        }
+        if nodes.is_empty() {
+            return Err("'concat' takes at least 1 argument, found 0".to_owned());
+        }
+        Ok(self.one_text(&nodes))
+    }
+
+    /// Compiles `concat_ws(separator, a, b, …)`, which leaves out nulls.
+    pub(crate) fn separated(&mut self, args: &[&Expr]) -> Compiled {
+        let [separator, values @ ..] = args else {
+            return Err("'concat_ws' takes at least 1 argument, found 0".to_owned());
+        };
+        // Each value gets a separator before it, and the first separator is cut off.
+        let separator = self.text("concat_ws", separator)?;
+        let mut nodes = vec![self.text_literal("")];
+        for value in values {
+            let value = self.any_as_text(value)?;
+            let both = self.one_text(&[separator, value]);
+            nodes.push(self.or_empty(both));
+        }
+        let all = self.one_text(&nodes);
+        let length = self.call(Function::Length, Type::Int, &[separator], false);
+        let one = self.program.apply(Op::Number(1), Type::Int);
+        let from = self.node(
+            Op::Arithmetic(Arithmetic::Add, length, one),
+            Type::Int,
+            &[length, one],
+            false,
+        );
+        Ok(self.call(Function::Substring, Type::Text, &[all, from], false))
+    }
+
+    /// A text, which is empty where this one is null.
+    fn or_empty(&mut self, node: NodeId) -> NodeId {
+        if !self.program.ty(node).nullable {
+            return node;
+        }
+        let empty = self.text_literal("");
+        let ty = ColumnType { ty: Type::Text, nullable: false };
+        self.program.add(Op::Coalesce(node, empty), ty, self.program.nodes[node].fallible)
+    }
+
+    /// All texts, one after the other.
+    fn one_text(&mut self, texts: &[NodeId]) -> NodeId {
+        self.node(Op::Call(Function::Concat, texts.into()), Type::Text, texts, false)
+    }
+
+    /// Compiles `a || b || …`, which is null if one of them is.
+    pub(crate) fn joined(&mut self, expr: &Expr) -> Compiled {
+        let (mut operands, mut rest) = (Vec::new(), expr);
+        while let Expr::BinaryOp { left, op: BinaryOperator::StringConcat, right } = rest {
+            operands.push(&**right);
+            rest = left;
+        }
+        operands.push(rest);
+        let nodes = operands.iter().rev().map(|operand| self.any_as_text(operand));
+        let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
+        Ok(self.one_text(&nodes))
+    }
+}
+
+/// The ends that `trim(leading …)` and the like name.
+pub(super) fn side(from: Option<&TrimWhereField>) -> Side {
+    match from {
+        Some(TrimWhereField::Leading) => Side::Start,
+        Some(TrimWhereField::Trailing) => Side::End,
+        Some(TrimWhereField::Both) | None => Side::Both,
+    }
+}

@@ -1,0 +1,335 @@
+//! Compiles functions of dates and times, and their arithmetic.
+
+use cortado_types::Type;
+use cortado_types::calendar::{self, NANOS_PER_DAY};
+use cortado_types::time_format::TimeFormat;
+use sqlparser::ast::{
+    BinaryOperator, DataType, Expr, Interval as IntervalExpr, UnaryOperator, Value,
+};
+
+use super::{Compiled, Compiler};
+use crate::call::{exactly, optional};
+use crate::constant::Constant;
+use crate::function::{ClockPart, Function, Interval, Unit};
+use crate::program::{Arithmetic, DatePart, NodeId, Op};
+use crate::time_pattern;
+use crate::unit::{self, PARTS, Part, UNITS};
+
+/// Fractional digits of seconds since 1970.
+const EPOCH_SCALE: u8 = 9;
+/// A bin without an origin starts at this Monday, in nanoseconds since 1970.
+pub const BIN_ORIGIN: i128 = (calendar::days_from_civil(2000, 1, 3) * NANOS_PER_DAY) as i128;
+
+impl Compiler<'_> {
+    /// Compiles `extract(part from x)`, `date_part('part', x)` and `part(x)`.
+    pub(crate) fn extract(&mut self, name: &str, from: &Expr) -> Compiled {
+        let part = unit::part(name)
+            .ok_or_else(|| format!("there is no part '{name}' of a time; expected {PARTS}"))?;
+        let node = self.argument(from, Type::Timestamp)?;
+        let wrong = |ty| Err(format!("'{name}' can't be applied to {ty:#}; expected a timestamp"));
+        match (part, self.ty(node)) {
+            (Part::Date(part), Type::Date | Type::Timestamp) => {
+                Ok(self.date_part(part, Type::Int, node))
+            }
+            (Part::Clock(part), Type::Timestamp | Type::Time) => Ok(self.clock_part(part, node)),
+            (Part::Epoch, Type::Date | Type::Timestamp) => {
+                let node = self.as_timestamp(node);
+                let op = Op::Call(Function::Epoch, [node].into());
+                Ok(self.node(op, Type::Decimal(EPOCH_SCALE), &[node], false))
+            }
+            (_, ty) => wrong(ty),
+        }
+    }
+
+    /// A part of the day of a date or timestamp.
+    pub(crate) fn date_part(&mut self, part: DatePart, ty: Type, node: NodeId) -> NodeId {
+        let date = match self.ty(node) {
+            Type::Timestamp => self.node(Op::DateOf(node), Type::Date, &[node], false),
+            _ => node,
+        };
+        self.node(Op::DatePart(part, date), ty, &[date], false)
+    }
+
+    fn clock_part(&mut self, part: ClockPart, node: NodeId) -> NodeId {
+        let time = match self.ty(node) {
+            Type::Timestamp => self.node(Op::TimeOf(node), Type::Time, &[node], false),
+            _ => node,
+        };
+        self.node(Op::Call(Function::Clock(part), [time].into()), Type::Int, &[time], false)
+    }
+
+    /// A date as the timestamp of its start.
+    pub(crate) fn as_timestamp(&mut self, node: NodeId) -> NodeId {
+        match self.ty(node) {
+            Type::Date => {
+                let op = Op::Call(Function::Midnight, [node].into());
+                self.node(op, Type::Timestamp, &[node], false)
+            }
+            _ => node,
+        }
+    }
+
+    /// Compiles an argument that must be a date or a timestamp, as a timestamp.
+    fn moment(&mut self, name: &str, expr: &Expr) -> Compiled {
+        let node = self.argument(expr, Type::Timestamp)?;
+        match self.ty(node) {
+            Type::Date | Type::Timestamp => Ok(self.as_timestamp(node)),
+            ty => Err(format!("'{name}' can't be applied to {ty:#}; expected a date or timestamp")),
+        }
+    }
+
+    /// Compiles `date_trunc('unit', x)` and `date_trunc('unit', x, 'zone')`.
+    pub(crate) fn truncate(&mut self, args: &[&Expr]) -> Compiled {
+        let ([name, value], [zone]) = optional("date_trunc", args)?;
+        let Some(unit) = self.known_unit(name)? else { return Ok(self.null(Type::Timestamp)) };
+        let node = self.moment("date_trunc", value)?;
+        if let Some(zone) = zone {
+            self.newer("date_trunc with a time zone");
+            let Some(name) = self.known_text(zone, "time zone")? else {
+                return Ok(self.null(Type::Timestamp));
+            };
+            TimeFormat::Iso.zone(&name)?;
+            if matches!(self.program.nodes[node].op, Op::Call(Function::InZone, _)) {
+                return Err(
+                    "'date_trunc' with a zone takes a time in UTC; name the zone once".to_owned()
+                );
+            }
+            let operands = [node, self.text_literal(&name)];
+            return Ok(self.call(Function::TruncateIn(unit), Type::Timestamp, &operands, true));
+        }
+        let op = Op::Call(Function::Truncate(unit), [node].into());
+        // A week can begin before the first year.
+        Ok(self.node(op, Type::Timestamp, &[node], unit == Unit::Week))
+    }
+
+    /// Compiles `x at time zone 'Europe/Madrid'`.
+    pub(crate) fn in_zone(&mut self, time: &Expr, zone: &Expr) -> Compiled {
+        self.newer("at time zone");
+        let Some(name) = self.known_text(zone, "time zone")? else {
+            return Ok(self.null(Type::Timestamp));
+        };
+        TimeFormat::Iso.zone(&name)?;
+        let (time, zone) = (self.argument(time, Type::Timestamp)?, self.text_literal(&name));
+        if self.ty(time) != Type::Timestamp {
+            return Err(format!(
+                "'at time zone' can't be applied to {:#}; expected a timestamp",
+                self.ty(time)
+            ));
+        }
+        if matches!(self.program.nodes[time].op, Op::Call(Function::InZone, _)) {
+            return Err("'at time zone' takes a time in UTC, and this is a local one; say it once, and give \
+                        the column a `zone` if its times are local"
+                .to_owned());
+        }
+        // It is not computed now, so that a second `at time zone` finds it.
+        let ty = self.program.ty(time);
+        Ok(self.program.add(Op::Call(Function::InZone, [time, zone].into()), ty, true))
+    }
+
+    /// Compiles `date_diff('unit', start, end)`.
+    pub(crate) fn difference(&mut self, [name, start, end]: [&Expr; 3]) -> Compiled {
+        let Some(unit) = self.known_unit(name)? else { return Ok(self.null(Type::Int)) };
+        if unit == Unit::Week {
+            let message = "'date_diff' can't count weeks, which databases count in different ways; \
+                           expected for example date_diff('day', start, end) / 7";
+            return Err(message.to_owned());
+        }
+        let start = self.moment("date_diff", start)?;
+        let end = self.moment("date_diff", end)?;
+        let op = Op::Call(Function::Difference(unit), [start, end].into());
+        Ok(self.node(op, Type::Int, &[start, end], false))
+    }
+
+    /// Compiles `x + interval '1 day'` and the like; `None` if there is no interval.
+    pub(crate) fn shifted(
+        &mut self,
+        left: &Expr,
+        op: &BinaryOperator,
+        right: &Expr,
+    ) -> Result<Option<NodeId>, String> {
+        let (time, interval) = match op {
+            BinaryOperator::Plus if is_interval(left) => (right, self.interval(left)?),
+            BinaryOperator::Plus if is_interval(right) => (left, self.interval(right)?),
+            BinaryOperator::Minus if is_interval(right) => {
+                (left, self.interval(right)?.map(Interval::negated))
+            }
+            _ => return Ok(None),
+        };
+        let Some(interval) = interval else { return Ok(Some(self.null(Type::Timestamp))) };
+        let node = self.moment("interval", time)?;
+        let op = Op::Call(Function::Shift(interval), [node].into());
+        Ok(Some(self.node(op, Type::Timestamp, &[node], true)))
+    }
+
+    /// Compiles sums and differences with dates: a date and days, or two dates.
+    pub(crate) fn date_arithmetic(&mut self, op: Arithmetic, l: NodeId, r: NodeId) -> Compiled {
+        let (day, days) = match (op, self.ty(l), self.ty(r)) {
+            (Arithmetic::Subtract, Type::Date, Type::Date) => {
+                return Ok(self.node(Op::Arithmetic(op, l, r), Type::Int, &[l, r], false));
+            }
+            (Arithmetic::Add, Type::Date, Type::Int) => (l, r),
+            (Arithmetic::Add, Type::Int, Type::Date) => (r, l),
+            (Arithmetic::Subtract, Type::Date, Type::Int) => {
+                let zero = self.node(Op::Number(0), Type::Int, &[], false);
+                let negated = Op::Arithmetic(Arithmetic::Subtract, zero, r);
+                (l, self.node(negated, Type::Int, &[r], true))
+            }
+            (Arithmetic::Subtract, Type::Timestamp | Type::Date, Type::Timestamp | Type::Date) => {
+                return Err(
+                    "the difference of timestamps needs a unit, as in date_diff('second', \
+                            start, end)"
+                        .to_owned(),
+                );
+            }
+            (_, l, r) => {
+                return Err(format!("{l:#} and {r:#} can't be calculated with; expected numbers"));
+            }
+        };
+        let op = Op::Call(Function::AddDays, [day, days].into());
+        Ok(self.node(op, Type::Date, &[day, days], true))
+    }
+
+    /// Compiles `date_bin(width, x, origin)`. Without an origin, weeks begin on Monday.
+    pub(crate) fn bin(&mut self, name: &str, args: &[&Expr]) -> Compiled {
+        let ([width, time], [origin]) = optional(name, args)?;
+        let Some(nanos) = self.width(name, width)? else { return Ok(self.null(Type::Timestamp)) };
+        let time = self.moment(name, time)?;
+        let origin = match origin {
+            Some(origin) => self.moment(name, origin)?,
+            None => self.program.apply(Op::Number(BIN_ORIGIN), Type::Timestamp),
+        };
+        Ok(self.call(Function::Bin(nanos), Type::Timestamp, &[time, origin], true))
+    }
+
+    /// The nanoseconds of the width of a bin; `None` for a null.
+    pub fn width(&mut self, name: &str, width: &Expr) -> Result<Option<i128>, String> {
+        let Some(interval) = self.interval(width)? else { return Ok(None) };
+        let nanos = i128::from(interval.days) * i128::from(NANOS_PER_DAY) + interval.nanos;
+        if interval.months != 0 || nanos <= 0 {
+            return Err(format!(
+                "'{name}' needs a width above 0 without months or years, not {width}; for months use date_trunc"
+            ));
+        }
+        Ok(Some(nanos))
+    }
+
+    /// The start and the end of the bin of so many nanoseconds in which a time or a date lies.
+    pub fn bin_ends(&mut self, nanos: i128, time: NodeId, origin: NodeId) -> [NodeId; 2] {
+        let operands = [self.as_timestamp(time), origin];
+        let start = self.call(Function::Bin(nanos), Type::Timestamp, &operands, true);
+        let shift = Function::Shift(Interval { nanos, ..Interval::default() });
+        [start, self.call(shift, Type::Timestamp, &[start], true)]
+    }
+
+    pub(crate) fn make_date(&mut self, parts: [&Expr; 3]) -> Compiled {
+        let parts: Result<Vec<_>, _> =
+            parts.iter().map(|part| self.whole("make_date", part)).collect();
+        Ok(self.call(Function::MakeDate, Type::Date, &parts?, true))
+    }
+
+    /// Compiles `to_timestamp(seconds)`.
+    pub(crate) fn seconds_to_timestamp(&mut self, [seconds]: [&Expr; 1]) -> Compiled {
+        let seconds = self.numeric("to_timestamp", seconds)?;
+        let nanos = self.convert(seconds, Type::Decimal(EPOCH_SCALE))?;
+        Ok(self.call(Function::FromEpoch, Type::Timestamp, &[nanos], true))
+    }
+
+    /// Compiles `strftime(x, pattern)` and `to_char(x, pattern)`.
+    pub(crate) fn time_to_text(&mut self, name: &str, args: &[&Expr]) -> Compiled {
+        let [time, pattern] = exactly(name, args)?;
+        let Some(pattern) = self.known_text(pattern, "pattern")? else {
+            return Ok(self.null(Type::Text));
+        };
+        let translate =
+            if name == "to_char" { time_pattern::of_to_char } else { time_pattern::of_strftime };
+        self.written(name, time, &translate(&pattern)?)
+    }
+
+    /// A time as a text, by a translated pattern.
+    pub(crate) fn written(&mut self, name: &str, time: &Expr, pattern: &str) -> Compiled {
+        let operands = [self.moment(name, time)?, self.text_literal(pattern)];
+        Ok(self.call(Function::WriteTime, Type::Text, &operands, true))
+    }
+
+    /// Compiles `strptime(text, pattern)`.
+    pub(crate) fn text_to_time(&mut self, [text, pattern]: [&Expr; 2]) -> Compiled {
+        let Some(pattern) = self.known_text(pattern, "pattern")? else {
+            return Ok(self.null(Type::Timestamp));
+        };
+        TimeFormat::parse(&pattern, false)?;
+        let operands = [self.text("strptime", text)?, self.text_literal(&pattern)];
+        Ok(self.call(Function::ReadTime, Type::Timestamp, &operands, true))
+    }
+
+    /// `None` for a null.
+    fn known_unit(&mut self, expr: &Expr) -> Result<Option<Unit>, String> {
+        let wrong = || format!("{expr} is no unit of time; expected one of the texts {UNITS}");
+        self.known_text(expr, "unit of time")?
+            .map(|name| unit::unit(&name).ok_or_else(wrong))
+            .transpose()
+    }
+
+    /// Reads an interval, or a text that stands for one; `None` for a null.
+    fn interval(&mut self, expr: &Expr) -> Result<Option<Interval>, String> {
+        let wrong = || {
+            format!(
+                "'{expr}' is not supported; expected an interval that is the same for all rows, such as interval \
+                 '1 month 2 days' or interval 90 day"
+            )
+        };
+        let (value, field) = match expr {
+            Expr::Interval(IntervalExpr {
+                value,
+                leading_field,
+                leading_precision: None,
+                last_field: None,
+                ..
+            }) => (&**value, leading_field.as_ref()),
+            Expr::Interval(_) => return Err(wrong()),
+            Expr::Nested(inner)
+            | Expr::Cast {
+                expr: inner, data_type: DataType::Interval { fields: None, .. }, ..
+            } => {
+                self.newer("an interval in parentheses or from a cast");
+                return self.interval(inner);
+            }
+            text => (text, None),
+        };
+        let unit =
+            field.map(|field| unit::unit(&field.to_string()).ok_or_else(wrong)).transpose()?;
+        let text = if is_written_out(value) {
+            value.to_string()
+        } else {
+            match self.known(value)? {
+                Some((Constant::Null, _)) => return Ok(None),
+                Some((Constant::Text(text), _)) => text,
+                Some((Constant::Number(number), Type::Int)) => number.to_string(),
+                _ => return Err(wrong()),
+            }
+        };
+        unit::interval(text.trim_matches('\''), unit).map(Some).ok_or_else(wrong)
+    }
+}
+
+fn is_interval(expr: &Expr) -> bool {
+    match expr {
+        Expr::Nested(inner) => is_interval(inner),
+        _ => matches!(
+            expr,
+            Expr::Interval(_) | Expr::Cast { data_type: DataType::Interval { .. }, .. }
+        ),
+    }
+}
+
+/// Whether it is a number or a text, maybe with a sign.
+fn is_written_out(expr: &Expr) -> bool {
+    match expr {
+        Expr::Value(value) => {
+            matches!(value.value, Value::Number(..) | Value::SingleQuotedString(_))
+        }
+        Expr::UnaryOp { op: UnaryOperator::Minus | UnaryOperator::Plus, expr } => {
+            is_written_out(expr)
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,49 @@
+//! Computes expressions that read no column, while they are compiled.
+
+use cortado_types::batch::{Batch, NULL, VALUE};
+use cortado_types::wire::Cell;
+
+use crate::eval::Evaluation;
+use crate::program::{Node, Op, Program};
+
+/// Most bytes of the texts that functions make for a constant.
+const TEXT_BYTES: usize = 1_024;
+
+/// The value of an expression that is the same for all rows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Constant {
+    Null,
+    Number(i128),
+    Text(String),
+}
+
+impl Program {
+    /// The value of a node whose operands are in the program. `None` if it reads a column or can't be computed.
+    pub(super) fn constant(&self, node: &Node) -> Option<Constant> {
+        let mut alone = Self::default();
+        let op = match node.op {
+            Op::Column(_) => return None,
+            Op::Text(start, end) => return text(&self.literals[start as usize..end as usize]),
+            _ => node.op.with_operands(|operand| alone.import(self, operand, |column| column)),
+        };
+        if alone.nodes.iter().any(|node| matches!(node.op, Op::Column(_))) {
+            return None;
+        }
+        let root = alone.add(op, node.ty, node.fallible);
+        alone.root(root);
+        let side = alone.literals.clone();
+        let batch = Batch { payload: &[], side, rows: 1, columns: Vec::new() };
+        let evaluation = Evaluation::new(&alone, batch, TEXT_BYTES).ok()?;
+        let column = evaluation.column(root);
+        match (column.state(0), column.cell(0, evaluation.texts())) {
+            (VALUE, Cell::Number(value)) => Some(Constant::Number(value)),
+            (VALUE, Cell::Text(bytes)) => text(bytes),
+            (NULL, _) => Some(Constant::Null),
+            _ => None,
+        }
+    }
+}
+
+fn text(bytes: &[u8]) -> Option<Constant> {
+    String::from_utf8(bytes.to_vec()).ok().map(Constant::Text)
+}

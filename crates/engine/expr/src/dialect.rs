@@ -1,0 +1,118 @@
+//! The generic dialect of the parser, with a count of its steps.
+//!
+//! The parser backtracks: it tries one reading of a call such as `position(…)`, and then another. Each level of such
+//! calls doubles its work. It asks its dialect before every operand and operator, so the dialect can stop it.
+
+use std::any::TypeId;
+use std::cell::Cell;
+
+use sqlparser::ast::Expr;
+use sqlparser::dialect::{Dialect, GenericDialect};
+use sqlparser::parser::{Parser, ParserError};
+use sqlparser::tokenizer::{Token, TokenWithSpan};
+
+use crate::fuel;
+
+/// So many passes over a text take no steps. A script of ordinary statements may then have any length.
+const FREE_PASSES: usize = 4;
+/// Steps for reading a short token.
+const TOKEN_STEPS: usize = 512;
+
+/// The dialect for one list of tokens.
+#[derive(Debug)]
+pub struct Metered {
+    /// The steps for reading up to each token, and up to the end.
+    steps_to: Vec<usize>,
+    /// Where the parser has asked last, in these steps.
+    last: Cell<usize>,
+    free: Cell<usize>,
+}
+
+/// Answers these questions as the generic dialect does.
+macro_rules! as_generic {
+    ($($question:ident)*) => {
+        $(fn $question(&self) -> bool {
+            GenericDialect.$question()
+        })*
+    };
+}
+
+impl Metered {
+    pub fn new(tokens: &[TokenWithSpan]) -> Self {
+        let (mut steps_to, mut all) = (vec![0], 0);
+        for TokenWithSpan { token, .. } in tokens {
+            all += match token {
+                Token::Whitespace(_) => TOKEN_STEPS / 8,
+                token => TOKEN_STEPS + token.to_string().len(),
+            };
+            steps_to.push(all);
+        }
+        Self { steps_to, last: 0.into(), free: (FREE_PASSES * all).into() }
+    }
+
+    /// Counts the tokens since the last question. The error is the only one after which the parser tries nothing else.
+    fn stop<T>(&self, parser: &Parser<'_>) -> Option<Result<T, ParserError>> {
+        let here = self.steps_to[parser.index().min(self.steps_to.len() - 1)];
+        let steps = here.saturating_sub(self.last.replace(here)).max(1);
+        let free = self.free.replace(self.free.get().saturating_sub(steps));
+        fuel::spend(steps.saturating_sub(free));
+        fuel::is_spent().then_some(Err(ParserError::RecursionLimitExceeded))
+    }
+}
+
+impl Dialect for Metered {
+    fn dialect(&self) -> TypeId {
+        GenericDialect.dialect()
+    }
+
+    fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
+        self.stop(parser)
+    }
+
+    fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
+        self.stop(parser)
+    }
+
+    fn is_delimited_identifier_start(&self, character: char) -> bool {
+        GenericDialect.is_delimited_identifier_start(character)
+    }
+
+    fn is_identifier_start(&self, character: char) -> bool {
+        GenericDialect.is_identifier_start(character)
+    }
+
+    fn is_identifier_part(&self, character: char) -> bool {
+        GenericDialect.is_identifier_part(character)
+    }
+
+    as_generic! {
+        allow_extract_custom allow_extract_single_quotes support_map_literal_syntax
+        supports_aliased_function_args supports_array_join_syntax
+        supports_array_typedef_with_brackets supports_asc_desc_in_column_definition
+        supports_bitwise_shift_operators supports_comma_separated_set_assignments
+        supports_comma_separated_trim supports_comment_on supports_comment_optimizer_hint
+        supports_connect_by supports_constraint_keyword_without_name
+        supports_create_index_with_clause supports_create_view_comment_syntax
+        supports_cte_without_as supports_data_type_signed_suffix supports_detach
+        supports_dictionary_syntax supports_empty_projections supports_exclude_constraint
+        supports_explain_with_utility_options supports_extract_comma_syntax
+        supports_filter_during_aggregation supports_from_first_select supports_group_by_expr
+        supports_group_by_with_modifier supports_install supports_interpolate
+        supports_interval_options supports_key_column_option
+        supports_left_associative_joins_without_parens supports_limit_by supports_limit_comma
+        supports_load_extension supports_match_against supports_match_recognize
+        supports_multiline_comment_hints supports_named_fn_args_with_assignment_operator
+        supports_nested_comments supports_optimize_table supports_parens_around_table_factor
+        supports_parenthesized_set_variables supports_partition_by_after_order_by
+        supports_pipe_operator supports_prewhere supports_projection_trailing_commas
+        supports_quote_delimited_string supports_select_format
+        supports_select_item_multi_column_alias supports_select_wildcard_except
+        supports_select_wildcard_exclude supports_select_wildcard_ilike
+        supports_select_wildcard_rename supports_select_wildcard_replace supports_set_names
+        supports_settings supports_start_transaction_modifier supports_string_escape_constant
+        supports_struct_literal supports_try_convert supports_unicode_string_literal
+        supports_update_order_by supports_user_host_grantee supports_values_as_table_factor
+        supports_window_clause_named_window_reference supports_window_function_null_treatment_arg
+        supports_with_fill supports_xml_expressions
+    }
+}

@@ -1,0 +1,175 @@
+//! What the functions and operators beyond comparisons, logic and `+ - * /` compute. The compiler picks
+//! them, and the kernels of the same family compute them.
+
+/// A function of its operands, which the compiler has given the types that it takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Function {
+    /// The second operand where the first one is true, otherwise the third.
+    If,
+    /// The greater of two values; a null does not count.
+    Greatest,
+    /// The lesser of two values; a null does not count.
+    Least,
+    /// Whether two values are equal or both null; never null.
+    Same,
+    /// Whether a condition is true or can't be computed; never null, and never an error.
+    MayHold,
+    /// Whether the first operand is one of the others, which are literals.
+    In,
+    Absolute,
+    /// -1, 0 or 1.
+    Sign,
+    /// The quotient of two numbers of equal scale, without its fraction.
+    Quotient,
+    /// A float to the power of another.
+    Power,
+    /// Divides a mantissa by the first power of ten, rounds, and multiplies it by the second.
+    Round(Rounding, i128, i128),
+    /// A function of a float.
+    Float(FloatFunction),
+    Upper,
+    Lower,
+    /// The number of characters.
+    Length,
+    /// All operands, one after the other.
+    Concat,
+    /// The first operand with the second replaced by the third.
+    Replace,
+    /// The characters of the first operand from the second on, at most as many as the third.
+    Substring,
+    /// The first characters; all but the last ones if their number is negative.
+    Left,
+    /// The last characters; all but the first ones if their number is negative.
+    Right,
+    /// The first operand without the characters of the second at these ends.
+    Trim(Side),
+    /// Whether the first operand is like the pattern, in which this character escapes.
+    Like(Option<char>),
+    /// Applies the regular expression in the second operand to the first.
+    Regex(RegexUse),
+    /// Whether the first operand has the second at this end; anywhere for both ends.
+    Has(Side),
+    /// The number of the character at which the first operand has the second, or 0.
+    Position,
+    /// Cuts the first operand at each place of the second, and gives the part that the third one counts.
+    SplitPart,
+    /// Fills the first operand at this end with the third, to as many characters as the second.
+    Pad(Side),
+    /// The first operand as many times as the second.
+    Repeat,
+    /// The characters in reverse order.
+    Reverse,
+    /// The day of a year, a month and a day of the month.
+    MakeDate,
+    /// The timestamp of seconds since 1970-01-01 with nine fractional digits.
+    FromEpoch,
+    /// The start of the bin of so many nanoseconds in which a time lies. One starts at the second operand.
+    Bin(i128),
+    /// A time as a text, by the pattern in the second operand.
+    WriteTime,
+    /// A text as a time, by the pattern in the second operand.
+    ReadTime,
+    /// A part of a time of day.
+    Clock(ClockPart),
+    /// Seconds since 1970-01-01 with nine fractional digits.
+    Epoch,
+    /// The start of a day.
+    Midnight,
+    /// The start of the unit in which a time lies.
+    Truncate(Unit),
+    /// The same by the clocks of the zone that the second operand names. Both times are in UTC.
+    TruncateIn(Unit),
+    /// A time, and what is added to it.
+    Shift(Interval),
+    /// What the clocks show at a time in UTC, in the zone that the second operand names.
+    InZone,
+    /// A day and a number of days.
+    AddDays,
+    /// How many starts of a unit lie between two times.
+    Difference(Unit),
+    /// Another type, with at most so many digits. What can't be converted is null if it is lenient,
+    /// otherwise an error.
+    Cast {
+        digits: u8,
+        lenient: bool,
+    },
+}
+
+/// What is done with a regular expression.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum RegexUse {
+    /// Whether it matches anywhere.
+    Matches,
+    /// What this group of the first match holds, or the empty text.
+    Extract(usize),
+    /// Replaces the first match or all matches by the third operand.
+    Replace { all: bool },
+}
+
+/// How a number is rounded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Rounding {
+    Floor,
+    Ceiling,
+    /// To the nearest, halves away from zero.
+    Nearest,
+    TowardZero,
+}
+
+/// Functions of floats. Their results have the same bits on every machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum FloatFunction {
+    Round(Rounding),
+    /// Rounds to so many decimal digits, as far as a float has them.
+    Digits(Rounding, i8),
+    SquareRoot,
+    /// The natural logarithm.
+    Logarithm,
+    Logarithm10,
+    Logarithm2,
+    Exponential,
+}
+
+/// The ends of a text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Side {
+    Start,
+    End,
+    Both,
+}
+
+/// Parts of a time of day.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum ClockPart {
+    Hour,
+    Minute,
+    Second,
+    /// Milliseconds of the minute.
+    Millisecond,
+    /// Microseconds of the minute.
+    Microsecond,
+}
+
+/// Units of time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Unit {
+    Year,
+    Quarter,
+    Month,
+    /// It starts on Monday.
+    Week,
+    Day,
+    Hour,
+    Minute,
+    Second,
+    Millisecond,
+    Microsecond,
+}
+
+/// A span of time. Months, days and nanoseconds are added in this order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Interval {
+    pub months: i64,
+    pub days: i64,
+    pub nanos: i128,
+}

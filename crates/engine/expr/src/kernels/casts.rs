@@ -1,0 +1,78 @@
+//! Converts values to other types.
+
+use cortado_types::batch::{Column, ERROR, NULL, Texts, VALUE, Values};
+use cortado_types::number::{Spelling, power_of_ten};
+use cortado_types::{Type, decimal, float, instant};
+
+use super::{Operand, checked};
+use crate::arena::{Full, StringArena};
+
+/// The text of each value.
+pub(crate) fn to_text(
+    operand: Operand<'_>,
+    from: Type,
+    rows: usize,
+    arena: &mut StringArena<'_>,
+) -> Result<Column, Full> {
+    let (mut spans, mut text) = (vec![(0, 0); rows], Vec::new());
+    for (row, span) in spans.iter_mut().enumerate() {
+        if operand.state(row) == VALUE {
+            text.clear();
+            from.write(operand.number(row), &mut text);
+            arena.push(&text)?;
+            *span = arena.close();
+        }
+    }
+    Ok(Column { values: Values::Texts(spans), states: operand.states().to_vec() })
+}
+
+/// Converts texts and numbers to a type other than text. A decimal gets at most so many digits.
+pub(crate) fn convert(
+    operand: Operand<'_>,
+    (from, to): (Type, Type),
+    (digits, lenient): (u8, bool),
+    rows: usize,
+    texts: Texts<'_>,
+) -> Column {
+    let scale = to.scale().unwrap_or(0);
+    let factor = power_of_ten(scale - from.scale().unwrap_or(0).min(scale));
+    let limit = power_of_ten(digits).unwrap_or(i128::MAX);
+    let mut column = checked(operand.states().to_vec(), rows, to, |row| {
+        let value = match from {
+            Type::Text if to == Type::Uuid => return read(texts.get(operand.span(row)), to),
+            Type::Text => read(texts.get(operand.span(row)), to)?,
+            Type::Float if to == Type::Int => {
+                let value = float::unpack(operand.narrow(row)).round_ties_even();
+                // What is beyond 64 bits stays so.
+                value as i128
+            }
+            Type::Float => {
+                let mut text = Vec::new();
+                float::write(operand.narrow(row), &mut text);
+                decimal::parse_rounded(&text, scale).ok()?
+            }
+            _ => operand.number(row).checked_mul(factor?)?,
+        };
+        (value.checked_abs()? < limit).then_some(value)
+    });
+    if lenient {
+        for (row, state) in column.states.iter_mut().enumerate() {
+            if *state == ERROR && operand.state(row) != ERROR {
+                *state = NULL;
+            }
+        }
+    }
+    column
+}
+
+/// Reads a text, blanks around it left out.
+fn read(text: &[u8], to: Type) -> Option<i128> {
+    let text = text.trim_ascii();
+    match to {
+        Type::Int | Type::Decimal(_) => decimal::parse_rounded(text, to.scale()?).ok(),
+        Type::Float => float::parse(text, Spelling::PLAIN).ok().map(i128::from),
+        // A date may have a time behind it.
+        Type::Date => instant::parse(text).map(|instant| i128::from(instant::parts(instant).0)),
+        _ => to.literal(text)?.0,
+    }
+}

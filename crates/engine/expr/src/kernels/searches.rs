@@ -1,0 +1,168 @@
+//! Searches in texts and in sets.
+
+use cortado_types::Type;
+use cortado_types::batch::{Column, Span, Texts, Values};
+use memchr::memmem;
+use regex::Captures;
+
+use super::{Operand, characters, checked, combine, count, fail_where, spans, truths};
+use crate::arena::{Full, StringArena};
+use crate::function::Side;
+use crate::matcher::Matcher;
+use crate::pattern::Pattern;
+
+/// The result of a call whose matcher can't be built, although the compiler has checked it.
+fn errors(operand: Operand<'_>, rows: usize, values: Values) -> Column {
+    fail_where(Column { values, states: operand.states().to_vec() }, rows, |_| true)
+}
+
+/// Whether each value is in a set, is like a pattern, or has a match of a regular expression.
+pub(crate) fn matches(
+    operand: Operand<'_>,
+    matcher: Option<&Matcher>,
+    rows: usize,
+    texts: Texts<'_>,
+) -> Column {
+    let Some(matcher) = matcher else { return errors(operand, rows, Values::repeated(0, rows)) };
+    let states = operand.states().to_vec();
+    if operand.is_text() {
+        truths(states, rows, |row| matcher.has_text(texts.get(operand.span(row))))
+    } else {
+        truths(states, rows, |row| matcher.has_number(operand.number(row)))
+    }
+}
+
+/// Whether each text is like the pattern of its row. A bad pattern is an error.
+pub(crate) fn like(
+    [text, pattern]: [Operand<'_>; 2],
+    escape: Option<char>,
+    rows: usize,
+    texts: Texts<'_>,
+) -> Column {
+    checked(combine(text, pattern), rows, Type::Bool, |row| {
+        let pattern = Pattern::new(characters(texts.get(pattern.span(row))), escape).ok()?;
+        Some(i128::from(pattern.matches(texts.get(text.span(row)))))
+    })
+}
+
+/// The bytes of a text from one place to another.
+fn within(text: Span, start: usize, end: usize) -> Span {
+    (text.0 + start as u32, text.0 + end as u32)
+}
+
+/// What a group of the first match holds, or the empty text.
+pub(crate) fn extract(
+    text: Operand<'_>,
+    matcher: Option<&Matcher>,
+    group: usize,
+    rows: usize,
+    texts: Texts<'_>,
+) -> Result<Column, Full> {
+    let Some(Matcher::Regex(regex)) = matcher else {
+        return Ok(errors(text, rows, Values::Texts(vec![(0, 0); rows])));
+    };
+    let mut places = regex.capture_locations();
+    spans(&[text], rows, |row| {
+        let span = text.span(row);
+        let found = regex.captures_read(&mut places, characters(texts.get(span)));
+        let (start, end) = found.and_then(|_| places.get(group)).unwrap_or_default();
+        Ok(within(span, start, end))
+    })
+}
+
+/// Replaces the first match of a regular expression, or all matches.
+pub(crate) fn replace(
+    [text, _, replacement]: [Operand<'_>; 3],
+    matcher: Option<&Matcher>,
+    all: bool,
+    rows: usize,
+    arena: &mut StringArena<'_>,
+) -> Result<Column, Full> {
+    let Some(Matcher::Regex(regex)) = matcher else {
+        return Ok(errors(text, rows, Values::Texts(vec![(0, 0); rows])));
+    };
+    spans(&[text, replacement], rows, |row| {
+        let span = text.span(row);
+        let (text, replacement) = (arena.get(span), arena.get(replacement.span(row)));
+        let mut done = None;
+        for groups in regex.captures_iter(characters(text)).take(if all { usize::MAX } else { 1 }) {
+            let whole = groups.get_match();
+            arena.push(&text[done.unwrap_or(0)..whole.start()])?;
+            expand(replacement, &groups, arena)?;
+            done = Some(whole.end());
+        }
+        let Some(done) = done else { return Ok(span) };
+        arena.push(&text[done..])?;
+        Ok(arena.close())
+    })
+}
+
+/// Writes a replacement, in which `\1` to `\9` are groups, `\0` and `\&` the match, and `\\` a backslash.
+fn expand(mut rest: &[u8], groups: &Captures<'_>, arena: &mut StringArena<'_>) -> Result<(), Full> {
+    let group = |number: u8| groups.get(number.into()).map_or("", |of| of.as_str()).as_bytes();
+    loop {
+        let (written, after) = match rest {
+            [] => return Ok(()),
+            [b'\\', digit @ b'0'..=b'9', after @ ..] => (group(digit - b'0'), after),
+            [b'\\', b'&', after @ ..] => (group(0), after),
+            [b'\\', b'\\', after @ ..] | [_, after @ ..] => (&rest[..1], after),
+        };
+        arena.push(written)?;
+        rest = after;
+    }
+}
+
+/// Whether the first text has the second at an end, or anywhere.
+pub(crate) fn has(
+    side: Side,
+    [text, part]: [Operand<'_>; 2],
+    rows: usize,
+    texts: Texts<'_>,
+) -> Column {
+    truths(combine(text, part), rows, |row| {
+        let (text, part) = (texts.get(text.span(row)), texts.get(part.span(row)));
+        match side {
+            Side::Start => text.starts_with(part),
+            Side::End => text.ends_with(part),
+            Side::Both => memmem::find(text, part).is_some(),
+        }
+    })
+}
+
+/// The number of the character at which the first text has the second, or 0.
+pub(crate) fn position([text, part]: [Operand<'_>; 2], rows: usize, texts: Texts<'_>) -> Column {
+    checked(combine(text, part), rows, Type::Int, |row| {
+        let text = texts.get(text.span(row));
+        let place = memmem::find(text, texts.get(part.span(row)));
+        Some(place.map_or(0, |place| count(&text[..place]) as i128 + 1))
+    })
+}
+
+/// A part between separators, counted from 1, or from the end if the number is negative; 0 is an error. An empty
+/// separator has no place.
+pub(crate) fn split_part(
+    operands: [Operand<'_>; 3],
+    rows: usize,
+    texts: Texts<'_>,
+) -> Result<Column, Full> {
+    let [text, separator, number] = operands;
+    let mut parts = Vec::new();
+    let column = spans(&operands, rows, |row| {
+        let span = text.span(row);
+        let (text, separator) = (texts.get(span), texts.get(separator.span(row)));
+        let mut start = 0;
+        parts.clear();
+        for place in memmem::find_iter(text, separator).take_while(|_| !separator.is_empty()) {
+            parts.push(within(span, start, place));
+            start = place + separator.len();
+        }
+        parts.push(within(span, start, text.len()));
+        let index = match number.narrow(row) {
+            number if number < 0 => parts.len() as i64 + number,
+            number => number - 1,
+        };
+        let part = usize::try_from(index).ok().and_then(|index| parts.get(index));
+        Ok(part.copied().unwrap_or_default())
+    })?;
+    Ok(fail_where(column, rows, |row| number.narrow(row) == 0))
+}

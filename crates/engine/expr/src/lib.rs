@@ -1,0 +1,47 @@
+//! Expressions: compiled once per plan into typed nodes, evaluated a batch at a time.
+//!
+//! The expressions of all queries over a table share one list of nodes, without duplicates of equal
+//! subexpressions; a node comes after its operands. SQL's three-valued logic holds. An arithmetic
+//! error (a result beyond 64 bits or 38 digits, a division by zero) is a fourth state of a row's value: it
+//! passes through every operation, except an `and` with a false operand or an `or` with a true one.
+
+#![expect(missing_docs, reason = "inside the engine, an item whose name says it all has none")]
+
+mod aggregate;
+mod apply;
+mod arena;
+mod call;
+mod case;
+mod compile;
+mod constant;
+mod dialect;
+mod eval;
+mod floats;
+pub mod fuel;
+mod function;
+mod functions;
+mod kernels;
+mod matcher;
+mod numbers;
+mod parse;
+mod pattern;
+mod program;
+mod rewrite;
+mod shown;
+pub mod suggestion;
+mod time_pattern;
+mod unit;
+
+pub use aggregate::{
+    Aggregate, AggregateKind, Nearest, Outcome, Rank, RowOrder, Selection, Spread, State,
+    parse_aggregate,
+};
+pub use compile::casts::spelling_of;
+pub use compile::times::BIN_ORIGIN;
+pub use compile::{Compiled, Compiler, Names};
+pub use dialect::Metered;
+pub use eval::Evaluation;
+pub use function::{Function, Unit};
+pub use parse::is_operator;
+pub use parse::parse_sql;
+pub use program::{Arithmetic, Comparison, DatePart, NodeId, Op, Program};

@@ -1,0 +1,15 @@
+//! The schema of a table of files: its pattern, its columns, and how the files spell them.
+
+mod discovered;
+pub mod document;
+mod files;
+mod layout;
+mod pattern;
+pub mod tables;
+
+pub use discovered::FileTable;
+pub use document::PlanError;
+pub use files::{Compression, FileOptions, Format};
+pub use layout::{Filler, HeaderError, Layout};
+pub use pattern::FilePattern;
+pub use tables::{ColumnSchema, TableSchema};

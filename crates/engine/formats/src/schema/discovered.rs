@@ -1,0 +1,72 @@
+//! The schema of a file pattern that SQL names. Its columns were found in the files, so any of them may be needed.
+
+use serde::{Deserialize, Serialize};
+use toml::de::DeTable;
+
+use super::document::{PlanError, Source, Table};
+use super::files::{self, FileOptions};
+use super::tables::{self, TableSchema};
+
+/// The files of a pattern, described like a table of a TOML plan.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct FileTable {
+    /// The pattern below the dataset's folder.
+    pub pattern: String,
+    /// Keys that say how the files are read, such as `delimiter`.
+    pub options: toml::Table,
+    /// All columns in the order of the files. The value is a type such as `"decimal(2)?"`, or a table with `type`,
+    /// `format`, `zone` and `guessed`. A value that a guessed type would change, such as `007`, does not fit.
+    pub columns: Vec<(String, toml::Value)>,
+    /// About how many rows they have. It only guides the order of joins.
+    pub rows: u64,
+}
+
+impl FileTable {
+    /// Most columns of a pattern.
+    pub const COLUMNS: usize = 1_024;
+
+    /// The table with the columns at these positions, in this order. Its name is the pattern in single quotes.
+    ///
+    /// # Errors
+    /// A sentence that says what is wrong with the pattern, an option or the type of a needed column.
+    pub fn schema(&self, needed: &[usize]) -> Result<TableSchema, String> {
+        let name = format!("'{}'", self.pattern);
+        tables::check_pattern(&self.pattern)?;
+        if self.columns.len() > Self::COLUMNS {
+            let (count, most) = (self.columns.len(), Self::COLUMNS);
+            return Err(format!("{name} has {count} columns, and a table has at most {most}"));
+        }
+        let options = read(&self.options, "--read", |options| {
+            options.only(&files::KEYS)?;
+            FileOptions::parse(options, None, None)
+        });
+        let mut files = options.map_err(|message| format!("{name}: {message}"))?;
+        let mut columns = Vec::with_capacity(needed.len());
+        for at in needed {
+            let (column, ty) =
+                self.columns.get(*at).ok_or_else(|| format!("{name} has no column {at}"))?;
+            let entry = toml::Table::from_iter([("type".to_owned(), ty.clone())]);
+            let parsed = read(&entry, "the column", |entry| {
+                let keys = ["type", "format", "zone", "guessed"];
+                tables::column(column.clone(), &entry.required("type")?, &keys)
+            });
+            columns.push(parsed.map_err(|why| format!("{name}: column '{column}': {why}"))?);
+        }
+        files
+            .units
+            .retain(|(unit, _)| columns.iter().any(|of| of.name == *unit && of.is_numeric()));
+        files.discovered = Some(self.columns.iter().map(|(name, _)| name.clone()).collect());
+        Ok(TableSchema { name, pattern: self.pattern.clone(), columns, files })
+    }
+}
+
+/// Hands keys to a parser of plans. Errors call them `name`.
+fn read<T>(
+    keys: &toml::Table,
+    name: &str,
+    parse: impl FnOnce(&Table<'_>) -> Result<T, PlanError>,
+) -> Result<T, String> {
+    let text = toml::to_string(keys).map_err(|error| error.to_string())?;
+    let document = DeTable::parse(&text).map_err(|error| error.message().to_owned())?;
+    parse(&Table::named(Source(&text), name, &document)).map_err(|error| error.message)
+}

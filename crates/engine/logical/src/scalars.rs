@@ -1,0 +1,119 @@
+//! The columns and expressions of a logical plan.
+
+use std::collections::BTreeSet;
+
+use cortado_expr::{Comparison, Function, NodeId, Op, Program, fuel};
+use cortado_types::{ColumnType, Type};
+
+/// A column of a logical plan.
+pub type ColumnId = usize;
+
+/// All expressions of a plan are nodes of one program, in which [`Op::Column`] holds a [`ColumnId`]. Equal expressions
+/// are one node. Every column can be null, since an outer join may be above it.
+#[derive(Clone, Debug, Default)]
+pub struct Scalars {
+    pub program: Program,
+    /// By id: a name for messages, and the type.
+    columns: Vec<(String, Type)>,
+}
+
+impl Scalars {
+    /// Adds a column.
+    pub fn declare(&mut self, name: impl Into<String>, ty: Type) -> ColumnId {
+        let name = name.into();
+        fuel::spend(8 + name.len() / 2);
+        self.columns.push((name, ty));
+        self.columns.len() - 1
+    }
+
+    pub fn name(&self, column: ColumnId) -> &str {
+        &self.columns[column].0
+    }
+
+    pub fn column_type(&self, column: ColumnId) -> Type {
+        self.columns[column].1
+    }
+
+    /// The node that reads a column.
+    pub fn read(&mut self, column: ColumnId) -> NodeId {
+        self.program.column(column, ColumnType { ty: self.columns[column].1, nullable: true })
+    }
+
+    /// Columns that a projection passes on.
+    pub fn passed(
+        &mut self,
+        columns: impl IntoIterator<Item = ColumnId>,
+    ) -> Vec<(ColumnId, NodeId)> {
+        columns.into_iter().map(|column| (column, self.read(column))).collect()
+    }
+
+    pub fn ty(&self, node: NodeId) -> Type {
+        self.program.ty(node).ty
+    }
+
+    pub fn op(&self, node: NodeId) -> &Op {
+        &self.program.nodes[node].op
+    }
+
+    /// Whether there may be a row for which it can't be computed.
+    pub fn is_fallible(&self, node: NodeId) -> bool {
+        self.program.nodes[node].fallible
+    }
+
+    /// The column, if the node does nothing but read one.
+    pub fn as_column(&self, node: NodeId) -> Option<ColumnId> {
+        if let Op::Column(column) = self.op(node) { Some(*column) } else { None }
+    }
+
+    /// The columns that these expressions read.
+    pub fn columns_of(&self, nodes: impl IntoIterator<Item = NodeId>) -> BTreeSet<ColumnId> {
+        self.program.below(nodes).into_iter().filter_map(|node| self.as_column(node)).collect()
+    }
+
+    /// Adds a condition.
+    pub fn logic(&mut self, op: Op) -> NodeId {
+        self.program.apply(op, Type::Bool)
+    }
+
+    /// The value where the condition holds, and null elsewhere.
+    pub fn only_if(&mut self, condition: NodeId, value: NodeId) -> NodeId {
+        let ty = self.ty(value);
+        let null = self.program.apply(Op::Null, ty);
+        self.program.apply(Op::Call(Function::If, [condition, value, null].into()), ty)
+    }
+
+    /// A range with all numbers of a column for which a condition holds, cut to 64 bits.
+    pub fn range(&self, condition: NodeId) -> Option<(ColumnId, (i64, i64))> {
+        let Op::Compare(comparison, left, right) = *self.op(condition) else { return None };
+        let (column, number, is_left) = match (self.op(left), self.op(right)) {
+            (Op::Column(column), Op::Number(number)) => (*column, *number, true),
+            (Op::Number(number), Op::Column(column)) => (*column, *number, false),
+            _ => return None,
+        };
+        let moved =
+            |by: i128| number.saturating_add(by).clamp(i64::MIN.into(), i64::MAX.into()) as i64;
+        let gap = i128::from(matches!(comparison, Comparison::Less | Comparison::Greater));
+        let is_below = matches!(comparison, Comparison::Less | Comparison::LessEqual) == is_left;
+        match comparison {
+            Comparison::NotEqual => None,
+            Comparison::Equal => Some((column, (moved(0), moved(0)))),
+            _ if is_below => Some((column, (i64::MIN, moved(-gap)))),
+            _ => Some((column, (moved(gap), i64::MAX))),
+        }
+    }
+
+    /// The conditions that `and` combines to this one.
+    pub fn conjuncts(&self, node: NodeId) -> Vec<NodeId> {
+        // Nodes are shared, so there may be exponentially many paths to one.
+        let (mut open, mut seen, mut found) = (vec![node], BTreeSet::new(), Vec::new());
+        while let Some(node) = open.pop() {
+            fuel::spend(2);
+            match *self.op(node) {
+                _ if !seen.insert(node) => {}
+                Op::And(left, right) => open.extend([right, left]),
+                _ => found.push(node),
+            }
+        }
+        found
+    }
+}

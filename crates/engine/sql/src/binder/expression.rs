@@ -1,0 +1,219 @@
+//! Binds the expressions of one `SELECT`. The compiler does the work, and asks here for columns, aggregates, window
+//! functions and subqueries. Each of the last three becomes a column, which an operator below the expression makes.
+
+use std::collections::BTreeSet;
+use std::mem;
+
+use cortado_expr::{Compiler, Names, NodeId, Op, Program};
+use cortado_logical::ColumnId;
+use cortado_types::Type;
+use sqlparser::ast::{Expr, Ident, NamedWindowDefinition, Spanned};
+
+use super::Binder;
+use super::error::{Binding, unsupported, wrong};
+use super::grouping::{Grouping, Joined};
+use super::scope::{Env, Read, Scope, matching};
+use super::windowing::Windows;
+use crate::{Place, SqlError, Unprepared};
+
+/// Where an expression stands, and what it may have.
+#[derive(Clone, Copy)]
+pub(super) struct Clause {
+    pub(super) name: &'static str,
+    pub(super) has_aggregates: bool,
+    pub(super) has_windows: bool,
+}
+
+impl Clause {
+    /// One over single rows.
+    pub(super) const fn rows(name: &'static str) -> Self {
+        Self { name, has_aggregates: false, has_windows: false }
+    }
+
+    /// One over groups.
+    pub(super) const fn groups(name: &'static str) -> Self {
+        Self { name, has_aggregates: true, has_windows: false }
+    }
+
+    /// One over the rows of the result.
+    pub(super) const fn results(name: &'static str) -> Self {
+        Self { name, has_aggregates: true, has_windows: true }
+    }
+}
+
+/// The state of one `SELECT`.
+pub(super) struct Block<'b, 'c> {
+    pub(super) binder: &'b mut Binder<'c>,
+    pub(super) scope: &'b Scope,
+    pub(super) outer: &'b Env<'b>,
+    pub(super) clause: Clause,
+    /// The selected expressions with names that the current expression can use.
+    pub(super) aliases: &'b [(&'b Ident, &'b Expr)],
+    pub(super) named_windows: &'b [NamedWindowDefinition],
+    /// The columns that the keys of `GROUP BY` read, once they are known. An alias hides any other column.
+    pub(super) grouped: Option<BTreeSet<ColumnId>>,
+    /// For the subqueries that were bound since they were last taken.
+    pub(super) joins: Vec<Joined>,
+    pub(super) grouping: Grouping,
+    pub(super) windows: Windows,
+    /// For the subqueries in window functions.
+    pub(super) window_joins: Vec<Joined>,
+    /// The number of calls of aggregates and window functions.
+    pub(super) calls: usize,
+    /// The columns that are named where only keys may be, if there are groups.
+    pub(super) bare: Vec<Read>,
+    /// What went wrong below the compiler, whose errors are only texts.
+    failure: Option<Unprepared>,
+    failed_at: Option<Place>,
+}
+
+impl<'b, 'c> Block<'b, 'c> {
+    pub(super) fn new(
+        binder: &'b mut Binder<'c>,
+        scope: &'b Scope,
+        outer: &'b Env<'b>,
+        clause: &'static str,
+    ) -> Self {
+        Self {
+            binder,
+            scope,
+            outer,
+            clause: Clause::rows(clause),
+            aliases: &[],
+            named_windows: &[],
+            grouped: None,
+            joins: Vec::new(),
+            grouping: Grouping::default(),
+            windows: Windows::default(),
+            window_joins: Vec::new(),
+            calls: 0,
+            bare: Vec::new(),
+            failure: None,
+            failed_at: None,
+        }
+    }
+
+    pub(super) fn value(&mut self, expr: &Expr) -> Binding<NodeId> {
+        let mut program = mem::take(&mut self.binder.plan.scalars.program);
+        let names: Option<&mut dyn Names> = Some(self);
+        let node =
+            Compiler { table: "", columns: &[], program: &mut program, names }.expression(expr);
+        self.binder.plan.scalars.program = program;
+        let (failure, place) = (self.failure.take(), self.failed_at.take());
+        node.map_err(|message| failure.unwrap_or_else(|| SqlError::new(message, place).into()))
+    }
+
+    pub(super) fn condition(&mut self, expr: &Expr) -> Binding<NodeId> {
+        let node = self.value(expr)?;
+        let node = self.binder.typed(node, Type::Bool);
+        match self.binder.ty(node) {
+            Type::Bool => Ok(node),
+            ty => Err(wrong(format!("'{expr}' is {ty:#}; expected a condition"), expr.span())),
+        }
+    }
+
+    /// A constant whole number, or null.
+    pub(super) fn whole(&mut self, expr: &Expr) -> Binding<Option<i64>> {
+        let node = self.value(expr)?;
+        match (self.binder.plan.scalars.op(node), self.binder.ty(node)) {
+            (Op::Null, _) => Ok(None),
+            (Op::Number(value), Type::Int) => Ok(i64::try_from(*value).ok()),
+            _ => Err(wrong(format!("'{expr}' is no constant whole number"), expr.span())),
+        }
+    }
+
+    /// A constant number of rows, or null.
+    pub(super) fn count(&mut self, expr: &Expr) -> Binding<Option<u64>> {
+        let count = self.whole(expr)?.map(u64::try_from).transpose();
+        count.map_err(|_| wrong(format!("'{expr}' must not be negative"), expr.span()))
+    }
+
+    /// A constant number that is at least `least`.
+    pub(super) fn at_least(&mut self, least: i64, expr: &Expr) -> Binding<i64> {
+        let number = self.whole(expr)?.filter(|number| *number >= least);
+        number.ok_or_else(|| wrong(format!("'{expr}' must be at least {least}"), expr.span()))
+    }
+
+    /// Binds a part in another clause, and gives the joins of its subqueries.
+    pub(super) fn within<T>(
+        &mut self,
+        clause: Clause,
+        bind: impl FnOnce(&mut Self) -> Binding<T>,
+    ) -> Binding<(T, Vec<Joined>)> {
+        let (outer, joins) = (mem::replace(&mut self.clause, clause), mem::take(&mut self.joins));
+        let bound = bind(self)?;
+        self.clause = outer;
+        Ok((bound, mem::replace(&mut self.joins, joins)))
+    }
+
+    pub(super) fn read(&mut self, read: Read) -> NodeId {
+        self.binder.reads.push(read);
+        if self.clause.has_aggregates {
+            self.bare.push(read);
+        }
+        self.binder.read(read.column)
+    }
+
+    /// A column of this query, or else one of a query around it, or else an alias.
+    fn column(&mut self, table: Option<&Ident>, name: &Ident) -> Binding<NodeId> {
+        let env = Env::Tables(self.scope, self.outer);
+        let (found, all) = (env.find(table, name), self.aliases);
+        let is_lost = |column: &ColumnId| {
+            self.clause.has_aggregates
+                && self.grouped.as_ref().is_some_and(|grouped| !grouped.contains(column))
+                && self.scope.0.iter().any(|entry| entry.id == *column)
+        };
+        if table.is_none() && found.as_ref().is_ok_and(|found| found.as_ref().is_none_or(is_lost)) {
+            match matching(name, all.iter().enumerate(), |(_, (alias, _))| &alias.value)[..] {
+                [] => {}
+                [(at, (_, expr))] => {
+                    self.aliases = &all[..at];
+                    let node = self.value(expr);
+                    self.aliases = all;
+                    return node;
+                }
+                _ => return Err(wrong(format!("alias '{}' is ambiguous", name.value), name.span)),
+            }
+        }
+        let column = found?.ok_or_else(|| env.lacks(table, name))?;
+        Ok(self.read(Read { column, at: table.unwrap_or(name).span }))
+    }
+
+    /// The node of an expression that the compiler can't make.
+    fn own(&mut self, expr: &Expr) -> Binding<Option<NodeId>> {
+        self.binder.used.terms += 1;
+        self.binder.check_limits(sqlparser::tokenizer::Span::empty())?;
+        let construct = match expr {
+            Expr::Identifier(name) => return self.column(None, name).map(Some),
+            Expr::CompoundIdentifier(parts) => match &parts[..] {
+                [table, name] => return self.column(Some(table), name).map(Some),
+                _ => "a name with more than two parts",
+            },
+            Expr::Function(function) => return self.call(function),
+            Expr::GroupingSets(_) => "GROUPING SETS",
+            Expr::Cube(_) => "CUBE",
+            Expr::Rollup(_) => "ROLLUP",
+            _ => return self.subquery(expr),
+        };
+        Err(unsupported(construct, expr.span()))
+    }
+}
+
+impl Names for Block<'_, '_> {
+    fn resolve(&mut self, program: &mut Program, expr: &Expr) -> Result<Option<NodeId>, String> {
+        mem::swap(program, &mut self.binder.plan.scalars.program);
+        let node = self.own(expr);
+        mem::swap(program, &mut self.binder.plan.scalars.program);
+        node.map_err(|failure| self.failure.insert(failure).to_string())
+    }
+
+    fn functions(&self) -> Vec<&'static str> {
+        Self::function_names().collect()
+    }
+
+    fn failed(&mut self, expr: &Expr) {
+        if self.failure.is_none() && self.failed_at.is_none() {
+            self.failed_at = Place::of(expr.span().start);
+        }
+    }
+}

@@ -1,0 +1,421 @@
+//! Binds a `FROM` clause: files, tables, subqueries and joins.
+
+use cortado_expr::{Comparison, NodeId, Op, fuel};
+use cortado_logical::{ColumnId, Files, JoinKind, Relation, Table, ViewTable};
+use cortado_types::{ColumnType, Type};
+use sqlparser::ast::{
+    Expr, Ident, Join, JoinConstraint, JoinOperator, Spanned, TableAlias, TableFactor,
+    TableWithJoins,
+};
+use sqlparser::tokenizer::Span;
+
+use super::Binder;
+use super::call::simple_name;
+use super::error::{Binding, refuse, unknown, unsupported, wrong};
+use super::expression::Block;
+use super::grouping::Joined;
+use super::hop::Hop;
+use super::scope::{Entry, Env, Read, Rows, Scope, depends, matching};
+use crate::syntax::catalog_key;
+use crate::{Catalog, Unprepared};
+
+/// A `FROM` clause, or a part of one.
+pub(super) struct Source {
+    pub(super) relation: Relation,
+    pub(super) scope: Scope,
+}
+
+impl Source {
+    fn of(rows: Rows) -> Self {
+        Self { scope: Scope::of_columns(&rows.columns), relation: rows.cut().relation }
+    }
+
+    fn named(mut self, table: &str) -> Self {
+        self.scope.0.retain(|entry| !entry.is_merged);
+        fuel::spend(self.scope.0.len() * (1 + table.len() / 4));
+        if !fuel::is_spent() {
+            self.scope.0.iter_mut().for_each(|entry| table.clone_into(&mut entry.table));
+        }
+        self
+    }
+
+    fn aliased(self, alias: Option<&TableAlias>) -> Binding<Self> {
+        let Some(TableAlias { explicit: _, name, columns, at }) = alias else { return Ok(self) };
+        let typed = columns.iter().any(|column| column.data_type.is_some());
+        refuse(&[(at.is_some(), "AT"), (typed, "a type in an alias")], || name.span)?;
+        let mut source = self.named(&name.value);
+        let (has, named) = (source.scope.0.len(), columns.len());
+        if named > has {
+            let message = format!("'{}' has {has} columns, but {named} are named", name.value);
+            return Err(wrong(message, name.span));
+        }
+        for (entry, column) in source.scope.0.iter_mut().zip(columns) {
+            entry.name.clone_from(&column.name.value);
+        }
+        Ok(source)
+    }
+}
+
+impl Binder<'_> {
+    pub(super) fn sources(&mut self, list: &[TableWithJoins], env: &Env<'_>) -> Binding<Source> {
+        let Some((first, others)) = list.split_first() else {
+            return Ok(Source { relation: Relation::unit(), scope: Scope::default() });
+        };
+        let mut all = self.joins(first, env, env)?;
+        for tables in others {
+            let start = self.reads.len();
+            let next = self.joins(tables, env, &Env::Tables(&all.scope, env))?;
+            let reads = self.reads[start..].to_vec();
+            let joined = Joined::new(JoinKind::Inner, next.relation, reads);
+            all.relation = joined.onto(all.relation);
+            all.scope.0.extend(next.scope.0);
+        }
+        Ok(all)
+    }
+
+    /// `lateral` is what a `LATERAL` subquery can name.
+    fn joins(
+        &mut self,
+        tables: &TableWithJoins,
+        env: &Env<'_>,
+        lateral: &Env<'_>,
+    ) -> Binding<Source> {
+        let mut left = self.factor(&tables.relation, env, lateral)?;
+        for join in &tables.joins {
+            let start = self.reads.len();
+            let right = self.factor(&join.relation, env, &Env::Tables(&left.scope, lateral))?;
+            let reads = self.reads[start..].to_vec();
+            left = self.join([left, right], reads, join, env)?;
+        }
+        Ok(left)
+    }
+
+    fn factor(&mut self, factor: &TableFactor, env: &Env<'_>, beside: &Env<'_>) -> Binding<Source> {
+        self.check_limits(sqlparser::tokenizer::Span::empty())?;
+        let construct = match factor {
+            TableFactor::Table {
+                name,
+                alias,
+                args,
+                with_hints,
+                version,
+                with_ordinality,
+                partitions,
+                json_path,
+                sample,
+                index_hints,
+            } if args.is_none() || name.to_string().eq_ignore_ascii_case("hop") => {
+                let extras = [
+                    (!with_hints.is_empty() || !index_hints.is_empty(), "a hint for a table"),
+                    (version.is_some(), "a version of a table"),
+                    (*with_ordinality, "WITH ORDINALITY"),
+                    (!partitions.is_empty(), "PARTITION"),
+                    (json_path.is_some(), "a JSON path"),
+                    (sample.is_some(), "TABLESAMPLE"),
+                ];
+                refuse(&extras, || name.span())?;
+                let Some(name) = simple_name(name) else {
+                    let message = format!("{name} is no table; write files in quotes: '{name}'");
+                    return Err(wrong(message, name.span()));
+                };
+                let Some(args) = args else {
+                    return self.table(name, env)?.aliased(alias.as_ref());
+                };
+                let hop = Hop::of(args, name.span)?;
+                if self.parameters.contains(&hop.table.span) {
+                    return Err(wrong("a parameter can't name the files of hop", hop.table.span));
+                }
+                let Source { relation, mut scope } = self.table(&hop.table, env)?;
+                return Source { relation: self.hop(&hop, relation, &mut scope)?, scope }
+                    .aliased(alias.as_ref());
+            }
+            TableFactor::Derived { lateral, subquery, alias, sample: None } => {
+                let rows = self.query(subquery, if *lateral { beside } else { env })?;
+                return Source::of(rows).aliased(alias.as_ref());
+            }
+            TableFactor::NestedJoin { table_with_joins, alias } => {
+                return self.joins(table_with_joins, env, beside)?.aliased(alias.as_ref());
+            }
+            TableFactor::Table { name, .. } | TableFactor::Function { name, .. } => {
+                let message = format!(
+                    "the table function {name} is not supported; files are read with FROM 'folder/*.csv'"
+                );
+                return Err(wrong(message, name.span()));
+            }
+            TableFactor::Derived { .. } => "TABLESAMPLE",
+            TableFactor::TableFunction { .. } => "TABLE(…)",
+            TableFactor::UNNEST { .. } => "UNNEST",
+            TableFactor::JsonTable { .. } => "JSON_TABLE",
+            TableFactor::OpenJsonTable { .. } => "OPENJSON",
+            TableFactor::Pivot { .. } => "PIVOT",
+            TableFactor::Unpivot { .. } | TableFactor::UnpivotExpr { .. } => "UNPIVOT",
+            TableFactor::MatchRecognize { .. } => "MATCH_RECOGNIZE",
+            TableFactor::XmlTable { .. } => "XMLTABLE",
+            TableFactor::SemanticView { .. } => "SEMANTIC_VIEW",
+        };
+        Err(unsupported(construct, factor.span()))
+    }
+
+    fn table(&mut self, name: &Ident, env: &Env<'_>) -> Binding<Source> {
+        let is_pattern = name.quote_style == Some('\'');
+        let key = name.value.to_lowercase();
+        let named = env.queries().find(|(query, _)| query.alias.name.value.to_lowercase() == key);
+        if let Some((query, env)) = named.filter(|_| !is_pattern) {
+            return Source::of(self.query(&query.query, &env)?).aliased(Some(&query.alias));
+        }
+        self.used.scans += 1;
+        self.check_limits(name.span)?;
+        if is_pattern {
+            return self.files(name);
+        }
+        let key = catalog_key(&name.value);
+        let Catalog { stored, streams, views, .. } = self.catalog;
+        let found = stored.get(&key).cloned().map(Table::Stored);
+        let found = found.or_else(|| streams.get(&key).cloned().map(Table::Stream));
+        let Some(found) = found.or_else(|| views.get(&key).cloned().map(Table::View)) else {
+            let queries = env.queries().map(|(query, _)| &query.alias.name.value);
+            let known: Vec<_> = queries
+                .chain(stored.keys())
+                .chain(streams.keys())
+                .chain(views.keys())
+                .map(|of| &**of)
+                .collect();
+            return Err(match unknown("table", &name.value, &known, name.span) {
+                Unprepared::Wrong(error) => Unprepared::NeedsTable(key, error),
+                other => other,
+            });
+        };
+        let tables = &mut self.plan.tables;
+        let table = tables.iter().position(|of| *of == found).unwrap_or_else(|| {
+            tables.push(found.clone());
+            tables.len() - 1
+        });
+        if let Table::View(view @ ViewTable { file: Some(file), .. }) = &found {
+            return Ok(self
+                .view_in_file(view, &Ident::with_span(name.span, file))?
+                .named(&name.value));
+        }
+        let (scope, columns) = self.scan(found.fields().iter().map(|of| (&of.name, of.ty)));
+        Ok(Source { relation: Relation::Stored { table, columns }, scope }.named(&name.value))
+    }
+
+    /// The rows of a file, with the names and types of a view's columns.
+    fn view_in_file(&mut self, view: &ViewTable, file: &Ident) -> Binding<Source> {
+        let (Source { relation, scope }, mut values) = (self.files(file)?, Vec::new());
+        for (entry, column) in scope.0.iter().zip(&view.columns) {
+            let node = self.read(entry.id);
+            values.push((
+                column.name.clone(),
+                self.converted(node, column.ty).map_err(|why| wrong(why, file.span))?,
+            ));
+        }
+        Ok(Source::of(self.projected(Rows::new(relation, Vec::new()), values)))
+    }
+
+    fn files(&mut self, pattern: &Ident) -> Binding<Source> {
+        let name = &pattern.value;
+        let files = self.catalog.files.get(name);
+        let files = files.ok_or_else(|| Unprepared::NeedsFiles(name.clone()))?;
+        let mut typed = Vec::new();
+        for (column, value) in &files.columns {
+            let ty = value.get("type").unwrap_or(value).as_str().and_then(ColumnType::parse);
+            let fail =
+                || wrong(format!("column '{column}' has no known type: {value}"), pattern.span);
+            typed.push((column, ty.ok_or_else(fail)?.0.ty));
+        }
+        let tables = &mut self.plan.files;
+        let table = tables.iter().position(|of| of.name == *name).unwrap_or_else(|| {
+            tables.push(Files { name: name.clone(), rows: files.rows });
+            tables.len() - 1
+        });
+        let (scope, columns) = self.scan(typed.into_iter());
+        // `stores.csv` and `stores/*.csv` are both called `stores`.
+        let mut stems = name.rsplit('/').filter_map(|part| part.split('.').next());
+        let stem = stems.find(|stem| !stem.contains(['*', '?', '[', '{'])).unwrap_or_default();
+        Ok(Source { relation: Relation::Files { table, columns }, scope }.named(stem))
+    }
+
+    fn scan<'n>(
+        &mut self,
+        columns: impl Iterator<Item = (&'n String, Type)>,
+    ) -> (Scope, Vec<(ColumnId, usize)>) {
+        let entries =
+            columns.map(|(name, ty)| Entry::new(name, self.plan.scalars.declare(name, ty)));
+        let scope = Scope(entries.collect());
+        let places = scope.0.iter().map(|entry| entry.id).zip(0..).collect();
+        (scope, places)
+    }
+
+    /// `reads` are those of the right side.
+    fn join(
+        &mut self,
+        [mut left, mut right]: [Source; 2],
+        reads: Vec<Read>,
+        join: &Join,
+        env: &Env<'_>,
+    ) -> Binding<Source> {
+        let at = || join.relation.span();
+        let (kind, is_swapped, constraint) = kind_of(join)?;
+        let is_lateral = (is_swapped || kind == JoinKind::Full) && depends(&reads, &left.relation);
+        refuse(&[(is_lateral, "LATERAL in a right or full join")], at)?;
+        let shared = shared_columns(constraint, &left.scope, &right.scope, at)?;
+        let mut scope = Scope([&left.scope.0[..], &right.scope.0].concat());
+        let (mut conditions, mut above) = (Vec::new(), None);
+        for (name, [l, r]) in &shared {
+            let (l, r) = (self.read(*l), self.read(*r));
+            let equal = self.compiler().compare(Comparison::Equal, l, r);
+            conditions.push(equal.map_err(|why| wrong(format!("column '{name}': {why}"), at()))?);
+        }
+        if let JoinConstraint::On(on) = constraint {
+            let mut block = Block::new(self, &scope, env, "ON");
+            if kind == JoinKind::Inner {
+                let mut on = block.conditions(Some(on))?;
+                conditions = std::mem::take(&mut on.plain);
+                above = Some(on);
+            } else {
+                conditions =
+                    block.match_conditions(on, [&mut left.relation, &mut right.relation])?;
+            }
+        }
+        if !kind.has_pairs() {
+            scope = left.scope;
+        }
+        let (kept, other) = if is_swapped {
+            (right.relation, left.relation)
+        } else {
+            (left.relation, right.relation)
+        };
+        let mut relation = Joined { kind, right: other, conditions, reads }.onto(kept);
+        if let Some(above) = above {
+            relation = above.apply(relation);
+        }
+        let mut source = Source { relation, scope };
+        if kind.has_pairs() {
+            let side = (kind != JoinKind::Full).then_some(usize::from(is_swapped));
+            self.merge(&mut source, &shared, side).map_err(|why| wrong(why, at()))?;
+        }
+        Ok(source)
+    }
+
+    /// Puts one column first for each pair of `USING`: that of this side, or whichever is not null.
+    fn merge(
+        &mut self,
+        source: &mut Source,
+        shared: &[(String, [ColumnId; 2])],
+        side: Option<usize>,
+    ) -> Result<(), String> {
+        let (mut merged, mut computed) = (Vec::new(), Vec::new());
+        for (name, pair) in shared {
+            for entry in &mut source.scope.0 {
+                entry.is_merged |= pair.contains(&entry.id);
+            }
+            if let Some(side) = side {
+                merged.push(Entry::new(name, pair[side]));
+                continue;
+            }
+            let [l, r] = pair.map(|column| self.read(column));
+            let ty = self.common_type(&[l, r])?;
+            let either = Op::Coalesce(self.converted(l, ty)?, self.converted(r, ty)?);
+            let id = self.plan.scalars.declare(name, ty);
+            computed.push((id, self.plan.scalars.program.apply(either, ty)));
+            merged.push(Entry::new(name, id));
+        }
+        if !computed.is_empty() {
+            let passed = self.plan.scalars.passed(source.relation.columns());
+            source.relation = source.relation.take().project([passed, computed].concat());
+        }
+        source.scope.0.splice(..0, merged);
+        Ok(())
+    }
+}
+
+impl Block<'_, '_> {
+    /// The conditions of a join that is not inner. Each subquery is joined to the side that it reads.
+    fn match_conditions(
+        &mut self,
+        on: &Expr,
+        [left, right]: [&mut Relation; 2],
+    ) -> Binding<Vec<NodeId>> {
+        let node = self.condition(on)?;
+        let scalars = &self.binder.plan.scalars;
+        for joined in std::mem::take(&mut self.joins) {
+            let compared = scalars.columns_of(joined.conditions.iter().copied()).into_iter();
+            let compared = compared.map(|column| Read { column, at: Span::empty() });
+            let reads: Vec<_> = compared.chain(joined.reads.iter().copied()).collect();
+            let side = match (depends(&reads, left), depends(&reads, right)) {
+                (_, false) => &mut *left,
+                (false, true) => &mut *right,
+                (true, true) => {
+                    let construct = "a subquery that reads both sides of an outer join";
+                    return Err(unsupported(construct, on.span()));
+                }
+            };
+            *side = joined.onto(side.take());
+        }
+        Ok(scalars.conjuncts(node))
+    }
+}
+
+/// The kind of a join, whether its sides are swapped, and its condition.
+fn kind_of(join: &Join) -> Binding<(JoinKind, bool, &JoinConstraint)> {
+    use JoinOperator as Written;
+    let Join { relation, global, join_operator } = join;
+    let refused = |construct| Err(unsupported(construct, relation.span()));
+    let (kind, is_swapped, constraint) = match join_operator {
+        _ if *global => return refused("GLOBAL JOIN"),
+        Written::CrossJoin(on @ JoinConstraint::None) => return Ok((JoinKind::Inner, false, on)),
+        Written::Join(on) | Written::Inner(on) => (JoinKind::Inner, false, on),
+        Written::Left(on) | Written::LeftOuter(on) => (JoinKind::Left, false, on),
+        Written::Right(on) | Written::RightOuter(on) => (JoinKind::Left, true, on),
+        Written::FullOuter(on) => (JoinKind::Full, false, on),
+        Written::Semi(on) | Written::LeftSemi(on) => (JoinKind::Semi, false, on),
+        Written::Anti(on) | Written::LeftAnti(on) => (JoinKind::Anti, false, on),
+        Written::CrossJoin(_) => return refused("CROSS JOIN with a condition"),
+        Written::RightSemi(_) => return refused("RIGHT SEMI JOIN"),
+        Written::RightAnti(_) => return refused("RIGHT ANTI JOIN"),
+        Written::CrossApply | Written::OuterApply => return refused("APPLY"),
+        Written::AsOf { .. } => return refused("ASOF JOIN"),
+        Written::StraightJoin(_) => return refused("STRAIGHT_JOIN"),
+        Written::ArrayJoin | Written::LeftArrayJoin | Written::InnerArrayJoin => {
+            return refused("ARRAY JOIN");
+        }
+    };
+    if *constraint == JoinConstraint::None {
+        return Err(wrong("JOIN needs ON or USING; CROSS JOIN gives all pairs", relation.span()));
+    }
+    Ok((kind, is_swapped, constraint))
+}
+
+/// The pairs of columns that `USING` or `NATURAL` compares.
+fn shared_columns(
+    constraint: &JoinConstraint,
+    left: &Scope,
+    right: &Scope,
+    at: impl Fn() -> Span,
+) -> Binding<Vec<(String, [ColumnId; 2])>> {
+    let names: Vec<Ident> = match constraint {
+        JoinConstraint::On(_) | JoinConstraint::None => Vec::new(),
+        JoinConstraint::Using(names) => {
+            let names = names.iter().map(|name| {
+                let fail = || unsupported(format!("{name} in USING"), name.span());
+                simple_name(name).cloned().ok_or_else(fail)
+            });
+            names.collect::<Binding<_>>()?
+        }
+        JoinConstraint::Natural => {
+            let at = at();
+            let names = left.of(None).into_iter().map(|entry| Ident::with_span(at, &entry.name));
+            names.filter(|name| !matching(name, right.of(None), |of| &of.name).is_empty()).collect()
+        }
+    };
+    let mut shared: Vec<(String, [ColumnId; 2])> = Vec::new();
+    for name in names {
+        let pair = [left.get(None, &name)?, right.get(None, &name)?];
+        if shared.iter().any(|(_, other)| *other == pair) {
+            return Err(wrong(format!("column '{}' is listed twice", name.value), name.span));
+        }
+        let entry = left.0.iter().find(|entry| entry.id == pair[0]);
+        shared.push((entry.map_or(name.value, |entry| entry.name.clone()), pair));
+    }
+    Ok(shared)
+}

@@ -1,0 +1,206 @@
+//! What the expressions of a `SELECT` need below them: joins with subqueries, and aggregates.
+
+use std::collections::BTreeSet;
+
+use cortado_expr::{Aggregate, AggregateKind, Comparison, NodeId, Op, RowOrder, Selection, fuel};
+use cortado_logical::{ColumnId, Join, JoinKind, Relation, Scalars};
+use cortado_types::{ColumnType, Type};
+use sqlparser::tokenizer::Span;
+
+use super::error::{Binding, wrong};
+use super::scope::{Read, depends};
+use super::windowing::{Windows, result_type};
+
+/// A join whose left side is not known yet.
+pub(super) struct Joined {
+    pub(super) kind: JoinKind,
+    pub(super) right: Relation,
+    pub(super) conditions: Vec<NodeId>,
+    /// The columns that are named inside `right`.
+    pub(super) reads: Vec<Read>,
+}
+
+impl Joined {
+    pub(super) const fn new(kind: JoinKind, right: Relation, reads: Vec<Read>) -> Self {
+        Self { kind, right, conditions: Vec::new(), reads }
+    }
+
+    pub(super) fn onto(self, left: Relation) -> Relation {
+        let Self { kind, right, conditions, reads } = self;
+        let is_dependent = depends(&reads, &left);
+        Relation::Join(Box::new(Join { is_dependent, ..Join::new(kind, left, right, conditions) }))
+    }
+}
+
+pub(super) fn with_joins(relation: Relation, joins: Vec<Joined>) -> Relation {
+    joins.into_iter().fold(relation, |left, joined| joined.onto(left))
+}
+
+/// A clause that filters. The conditions without subqueries come first, and so guard the others.
+#[derive(Default)]
+pub(super) struct Conditions {
+    pub(super) plain: Vec<NodeId>,
+    pub(super) joins: Vec<Joined>,
+    pub(super) late: Vec<NodeId>,
+}
+
+impl Conditions {
+    /// Lets the subqueries guard the plain conditions, too. An equality that may be the key of a join stays.
+    pub(super) fn defer_errors(&mut self, scalars: &mut Scalars) {
+        for node in &mut self.plain {
+            let varies = |side| !scalars.columns_of([side]).is_empty();
+            let may_join = matches!(*scalars.op(*node), Op::Compare(Comparison::Equal, l, r) if varies(l) && varies(r));
+            if scalars.is_fallible(*node) && !may_join {
+                self.late.push(*node);
+                *node = scalars.program.may_hold(*node);
+            }
+        }
+    }
+
+    pub(super) fn apply(self, relation: Relation) -> Relation {
+        with_joins(relation.filter(self.plain), self.joins).filter(self.late)
+    }
+}
+
+/// The different rows of a relation.
+pub(super) fn distinct(scalars: &mut Scalars, relation: Relation) -> Relation {
+    let keys = scalars.passed(relation.columns());
+    Grouping::default().over(relation, keys)
+}
+
+/// The aggregates of a `SELECT`.
+#[derive(Default)]
+pub(super) struct Grouping {
+    /// For the subqueries of keys and arguments.
+    pub(super) joins: Vec<Joined>,
+    /// Functions over the rows of each group, which aggregates read.
+    pub(super) windows: Windows,
+    pub(super) aggregates: Vec<(ColumnId, Aggregate)>,
+}
+
+impl Grouping {
+    /// The value of an aggregate.
+    pub(super) fn add(
+        &mut self,
+        scalars: &mut Scalars,
+        kind: AggregateKind,
+        arg: Option<NodeId>,
+        order: Option<RowOrder>,
+    ) -> NodeId {
+        let ty = arg.map_or(Type::Int, |arg| scalars.ty(arg));
+        let input = ColumnType { ty, nullable: arg.is_some() };
+        let output = result_type(kind, ty);
+        self.insert(scalars, Aggregate { kind, arg, order, input, output, selection: None })
+    }
+
+    /// The value of an aggregate over some values of its argument.
+    pub(super) fn add_selected(
+        &mut self,
+        scalars: &mut Scalars,
+        kind: AggregateKind,
+        arg: NodeId,
+        selection: Selection,
+    ) -> NodeId {
+        let input = ColumnType { ty: scalars.ty(arg), nullable: true };
+        let plain = Aggregate::new(kind, arg, None, input);
+        self.insert(scalars, Aggregate { selection: Some(selection), ..plain })
+    }
+
+    /// Equal aggregates are computed once.
+    fn insert(&mut self, scalars: &mut Scalars, aggregate: Aggregate) -> NodeId {
+        let known = self.aggregates.iter().find(|(_, other)| *other == aggregate);
+        let column = known.map(|(column, _)| *column).unwrap_or_else(|| {
+            let column = scalars.declare(aggregate.kind.rule().name, aggregate.output.ty);
+            self.aggregates.push((column, aggregate));
+            column
+        });
+        scalars.read(column)
+    }
+
+    /// The aggregates alone, without joins and windows.
+    pub(super) fn over(self, input: Relation, keys: Vec<(ColumnId, NodeId)>) -> Relation {
+        Relation::Aggregate { input: Box::new(input), keys, aggregates: self.aggregates }
+    }
+
+    /// Groups the rows. `reads` say where the query names columns outside of aggregates.
+    pub(super) fn apply<'g>(
+        mut self,
+        scalars: &'g mut Scalars,
+        input: Relation,
+        keys: &[NodeId],
+        reads: &'g [Read],
+    ) -> (Relation, Groups<'g>) {
+        let input = with_joins(input, std::mem::take(&mut self.joins));
+        let input = std::mem::take(&mut self.windows).apply(scalars, input, keys);
+        let mut lost = BTreeSet::from_iter(input.columns());
+        let mut named = Vec::new();
+        for &key in keys {
+            let kept = scalars.as_column(key).filter(|column| lost.remove(column));
+            named.push((kept.unwrap_or_else(|| scalars.declare("key", scalars.ty(key))), key));
+        }
+        // A constant stays one, since some functions need that.
+        let mut keys = named.clone();
+        keys.retain(|(_, key)| !scalars.columns_of([*key]).is_empty());
+        let keys = keys.into_iter().map(|(column, key)| (key, scalars.read(column))).collect();
+        (self.over(input, named), Groups { scalars, keys, lost, reads })
+    }
+}
+
+/// Turns expressions over rows into expressions over their groups.
+pub(super) struct Groups<'g> {
+    scalars: &'g mut Scalars,
+    /// Each key, and the node that reads it from the groups.
+    keys: Vec<(NodeId, NodeId)>,
+    /// The columns that the groups lack.
+    lost: BTreeSet<ColumnId>,
+    reads: &'g [Read],
+}
+
+impl Groups<'_> {
+    pub(super) fn nodes<'n>(
+        &mut self,
+        nodes: impl IntoIterator<Item = &'n mut NodeId>,
+    ) -> Binding<()> {
+        for node in nodes {
+            let key = |node| {
+                fuel::spend(self.keys.len() / 64);
+                self.keys.iter().find(|(key, _)| *key == node).map(|(_, read)| *read)
+            };
+            let program = &mut self.scalars.program;
+            let mut over_groups = program.with_replaced(*node, key);
+            let check_fuel = || fuel::check().map_err(|message| wrong(message, Span::empty()));
+            check_fuel()?;
+            for (part, _) in &self.keys {
+                check_fuel()?;
+                over_groups = program.with_part(over_groups, *part);
+            }
+            *node = program.with_replaced(over_groups, key);
+            for column in self.scalars.columns_of([*node]) {
+                self.check(column, self.reads)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn joins(&mut self, joins: &mut [Joined]) -> Binding<()> {
+        for Joined { conditions, reads, .. } in joins {
+            reads.iter().try_for_each(|read| self.check(read.column, reads))?;
+            self.nodes(conditions)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn conditions(&mut self, conditions: &mut Conditions) -> Binding<()> {
+        self.nodes(conditions.plain.iter_mut().chain(&mut conditions.late))?;
+        self.joins(&mut conditions.joins)
+    }
+
+    fn check(&self, column: ColumnId, reads: &[Read]) -> Binding<()> {
+        if !self.lost.contains(&column) {
+            return Ok(());
+        }
+        let at = reads.iter().find(|read| read.column == column).map_or(Span::empty(), |of| of.at);
+        let name = self.scalars.name(column);
+        Err(wrong(format!("column '{name}' must be in GROUP BY, or inside an aggregate"), at))
+    }
+}

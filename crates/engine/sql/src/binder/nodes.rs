@@ -1,0 +1,81 @@
+//! Builds the expressions that the binder adds, and gives values one type.
+
+use cortado_expr::{Compiled, Compiler, NodeId, Op};
+use cortado_logical::ColumnId;
+use cortado_types::Type;
+
+use super::Binder;
+use super::scope::{Column, Rows};
+
+impl Binder<'_> {
+    /// For operations on nodes.
+    pub(super) fn compiler(&mut self) -> Compiler<'_> {
+        Compiler { table: "", columns: &[], program: &mut self.plan.scalars.program, names: None }
+    }
+
+    pub(super) fn ty(&self, node: NodeId) -> Type {
+        self.plan.scalars.ty(node)
+    }
+
+    pub(super) fn read(&mut self, column: ColumnId) -> NodeId {
+        self.plan.scalars.read(column)
+    }
+
+    pub(super) fn constant(&mut self, value: i128, ty: Type) -> NodeId {
+        self.plan.scalars.program.apply(Op::Number(value), ty)
+    }
+
+    pub(super) fn negated_if(&mut self, negated: bool, node: NodeId) -> NodeId {
+        if negated { self.plan.scalars.logic(Op::Not(node)) } else { node }
+    }
+
+    /// Whether it is a `NULL` or a text, which takes the type of what it meets.
+    pub(super) fn is_literal(&self, node: NodeId) -> bool {
+        self.ty(node) == Type::Text && matches!(self.plan.scalars.op(node), Op::Null | Op::Text(..))
+    }
+
+    /// The node, or a null of this type if it is a bare `NULL`.
+    pub(super) fn typed(&mut self, node: NodeId, ty: Type) -> NodeId {
+        let is_bare = self.is_literal(node) && *self.plan.scalars.op(node) == Op::Null;
+        if is_bare { self.compiler().null(ty) } else { node }
+    }
+
+    /// The type that holds all these values.
+    pub(super) fn common_type(&mut self, nodes: &[NodeId]) -> Result<Type, String> {
+        let Some(&(mut widest)) = nodes.iter().find(|node| !self.is_literal(**node)) else {
+            return Ok(Type::Text);
+        };
+        for &node in nodes {
+            let (left, right) = self.compiler().unify(widest, node, "mixed")?;
+            widest = if self.ty(left) == Type::Int { right } else { left };
+        }
+        Ok(self.ty(widest))
+    }
+
+    pub(super) fn converted(&mut self, node: NodeId, ty: Type) -> Compiled {
+        if self.ty(node) == ty { Ok(node) } else { self.compiler().convert(node, ty) }
+    }
+
+    /// The value of a query's column.
+    pub(super) fn value_of(&mut self, column: &Column) -> NodeId {
+        column.literal.unwrap_or_else(|| self.read(column.id))
+    }
+
+    /// A new column for these values.
+    pub(super) fn column(&mut self, name: String, node: NodeId) -> Column {
+        let ty = self.ty(node);
+        let id = self.plan.scalars.declare(&name, ty);
+        Column { name, id, literal: self.is_literal(node).then_some(node) }
+    }
+
+    /// The rows with other columns, and without an order.
+    pub(super) fn projected(&mut self, rows: Rows, values: Vec<(String, NodeId)>) -> Rows {
+        let (mut columns, mut nodes) = (Vec::new(), Vec::new());
+        for (name, node) in values {
+            let column = self.column(name, node);
+            nodes.push((column.id, node));
+            columns.push(column);
+        }
+        Rows::new(rows.cut().relation.project(nodes), columns)
+    }
+}

@@ -1,0 +1,48 @@
+//! Parses a query with the values of its parameters.
+
+use cortado_expr::fuel;
+use sqlparser::ast::Query;
+use sqlparser::tokenizer::Token;
+
+use super::Binder;
+use super::error::{Binding, wrong};
+use crate::{Parameter, syntax};
+
+impl Binder<'_> {
+    /// Each parameter becomes one literal token. The query is parsed without the values first, so a parameter can't
+    /// stand for a name.
+    pub(super) fn parse(&mut self, text: &str) -> Binding<Box<Query>> {
+        let mut tokens = syntax::tokens(text)?;
+        let query = syntax::query(tokens.clone())?;
+        self.parameters.clear();
+        for token in &mut tokens {
+            if let Token::Placeholder(name) = &token.token {
+                let literal = literal(name, &self.catalog.parameters);
+                token.token = literal.map_err(|message| wrong(message, token.span))?;
+                if let Token::SingleQuotedString(text) | Token::Number(text, _) = &token.token {
+                    fuel::spend(text.len() / 2);
+                }
+                self.check_limits(token.span)?;
+                self.parameters.push(token.span);
+            }
+        }
+        if self.parameters.is_empty() { Ok(query) } else { Ok(syntax::query(tokens)?) }
+    }
+}
+
+fn literal(name: &str, parameters: &[Parameter]) -> Result<Token, String> {
+    let index = name.strip_prefix('$').and_then(|n| n.parse::<usize>().ok()?.checked_sub(1));
+    let index =
+        index.ok_or_else(|| format!("{name} is no parameter; expected $1, $2 and so on"))?;
+    let is_number = |text: &str| {
+        text.parse::<f64>().is_ok() && text.chars().all(|c| "0123456789+-.eE".contains(c))
+    };
+    match parameters.get(index) {
+        None => Err(format!("parameter {name} has no value; {} are given", parameters.len())),
+        Some(Parameter::Null) => Ok(Token::make_keyword("NULL")),
+        Some(Parameter::Bool(value)) => Ok(Token::make_keyword(&value.to_string())),
+        Some(Parameter::Text(text)) => Ok(Token::SingleQuotedString(text.clone())),
+        Some(Parameter::Number(text)) if is_number(text) => Ok(Token::Number(text.clone(), false)),
+        Some(Parameter::Number(text)) => Err(format!("parameter {name} is no number: '{text}'")),
+    }
+}

@@ -1,0 +1,232 @@
+//! Binds a `SELECT`, and stacks its operators: `FROM`, `WHERE`, groups, `HAVING`, windows, `QUALIFY`, the list,
+//! `DISTINCT`.
+
+use std::mem;
+
+use cortado_expr::NodeId;
+use cortado_logical::{Relation, SortKey, Top};
+use sqlparser::ast::{
+    Distinct, Expr, GroupByExpr, Select, SelectFlavor, SelectItem, Spanned,
+    WildcardAdditionalOptions,
+};
+
+use super::error::{Binding, refuse, unsupported, wrong};
+use super::expression::{Block, Clause};
+use super::from::Source;
+use super::grouping::{Conditions, distinct, with_joins};
+use super::items::Item;
+use super::query::Order;
+use super::scope::{Env, Rows};
+use super::{Binder, check_width};
+
+/// The clauses that come after the groups.
+struct Results<'q> {
+    /// The selected items, and then those that only `ORDER BY` and `DISTINCT ON` have.
+    items: Vec<Item<'q>>,
+    having: Conditions,
+    qualify: Conditions,
+}
+
+impl Binder<'_> {
+    pub(super) fn select(
+        &mut self,
+        select: &Select,
+        order: &Order<'_>,
+        env: &Env<'_>,
+    ) -> Binding<Rows> {
+        let at = select.select_token.0.span;
+        refuse_extras(select)?;
+        self.used.selects += 1;
+        self.check_limits(at)?;
+        let Source { relation, scope } = self.sources(&select.from, env)?;
+        let aliases = select.projection.iter().filter_map(|item| match item {
+            SelectItem::ExprWithAlias { expr, alias } => Some((alias, expr)),
+            _ => None,
+        });
+        let aliases: Vec<_> = aliases.collect();
+        let mut block = Block::new(self, &scope, env, "WHERE");
+        block.named_windows = &select.named_window;
+        let mut items = match select.flavor {
+            SelectFlavor::FromFirstNoSelect => {
+                block.wildcard(None, &WildcardAdditionalOptions::default())?
+            }
+            _ => block.items(&select.projection, &aliases)?,
+        };
+        let width = items.len();
+        check_width(width, at)?;
+        let relation = block.conditions(select.selection.as_ref())?.apply(relation);
+        let mut keys = block.keys(&select.group_by, &mut items)?;
+        if select.having.is_some() || !block.grouping.aggregates.is_empty() {
+            keys.get_or_insert_default();
+        }
+        block.grouped = keys.clone().map(|keys| block.binder.plan.scalars.columns_of(keys));
+        block.clause = Clause::groups("HAVING");
+        let having = block.conditions(select.having.as_ref())?;
+        block.clause = Clause::results("QUALIFY");
+        let qualify = block.conditions(select.qualify.as_ref())?;
+
+        // Until the items have columns, their places stand for them.
+        let order = order.keys(0..width, |expr| block.place(&mut items, width, expr))?;
+        let per = match &select.distinct {
+            Some(Distinct::On(keys)) => &keys[..],
+            Some(Distinct::Distinct) if items.len() > width => {
+                let message = "with DISTINCT, ORDER BY takes only what is selected";
+                return Err(wrong(message, items[width].expr.map_or(at, Spanned::span)));
+            }
+            _ => &[],
+        };
+        let per = per.iter().map(|expr| block.place(&mut items, width, expr));
+        let per = per.collect::<Binding<Vec<_>>>()?;
+        let mut rows = block.stack(relation, keys, Results { items, having, qualify })?;
+        let ids = rows.ids();
+        rows.columns.truncate(width);
+        rows.order = order.iter().map(|key| SortKey { column: ids[key.column], ..*key }).collect();
+        if select.distinct == Some(Distinct::Distinct) {
+            rows.relation = distinct(&mut self.plan.scalars, rows.relation);
+        } else if !per.is_empty() {
+            let per = per.into_iter().map(|place| ids[place]).collect();
+            let top = Top { per, by: rows.total_order(), offset: 0, n: 1, all_ties: false };
+            rows.relation = Relation::Top { input: Box::new(rows.relation), top };
+        }
+        Ok(rows)
+    }
+}
+
+impl<'b> Block<'b, '_> {
+    /// The keys of `GROUP BY`, if there is one.
+    fn keys(
+        &mut self,
+        clause: &GroupByExpr,
+        items: &mut [Item<'_>],
+    ) -> Binding<Option<Vec<NodeId>>> {
+        let (GroupByExpr::All(modifiers) | GroupByExpr::Expressions(_, modifiers)) = clause;
+        if let Some(modifier) = modifiers.first() {
+            return Err(unsupported(modifier, clause.span()));
+        }
+        let mut keys = Vec::new();
+        let GroupByExpr::Expressions(list, _) = clause else {
+            for item in items.iter_mut().filter(|item| !item.has_calls) {
+                if !self.binder.plan.scalars.columns_of([item.node]).is_empty() {
+                    self.grouping.joins.append(&mut item.joins);
+                    keys.push(item.node);
+                }
+            }
+            return Ok(Some(unique(keys)));
+        };
+        let flat = list.iter().flat_map(|expr| match expr {
+            Expr::Tuple(parts) => &parts[..],
+            one => std::slice::from_ref(one),
+        });
+        for expr in flat {
+            let at = match expr {
+                Expr::Identifier(name) if self.scope.find(None, name)?.is_some() => None,
+                _ => self.selected(items, expr)?,
+            };
+            let (key, joins) = match at.map(|at| &mut items[at]) {
+                Some(item) if item.has_calls => {
+                    let message = "an aggregate or a window function can't stand in GROUP BY";
+                    return Err(wrong(message, expr.span()));
+                }
+                Some(item) => (item.node, mem::take(&mut item.joins)),
+                None => self.within(Clause::rows("GROUP BY"), |block| block.value(expr))?,
+            };
+            self.grouping.joins.extend(joins);
+            keys.push(key);
+        }
+        Ok((!list.is_empty()).then(|| unique(keys)))
+    }
+
+    /// The place of a key of `ORDER BY` or `DISTINCT ON` among the items. It is added if it is new.
+    fn place(&mut self, items: &mut Vec<Item<'b>>, width: usize, expr: &'b Expr) -> Binding<usize> {
+        if let Some(at) = self.selected(&items[..width], expr)? {
+            return Ok(at);
+        }
+        let new = self.item(expr, None)?;
+        Ok(items.iter().position(|item| item.node == new.node).unwrap_or_else(|| {
+            items.push(new);
+            items.len() - 1
+        }))
+    }
+
+    /// Puts the operators from the groups to the list on the filtered rows.
+    fn stack(
+        self,
+        mut relation: Relation,
+        keys: Option<Vec<NodeId>>,
+        Results { mut items, mut having, mut qualify }: Results<'_>,
+    ) -> Binding<Rows> {
+        let Self { binder, grouping, mut windows, mut window_joins, bare, .. } = self;
+        let scalars = &mut binder.plan.scalars;
+        if keys.is_some() || !grouping.aggregates.is_empty() {
+            let mut groups;
+            (relation, groups) =
+                grouping.apply(scalars, relation, &keys.unwrap_or_default(), &bare);
+            for item in &mut items {
+                groups.nodes([&mut item.node])?;
+                groups.joins(&mut item.joins)?;
+            }
+            groups.conditions(&mut having)?;
+            groups.conditions(&mut qualify)?;
+            groups.nodes(windows.nodes())?;
+            groups.joins(&mut window_joins)?;
+        }
+        relation = with_joins(having.apply(relation), window_joins);
+        relation = qualify.apply(windows.apply(scalars, relation, &[]));
+        let mut values = Vec::new();
+        for item in items {
+            relation = with_joins(relation, item.joins);
+            values.push((item.name, item.node));
+        }
+        Ok(binder.projected(Rows::new(relation, Vec::new()), values))
+    }
+}
+
+fn unique(mut keys: Vec<NodeId>) -> Vec<NodeId> {
+    let mut seen = std::collections::BTreeSet::new();
+    keys.retain(|key| seen.insert(*key));
+    keys
+}
+
+fn refuse_extras(select: &Select) -> Binding<()> {
+    let Select {
+        select_token,
+        // They are comments.
+        optimizer_hints: _,
+        select_modifiers,
+        top,
+        exclude,
+        into,
+        lateral_views,
+        prewhere,
+        connect_by,
+        cluster_by,
+        distribute_by,
+        sort_by,
+        value_table_mode,
+        distinct: _,
+        top_before_distinct: _,
+        projection: _,
+        from: _,
+        selection: _,
+        group_by: _,
+        having: _,
+        named_window: _,
+        qualify: _,
+        window_before_qualify: _,
+        flavor: _,
+    } = select;
+    let extras = [
+        (select_modifiers.is_some(), "a modifier of SELECT"),
+        (top.is_some(), "TOP (write LIMIT)"),
+        (exclude.is_some(), "EXCLUDE without *"),
+        (into.is_some(), "SELECT INTO (write CREATE TABLE … AS)"),
+        (!lateral_views.is_empty(), "LATERAL VIEW"),
+        (prewhere.is_some(), "PREWHERE"),
+        (!connect_by.is_empty(), "CONNECT BY"),
+        (!cluster_by.is_empty(), "CLUSTER BY"),
+        (!distribute_by.is_empty(), "DISTRIBUTE BY"),
+        (!sort_by.is_empty(), "SORT BY"),
+        (value_table_mode.is_some(), "SELECT AS VALUE or STRUCT"),
+    ];
+    refuse(&extras, || select_token.0.span)
+}

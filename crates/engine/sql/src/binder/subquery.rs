@@ -1,0 +1,225 @@
+//! Binds subqueries in expressions as joins, and the clauses that filter.
+
+use cortado_expr::{AggregateKind, Comparison, NodeId, Op};
+use cortado_logical::JoinKind;
+use cortado_types::Type;
+use sqlparser::ast::{BinaryOperator, Expr, Query, Spanned, UnaryOperator};
+
+use super::error::{Binding, unsupported, wrong};
+use super::expression::Block;
+use super::grouping::{Conditions, Grouping, Joined};
+use super::scope::{Column, Env};
+
+/// Whether a subquery has a row, or one that compares so with some values. `x > ALL …` is `NOT x <= ANY …`.
+struct Test<'q> {
+    query: &'q Query,
+    /// Empty for `EXISTS`.
+    values: &'q [Expr],
+    op: Comparison,
+    negated: bool,
+}
+
+impl<'q> Test<'q> {
+    fn of(expr: &'q Expr) -> Binding<Option<Self>> {
+        let values = |expr: &'q Expr| match expr {
+            Expr::Tuple(values) => &values[..],
+            one => std::slice::from_ref(one),
+        };
+        let (query, values, op, negated) = match expr {
+            Expr::Exists { subquery, negated } => (subquery, &[][..], Comparison::Equal, *negated),
+            Expr::InSubquery { expr, subquery, negated } => {
+                (subquery, values(expr), Comparison::Equal, *negated)
+            }
+            Expr::AnyOp { left, compare_op, right, is_some: _ }
+            | Expr::AllOp { left, compare_op, right } => {
+                let (Expr::Subquery(query), Some(ops)) = (&**right, comparisons(compare_op)) else {
+                    let construct = "ANY or ALL without a comparison and a subquery";
+                    return Err(unsupported(construct, expr.span()));
+                };
+                let is_all = matches!(expr, Expr::AllOp { .. });
+                (query, values(left), ops[usize::from(is_all)], is_all)
+            }
+            _ => return Ok(None),
+        };
+        if values.len() > 1 && op != Comparison::Equal {
+            return Err(unsupported("ANY or ALL of several values", expr.span()));
+        }
+        Ok(Some(Self { query, values, op, negated }))
+    }
+}
+
+/// A comparison and its opposite.
+const fn comparisons(op: &BinaryOperator) -> Option<[Comparison; 2]> {
+    use Comparison::{Equal, Greater, GreaterEqual, Less, LessEqual, NotEqual};
+    Some(match op {
+        BinaryOperator::Eq => [Equal, NotEqual],
+        BinaryOperator::NotEq => [NotEqual, Equal],
+        BinaryOperator::Lt => [Less, GreaterEqual],
+        BinaryOperator::LtEq => [LessEqual, Greater],
+        BinaryOperator::Gt => [Greater, LessEqual],
+        BinaryOperator::GtEq => [GreaterEqual, Less],
+        _ => return None,
+    })
+}
+
+impl Block<'_, '_> {
+    /// Binds `WHERE` or the like. `EXISTS` and `IN` that decide alone about a row become semi and anti joins.
+    pub(super) fn conditions(&mut self, clause: Option<&Expr>) -> Binding<Conditions> {
+        let (mut open, mut all) = (Vec::from_iter(clause), Conditions::default());
+        while let Some(expr) = open.pop() {
+            match expr {
+                Expr::Nested(inner) => open.push(inner),
+                Expr::BinaryOp { left, op: BinaryOperator::And, right } => {
+                    open.extend([&**right, left]);
+                }
+                _ => {
+                    let (node, joins) = self.within(self.clause, |block| block.conjunct(expr))?;
+                    if joins.is_empty() { &mut all.plain } else { &mut all.late }.extend(node);
+                    all.joins.extend(joins);
+                }
+            }
+        }
+        if !all.joins.is_empty() {
+            all.defer_errors(&mut self.binder.plan.scalars);
+        }
+        Ok(all)
+    }
+
+    /// `None` if a join does all the work.
+    fn conjunct(&mut self, expr: &Expr) -> Binding<Option<NodeId>> {
+        let (mut inner, mut negated) = (expr, false);
+        while let Expr::Nested(next) | Expr::UnaryOp { op: UnaryOperator::Not, expr: next } = inner
+        {
+            negated ^= matches!(inner, Expr::UnaryOp { .. });
+            inner = next;
+        }
+        let Some(test) = Test::of(inner)?.filter(|test| test.op == Comparison::Equal) else {
+            return self.condition(expr).map(Some);
+        };
+        let (values, negated) = (self.compared(&test)?, negated ^ test.negated);
+        self.matches(&test, &values, if negated { JoinKind::Anti } else { JoinKind::Semi })?;
+        if !negated || values.is_empty() {
+            return Ok(None);
+        }
+        let unmatched = self.summary(&test, &values)?;
+        Ok(Some(self.binder.plan.scalars.logic(Op::Not(unmatched))))
+    }
+
+    /// The value of an expression that is a subquery, or tests one.
+    pub(super) fn subquery(&mut self, expr: &Expr) -> Binding<Option<NodeId>> {
+        if let Expr::Subquery(query) = expr {
+            let (joined, columns) = self.joined(query, JoinKind::Single, 1)?;
+            self.joins.push(joined);
+            return Ok(Some(self.binder.read(columns[0].id)));
+        }
+        let Some(test) = Test::of(expr)? else { return Ok(None) };
+        let values = self.compared(&test)?;
+        let node = if test.op == Comparison::Equal {
+            let mark = self.binder.plan.scalars.declare("subquery", Type::Bool);
+            self.matches(&test, &values, JoinKind::Mark(mark))?;
+            let found = self.binder.read(mark);
+            if values.is_empty() {
+                found
+            } else {
+                let unmatched = self.summary(&test, &values)?;
+                // In the other order, the first copy of the subquery would be taken for a guard of the second.
+                self.binder.plan.scalars.logic(Op::Or(unmatched, found))
+            }
+        } else {
+            self.summary(&test, &values)?
+        };
+        Ok(Some(self.binder.negated_if(test.negated, node)))
+    }
+
+    fn compared(&mut self, test: &Test<'_>) -> Binding<Vec<NodeId>> {
+        test.values.iter().map(|value| self.value(value)).collect()
+    }
+
+    /// Binds a subquery with so many columns; 0 is any number.
+    fn joined(
+        &mut self,
+        query: &Query,
+        kind: JoinKind,
+        width: usize,
+    ) -> Binding<(Joined, Vec<Column>)> {
+        let start = self.binder.reads.len();
+        let rows = self.binder.query(query, &Env::Tables(self.scope, self.outer))?.cut();
+        let found = rows.columns.len();
+        if width != 0 && found != width {
+            let message = format!("the subquery has {found} columns; expected {width}");
+            return Err(wrong(message, query.span()));
+        }
+        Ok((Joined::new(kind, rows.relation, self.binder.reads[start..].to_vec()), rows.columns))
+    }
+
+    /// Joins the rows of the subquery that are equal to the values.
+    fn matches(&mut self, test: &Test<'_>, values: &[NodeId], kind: JoinKind) -> Binding<()> {
+        let (mut joined, columns) = self.joined(test.query, kind, values.len())?;
+        for (value, column) in values.iter().zip(&columns) {
+            let other = self.binder.value_of(column);
+            joined.conditions.push(self.compare(test, *value, other)?);
+        }
+        self.joins.push(joined);
+        Ok(())
+    }
+
+    fn compare(&mut self, test: &Test<'_>, left: NodeId, right: NodeId) -> Binding<NodeId> {
+        let left = self.binder.typed(left, self.binder.ty(right));
+        let right = self.binder.typed(right, self.binder.ty(left));
+        let compared = self.binder.compiler().compare(test.op, left, right);
+        compared.map_err(|why| wrong(why, test.query.span()))
+    }
+
+    /// The outcome of a test, from aggregates of the subquery. For equality it holds for a row without a match: null
+    /// if a comparison is null, and otherwise false.
+    fn summary(&mut self, test: &Test<'_>, values: &[NodeId]) -> Binding<NodeId> {
+        let &[value] = values else { return self.undecided(test, values) };
+        let (mut joined, columns) = self.joined(test.query, JoinKind::Single, 1)?;
+        let other = self.binder.value_of(&columns[0]);
+        let other = self.binder.typed(other, self.binder.ty(value));
+        let (mut grouping, scalars) = (Grouping::default(), &mut self.binder.plan.scalars);
+        let mut add = |kind, arg| grouping.add(scalars, kind, arg, None);
+        let (rows, known) =
+            (add(AggregateKind::Count, None), add(AggregateKind::Count, Some(other)));
+        let extremes: &[_] = match test.op {
+            Comparison::Equal => &[],
+            Comparison::Less | Comparison::LessEqual => &[AggregateKind::Max],
+            Comparison::Greater | Comparison::GreaterEqual => &[AggregateKind::Min],
+            Comparison::NotEqual => &[AggregateKind::Min, AggregateKind::Max],
+        };
+        let extremes: Vec<_> = extremes.iter().map(|kind| add(*kind, Some(other))).collect();
+        joined.right = grouping.over(joined.right, Vec::new());
+        self.joins.push(joined);
+
+        let binder = &mut *self.binder;
+        let (is_null, has_null) = (
+            binder.plan.scalars.logic(Op::IsNull(value)),
+            binder.plan.scalars.logic(Op::Compare(Comparison::Less, known, rows)),
+        );
+        let (unsure, null) = (
+            binder.plan.scalars.logic(Op::Or(is_null, has_null)),
+            binder.plan.scalars.logic(Op::Null),
+        );
+        let mut outcome = binder.plan.scalars.logic(Op::And(unsure, null));
+        for extreme in extremes {
+            let holds = self.compare(test, value, extreme)?;
+            outcome = self.binder.plan.scalars.logic(Op::Or(holds, outcome));
+        }
+        let zero = self.binder.constant(0, Type::Int);
+        let has_rows = self.binder.plan.scalars.logic(Op::Compare(Comparison::Greater, rows, zero));
+        Ok(self.binder.plan.scalars.logic(Op::And(has_rows, outcome)))
+    }
+
+    /// Null if the comparison of several values with a row of the subquery is null, and otherwise false.
+    fn undecided(&mut self, test: &Test<'_>, values: &[NodeId]) -> Binding<NodeId> {
+        let mark = self.binder.plan.scalars.declare("subquery", Type::Bool);
+        self.matches(test, values, JoinKind::Mark(mark))?;
+        if let Some(Joined { conditions, .. }) = self.joins.last_mut() {
+            let all =
+                conditions.drain(..).reduce(|l, r| self.binder.plan.scalars.logic(Op::And(l, r)));
+            conditions.extend(all.map(|all| self.binder.plan.scalars.logic(Op::IsNull(all))));
+        }
+        let (unsure, null) = (self.binder.read(mark), self.binder.plan.scalars.logic(Op::Null));
+        Ok(self.binder.plan.scalars.logic(Op::And(unsure, null)))
+    }
+}

@@ -1,0 +1,83 @@
+//! What is wrong with a statement, and where.
+
+use serde::{Deserialize, Serialize};
+use sqlparser::tokenizer::Location;
+
+/// Most characters that [`SqlError::shown`] quotes on each side of the place.
+const QUOTED: usize = 60;
+
+/// A place in a script. Lines and characters count from 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Place {
+    /// The line.
+    pub line: usize,
+    /// The character in the line.
+    pub column: usize,
+}
+
+impl Place {
+    /// The start of a text.
+    pub const START: Self = Self { line: 1, column: 1 };
+
+    /// The parser has the line 0 for what it can't place.
+    pub fn of(location: Location) -> Option<Self> {
+        (location.line > 0)
+            .then_some(Self { line: location.line as usize, column: location.column as usize })
+    }
+
+    /// This place of a text that begins at `start` of a longer one.
+    pub(crate) fn behind(self, start: Self) -> Self {
+        let column =
+            if self.line == 1 { self.column.saturating_add(start.column) - 1 } else { self.column };
+        Self { line: self.line.saturating_add(start.line) - 1, column }
+    }
+}
+
+/// Why a statement can't be run.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}{message}", place.map_or(String::new(), |at| format!("line {}, column {}: ", at.line, at.column)))]
+pub struct SqlError {
+    /// What is wrong, and what to do.
+    pub message: String,
+    /// Where, if it has a place.
+    pub place: Option<Place>,
+}
+
+impl SqlError {
+    /// An error, at a place of the statement if that is known.
+    pub fn new(message: impl Into<String>, place: Option<Place>) -> Self {
+        Self { message: message.into(), place }
+    }
+
+    /// The error, the line of the script, and a mark below the place.
+    #[must_use]
+    pub fn shown(&self, script: &str) -> String {
+        let line = self
+            .place
+            .and_then(|at| Some((script.lines().nth(at.line.checked_sub(1)?)?, at.column)));
+        let Some((line, column)) = line else { return self.to_string() };
+        let before = column.saturating_sub(1);
+        let (skipped, blank) =
+            (before.saturating_sub(QUOTED), |c: char| if c.is_control() { ' ' } else { c });
+        let quoted: String = line.chars().skip(skipped).take(2 * QUOTED).map(blank).collect();
+        format!("{self}\n  {quoted}\n  {}^", " ".repeat(before - skipped))
+    }
+}
+
+/// Why [`prepare`](super::prepare) gives no plan.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unprepared {
+    /// The catalog lacks the files of this pattern. Add them, and call again.
+    #[error("the files '{0}' are not known")]
+    NeedsFiles(String),
+    /// The catalog lacks this stored table, stream or view. Add it and call again, or report the error.
+    #[error("{1}")]
+    NeedsTable(String, SqlError),
+    /// The query of a load does more than filter and compute the rows of one file pattern. Run it by itself, and
+    /// load its result.
+    #[error("the query has to run before its rows can be loaded")]
+    Indirect,
+    /// The statement has a mistake.
+    #[error(transparent)]
+    Wrong(#[from] SqlError),
+}

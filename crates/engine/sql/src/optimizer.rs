@@ -1,0 +1,72 @@
+//! Rewrites a logical plan into one that has the same rows and costs less. Each rule has a file.
+//!
+//! Invariant: estimates choose only the order of joins, broadcasts and Bloom filters. They change neither the result
+//! nor the rows for which an expression that can fail is computed.
+
+mod bloom_filters;
+mod broadcast;
+mod decorrelate;
+mod domain;
+mod estimate;
+mod factor_disjunctions;
+mod guard_subqueries;
+mod join_keys;
+mod limit_ranks;
+mod order_joins;
+mod prune_columns;
+mod pull_conditions;
+mod push_filters;
+mod tree;
+
+use cortado_logical::{Logical, Relation, Scalars};
+
+use self::estimate::Statistics;
+use self::prune_columns::Pass;
+use self::tree::{Columns, check_fuel};
+use crate::SqlError;
+
+/// Applies all rules. It recurses as deep as the plan is.
+pub fn optimize(plan: &mut Logical) -> Result<(), SqlError> {
+    let Logical { scalars, files, tables, outputs } = plan;
+    let statistics = Statistics { files, tables };
+    let (mut room, mut blooms) = (domain::MOST_COPIED, 0);
+    for output in outputs {
+        let selected = output.select.iter().map(|(_, column)| *column);
+        let needed: Columns = selected.chain(output.order.iter().map(|key| key.column)).collect();
+        let relation = &mut output.relation;
+        simplify(relation, &needed, scalars, &mut room)?;
+        order_joins::apply(relation, scalars, statistics);
+        check_fuel()?;
+        join_keys::apply(relation, scalars);
+        limit_ranks::apply(relation, scalars);
+        broadcast::apply(relation, scalars, statistics);
+        prune_columns::apply(relation, &needed, Pass::Last, scalars);
+        check_fuel()?;
+        bloom_filters::apply(relation, scalars, statistics, &mut blooms);
+    }
+    Ok(())
+}
+
+/// Applies only rules that use no estimates: the joins keep their order.
+pub fn optimize_as_written(relation: &mut Relation, scalars: &mut Scalars) -> Result<(), SqlError> {
+    let (needed, mut room) = (tree::columns(relation), domain::MOST_COPIED);
+    simplify(relation, &needed, scalars, &mut room)?;
+    join_keys::apply(relation, scalars);
+    Ok(())
+}
+
+/// Removes dependent joins and unread columns, and moves conditions down. `room` bounds the operators that are copied.
+fn simplify(
+    relation: &mut Relation,
+    needed: &Columns,
+    scalars: &mut Scalars,
+    room: &mut usize,
+) -> Result<(), SqlError> {
+    prune_columns::apply(relation, needed, Pass::First, scalars);
+    guard_subqueries::apply(relation, scalars);
+    push_filters::apply(relation, scalars);
+    decorrelate::apply(relation, scalars, room)?;
+    push_filters::apply(relation, scalars);
+    prune_columns::apply(relation, needed, Pass::Between, scalars);
+    check_fuel()
+}

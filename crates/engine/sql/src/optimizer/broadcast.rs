@@ -1,0 +1,33 @@
+//! Chooses the side of each join that is small enough to go to all tasks of the other.
+
+use cortado_logical::{Relation, Scalars, Side};
+
+use super::estimate::{Estimate, Statistics};
+
+/// A side of so many rows is always broadcast.
+const SMALL: f64 = 20_000.0;
+/// A side of more rows never is, unless the join has no keys.
+const LARGE: f64 = 1_000_000.0;
+/// Between these sizes, the other side has to be so many times larger.
+const RATIO: f64 = 8.0;
+
+pub(super) fn apply(
+    relation: &mut Relation,
+    scalars: &Scalars,
+    statistics: Statistics<'_>,
+) -> Estimate {
+    let inputs: Vec<_> =
+        relation.inputs_mut().into_iter().map(|input| apply(input, scalars, statistics)).collect();
+    if let Relation::Join(join) = relation {
+        let (left, right) = (inputs[0].rows, inputs[1].rows);
+        let pays = |rows: f64, other: f64| {
+            join.keys.is_empty() || rows <= SMALL || (rows <= LARGE && rows * RATIO <= other)
+        };
+        join.broadcast = [(Side::Right, right, left), (Side::Left, left, right)]
+            .into_iter()
+            .filter(|(side, rows, other)| !join.kind.tracks(*side) && pays(*rows, *other))
+            .min_by(|one, other| one.1.total_cmp(&other.1))
+            .map(|(side, ..)| side);
+    }
+    statistics.of(relation, &inputs, scalars)
+}

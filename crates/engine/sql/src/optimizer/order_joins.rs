@@ -1,0 +1,150 @@
+//! Orders inner joins greedily: the two connected parts with the smallest result are joined first (Fegaras, "A New
+//! Heuristic for Optimizing Large Queries", 1998). A semi join by equalities moves to the table that it filters.
+
+use cortado_expr::{Comparison, NodeId, Op, fuel};
+use cortado_logical::{Join, JoinKind, Relation, Scalars};
+
+use super::estimate::{Estimate, Statistics};
+use super::tree::{Columns, as_key, can_fail, columns};
+
+/// Some joined tables.
+struct Part {
+    relation: Relation,
+    columns: Columns,
+    estimate: Estimate,
+}
+
+pub(super) fn apply(
+    relation: &mut Relation,
+    scalars: &Scalars,
+    statistics: Statistics<'_>,
+) -> Estimate {
+    if fuel::is_spent() {
+        return Estimate::default();
+    }
+    sink_semi_join(relation, scalars);
+    // Conditions that can fail follow all the joins, where their rows do not depend on the order. A join that needs
+    // one as its key keeps its sides.
+    if let Relation::Join(join) = relation
+        && is_plain_inner(join)
+        && can_fail(join, scalars)
+    {
+        let (left, right) = (columns(&join.left), columns(&join.right));
+        let is_key = |node: &NodeId| as_key(*node, &left, &right, scalars).is_some();
+        if !join.conditions.iter().any(|node| scalars.is_fallible(*node) && is_key(node)) {
+            let last = join.conditions.extract_if(.., |node| scalars.is_fallible(*node)).collect();
+            *relation = relation.take().filter(last);
+        }
+    }
+    if !matches!(relation, Relation::Join(join) if is_movable(join, scalars)) {
+        let inputs: Vec<_> = relation
+            .inputs_mut()
+            .into_iter()
+            .map(|input| apply(input, scalars, statistics))
+            .collect();
+        return statistics.of(relation, &inputs, scalars);
+    }
+    let (mut parts, mut conditions, mut open) = (Vec::new(), Vec::new(), vec![relation.take()]);
+    while let Some(mut next) = open.pop() {
+        sink_semi_join(&mut next, scalars);
+        match next {
+            Relation::Join(join) if is_movable(&join, scalars) => {
+                conditions.extend(join.conditions);
+                open.extend([join.right, join.left]);
+            }
+            mut relation => {
+                let estimate = apply(&mut relation, scalars, statistics);
+                parts.push(Part { columns: columns(&relation), relation, estimate });
+            }
+        }
+    }
+    share_distinct(&mut parts, &conditions, scalars);
+    let mut conditions: Vec<_> =
+        conditions.into_iter().map(|node| (node, scalars.columns_of([node]))).collect();
+    while let Some((first, second)) = best_pair(&parts, &conditions, scalars) {
+        let (right, left) = (parts.remove(second), parts.remove(first));
+        let columns = &left.columns | &right.columns;
+        let own = conditions.extract_if(.., |(_, read)| read.is_subset(&columns));
+        let own = own.map(|(node, _)| node).collect();
+        let relation = left.relation.join(JoinKind::Inner, right.relation, own);
+        let estimate = statistics.of(&relation, &[left.estimate, right.estimate], scalars);
+        parts.insert(first, Part { relation, columns, estimate });
+    }
+    let whole = parts.remove(0);
+    *relation = whole.relation;
+    whole.estimate
+}
+
+fn is_plain_inner(join: &Join) -> bool {
+    join.kind == JoinKind::Inner && join.keys.is_empty()
+}
+
+fn is_movable(join: &Join, scalars: &Scalars) -> bool {
+    is_plain_inner(join) && !can_fail(join, scalars)
+}
+
+/// Moves a semi join by equalities below the inner join on its left, if it reads only one side of that.
+fn sink_semi_join(relation: &mut Relation, scalars: &Scalars) {
+    let Relation::Join(semi) = relation else { return };
+    if semi.kind != JoinKind::Semi || !semi.keys.is_empty() || can_fail(semi, scalars) {
+        return;
+    }
+    let Relation::Join(inner) = &mut semi.left else { return };
+    if !is_movable(inner, scalars) {
+        return;
+    }
+    let right = columns(&semi.right);
+    let is_filtered = |side: &&mut Relation| {
+        let left = columns(side);
+        semi.conditions.iter().all(|node| as_key(*node, &left, &right, scalars).is_some())
+    };
+    let filtered = [&mut inner.left, &mut inner.right].into_iter().find(is_filtered);
+    if let Some(side) = filtered {
+        *side = side.take().join(JoinKind::Semi, semi.right.take(), semi.conditions.clone());
+        *relation = semi.left.take();
+    }
+}
+
+/// Columns that are equated have at most as many values as the one with the fewest.
+fn share_distinct(parts: &mut [Part], conditions: &[NodeId], scalars: &Scalars) {
+    // The second round reaches the columns that are equal through a third one.
+    for node in conditions.iter().chain(conditions) {
+        let Op::Compare(Comparison::Equal, one, other) = *scalars.op(*node) else { continue };
+        let (Some(one), Some(other)) = (scalars.as_column(one), scalars.as_column(other)) else {
+            continue;
+        };
+        let known = parts.iter().flat_map(|part| [one, other].map(|id| part.estimate.distinct(id)));
+        let least = known.flatten().fold(f64::INFINITY, f64::min);
+        for part in &mut *parts {
+            part.estimate.limit_distinct(one, least);
+            part.estimate.limit_distinct(other, least);
+        }
+    }
+}
+
+/// The places of the next two parts to join, the lesser first. Parts with a key between them come before all others.
+fn best_pair(
+    parts: &[Part],
+    conditions: &[(NodeId, Columns)],
+    scalars: &Scalars,
+) -> Option<(usize, usize)> {
+    if fuel::is_spent() {
+        return None;
+    }
+    let mut pairs = Vec::new();
+    for (first, left) in parts.iter().enumerate() {
+        let near: Vec<_> =
+            conditions.iter().filter(|(_, read)| !read.is_disjoint(&left.columns)).collect();
+        fuel::spend(conditions.len() + (parts.len() - first) * (1 + near.len()));
+        for (second, right) in parts.iter().enumerate().skip(first + 1) {
+            let between = near.iter().filter(|(_, read)| !read.is_disjoint(&right.columns));
+            let key =
+                |(node, _): &&(NodeId, _)| as_key(*node, &left.columns, &right.columns, scalars);
+            let keys: Vec<_> = between.filter_map(key).collect();
+            let rows = left.estimate.pairs(&right.estimate, &keys, scalars);
+            pairs.push((keys.is_empty(), rows, (first, second)));
+        }
+    }
+    let best = pairs.into_iter().min_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
+    best.map(|(.., places)| places)
+}

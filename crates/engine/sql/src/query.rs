@@ -1,0 +1,27 @@
+//! The text of a query.
+
+use serde::{Deserialize, Serialize};
+
+use crate::error::{Place, SqlError};
+
+/// The text of a query whose syntax is checked.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Query {
+    /// The text.
+    pub text: String,
+    /// Where it begins in its script, so that errors point there; `None` if no user wrote it.
+    #[serde(skip)]
+    pub place: Option<Place>,
+}
+
+impl Query {
+    /// A query that is a script of its own.
+    pub fn new(text: impl Into<String>) -> Self {
+        Self { text: text.into(), place: Some(Place::START) }
+    }
+
+    /// An error in its text, as one in its script.
+    pub fn placed(&self, error: SqlError) -> SqlError {
+        SqlError { place: error.place.zip(self.place).map(|(at, start)| at.behind(start)), ..error }
+    }
+}

@@ -1,0 +1,256 @@
+//! Reads the statements about streams and views.
+
+use cortado_expr::spelling_of;
+use cortado_types::ValueReader;
+use sqlparser::ast::Ident;
+use sqlparser::keywords::Keyword::{
+    ADD, ALTER, AS, CASCADE, COLUMN, CREATE, DATA, DROP, EXISTS, FALSE, FORMAT, IF, KEY,
+    MATERIALIZED, NOT, NULL, PRIMARY, RESTRICT, SET, SHOW, STREAM, TRUE, TYPE, VIEW, VIEWS, WITH,
+    ZONE,
+};
+use sqlparser::parser::IsOptional;
+use sqlparser::tokenizer::{Location, Token};
+
+use super::{NAME_BYTES, Problem, Reader, Statement};
+use crate::catalog::Parameter;
+use crate::definitions::{NewStream, NewView, Setting, StreamChange, StreamColumn};
+use crate::error::Place;
+use crate::syntax::catalog_key;
+
+impl Reader<'_> {
+    /// `None` if the statement is about something else.
+    pub(super) fn about_streams(&mut self) -> Result<Option<Statement>, Problem> {
+        let is_of_streams =
+            self.parser.peek_nth_token(1).to_string().eq_ignore_ascii_case("streams");
+        Ok(Some(if self.takes(&[CREATE, STREAM]) {
+            Statement::CreateStream(self.new_stream()?)
+        } else if self.takes(&[ALTER, STREAM]) {
+            Statement::AlterStream { name: self.known_name("stream")?, change: self.change()? }
+        } else if self.takes(&[DROP, STREAM]) {
+            let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.known_name("stream")?);
+            Statement::DropStream {
+                name,
+                if_exists,
+                cascade: !self.takes(&[RESTRICT]) && self.takes(&[CASCADE]),
+            }
+        } else if self.takes(&[CREATE, MATERIALIZED, VIEW]) {
+            let (if_not_exists, name) = (self.takes(&[IF, NOT, EXISTS]), self.name("view")?);
+            let options = self.options()?;
+            self.parser.expect_keyword_is(AS)?;
+            Statement::CreateView(NewView { name, if_not_exists, options, query: self.query()? })
+        } else if self.takes(&[DROP, MATERIALIZED, VIEW]) {
+            Statement::DropView {
+                if_exists: self.takes(&[IF, EXISTS]),
+                name: self.known_name("view")?,
+            }
+        } else if self.takes(&[SHOW, VIEWS]) || self.takes(&[SHOW, MATERIALIZED, VIEWS]) {
+            Statement::ShowViews
+        } else if is_of_streams && self.takes(&[SHOW]) {
+            self.parser.advance_token();
+            Statement::ShowStreams
+        } else {
+            return Ok(None);
+        }))
+    }
+
+    fn here(&self) -> Location {
+        self.parser.peek_token_ref().span.start
+    }
+
+    fn expected<T>(&self, what: &str) -> Result<T, Problem> {
+        Ok(self.parser.expected_ref(what, self.parser.peek_token_ref())?)
+    }
+
+    /// The name of something that exists. In double quotes it may have its owner in front: `"alice:usage"`.
+    pub(super) fn known_name(&mut self, kind: &str) -> Result<String, Problem> {
+        match self.parser.peek_token().token {
+            Token::Word(word)
+                if word.quote_style.is_some() && word.value.len() <= 2 * NAME_BYTES + 1 =>
+            {
+                self.parser.advance_token();
+                Ok(catalog_key(&word.value))
+            }
+            _ => self.name(kind),
+        }
+    }
+
+    /// Reads a list in parentheses.
+    fn list(
+        &mut self,
+        mut item: impl FnMut(&mut Self) -> Result<(), Problem>,
+    ) -> Result<(), Problem> {
+        self.parser.expect_token(&Token::LParen)?;
+        loop {
+            item(self)?;
+            let has_comma = self.parser.consume_token(&Token::Comma);
+            if self.parser.consume_token(&Token::RParen) {
+                return Ok(());
+            }
+            if !has_comma {
+                return self.expected("',' or ')'");
+            }
+        }
+    }
+
+    fn new_stream(&mut self) -> Result<NewStream, Problem> {
+        let (if_not_exists, name) = (self.takes(&[IF, NOT, EXISTS]), self.name("stream")?);
+        let (mut columns, mut key) = (Vec::new(), Vec::new());
+        self.list(|reader| {
+            let at = reader.here();
+            let named = if reader.takes(&[PRIMARY, KEY]) {
+                reader.parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)?
+            } else {
+                let (column, is_key) = reader.column()?;
+                if find(&columns, &column.name).is_some() {
+                    return Err(Problem::Other(
+                        format!("two columns are named '{}'", column.name),
+                        at,
+                    ));
+                }
+                let named = is_key.then(|| Ident::new(&column.name));
+                columns.push(column);
+                Vec::from_iter(named)
+            };
+            if !key.is_empty() && !named.is_empty() {
+                return Err(Problem::Other(
+                    "a stream has one primary key; write PRIMARY KEY (a, b)".to_owned(),
+                    at,
+                ));
+            }
+            key.extend(named);
+            Ok(())
+        })?;
+        let mut primary_key = Vec::new();
+        for Ident { value, span, .. } in key {
+            let wrong =
+                |how| Problem::Other(format!("PRIMARY KEY names '{value}'{how}"), span.start);
+            let column = find(&columns, &value).ok_or_else(|| wrong(", which is no column"))?;
+            if primary_key.contains(&column.name) {
+                return Err(wrong(" twice"));
+            }
+            primary_key.push(column.name.clone());
+        }
+        Ok(NewStream { name, if_not_exists, columns, primary_key, options: self.options()? })
+    }
+
+    /// A column, and whether it says `PRIMARY KEY`.
+    fn column(&mut self) -> Result<(StreamColumn, bool), Problem> {
+        let name = self.parser.parse_identifier()?.value;
+        self.typed(name)
+    }
+
+    /// The same behind its name.
+    fn typed(&mut self, name: String) -> Result<(StreamColumn, bool), Problem> {
+        let at = self.here();
+        let wrong = |why| Problem::Other(format!("column '{name}': {why}"), at);
+        let ty = spelling_of(&self.parser.parse_data_type()?).map_err(wrong)?;
+        let (mut column, mut is_key) =
+            (StreamColumn { name: name.clone(), ty, ..StreamColumn::default() }, false);
+        loop {
+            if column.path.is_none() && self.takes(&[AS]) {
+                column.path = Some(self.path()?);
+            } else if column.format.is_none() && self.takes(&[FORMAT]) {
+                column.format = Some(self.parser.parse_literal_string()?);
+            } else if column.zone.is_none() && self.takes(&[ZONE]) {
+                column.zone = Some(self.parser.parse_literal_string()?);
+            } else if self.takes(&[NOT, NULL]) {
+                column.not_null = true;
+            } else if self.takes(&[PRIMARY, KEY]) {
+                is_key = true;
+            } else if !self.takes(&[NULL]) {
+                break;
+            }
+        }
+        ValueReader::new(&column.ty, column.format.as_deref(), column.zone.as_deref())
+            .map_err(wrong)?;
+        Ok((column, is_key))
+    }
+
+    /// `(data.model)` or `(resource."service.name")`, or a path as a plan spells it, in single quotes.
+    fn path(&mut self) -> Result<String, Problem> {
+        self.parser.expect_token(&Token::LParen)?;
+        let key = |key: Ident| match key.quote_style {
+            Some('"' | '`') => format!("\"{}\"", key.value),
+            _ => key.value,
+        };
+        let path = self.dotted(key)?;
+        if !self.parser.consume_token(&Token::RParen) {
+            return self
+                .expected("')' behind a path such as data.model; expressions belong into views");
+        }
+        Ok(path)
+    }
+
+    fn dotted(&mut self, spell: impl Fn(Ident) -> String) -> Result<String, Problem> {
+        let mut parts = vec![spell(self.parser.parse_identifier()?)];
+        while self.parser.consume_token(&Token::Period) {
+            parts.push(spell(self.parser.parse_identifier()?));
+        }
+        Ok(parts.join("."))
+    }
+
+    fn change(&mut self) -> Result<StreamChange, Problem> {
+        let (at, action) =
+            (self.here(), self.parser.expect_one_of_keywords(&[ADD, DROP, ALTER, SET])?);
+        if action == SET {
+            return self.settings().map(StreamChange::Set);
+        }
+        self.takes(&[COLUMN]);
+        let name = self.parser.parse_identifier()?.value;
+        if action == DROP {
+            return Ok(StreamChange::Drop(name));
+        }
+        if action == ALTER && self.takes(&[DROP, NOT, NULL]) {
+            return Ok(StreamChange::AllowNull(name));
+        }
+        if action == ALTER && !self.takes(&[TYPE]) && !self.takes(&[SET, DATA, TYPE]) {
+            return self.expected("TYPE or DROP NOT NULL");
+        }
+        let refused = |message: &str| Err(Problem::Other(message.to_owned(), at));
+        match self.typed(name)? {
+            (_, true) => refused("the primary key of a stream can't change; create another stream"),
+            (column, _) if action == ADD => Ok(StreamChange::Add(column)),
+            (StreamColumn { name, ty, path: None, not_null: false, format, zone }, _) => {
+                Ok(StreamChange::Retype { column: name, ty, format, zone })
+            }
+            _ => refused(
+                "TYPE takes only FORMAT and ZONE; for anything else, drop the column and add it again",
+            ),
+        }
+    }
+
+    fn options(&mut self) -> Result<Vec<Setting>, Problem> {
+        if self.takes(&[WITH]) { self.settings() } else { Ok(Vec::new()) }
+    }
+
+    fn settings(&mut self) -> Result<Vec<Setting>, Problem> {
+        let mut options: Vec<Setting> = Vec::new();
+        self.list(|reader| {
+            let (at, key) = (reader.here(), reader.dotted(|part| part.value.to_lowercase())?);
+            if options.iter().any(|other| other.key == key) {
+                return Err(Problem::Other(format!("the option '{key}' is given twice"), at));
+            }
+            reader.parser.expect_token(&Token::Eq)?;
+            options.push(Setting { key, value: reader.literal()?, place: Place::of(at) });
+            Ok(())
+        })?;
+        Ok(options)
+    }
+
+    fn literal(&mut self) -> Result<Parameter, Problem> {
+        let value = match self.parser.peek_token().token {
+            Token::SingleQuotedString(text) => Parameter::Text(text),
+            Token::Number(text, _) => Parameter::Number(text),
+            Token::Word(word) if [TRUE, FALSE].contains(&word.keyword) => {
+                Parameter::Bool(word.keyword == TRUE)
+            }
+            _ => return self.expected("a 'text', a number, true or false"),
+        };
+        self.parser.advance_token();
+        Ok(value)
+    }
+}
+
+fn find<'c>(columns: &'c [StreamColumn], name: &str) -> Option<&'c StreamColumn> {
+    columns.iter().find(|column| column.name.to_lowercase() == name.to_lowercase())
+}

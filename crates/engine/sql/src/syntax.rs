@@ -1,0 +1,75 @@
+//! Turns text into tokens and syntax trees, within limits.
+
+use cortado_expr::{Metered, is_operator};
+use sqlparser::ast;
+use sqlparser::dialect::GenericDialect;
+use sqlparser::parser::{Parser, ParserError};
+use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
+
+use crate::error::{Place, SqlError};
+
+/// Longest statement, in bytes.
+pub(super) const STATEMENT_BYTES: usize = 128 << 10;
+/// Most keywords and operators of a statement. A chain of operators is as deep as it is long, and trees are walked by
+/// recursion.
+const OPERATORS: usize = 4_096;
+/// Most levels of parentheses, subqueries and calls. A subquery counts twice.
+const DEPTH: usize = 64;
+
+/// The tokens of a text, without blanks and comments at their start.
+pub fn tokens(text: &str) -> Result<Vec<TokenWithSpan>, SqlError> {
+    let tokens = Tokenizer::new(&GenericDialect {}, text).tokenize_with_location();
+    tokens.map_err(|error| SqlError::new(error.message, Place::of(error.location)))
+}
+
+/// A parser of one statement. Use it within [`cortado_expr::fuel::run`].
+pub(super) fn parser(
+    dialect: &Metered,
+    tokens: Vec<TokenWithSpan>,
+) -> Result<Parser<'_>, SqlError> {
+    if let Some(last) = tokens.iter().filter(|token| is_operator(&token.token)).nth(OPERATORS) {
+        let message = format!("a statement has at most {OPERATORS} keywords and operators");
+        return Err(SqlError::new(message, Place::of(last.span.start)));
+    }
+    Ok(Parser::new(dialect).with_recursion_limit(DEPTH).with_tokens_with_locations(tokens))
+}
+
+/// Checks that the parser has read all tokens.
+pub(super) fn expect_end(parser: &Parser<'_>) -> Result<(), ParserError> {
+    match parser.peek_token_ref() {
+        TokenWithSpan { token: Token::EOF, .. } => Ok(()),
+        other => parser.expected_ref("the end of the statement", other),
+    }
+}
+
+/// The parser writes the place into its message. `end` is the place of an error at the end of the text.
+pub(super) fn error(error: ParserError, end: Option<Place>) -> SqlError {
+    let (ParserError::TokenizerError(message) | ParserError::ParserError(message)) = error else {
+        return SqlError::new(
+            format!("the statement is nested more than {DEPTH} levels deep"),
+            None,
+        );
+    };
+    let placed = message.rsplit_once(" at Line: ").and_then(|(message, place)| {
+        let (line, column) = place.split_once(", Column: ")?;
+        Some((message, Some(Place { line: line.parse().ok()?, column: column.parse().ok()? })))
+    });
+    let (message, place) = placed.unwrap_or((&message, end));
+    let message = message.replace("Expected: ", "expected ").replace("found: EOF", "found the end");
+    SqlError::new(format!("syntax error: {}", message.replace("found: ", "found ")), place)
+}
+
+/// Parses the tokens of one query.
+pub fn query(tokens: Vec<TokenWithSpan>) -> Result<Box<ast::Query>, SqlError> {
+    let end = tokens.last().and_then(|last| Place::of(last.span.end));
+    let dialect = Metered::new(&tokens);
+    let mut parser = parser(&dialect, tokens)?;
+    let query = parser.parse_query().and_then(|query| expect_end(&parser).map(|()| query));
+    query.map_err(|problem| error(problem, end))
+}
+
+/// A name as the catalog has it: in lower case, apart from an owner in front, as in `"Alice:usage"`.
+pub(crate) fn catalog_key(name: &str) -> String {
+    let (owner, own) = name.split_at(name.rfind(':').unwrap_or(0));
+    owner.to_owned() + &own.to_lowercase()
+}
