@@ -344,3 +344,8 @@ fn a_node_may_die_or_lose_its_disk_in_the_stages_of_sql() {
 fn followers_get_the_rows_of_a_coordinator_that_began_on_an_old_copy_without_its_promise() {
     run(221, Scenario::with_loss(221));
 }
+
+#[test]
+fn an_old_node_that_returns_after_the_upgrade_of_the_others_is_sent_no_standing() {
+    run(6_000_872, Scenario::drawn(6_000_872));
+}
