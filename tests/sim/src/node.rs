@@ -217,6 +217,7 @@ impl SimNode {
     pub(crate) fn copy_disk(&self) -> DiskCopy {
         let (files, known) = (self.files.clone(), self.known.clone());
         let storage = self.storage.crash(|_| Fate::Kept);
+        storage.set_capacity(None);
         DiskCopy { storage, files, generation: self.generation, known }
     }
 

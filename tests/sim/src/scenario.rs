@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cortado_core::PlantedBug;
 use cortado_protocol::limits;
+use cortado_protocol::version::Protocols;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
@@ -248,6 +249,8 @@ pub struct Scenario {
     pub idle_logs: f64,
     /// When a rolling upgrade begins, and the time between two nodes. Without one, all nodes are new.
     pub upgrade: Option<(Duration, Duration)>,
+    /// The versions of a node before that upgrade.
+    pub old: Protocols,
     /// A fault of the program itself, to see whether it is found.
     pub planted: Option<PlantedBug>,
 }
@@ -298,6 +301,7 @@ impl Scenario {
             index: 1 << 26,
             idle_logs: 0.0,
             upgrade: None,
+            old: Protocols::up_to(22),
             planted: None,
         }
     }
@@ -472,6 +476,7 @@ impl Scenario {
             replays: replays(seed),
             stop: stop(seed),
             upgrade: upgrade(seed),
+            old: Protocols::up_to(if seed.is_multiple_of(2) { 23 } else { 22 }),
             task_ms: task_ms(seed),
             rereplicate_after: rereplicate_after(seed),
             upload,

@@ -1,4 +1,4 @@
-//! A rolling upgrade: nodes begin with the oldest protocol, and are restarted one by one with the newest.
+//! A rolling upgrade: nodes begin with an older protocol, and are restarted one by one with the newest.
 
 use std::time::Duration;
 
@@ -13,19 +13,22 @@ use cortado_protocol::{Edge, META_SLOT, Rules, frame};
 use cortado_stream::{DeadLetters, Summary};
 
 use crate::event::Event;
-use crate::versions::{OLD, Upgraded};
+use crate::versions::Upgraded;
 use crate::world::World;
 
 impl World {
     /// The versions of a node that is set up now: the old ones until the upgrade is over.
     pub(crate) fn protocols_of_new_node(&self) -> Protocols {
-        let is_old = self.nodes.iter().any(|node| node.protocols == OLD);
-        if is_old { OLD } else { Protocols::ALL }
+        let is_old = self.nodes.iter().any(|node| node.protocols == self.scenario.old);
+        if is_old { self.scenario.old } else { Protocols::ALL }
     }
 
     /// Restarts the next old node with the new program.
     pub(crate) fn upgrade_next(&mut self, pause: Duration) {
-        let Some(node) = self.nodes.iter().position(|node| node.protocols == OLD) else { return };
+        let Some(node) = self.nodes.iter().position(|node| node.protocols == self.scenario.old)
+        else {
+            return;
+        };
         self.nodes[node].protocols = Protocols::ALL;
         self.upgraded.nodes += 1;
         if self.nodes[node].process.is_some() {
@@ -36,7 +39,7 @@ impl World {
 
     /// A batch of this edge was acknowledged.
     pub(crate) fn count_during_upgrade(&mut self, edge: Edge) {
-        let is_mixed = self.upgraded.nodes > 0 && self.protocols_of_new_node() == OLD;
+        let is_mixed = self.upgraded.nodes > 0 && self.protocols_of_new_node() == self.scenario.old;
         let Upgraded { batches, event_batches, .. } = &mut self.upgraded;
         *(if edge.is_publisher() { event_batches } else { batches }) += usize::from(is_mixed);
     }
@@ -65,25 +68,25 @@ impl World {
     /// may, until the members have heard its terms.
     pub(crate) fn check_readable(&mut self, to: usize, message: &PeerMessage, tail: &Bytes) {
         let node = &self.nodes[to];
-        if node.protocols != OLD || to >= self.scenario.nodes {
+        if node.protocols != self.scenario.old || to >= self.scenario.nodes {
             return;
         }
         let is_record = matches!(message, PeerMessage::Store | PeerMessage::Moved);
-        if message.since() > OLD.newest || is_record && is_new_record(tail) {
+        if message.since() > self.scenario.old.newest
+            || is_record && is_new_record(tail, self.scenario.old.newest)
+        {
             let message = format!("{message:?}");
             self.violation = Some(format!("{} is old, and was sent {message:.100}", node.id));
         }
     }
 }
 
-fn is_new_record(bytes: &Bytes) -> bool {
+fn is_new_record(bytes: &Bytes, protocol: u32) -> bool {
     let Ok(entry) = Entry::decode(bytes) else { return false };
     let Some(meta) = entry.delta(META_SLOT) else { return false };
     match entry.head.key.edge {
-        Edge::JOB => {
-            frame::from_postcard::<JobEntry>(&meta).is_ok_and(|of| of.since() > OLD.newest)
-        }
-        edge if edge.is_publisher() => {
+        Edge::JOB => frame::from_postcard::<JobEntry>(&meta).is_ok_and(|of| of.since() > protocol),
+        edge if edge.is_publisher() && protocol == 22 => {
             Summary::decode(&meta).is_ok_and(|of| matches!(of.dead, DeadLetters::Coded(_)))
         }
         _ => false,

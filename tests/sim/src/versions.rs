@@ -2,11 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cortado_protocol::version::Protocols;
-use cortado_protocol::{JobId, OLDEST_PROTOCOL, Rules};
-
-/// The versions of a node before its upgrade.
-pub(crate) const OLD: Protocols = Protocols::up_to(OLDEST_PROTOCOL);
+use cortado_protocol::{JobId, Rules};
 
 /// What a run has seen of versions.
 #[derive(Debug, Default, PartialEq, Eq)]

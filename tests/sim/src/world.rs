@@ -28,7 +28,7 @@ use crate::node::{DiskCopy, SimNode, SimRecords};
 use crate::scenario::{Fault, Outcome, Scenario, Spilling};
 use crate::sql::{History, Session};
 use crate::stream::{Analyst, Clock, Feed, Progress, SimPublisher, StreamOwner, Webhook};
-use crate::versions::{OLD, Upgraded};
+use crate::versions::Upgraded;
 
 /// A simulated cluster with its clients.
 pub struct World {
@@ -196,7 +196,7 @@ impl World {
         if scenario.publishers > 0 {
             clients.extend(of_stream(seed, &scenario, job(clients.len())));
         }
-        let protocols = if scenario.upgrade.is_some() { OLD } else { Protocols::ALL };
+        let protocols = if scenario.upgrade.is_some() { scenario.old } else { Protocols::ALL };
         Self {
             now: Duration::ZERO,
             rng,

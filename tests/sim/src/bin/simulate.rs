@@ -39,6 +39,9 @@ struct Flags {
     /// A loss of disks in many steps for each seed. An eighth of the seeds have one anyway.
     #[arg(long, conflicts_with_all = ["one", "large", "streams", "sql", "nodes", "views"])]
     losses: bool,
+    /// Only the seeds with a rolling upgrade.
+    #[arg(long, conflicts_with_all = ["one", "large", "views", "losses"])]
+    upgrades: bool,
     /// Only the seeds that run SQL.
     #[arg(long, conflicts_with_all = ["one", "large", "streams"])]
     sql: bool,
@@ -232,7 +235,10 @@ fn run_all(flags: &Flags, limit: Duration) -> Result<BTreeMap<u64, Outcome>, Fai
                 return;
             }
             let drawn = Scenario::drawn(seed);
-            if flags.streams && drawn.publishers == 0 || flags.sql && drawn.sessions == 0 {
+            if flags.streams && drawn.publishers == 0
+                || flags.sql && drawn.sessions == 0
+                || flags.upgrades && drawn.upgrade.is_none()
+            {
                 continue;
             }
             match run(seed, flags, limit) {
