@@ -61,6 +61,7 @@ impl Column {
         Self { values, states: Vec::new() }
     }
 
+    #[inline]
     pub fn state(&self, row: usize) -> u8 {
         self.states.get(row).copied().unwrap_or(VALUE)
     }
@@ -195,6 +196,7 @@ pub struct Batch<'a> {
 }
 
 impl Batch<'_> {
+    #[inline]
     pub fn texts(&self) -> Texts<'_> {
         Texts { payload: self.payload, side: &self.side }
     }

@@ -11,6 +11,7 @@ pub const NANOS_PER_DAY: i64 = 86_400 * NANOS_PER_SECOND;
 
 /// Days since 1970-01-01 of a date in the years 0 to 9999. The count starts one era of 400 years
 /// early, so that no number is negative and the compiler can turn divisions into multiplications.
+#[inline]
 pub const fn days_from_civil(year: u32, month: u32, day: u32) -> i64 {
     let year = year + 400 - if month <= 2 { 1 } else { 0 };
     let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
@@ -19,6 +20,7 @@ pub const fn days_from_civil(year: u32, month: u32, day: u32) -> i64 {
 }
 
 /// Year, month and day of a day number.
+#[inline]
 pub const fn civil_from_days(days: i64) -> (i64, i64, i64) {
     let shifted = days.saturating_add(719_468);
     let era = shifted.div_euclid(146_097);
@@ -41,6 +43,7 @@ pub const fn day_of_year(days: i64) -> i64 {
     BEFORE_MONTH[month as usize - 1] + day + leap_day as i64
 }
 
+#[inline]
 const fn is_leap(year: i64) -> bool {
     year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
 }
@@ -72,6 +75,7 @@ pub(crate) fn digits<const N: usize>(bytes: &[u8]) -> Option<u32> {
 const DAYS_IN_MONTH: [u32; 12] = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
 
 /// Reads `2024-02-29`, `2024/02/29` or `2024.02.29` as days since 1970-01-01.
+#[inline]
 pub fn parse_date(field: &[u8]) -> Option<i64> {
     if field.len() != 10 || !matches!(field[4], b'-' | b'/' | b'.') || field[7] != field[4] {
         return None;
@@ -83,6 +87,7 @@ pub fn parse_date(field: &[u8]) -> Option<i64> {
 }
 
 /// Days since 1970-01-01 of a date in the years 0 to 9999; `None` if there is no such day.
+#[inline]
 pub fn day_number(year: u32, month: u32, day: u32) -> Option<i64> {
     let leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
     let last =

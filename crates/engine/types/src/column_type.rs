@@ -129,6 +129,7 @@ impl Type {
     }
 
     /// Fractional digits, for exact numbers.
+    #[inline]
     pub const fn scale(self) -> Option<u8> {
         match self {
             Self::Int => Some(0),
@@ -143,6 +144,7 @@ impl Type {
     }
 
     /// Whether a number is a value of this type, in which expressions calculate with it.
+    #[inline]
     pub fn has(self, number: i128) -> bool {
         let Ok(small) = i64::try_from(number) else {
             return matches!(self, Self::Decimal(_) | Self::Uuid);

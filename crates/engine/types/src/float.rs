@@ -67,6 +67,7 @@ fn parse_plain(field: &[u8]) -> Result<f64, NumberError> {
 }
 
 /// The float nearest to a decimal, ties to even.
+#[inline]
 pub fn nearest(mantissa: i128, scale: u8) -> f64 {
     match POWERS.get(usize::from(scale)) {
         // Both are floats, so the division is the only rounding (Clinger, "How to read floating point

@@ -24,16 +24,19 @@ const FINE_START: i64 = FINE_FROM * NANOS_PER_DAY;
 const FINE_LEN: u64 = (FINE_TO - FINE_FROM) as u64 * NANOS_PER_DAY as u64;
 
 /// Whether a day is in the years 0 to 9999.
+#[inline]
 pub const fn is_day(day: i64) -> bool {
     FIRST_DAY <= day && day <= LAST_DAY
 }
 
 /// The number of a day's start, if its year has nanoseconds: then those of the day may be added.
+#[inline]
 const fn fine_start(day: i64) -> Option<i64> {
     if FINE_FROM <= day && day < FINE_TO { Some(day * NANOS_PER_DAY) } else { None }
 }
 
 /// The number of a time; `None` if the year is out of range, or the time is too fine for its year.
+#[inline]
 pub const fn from_parts(day: i64, nanos: i64) -> Option<i64> {
     if let Some(start) = fine_start(day) {
         return Some(start + nanos);
@@ -227,6 +230,7 @@ pub(crate) fn parse_offset(text: &[u8]) -> Option<i64> {
     (hours < 24 && minutes < 60).then(|| sign * i64::from(hours * 60 + minutes) * 60)
 }
 
+#[inline]
 fn two_digits(text: &[u8]) -> Option<(u32, &[u8])> {
     let (two, rest) = text.split_first_chunk::<2>()?;
     let value = calendar::digits::<2>(two)?;

@@ -178,6 +178,7 @@ pub fn write_decimal(value: i128, scale: u8, out: &mut Vec<u8>) {
 }
 
 /// `10^exponent`, if it fits.
+#[inline]
 pub fn power_of_ten(exponent: u8) -> Option<i128> {
     10i128.checked_pow(u32::from(exponent))
 }

@@ -125,6 +125,7 @@ impl TimeFormat {
     }
 
     /// Reads a day.
+    #[inline]
     pub fn date(&self, field: &[u8]) -> Option<i64> {
         match self {
             Self::Iso => calendar::parse_date(field),

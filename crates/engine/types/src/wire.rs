@@ -102,6 +102,7 @@ const TOO_LARGE: [u8; 19] = {
 };
 
 /// Appends the sum `carry * 2^128 + rest`, as a number if it is one.
+#[inline]
 pub fn put_sum(out: &mut Vec<u8>, carry: i64, rest: i128) {
     if carry != 0 {
         out.extend_from_slice(&CARRIED);
@@ -116,6 +117,7 @@ pub fn put_too_large(out: &mut Vec<u8>) {
 }
 
 /// Appends a length and the bytes.
+#[inline]
 pub fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     put_uint(out, bytes.len() as u64);
     out.extend_from_slice(bytes);
@@ -131,6 +133,7 @@ pub enum Cell<'a> {
 
 impl Cell<'_> {
     /// Appends the value.
+    #[inline]
     pub fn put(self, out: &mut Vec<u8>) {
         match self {
             Self::Number(number) => put_int(out, number),
@@ -236,6 +239,7 @@ impl<'a> Reader<'a> {
     }
 
     /// A sum: its carry, and what remains.
+    #[inline]
     pub fn sum(&mut self) -> Result<(i64, i128), DeltaError> {
         // Nearly every sum is shorter than the mark, so its last byte tells most of them.
         if self.0.get(CARRIED.len() - 1) == CARRIED.last() {
@@ -254,6 +258,7 @@ impl<'a> Reader<'a> {
         Ok((carry, self.int()?))
     }
 
+    #[inline]
     pub fn int64(&mut self) -> Result<i64, DeltaError> {
         i64::try_from(self.int()?).map_err(|_| DeltaError::Malformed("number beyond 64 bits"))
     }
@@ -273,6 +278,7 @@ impl<'a> Reader<'a> {
     }
 
     /// A value that is not null.
+    #[inline]
     pub fn cell(&mut self, is_text: bool) -> Result<Cell<'a>, DeltaError> {
         if !is_text {
             return Ok(Cell::Number(self.int()?));
@@ -284,6 +290,7 @@ impl<'a> Reader<'a> {
 
     /// The encoded bytes of the next values, which have these types. Bytes that this accepts can be
     /// read again without an error.
+    #[inline]
     pub fn values(&mut self, types: &[ColumnType]) -> Result<&'a [u8], DeltaError> {
         self.values_with(types, check_text)
     }
@@ -326,6 +333,7 @@ impl<'a> Reader<'a> {
 }
 
 /// Checks that a text from elsewhere is UTF-8, as columns guarantee.
+#[inline]
 pub fn check_text(text: &[u8]) -> Result<(), DeltaError> {
     if text.is_ascii() {
         return Ok(());
