@@ -10,7 +10,7 @@ pub(crate) mod numbers;
 mod quotes;
 pub(crate) mod sample;
 mod start;
-mod titles;
+pub(crate) mod titles;
 mod total;
 mod units;
 

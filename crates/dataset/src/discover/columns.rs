@@ -32,6 +32,8 @@ pub(super) struct Column {
     pub(super) name: String,
     /// The type that the files give it.
     pub(super) declared: Option<Type>,
+    /// Whether a file declares decimals.
+    pub(super) has_decimals: bool,
     /// Whether its values are all strings of JSON.
     pub(super) is_quoted: bool,
     /// The values that are not null, one behind the other, and where each ends.
@@ -60,11 +62,12 @@ impl Column {
     /// Widens the declared type, so that it also holds the type of another file.
     pub(super) fn declare(&mut self, other: Option<Type>) {
         use Type::{Date, Decimal, Float, Int, Text, Timestamp};
+        self.has_decimals |= matches!(other, Some(Decimal(_)));
         self.declared = self.declared.into_iter().chain(other).reduce(|a, b| match (a, b) {
             _ if a == b => a,
             (Decimal(a), Decimal(b)) => Decimal(a.max(b)),
             (Int, Decimal(scale)) | (Decimal(scale), Int) => Decimal(scale),
-            (Int, Float) | (Float, Int) => Float,
+            (Int | Decimal(_), Float) | (Float, Int | Decimal(_)) => Float,
             (Date, Timestamp) | (Timestamp, Date) => Timestamp,
             _ => Text,
         });
@@ -154,4 +157,18 @@ impl Columns {
 pub(super) fn folded(name: &str) -> Option<String> {
     let letters = name.chars().filter(|c| !c.is_whitespace() && *c != '_');
     Some(letters.flat_map(char::to_lowercase).collect()).filter(|name: &String| !name.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn floats_in_one_file_and_decimals_in_another_are_numbers() {
+        for types in [[Type::Float, Type::Decimal(2)], [Type::Decimal(2), Type::Float]] {
+            let mut column = Column::named("cost");
+            types.into_iter().for_each(|ty| column.declare(Some(ty)));
+            assert_eq!((column.declared, column.has_decimals), (Some(Type::Float), true));
+        }
+    }
 }

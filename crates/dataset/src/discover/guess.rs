@@ -38,7 +38,11 @@ pub(super) fn types(
         (is_number && spellings.iter().any(|of| numbers.fit(*of))).then_some(numbers)
     };
     let numbers: Vec<_> = columns.iter().map(as_numbers).collect();
+    let is_said = has_separators(table);
     let spelling = spelling(table, &reader, &numbers, found);
+    if !is_said && spelling.is_some_and(|(_, thousands)| thousands == Some('.')) {
+        found.warnings.extend(doubtful_thousands(columns, &numbers));
+    }
     let said = std::mem::take(&mut table.files.units);
     let mut chooser = Chooser {
         reader: &reader,
@@ -66,6 +70,27 @@ pub(super) fn types(
         types.push((name.clone(), choice.described(is_guessed)));
     }
     Ok(types)
+}
+
+/// Whether the options say how numbers are written.
+fn has_separators(table: &TableSchema) -> bool {
+    table.files.decimal_separator.is_some() || table.files.thousands_separator.is_some()
+}
+
+/// The warning if points are taken for thousands without any decimal comma. A column of versions can cause that.
+fn doubtful_thousands(columns: &[Column], numbers: &[Option<Numbers<'_>>]) -> Option<String> {
+    if numbers.iter().flatten().any(|of| of.examples.concat().contains(&b',')) {
+        return None;
+    }
+    let (name, value) = columns
+        .iter()
+        .zip(numbers)
+        .find_map(|(column, of)| Some((&column.name, of.as_ref()?.in_doubt()?)))?;
+    Some(format!(
+        "column '{name}' has {}, whose point is read as thousands; say --read \
+         decimal_separator=. or --read decimal_separator=,",
+        String::from_utf8_lossy(value)
+    ))
 }
 
 /// A column that reads any number.
@@ -98,7 +123,15 @@ fn spelling(
     }
     let examples = columns.iter().flatten().flat_map(|numbers| &numbers.examples);
     let values = examples.map(|text| Value { column: reader, text: text.into(), file: "" });
-    let spelling = numbers::find(table, &values.collect::<Vec<_>>()).ok()?;
+    let by_currency = || {
+        let (spelling, mut all) = ((b'.', Some(',')), columns.iter().flatten());
+        let agrees = |of: &Numbers<'_>| {
+            of.fit(spelling) && (of.in_doubt().is_none() || of.are_whole_dollars_or_pounds())
+        };
+        (!has_separators(table) && table.files.dialect().delimiter == b',' && all.all(agrees))
+            .then_some(spelling)
+    };
+    let spelling = numbers::find(table, &values.collect::<Vec<_>>()).ok().or_else(by_currency)?;
     numbers::adopt(table, spelling, false, found);
     Some(spelling)
 }
@@ -149,6 +182,21 @@ impl Chooser<'_> {
             (None, Some(numbers)) => self.of_numbers(numbers).map(Choice::from),
             (None, None) => self.of_others(column),
         };
+        let name = &column.name;
+        if column.has_decimals && column.declared == Some(Type::Float) {
+            self.warnings.push(format!(
+                "column '{name}' has floats in some files, so its decimals in others keep 15 digits; --types \
+                 '{name}=decimal(38, SCALE)' reads all as decimals"
+            ));
+        }
+        if let Ok(Choice { name: ty, format: Some(format), .. }) = &guessed
+            && format.contains("%y")
+        {
+            self.warnings.push(format!(
+                "column '{name}' has years of two digits, which are read as 1969 to 2068; --types \
+                 '{name}={ty}({format})' ends this warning"
+            ));
+        }
         guessed.unwrap_or_else(|why| {
             self.warnings.push(format!("column '{}' is text, because it {why}", column.name));
             Type::Text.into()
@@ -163,7 +211,13 @@ impl Chooser<'_> {
             return Err(format!("has numbers {}, which do not add up", units.join(" and ")));
         }
         let spelling = self.spelling_of(numbers)?;
-        Ok(numbers.ty(spelling.0, self.is_whole))
+        match numbers.ty(spelling.0, self.is_whole) {
+            Type::Text if numbers.scale(spelling.0) > 0 => Err(
+                "has numbers that need more than 38 digits together; a cast to double rounds them"
+                    .to_owned(),
+            ),
+            ty => Ok(ty),
+        }
     }
 
     fn spelling_of(&self, numbers: &Numbers<'_>) -> Result<Spelling, String> {
@@ -197,6 +251,8 @@ impl Chooser<'_> {
             Ok(Type::Uuid.into())
         } else if let Some(choice) = of_times(column)? {
             Ok(choice)
+        } else if column.values().all(times::is_time) {
+            Err("has times in several spellings; read their files one by one, or convert them in the query".to_owned())
         } else {
             self.stray_words(column).map_or(Ok(Type::Text.into()), Err)
         }
@@ -279,7 +335,7 @@ fn of_times(column: &Column) -> Result<Option<Choice>, String> {
                 format!("--types '{}={}({format})'", column.name, of.ty)
             });
             Err(format!(
-                "has {example}, which may begin with the day or the month; say {one} or {other}"
+                "has {example}, whose parts can be read in more than one order; say {one} or {other}"
             ))
         }
     }

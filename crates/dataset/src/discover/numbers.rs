@@ -1,6 +1,7 @@
 //! Recognises columns of numbers, and finds the type that holds all their digits.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 
 use cortado_engine::{ColumnSchema, Type, unit};
 
@@ -28,6 +29,8 @@ pub(super) struct Numbers<'c> {
     has_bare: bool,
     /// Whether letters touch a whole number, as in `R5`.
     has_prefix: bool,
+    /// Whether all values are IP addresses.
+    are_addresses: bool,
 }
 
 /// A hash of a value in which all digits are alike, except for a zero in front and the digits of an exponent.
@@ -42,7 +45,11 @@ fn shape(value: &[u8]) -> u64 {
     })
 }
 
-/// The digits of a number.
+fn is_address(value: &[u8]) -> bool {
+    str::from_utf8(value).is_ok_and(|text| text.trim().parse::<Ipv4Addr>().is_ok())
+}
+
+/// The digits of a number, as it would be written without an exponent.
 struct Digits {
     whole: usize,
     fraction: usize,
@@ -58,9 +65,11 @@ impl Digits {
         let behind = mantissa.iter().skip_while(|byte| **byte != point);
         let fraction = behind.filter(|byte| byte.is_ascii_digit()).count();
         let significant = digits().skip_while(|byte| **byte == b'0').count();
-        let (whole, has_exponent) =
-            (significant.saturating_sub(fraction), mantissa.len() < number.len());
-        Self { whole, fraction, significant, has_exponent }
+        let exponent = number.get(mantissa.len() + 1..).map(String::from_utf8_lossy);
+        let shift = exponent.as_ref().map_or(0, |text| text.trim().parse().unwrap_or(i16::MAX));
+        let scale = fraction as isize - isize::from(shift);
+        let (whole, fraction) = (significant.saturating_add_signed(-scale), scale.max(0) as usize);
+        Self { whole, fraction, significant, has_exponent: exponent.is_some() }
     }
 }
 
@@ -72,9 +81,17 @@ impl<'c> Numbers<'c> {
         (said, spellings): (Option<&str>, &[Spelling]),
     ) -> Option<Self> {
         let (examples, units) = (Vec::new(), BTreeSet::new());
-        let mut numbers = Self { reader, examples, units, has_bare: false, has_prefix: false };
+        let mut numbers = Self {
+            reader,
+            examples,
+            units,
+            has_bare: false,
+            has_prefix: false,
+            are_addresses: true,
+        };
         let mut greatest = BTreeMap::new();
         for value in values {
+            numbers.are_addresses = numbers.are_addresses && is_address(value);
             let mut is_new = false;
             let known = greatest.entry(shape(value)).or_insert_with(|| {
                 is_new = true;
@@ -126,7 +143,7 @@ impl<'c> Numbers<'c> {
         self.examples.iter().find(differs).map(Vec::as_slice)
     }
 
-    /// Whether the values only look like numbers: `007`, `+4930123456`, `R5`, or `555 123 456` all along.
+    /// Whether the values only look like numbers: `007`, `+4930123456`, `R5`, addresses, or `555 123 456` all along.
     pub(super) fn are_codes(&self) -> bool {
         let is_code = |number: &Vec<u8>| {
             let start = number.iter().position(|of| of.is_ascii_digit() || b".,".contains(of));
@@ -141,8 +158,15 @@ impl<'c> Numbers<'c> {
         };
         let all_grouped = |by: &u8| self.examples.iter().all(|number| is_grouped(number, *by));
         self.has_prefix
+            || self.are_addresses
             || self.examples.iter().any(is_code)
             || (self.units.is_empty() && b" .".iter().any(all_grouped))
+    }
+
+    /// Whether the values are dollars or pounds without a point.
+    pub(super) fn are_whole_dollars_or_pounds(&self) -> bool {
+        self.units.iter().any(|unit| unit == "$" || unit == "£")
+            && !self.examples.concat().contains(&b'.')
     }
 
     /// Whether the values can be added: they have one unit at most, and percentages stand alone.
@@ -177,7 +201,11 @@ impl<'c> Numbers<'c> {
         let is_too_long = most(|of| of.whole) + scale > DECIMAL_DIGITS;
         if digits.iter().any(|of| of.has_exponent) || is_too_long {
             let is_float = fit_floats && digits.iter().any(|of| of.has_exponent || is_computed(of));
-            return if is_float { Type::Float } else { Type::Text };
+            return match is_float {
+                true => Type::Float,
+                false if is_too_long => Type::Text,
+                false => Type::Decimal(scale as u8),
+            };
         }
         if !all && fit_floats && digits.iter().any(is_computed) {
             return Type::Float;

@@ -4,14 +4,15 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use cortado_engine::TableSchema;
 use cortado_engine::csv::{ROW_END, Records};
+use cortado_engine::{TableSchema, unit};
 
 use super::columns::{Columns, Contents};
 use super::excerpt::{self, Piece};
 use super::times;
 use crate::sniff::Look;
 use crate::sniff::sample::{Findings, Sample};
+use crate::sniff::titles::is_period;
 use crate::{Error, names, prologue, scan};
 
 /// Most records with which the first one is compared.
@@ -108,8 +109,9 @@ fn lacks_header(table: &TableSchema, samples: &[Sample]) -> Result<bool, Error> 
 /// What a value looks like.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Looks {
-    Year,
+    Period,
     Number,
+    Amount,
     Time,
     Word,
 }
@@ -118,22 +120,29 @@ impl Looks {
     /// `None` for an empty value.
     fn of(value: &[u8]) -> Option<Self> {
         let value = value.trim_ascii();
-        let is_number = value.iter().any(u8::is_ascii_digit)
-            && value.iter().all(|byte| b"0123456789+-.,".contains(byte));
+        let is_number = |text: &[u8]| {
+            text.iter().any(u8::is_ascii_digit)
+                && text.iter().all(|byte| b"0123456789+-.,".contains(byte))
+        };
+        let is_amount = |unit| {
+            let mut number = Vec::new();
+            !value.iter().all(u8::is_ascii_alphanumeric)
+                && unit::remove(value, unit, &mut number)
+                && is_number(&number)
+        };
         Some(match value {
             [] => return None,
-            [b'1', b'9', b'0'..=b'9', b'0'..=b'9'] | [b'2', b'0', b'0'..=b'9', b'0'..=b'9'] => {
-                Self::Year
-            }
+            _ if is_period(value) => Self::Period,
             _ if times::is_time(value) => Self::Time,
-            _ if is_number => Self::Number,
+            _ if is_number(value) => Self::Number,
+            _ if unit::find(value).is_some_and(is_amount) => Self::Amount,
             _ => Self::Word,
         })
     }
 }
 
 /// Compares the first record with the next ones in the columns that have no words; `None` if that tells nothing.
-/// Years and days above amounts are names.
+/// Periods and days above amounts are names.
 fn begins_with_data(table: &TableSchema, sample: &Sample) -> Option<bool> {
     let mut without_header = table.clone();
     without_header.files.header = Some(false);
@@ -147,9 +156,11 @@ fn begins_with_data(table: &TableSchema, sample: &Sample) -> Option<bool> {
         match own {
             _ if below.contains(&Looks::Word) => None,
             Looks::Word => (!below.is_empty()).then_some(false),
-            Looks::Year if !below.contains(&own) => None,
+            Looks::Period if !below.contains(&own) => None,
+            Looks::Amount => (!below.is_empty()).then(|| below.contains(&own)),
+            Looks::Number if below.contains(&Looks::Amount) && !below.contains(&own) => None,
             Looks::Number => Some(!below.contains(&Looks::Time)),
-            Looks::Year | Looks::Time => Some(below.is_empty() || below.contains(&own)),
+            Looks::Period | Looks::Time => Some(below.is_empty() || below.contains(&own)),
         }
     });
     verdicts.reduce(|one, other| one && other)

@@ -4,8 +4,8 @@ use std::sync::LazyLock;
 
 use cortado_engine::{TimeReader, Type, parse_date};
 
-/// Spellings of days besides ISO 8601. A year of two digits would need a guess at its century.
-const DAYS: [&str; 13] = [
+/// Spellings of days besides ISO 8601. With points or hyphens, three short numbers may be a version or a bank code.
+const DAYS: [&str; 16] = [
     "%d/%m/%Y",
     "%m/%d/%Y",
     "%d.%m.%Y",
@@ -19,12 +19,15 @@ const DAYS: [&str; 13] = [
     "%d/%b/%Y",
     "%b %d, %Y",
     "%b %d %Y",
+    "%d/%m/%y",
+    "%m/%d/%y",
+    "%y/%m/%d",
 ];
 /// What may follow a day.
 const CLOCKS: [&str; 7] =
     ["", " %H:%M", " %H:%M:%S", " %H:%M:%S.%f", " %H:%M:%S %z", " %I:%M %p", " %I:%M:%S %p"];
-/// The length of `1/2/2024`.
-const SHORTEST: usize = 8;
+/// The length of `1/2/24`.
+const SHORTEST: usize = 6;
 
 /// A way to write dates or timestamps.
 pub(super) struct Spelling {
@@ -61,7 +64,7 @@ pub(super) fn is_time(value: &[u8]) -> bool {
     SPELLINGS.iter().any(|spelling| spelling.reads(value))
 }
 
-/// The spellings that read all values: none, one, or two that differ in the order of day and month.
+/// The spellings that read all values: none, one, or two that differ in the order of their parts.
 pub(super) fn find<'v>(values: impl Iterator<Item = &'v [u8]> + Clone) -> Vec<&'static Spelling> {
     let mut fitting = SPELLINGS.iter().filter(|of| values.clone().all(|value| of.reads(value)));
     match fitting.next() {

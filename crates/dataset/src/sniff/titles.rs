@@ -35,6 +35,18 @@ pub(super) fn find(table: &TableSchema, samples: &[Sample]) -> Result<Option<u64
     }
 }
 
+/// Whether a value is a year, a month such as `2024-01`, or a range such as `18-24`. Wide tables have them as names.
+pub(crate) fn is_period(value: &[u8]) -> bool {
+    let is_short =
+        |part: &[u8]| (1..=4).contains(&part.len()) && part.iter().all(u8::is_ascii_digit);
+    match Vec::from_iter(value.trim_ascii().split(|byte| *byte == b'-'))[..] {
+        [year @ ([b'1', b'9', _, _] | [b'2', b'0', _, _])] => is_short(year),
+        // Not `555-1234`.
+        [from, to] => is_short(from) && is_short(to) && (to.len() < 4 || from.len() == 4),
+        _ => false,
+    }
+}
+
 /// What most records of a file look like with one delimiter.
 struct Reading {
     dialect: Dialect,
@@ -59,22 +71,37 @@ impl Reading {
     /// The number of lines before the first one that is no title, if that one can be a header. Otherwise they may
     /// be data.
     fn titles(&self, sample: &Sample) -> u64 {
-        let mut titles = 0;
-        let lines = sample.text.split_inclusive(|byte| *byte == b'\n');
-        for (at, line) in (0..=MOST_LINES).zip(lines) {
-            let Some(record) = Records::new(self.dialect, line, true).next() else { continue };
-            if !self.is_title(&record) {
-                let is_value = |field: &Cow<'_, [u8]>| {
-                    field.iter().any(u8::is_ascii_digit)
-                        && !field.iter().any(|byte| byte.is_ascii_alphabetic() || *byte > 0x7f)
-                };
-                let values = record.iter().filter(|field| is_value(field)).count();
-                let is_header = record.len().abs_diff(self.fields) <= 1 && values == 0;
-                return if is_header && titles > 0 { at } else { 0 };
-            }
-            titles += 1;
-        }
-        0
+        let lines =
+            (0..).zip(sample.text.split_inclusive(|byte| *byte == b'\n')).take(MOST_RECORDS);
+        let records: Vec<_> = lines
+            .filter_map(|(at, line)| Some((at, Records::new(self.dialect, line, true).next()?)))
+            .collect();
+        let titles = records.iter().take_while(|(_, record)| self.is_title(record)).count();
+        let (titles @ [_, ..], [(at @ ..=MOST_LINES, header), rows @ ..]) =
+            records.split_at(titles)
+        else {
+            return 0;
+        };
+        // With unnamed columns for remarks, the header and most rows look like titles.
+        let is_sparse = |(_, record): &(u64, Vec<Cow<'_, [u8]>>)| {
+            record.len() == self.fields
+                && self.is_title(record)
+                && record.iter().take(2).all(|of| !of.is_empty())
+        };
+        let are_rows = is_sparse(&titles[0])
+            && 2 * rows.iter().filter(|row| is_sparse(row)).count() >= rows.len();
+        if self.is_header(header) && !are_rows { *at } else { 0 }
+    }
+
+    fn is_header(&self, record: &[Cow<'_, [u8]>]) -> bool {
+        let is_value = |field: &&Cow<'_, [u8]>| {
+            field.iter().any(u8::is_ascii_digit)
+                && !field.iter().any(|byte| byte.is_ascii_alphabetic() || *byte > 0x7f)
+        };
+        let values: Vec<_> = record.iter().filter(is_value).collect();
+        record.len().abs_diff(self.fields) <= 1
+            && values.len() != 1
+            && values.iter().all(|value| is_period(value))
     }
 
     fn is_title(&self, record: &[Cow<'_, [u8]>]) -> bool {

@@ -30,6 +30,11 @@ fn a_type_holds_all_values_unchanged() {
         ("$1.50", "$20", "decimal(2)"),
         ("1", "9223372036854775808", "decimal(0)"),
         ("1.5", "2e-3", "float64"),
+        ("0.123456789012345678", "9.0E-20", "decimal(21)"),
+        ("\"$1,200\"", "$950", "int"),
+        ("10.100.200.201", "10.100.200.202", "text"),
+        ("10.100.200.201", "10.100.200.000", "int"),
+        ("9/30/23", "1/5/24", "date"),
         ("12", "007", "text"),
         ("+4930123456", "+4930123457", "text"),
         ("true", "FALSE", "bool"),
@@ -49,6 +54,8 @@ fn a_type_holds_all_values_unchanged() {
 fn a_column_in_doubt_stays_text_and_a_warning_names_the_option() {
     for (one, other, option) in [
         ("01/02/2024", "03/04/2024", "--types 'v=date(%d/%m/%Y)'"),
+        ("24/01/15", "23/12/30", "--types 'v=date(%y/%m/%d)'"),
+        ("2024-01-31", "2/28/2024", "several spellings"),
         ("1", "unknown", "--read 'null="),
         ("1.5", "#DIV/0!", "--read 'null=[\"#DIV/0!\"]'"),
         ("1.5", "about 12", "[\"about 12\"] among numbers"),
@@ -73,6 +80,30 @@ fn what_stands_around_the_header_and_the_values_does_not_hide_the_columns() {
         );
     }
     assert_eq!(columns(&of_csv("a,,b,\n1,x,2,y\n")), "a int, column1 text, b int, column3 text");
+}
+
+#[test]
+fn no_first_line_is_lost_or_taken_for_a_row() {
+    for (text, first, rows) in [
+        ("dish,cook,,\nsoup,Ida,,\npie,Max,,no nuts\nrice,Eva,,\n", "dish", 3),
+        ("dish,cook,,\nsoup,Ida,,\npie,Max,,no nuts\n", "dish", 2),
+        ("Guests\n\nhall,2019,2020\nred,15,20\nblue,31,29\n", "hall", 2),
+        ("hall,2019-11,18-24\nred,15,20\nblue,31,29\n", "hall", 2),
+        ("hall,5%,10%\nred,15,20\nblue,31,29\n", "hall", 2),
+        ("soup,€4.50\npie,€3.00\n", "column0", 2),
+        ("red,2019-11\nblue,2019-12\n", "column0", 2),
+    ] {
+        let table = of_csv(text).table;
+        assert_eq!((&*table.columns[0].0, table.rows), (first, rows), "{text}");
+    }
+}
+
+#[test]
+fn no_column_of_codes_turns_the_point_of_another_into_thousands_in_silence() {
+    let found = of_csv("host,load\n10.101.102.103,1.250\n172.116.104.230,2.500\n");
+    assert_eq!(columns(&found), "host text, load decimal(3)");
+    let found = of_csv("build,load\n1.101.102,1.250\n2.116.104,2.500\n");
+    assert!(found.warnings.concat().contains("'load' has 2.500"), "{:?}", found.warnings);
 }
 
 #[test]
