@@ -349,3 +349,8 @@ fn followers_get_the_rows_of_a_coordinator_that_began_on_an_old_copy_without_its
 fn an_old_node_that_returns_after_the_upgrade_of_the_others_is_sent_no_standing() {
     run(6_000_872, Scenario::drawn(6_000_872));
 }
+
+#[test]
+fn a_successor_that_fills_a_view_again_deletes_the_rows_of_displaced_events() {
+    run(6_009_310, Scenario::drawn(6_009_310));
+}

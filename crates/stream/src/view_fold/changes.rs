@@ -30,14 +30,13 @@ impl Changes<'_> {
         let event = &history.events[at].event;
         let original = &history.events[history.original(event)].event;
         let counts = Outcome::of(event, original) == Outcome::Counted;
-        let Scope::New { from_ms } = *self.scope else {
-            return if counts { Effect::Adds } else { Effect::Nothing };
-        };
         let mut effect = match counts {
             true => Effect::Adds,
             false if self.give_one_row(event, original) => Effect::Nothing,
             false => Effect::Marks,
         };
+        // A refold marks rows, too: an earlier coordinator may have published them from a view that it never saved.
+        let Scope::New { from_ms } = *self.scope else { return effect };
         for (old, former) in history.followers(at).filter(|(old, _)| old.at_ms >= from_ms) {
             let before = Outcome::of(old, former);
             match before {
