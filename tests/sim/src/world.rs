@@ -247,8 +247,8 @@ impl World {
         if let Some((at, pause)) = self.scenario.upgrade {
             self.plan(at, Event::Upgrade(pause));
         }
-        // With the smallest budgets, a view takes a round trip for every few rows.
-        let limit = if self.scenario.views.is_some() { 3 * limit } else { limit };
+        // With the smallest budgets, a view takes a round trip for every few rows, and it is followed twice.
+        let limit = if self.scenario.views.is_some() { 5 * limit } else { limit };
         let limit = limit + loss::duration(&self.scenario.steps);
         while !self.clients.iter().all(Actor::is_over) {
             self.step()?;

@@ -15,6 +15,7 @@ use cortado_protocol::view::{
 };
 use cortado_protocol::{JobId, NodeId, frame};
 use cortado_stream::Cut;
+use cortado_stream::views::Baseline;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
@@ -339,7 +340,8 @@ impl Analyst {
                 view.rows.append(&mut view.pieces.take());
                 (view.cursor, view.has_ended) = (cursor, ended);
                 view.has_gap |= gone > 0;
-                if self.phase == Phase::Ended && !ended {
+                let is_in_baseline = view.cursor.edges().eq([Baseline::EDGE]);
+                if is_in_baseline || self.phase == Phase::Ended && !ended {
                     self.steps.push_front(Step::Rows(at));
                 }
             }
