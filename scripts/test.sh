@@ -131,6 +131,8 @@ if [[ -z $extras ]]; then
     if [[ -z $quick ]]; then
         command -v curl >/dev/null || packages+=(curl)
         command -v chromedriver >/dev/null || packages+=(chromium chromium-driver)
+        command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null ||
+            packages+=(postgresql)
         command -v promtool >/dev/null || packages+=(prometheus)
         command -v syslog-ng >/dev/null || packages+=(syslog-ng-core syslog-ng-mod-http)
     fi
@@ -186,7 +188,7 @@ quick_tests() {
 
 summary() {
     printf '\n== %d min %d s\n' $((SECONDS / 60)) $((SECONDS % 60))
-    grep -E '^ *Summary |^test result: .* [1-9][0-9]* (passed|failed)|seeds passed' "$log" |
+    grep -E '^ *Summary |^test result: .* [1-9][0-9]* (passed|failed)|seeds passed|^values with' "$log" |
         sed 's/^ *//' | awk '!seen[$0]++' || true
     [[ ${#skipped[@]} -eq 0 ]] || printf 'SKIPPED: %s\n' "${skipped[@]}"
     if [[ ${#failed[@]} -gt 0 ]]; then
@@ -257,6 +259,7 @@ if [[ -n $extras ]]; then
     lints
     step 'documentation examples' cargo test --workspace --doc -q
     step 'expressions against DuckDB' scripts/expressions.sh
+    step 'values against PostgreSQL and DuckDB' env VALUES_BIN="$bin" scripts/values.sh
     step 'queries against DuckDB' scripts/queries.sh
     step 'schemas against the JSON Schema test suite' scripts/schema_suite.sh
     step 'dependencies' dependencies

@@ -12,29 +12,50 @@
 
 mod port;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use cortado_protocol::job::JobStatus;
-use cortado_session::Script;
 pub use cortado_session::{Answer, Kind, Options, Reading, Rows, Stage};
+use cortado_session::{Event, Listener, Observer, Progress, Script};
 
 pub(crate) use self::port::session_on;
 use crate::{Cluster, Error};
 
 /// Runs statements. Each load is a job with a receipt, and so is each query that names more than views.
-pub struct Session(cortado_session::Session);
+pub struct Session(cortado_session::Session, Warnings);
+
+#[derive(Default)]
+struct Warnings(Mutex<Vec<String>>);
+
+impl Warnings {
+    fn all(&self) -> MutexGuard<'_, Vec<String>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Observer for Warnings {
+    fn note(&self, _: Progress<'_>) {}
+}
+
+impl Listener for Warnings {
+    fn tell(&self, event: Event<'_>) {
+        if let Event::Warning(warning) = event {
+            self.all().push(warning.to_owned());
+        }
+    }
+}
 
 impl Session {
     /// A session whose jobs and tables are in a cluster.
     #[must_use]
     pub fn new(cluster: Arc<Cluster>, options: Options) -> Self {
-        Self(session_on(cluster, options))
+        Self(session_on(cluster, options), Warnings::default())
     }
 
     /// A session that computes in this process. Its tables are in memory, and end with it.
     #[must_use]
     pub fn in_process(options: Options) -> Self {
-        Self(cortado_session::Session::in_process(options))
+        Self(cortado_session::Session::in_process(options), Warnings::default())
     }
 
     /// Runs all statements of a text, and returns the answer of the last one. After dropping the future, call
@@ -44,11 +65,18 @@ impl Session {
     /// [`Error::BadInput`] for a mistake in a statement or its files, [`Error::Ended`] if its job fails; otherwise
     /// like [`Cluster::request`]. The statements before the failed one have run.
     pub async fn run(&mut self, text: &str) -> Result<Answer, Error> {
+        self.1.all().clear();
         let (script, mut answer) = (Script::parse(text)?, Answer::Unchanged);
         for at in 0..script.statements().len() {
-            answer = self.0.execute(&script, at, &()).await?;
+            answer = self.0.execute(&script, at, &self.1).await?;
         }
         Ok(answer)
+    }
+
+    /// The warnings of the last [`Session::run`].
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        self.1.all().clone()
     }
 
     /// Cancels the job of a statement that was given up. Returns its state, if a cluster has it: it may be done.

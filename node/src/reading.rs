@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Stdio};
 
 use bytes::Bytes;
-use cortado_dataset::{TableReader, discover, scan, sniff};
+use cortado_dataset::{Survey, TableReader, scan, sniff};
 use cortado_engine::{Budget, Plan};
 use cortado_protocol::Rules;
 use cortado_protocol::frame::{self, PREFIX_BYTES};
@@ -60,6 +60,8 @@ pub enum Question {
         options: String,
         /// Names of columns with their types.
         types: Vec<(String, String)>,
+        /// How much of the files is read.
+        survey: Survey,
     },
     /// The [`TableFiles`] of each table of a plan that leaves no option open.
     Tables {
@@ -244,9 +246,9 @@ pub fn answer() -> ExitCode {
         })
         .and_then(|question| match question {
             Question::Files { folder, plan, rules } => tell_found(files(&folder, &plan, rules)),
-            Question::Columns { folder, pattern, options, types } => {
+            Question::Columns { folder, pattern, options, types, survey } => {
                 let options = options.parse().map_err(io::Error::other)?;
-                let found = discover(&folder, &pattern, &options, &types);
+                let found = survey.discover(&folder, &pattern, &options, &types);
                 tell_found(found.map_err(|error| failed(&folder, &error)))
             }
             Question::Tables { folder, plan } => {

@@ -282,7 +282,7 @@ Example:
 }
 
 /// Arguments of `run`.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(super) struct RunArguments {
     /// `coffee`, the path of a plan file, or a file NAME.sql with a COPY (query) TO 'name.csv' for each report
     pub(super) plan: String,

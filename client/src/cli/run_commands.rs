@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use cortado_dataset::Depth;
 use cortado_engine::Plan;
+use cortado_engine::sql::SqlState;
 use cortado_protocol::job::TableFiles;
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::{JobId, Rules};
@@ -63,6 +65,25 @@ pub(super) async fn run(
     arguments: RunArguments,
     output: Output,
 ) -> Result<(), Error> {
+    // A job that is left to the cluster, or whose id is given, can't begin again.
+    let (may_begin_again, depth) =
+        (arguments.job.is_none(), if arguments.detach { Depth::AllRows } else { Depth::Sample });
+    match attempt(Arc::clone(&cluster), arguments.clone(), depth, output).await {
+        Err(Error::Ended(why))
+            if may_begin_again && SqlState::of_message(&why) == Some(SqlState::WRONG_GUESS) =>
+        {
+            attempt(cluster, arguments, Depth::AfterMisfit, output).await
+        }
+        outcome => outcome,
+    }
+}
+
+async fn attempt(
+    cluster: Arc<Cluster>,
+    arguments: RunArguments,
+    depth: Depth,
+    output: Output,
+) -> Result<(), Error> {
     let RunArguments { plan, data, out, read, types, job, detach, reports, rejects } = arguments;
     let id = job.unwrap_or_else(job::new_job_id);
     let (to, max_rejects) = (Destination::new(out, reports, output), rejects.max_rejects);
@@ -74,7 +95,7 @@ pub(super) async fn run(
     let (source, tables) =
         if Path::new(&plan).extension().is_some_and(|of| of.eq_ignore_ascii_case("sql")) {
             let Planned { prepared, tables, root, staging } =
-                plan_sql(&cluster, &plan, &rest.data, (read, types)).await?;
+                plan_sql(&cluster, &plan, &rest.data, (read, types), depth).await?;
             (rest.data, staged) = (root, staging);
             (PlanSource { plan: prepared.plan, text: prepared.text }, Some(tables))
         } else if types.is_empty() {
@@ -106,6 +127,7 @@ async fn plan_sql(
     path: &str,
     data: &Path,
     (read, types): (Vec<ReadOption>, Vec<Types>),
+    depth: Depth,
 ) -> Result<Planned, Error> {
     if Spool::is_meant(data) {
         let message = "--data - is for TOML plans: for SQL, write the input into a file";
@@ -121,7 +143,7 @@ async fn plan_sql(
     let name = Path::new(path).file_stem().unwrap_or_default().to_string_lossy();
     let name = &name[..name.floor_char_boundary(NAME_BYTES)];
     let mut session = session_on(Arc::clone(cluster), options);
-    Ok(session.plan_reports(name, &script, &SqlProgress::new()).await?)
+    Ok(session.plan_reports(name, &script, depth, &SqlProgress::new()).await?)
 }
 
 /// Takes in standard input, unless the user interrupts it.

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use cortado_engine::{Type, parse_date, parse_time};
+use cortado_engine::{Numeric, Type, parse_date, parse_time};
 use cortado_session::Report;
 use parquet::basic::{Compression, LogicalType, Repetition, TimeUnit, Type as Physical};
 use parquet::column::writer::ColumnWriter;
@@ -72,7 +72,11 @@ pub(super) fn write(
                         report.columns[at].0,
                         shown()
                     )),
-                    _ => report.unreadable(shown()).into(),
+                    Store::Decimal(scale) => Error::BadInput(format!(
+                        "{}: {} does not fit Parquet's {DIGITS} digits beside values with {scale} fractional ones: \
+                         round the column, or choose another --format",
+report.columns[at].0, shown())),
+_ => report.unreadable(shown()).into(),
                 })?;
             }
             count += 1;
@@ -103,10 +107,12 @@ fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
         Type::Int => Store::Int,
         Type::Float => Store::Float,
         Type::Uuid => Store::Uuid,
-        Type::Decimal(scale) => Store::Decimal(scale),
+        Type::Decimal(scale) | Type::Numeric(scale) | Type::Quotient(scale) => {
+            Store::Decimal(scale)
+        }
         Type::Date => Store::Date,
         Type::Time => Store::Time { nanos: false },
-        Type::Timestamp => Store::Timestamp { nanos: false },
+        Type::Timestamp | Type::LocalTimestamp => Store::Timestamp { nanos: false },
         Type::Text | Type::YearMonth | Type::YearHalf => Store::Text,
     };
     let mut stores: Vec<_> = report.columns.iter().map(|(_, column)| store(column.ty)).collect();
@@ -121,6 +127,10 @@ fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
                 // Sums may be longer than their values.
                 Store::Int if value.len() > 18 && number::<i64>(value).is_none() => {
                     *store = Store::Decimal(0);
+                }
+                Store::Decimal(scale) => {
+                    let fraction = value.split(|byte| *byte == b'.').nth(1).unwrap_or_default();
+                    *scale = (*scale).max(fraction.len().min(DIGITS as usize) as u8);
                 }
                 Store::Time { nanos } | Store::Timestamp { nanos } if !*nanos => *nanos = fine(),
                 _ => {}
@@ -210,8 +220,10 @@ impl Column {
                 values.push(uuid.as_bytes().to_vec().into());
             }
             Values::Fixed(values) => {
-                let digits: Vec<_> = value.iter().copied().filter(|byte| *byte != b'.').collect();
-                values.push(number::<i128>(&digits)?.to_be_bytes().to_vec().into());
+                let Store::Decimal(scale) = self.store else { return None };
+                values.push(
+                    Numeric::parse(value).ok()?.to_decimal(scale)?.to_be_bytes().to_vec().into(),
+                );
             }
             Values::Numbers(values) => values.push(match self.store {
                 Store::Time { nanos } => units(0, parse_time(value)?, nanos)?,

@@ -11,17 +11,20 @@ mod numbers;
 mod objects;
 mod records;
 mod times;
+mod witnesses;
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use cortado_engine::sql::FileTable;
 use cortado_engine::{Format, TableSchema};
+use cortado_protocol::Rules;
 use cortado_protocol::job::FileSpec;
 use serde::{Deserialize, Serialize};
 
 use self::columns::{Columns, Contents};
 use self::given::Given;
+use self::guess::Guess;
 use crate::Error;
 use crate::error::without_plan;
 use crate::scan::Scanned;
@@ -38,6 +41,48 @@ pub struct Discovered {
     pub note: String,
     /// What may be meant otherwise than it is read. Each sentence names the option that decides.
     pub warnings: Vec<String>,
+    /// Whether some rows were not seen. These may have other keys, or values that contradict a type.
+    #[serde(default)]
+    pub is_sample: bool,
+}
+
+/// How much of the files is read for their types.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Depth {
+    /// Pieces of large files, unless they leave a doubt.
+    #[default]
+    Sample,
+    /// Every row.
+    AllRows,
+    /// Every row, after a job has failed with a value. Then NaN in Parquet is null.
+    AfterMisfit,
+}
+
+/// How files are looked at.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Survey {
+    /// How much of them is read.
+    pub depth: Depth,
+    /// Those of the job that is going to read them.
+    pub rules: Rules,
+}
+
+impl Survey {
+    /// Like [`discover`].
+    ///
+    /// # Errors
+    /// Like [`discover`].
+    pub fn discover(
+        self,
+        root: &Path,
+        pattern: &str,
+        options: &toml::Table,
+        types: &[(String, String)],
+    ) -> Result<Discovered, Error> {
+        let pattern = pattern.trim_start_matches("./").to_owned();
+        let said = FileTable { pattern, options: options.clone(), ..FileTable::default() };
+        complete(root, said, types, self).map_err(Error::without_plan)
+    }
 }
 
 /// Looks at the files that a pattern names below `root`. `options` are keys of a plan's table, such as `delimiter`.
@@ -51,24 +96,24 @@ pub fn discover(
     options: &toml::Table,
     types: &[(String, String)],
 ) -> Result<Discovered, Error> {
-    let pattern = pattern.trim_start_matches("./").to_owned();
-    let said = FileTable { pattern, options: options.clone(), ..FileTable::default() };
-    complete(root, said, types).map_err(Error::without_plan)
+    Survey::default().discover(root, pattern, options, types)
 }
 
 fn complete(
     root: &Path,
     mut described: FileTable,
     types: &[(String, String)],
+    survey: Survey,
 ) -> Result<Discovered, Error> {
     let given = Given::parse(types)?;
     let mut table = described.schema(&[]).map_err(Error::BadInput)?;
+    table.files.rules = survey.rules;
     let (look, mut found) = Look::at(root, &mut table)?;
     let names = &look.listing.files;
     let mut contents = match table.files.format.unwrap_or_default() {
-        Format::Csv => records::read(root, &mut table, &look, &mut found)?,
-        Format::Ndjson => objects::read(root, &table, names, &mut found)?,
-        Format::Parquet => of_parquet(root, names, &mut found)?,
+        Format::Csv => records::read(root, &mut table, &look, survey.depth, &mut found)?,
+        Format::Ndjson => objects::read(root, &table, names, survey.depth, &mut found)?,
+        Format::Parquet => of_parquet(root, names, survey.depth, &mut found)?,
     };
     contents.columns.add_folders(names);
     if contents.columns.all().is_empty() {
@@ -76,7 +121,13 @@ fn complete(
         let why = if warnings.is_empty() { "the files are empty" } else { &warnings };
         return Err(Error::BadInput(format!("table {name} has no columns: {why}")));
     }
-    described.columns = guess::types(&mut table, &contents, &given, &mut found)?;
+    match guess::types(&mut table, &contents, &given, &mut found) {
+        Ok(Guess { columns, is_in_doubt }) if contents.is_whole || !is_in_doubt => {
+            described.columns = columns
+        }
+        Err(error) if contents.is_whole => return Err(error),
+        _ => return complete(root, described, types, Survey { depth: Depth::AllRows, ..survey }),
+    }
     described.rows = contents.rows;
     // What was found includes what was said about the same key.
     described.options.extend(found.keys.drain(..).map(|(key, value)| (key.to_owned(), value)));
@@ -95,12 +146,18 @@ fn complete(
     let warning = |warning: &String| format!("{name}: {}", without_plan(warning));
     Ok(Discovered {
         table: described,
+        is_sample: !contents.is_whole,
         note: format!("read {name} as {format}{colon}{}", found.words.join(", ")),
         warnings: found.warnings.iter().map(warning).collect(),
     })
 }
 
-fn of_parquet(root: &Path, names: &[String], found: &mut Findings) -> Result<Contents, Error> {
+fn of_parquet(
+    root: &Path,
+    names: &[String],
+    depth: Depth,
+    found: &mut Findings,
+) -> Result<Contents, Error> {
     let mut contents = Contents::of(Columns::default());
     let mut left_out = BTreeSet::new();
     for name in names {
@@ -108,6 +165,7 @@ fn of_parquet(root: &Path, names: &[String], found: &mut Findings) -> Result<Con
         let header: Vec<_> = schema.columns.iter().map(|(name, _)| name.clone()).collect();
         for (column, (_, ty)) in contents.columns.place(&header).into_iter().zip(schema.columns) {
             contents.columns.at(column).declare(ty);
+            contents.columns.at(column).may_have_nan = depth == Depth::AfterMisfit;
         }
         contents.headers.push(FileSpec { name: name.clone(), bytes: 0, header: header.into() });
         contents.rows = contents.rows.saturating_add(schema.rows);

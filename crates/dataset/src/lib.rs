@@ -18,6 +18,7 @@ mod encoding;
 mod error;
 mod footer;
 mod foreign;
+mod json_array;
 mod listing;
 mod markers;
 mod names;
@@ -34,7 +35,7 @@ mod workbook;
 
 pub use arriving::{Charset, unpack, unpack_zstd};
 pub use batches::{Batch, TableReader};
-pub use discover::{Discovered, discover};
+pub use discover::{Depth, Discovered, Survey, discover};
 pub use error::Error;
 pub use scan::{compare, scan};
 pub use sniff::{Sniffed, sniff};

@@ -19,7 +19,7 @@ use crate::error::invalid;
 /// Bytes that are read at once.
 const CHUNK_BYTES: usize = 256 << 10;
 /// Longest line; a longer one is rejected as a row.
-const LINE_BYTES: usize = 64 << 20;
+pub(super) const LINE_BYTES: usize = 64 << 20;
 
 /// The rows of a text in NDJSON.
 pub(super) struct Lines<R> {

@@ -17,7 +17,7 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use super::converter::Converted;
 use super::footer::WithoutFooter;
 use super::text::{LineFeeds, Transcoded, has_only_returns};
-use super::{archive, compressed, foreign, ndjson, parquet, workbook};
+use super::{archive, compressed, foreign, json_array, ndjson, parquet, workbook};
 use crate::Error;
 
 /// Bytes of the text that are looked at before anything else.
@@ -207,7 +207,10 @@ impl Source {
         let is_plain = self.kind.compression == Compression::None
             && encoding == UTF_8
             && options.footer.unwrap_or(0) == 0;
-        if !is_plain || has_returns(&head[mark..], head.len() < SAMPLE_BYTES, options) {
+        if !is_plain
+            || is_array(&head[mark..], options)
+            || has_returns(&head[mark..], head.len() < SAMPLE_BYTES, options)
+        {
             let raw = Counted { file, bytes: Arc::clone(&self.consumed) };
             return self.unpack(Box::new(raw), options, said);
         }
@@ -253,6 +256,9 @@ impl Source {
         self.kind.returns = has_returns(&sample, sample.len() < SAMPLE_BYTES, options);
         if self.kind.returns {
             text = Box::new(LineFeeds::new(text));
+        }
+        if is_array(&sample, options) {
+            text = Box::new(json_array::Elements::new(text));
         }
         self.take_text(text, options)
     }
@@ -365,8 +371,16 @@ impl Source {
     }
 }
 
+fn is_array(sample: &[u8], options: &FileOptions) -> bool {
+    let may_be_json = options.format.map_or(!options.says_csv(), |format| format == Format::Ndjson);
+    may_be_json && options.rules.reads_arrays() && json_array::begins(sample)
+}
+
 fn has_returns(sample: &[u8], whole: bool, options: &FileOptions) -> bool {
     let dialect = options.dialect();
+    // An editor may have added a line end of its own.
+    let ended = sample.strip_suffix(b"\n").filter(|_| whole && options.rules.reads_arrays());
+    let sample = ended.map_or(sample, <[u8]>::trim_ascii_end);
     has_only_returns(sample, whole, dialect.quote, dialect.escape)
 }
 

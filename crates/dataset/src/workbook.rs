@@ -3,6 +3,7 @@
 
 mod cells;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek, Write};
 
@@ -37,6 +38,35 @@ pub(super) fn open(
     let sheet = sheet(&mut workbook, table.files.sheet.as_deref())?;
     let (table, name) = (table.clone(), sheet.clone());
     Ok((piped(move |out| convert(&mut workbook, &name, &table, (out, allowed)))?, sheet))
+}
+
+/// For each column of a sheet that [`open`] has accepted, some text cells that may be taken for numbers.
+pub(super) fn numbers_in_text_cells(
+    file: File,
+    table: &TableSchema,
+) -> io::Result<BTreeMap<usize, BTreeSet<Vec<u8>>>> {
+    /// More than titles and headers have.
+    const EXAMPLES: usize = 32;
+    /// No number with its currency is longer.
+    const BYTES: usize = 100;
+    let mut workbook = Workbook::new(BufReader::new(file)).map_err(damaged)?;
+    let sheet = sheet(&mut workbook, table.files.sheet.as_deref())?;
+    let (mut cells, mut found) = (
+        workbook.worksheet_cells_reader(&sheet).map_err(damaged)?,
+        BTreeMap::<_, BTreeSet<_>>::new(),
+    );
+    while let Some(cell) = cells.next_cell().map_err(damaged)? {
+        let text = match cell.get_value() {
+            DataRef::SharedString(text) => text.as_bytes(),
+            DataRef::String(text) => text.as_bytes(),
+            _ => continue,
+        };
+        let examples = found.entry(cell.get_position().1.min(COLUMNS) as usize).or_default();
+        if examples.len() < EXAMPLES && text.len() <= BYTES && text.iter().any(u8::is_ascii_digit) {
+            examples.insert(table.files.dialect().trimmed(text).to_vec());
+        }
+    }
+    Ok(found)
 }
 
 /// Checks that an archive is a workbook, and unpacks within the limits. The crate has none.

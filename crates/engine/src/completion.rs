@@ -2,9 +2,10 @@
 
 use cortado_exec::error::FinalError;
 use cortado_exec::report::ReportFile;
-use cortado_logical::{Load, StoredTable};
+use cortado_logical::{Load, Loaded, Misfit, StoredTable};
 use cortado_protocol::job::JobSpec;
 use cortado_sql::TABLE_FILE;
+use cortado_sql::binder::Findings;
 
 use crate::stages::Merged;
 use crate::summary::SummaryFold;
@@ -23,15 +24,21 @@ impl SummaryFold {
         else {
             return Ok(());
         };
-        let mut columns = target.columns.clone();
+        let Findings { columns, checks, .. } = &self.plan.compiled().found;
+        let (mut columns, mut misfits) = (columns.clone(), Vec::<(usize, Misfit)>::new());
         // The stages have written a line for each column: its place, and the ends of its range.
         for line in String::from_utf8_lossy(&report.content.read()?).lines() {
             let numbers: Vec<i64> =
                 line.split(',').filter_map(|field| field.parse().ok()).collect();
-            if let [place, least, most] = numbers[..]
-                && let Some(column) = columns.get_mut(place as usize)
-            {
-                column.range = Some((least, most));
+            let [place, least, most] = numbers[..] else { continue };
+            match (place as usize).checked_sub(columns.len()) {
+                None => columns[place as usize].range = Some((least, most)),
+                Some(check) => misfits.extend(checks.get(check).filter(|_| most > 0)),
+            }
+        }
+        for (place, misfit) in misfits.iter().copied() {
+            if let Misfit::Widened(ty) = misfit {
+                columns[place].ty = ty;
             }
         }
         let (batches, rows, hash) = (kept.sections, kept.entries, kept.hash.cast_signed());
@@ -43,10 +50,9 @@ impl SummaryFold {
             bytes: self.total(0).bytes,
             hash,
         }];
-        let table =
-            StoredTable { name: target.name.clone(), owner: spec.owner.clone(), columns, loads };
-        let bytes =
-            serde_json::to_vec(&table).map_err(|error| FinalError::Spec(error.to_string()))?;
+        let table = StoredTable { name: target.clone(), owner: spec.owner.clone(), columns, loads };
+        let bytes = serde_json::to_vec(&Loaded { table, misfits })
+            .map_err(|error| FinalError::Spec(error.to_string()))?;
         *report = ReportFile { name: TABLE_FILE.to_owned(), bytes: bytes.into(), rows }.into();
         Ok(())
     }

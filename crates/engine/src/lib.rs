@@ -19,12 +19,14 @@ mod plan;
 mod receipt;
 mod receipt_builder;
 mod recompute;
+mod result_chunks;
 pub mod sql;
 pub mod stages;
 mod summary;
 pub mod view;
 pub mod whole;
 
+pub use cortado_exec::chunk::{Chunk, Vector};
 pub use cortado_exec::error::FinalError;
 pub use cortado_exec::report::{Report, ReportFile, hash_of};
 pub use cortado_exec::sections::slot_of;
@@ -41,8 +43,8 @@ pub use cortado_types::budget::{MAP_BYTES, MapError, mebi};
 use cortado_types::calendar;
 pub use cortado_types::calendar::{parse_date, parse_time, write_date, write_time};
 pub use cortado_types::number::write_decimal;
-pub use cortado_types::wire::DeltaError;
-pub use cortado_types::{ColumnType, Tally, TimeReader, Type, unit};
+pub use cortado_types::wire::{Cell, DeltaError};
+pub use cortado_types::{ColumnType, Numeric, Tally, TimeReader, Type, unit, zones};
 
 pub use self::map::{Mapped, map_batch, map_within};
 pub use self::names::RECEIPT_FILE;
@@ -52,6 +54,7 @@ pub use self::receipt::{
     TableReceipt, thousands,
 };
 pub use self::recompute::{LocalTables, Outcome, Recompute};
+pub use self::result_chunks::ResultChunks;
 pub use self::summary::SummaryFold;
 
 /// A time in seconds since the Unix epoch, in the format of reports: `2024-01-01 10:06:50`.

@@ -9,15 +9,15 @@ use bytes::Bytes;
 use cortado_exec::chunk::Vector;
 use cortado_exec::sections::{Full, Sections, put_groups, put_rows};
 use cortado_exec::stored;
-use cortado_expr::{Aggregate, Evaluation};
+use cortado_expr::{Aggregate, Evaluation, NodeId};
 use cortado_formats::decode::{Decoded, Problem, decode};
 use cortado_formats::schema::Layout;
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::{META_SLOT, Slot};
-use cortado_types::ColumnType;
 use cortado_types::batch::{Batch, Column, ERROR, VALUE, Values};
 use cortado_types::budget::{MAP_BYTES, MapError};
 use cortado_types::wire::put_uint;
+use cortado_types::{ColumnType, Language};
 
 use crate::map_memory::map_bytes;
 use crate::plan::{Keying, Pipeline, Plan, Shape};
@@ -168,9 +168,42 @@ pub fn map_within(
     }
     let summary = BatchSummary::new(plan, header, payload, rows, rejected, counts, &problems);
     let mut deltas = kept.map_or_else(|| slices.finish(), |(_, batch)| vec![(Slot(0), batch)]);
-    let failure = Failure::first((table, layout), (header, payload), &problems);
+    let explain = |start, problem| match (problem, starts.binary_search(&start)) {
+        (Problem::Arithmetic { pipeline }, Ok(row))
+            if plan.compiled().language >= Some(Language::V2) =>
+        {
+            fault(&plan.pipelines()[pipeline], &evaluation, row).unwrap_or(problem)
+        }
+        _ => problem,
+    };
+    let failure = Failure::first((table, layout), (header, payload), &problems, explain);
     deltas.push((META_SLOT, summary.encode(plan, table, failure)));
     Ok(Mapped { deltas, identities: Vec::new(), rows, rejected })
+}
+
+/// The values that a pipeline computes for the rows that pass its filter.
+fn arguments(pipeline: &Pipeline) -> Vec<NodeId> {
+    match &pipeline.shape {
+        Shape::Rows(nodes) | Shape::Stored(nodes) => nodes.clone(),
+        Shape::Groups { keys, aggregates } => {
+            keys.iter().copied().chain(aggregates.iter().flat_map(Aggregate::arguments)).collect()
+        }
+    }
+}
+
+/// Why a pipeline can't compute a row.
+fn fault(pipeline: &Pipeline, evaluation: &Evaluation<'_>, row: usize) -> Option<Problem> {
+    let arguments = arguments(pipeline);
+    let node = pipeline
+        .filter
+        .iter()
+        .chain(&arguments)
+        .find(|node| evaluation.column(**node).state(row) == ERROR)?;
+    let column = arguments
+        .iter()
+        .position(|of| of == node)
+        .filter(|_| matches!(pipeline.shape, Shape::Stored(_)));
+    Some(Problem::Fault { code: evaluation.fault(*node, row), column })
 }
 
 /// The rows that a pipeline takes.
@@ -206,13 +239,7 @@ fn select(pipeline: &Pipeline, evaluation: &Evaluation<'_>, rows: usize) -> Sele
         }
     }
     selection.filtered = (rows - selection.rows.len() - selection.errors.len()) as u64;
-    let arguments = match &pipeline.shape {
-        Shape::Rows(nodes) | Shape::Stored(nodes) => nodes.clone(),
-        Shape::Groups { keys, aggregates } => {
-            keys.iter().copied().chain(aggregates.iter().flat_map(Aggregate::arguments)).collect()
-        }
-    };
-    for node in arguments {
+    for node in arguments(pipeline) {
         let column = evaluation.column(node);
         if column.states.contains(&ERROR) {
             let errors = &mut selection.errors;

@@ -2,6 +2,7 @@
 
 use cortado_expr::{Aggregate, State};
 use cortado_types::Type;
+use cortado_types::numeric::Sum;
 
 use crate::plan::{Plan, Shape};
 
@@ -28,6 +29,7 @@ fn state_row(aggregate: &Aggregate) -> usize {
     const EXACT: usize = 34;
     let state = match aggregate.kind.rule().state {
         State::Sum if aggregate.input.ty == Type::Float => EXACT,
+        State::Sum if aggregate.input.ty.is_numeric() => size_of::<Sum>(),
         State::Nothing | State::Sum | State::Least | State::Greatest => NUMBER,
         State::First | State::Last => 2 * NUMBER,
         State::Moments => 2 * EXACT,

@@ -7,6 +7,7 @@
 //! rows to the files, which is lowered to stages. Queries over the same rows and keys share a pipeline.
 
 mod compiled;
+mod file_types;
 mod from_toml;
 mod names;
 mod parser;
@@ -25,10 +26,10 @@ use cortado_expr::Program;
 use cortado_expr::fuel::{self, Budget};
 use cortado_formats::schema::document::{Source, Table};
 use cortado_formats::schema::{HeaderError, Layout, PlanError, TableSchema, tables};
-use cortado_logical::{StoredTable, StreamTable, ViewTable};
+use cortado_logical::{StoredColumn, StoredTable, StreamTable, ViewTable};
 use cortado_protocol::view::{ALL_TIMES, KeyRange};
 use cortado_protocol::{Rules, Slot, content_hash};
-use cortado_types::ColumnType;
+use cortado_types::{ColumnType, Language};
 use toml::de::DeTable;
 pub(crate) use types::{Keying, Pipeline, Shape};
 
@@ -136,17 +137,16 @@ impl Plan {
     /// # Errors
     /// A sentence that names what needs newer rules.
     pub fn check_rules(&self) -> Result<(), String> {
+        if self.rules.checks_files() && self.compiled.language > Some(Language::of(self.rules)) {
+            return Err(Rules::V3.needed_by("this version of SQL"));
+        }
         let new = self
             .tables()
             .iter()
             .find_map(|table| table.files.key_of_rules_2())
             .or(self.compiled.needs_rules_2.as_deref());
-        new.filter(|_| !self.rules.checks_files()).map_or(Ok(()), |new| {
-            Err(format!(
-                "'{new}' needs rules {}: upgrade all nodes first; see `cortado nodes`",
-                Rules::V2
-            ))
-        })
+        new.filter(|_| !self.rules.checks_files())
+            .map_or(Ok(()), |new| Err(Rules::V2.needed_by(&format!("'{new}'"))))
     }
 
     /// The rules by which its batches are mapped.
@@ -188,7 +188,24 @@ impl Plan {
     /// Whether it was made of SQL.
     #[must_use]
     pub fn is_sql(&self) -> bool {
-        self.compiled.is_sql
+        self.compiled.language.is_some()
+    }
+
+    /// What its author may mean otherwise than it is read.
+    pub fn warnings(&self) -> impl Iterator<Item = &str> {
+        self.compiled.warnings.iter().map(String::as_str)
+    }
+
+    /// Whether it is a load that may have [misfits](crate::sql::Misfit).
+    #[must_use]
+    pub fn checks_values(&self) -> bool {
+        !self.compiled.found.checks.is_empty()
+    }
+
+    /// The columns of the table that its rows are for.
+    #[must_use]
+    pub fn target_columns(&self) -> &[StoredColumn] {
+        &self.compiled.found.columns
     }
 
     /// The stored tables that it reads.
@@ -230,7 +247,7 @@ impl Plan {
     /// The table that it loads.
     #[must_use]
     pub fn target(&self) -> Option<&str> {
-        self.compiled.target.as_ref().map(|target| target.name.as_str())
+        self.compiled.target.as_deref()
     }
 
     /// Whether any query reads the table's rows; if not, the table only serves lookups.

@@ -6,12 +6,17 @@
 
 mod prepare;
 
+pub use cortado_expr::Declared;
 pub use cortado_expr::suggestion::nearest;
 pub use cortado_formats::schema::FileTable;
-pub use cortado_logical::{Load, StoredColumn, StoredTable, StreamCut, StreamTable, ViewTable};
-pub use cortado_sql::{
-    Catalog, NewStream, NewView, Parameter, Place, Query, Setting, SqlError, Statement,
-    StreamChange, StreamColumn, TABLE_FILE, Target, Unprepared, Work, parse,
+pub use cortado_logical::{
+    Load, Loaded, Misfit, StoredColumn, StoredTable, StreamCut, StreamTable, ViewTable,
 };
+pub use cortado_sql::binder::function_names;
+pub use cortado_sql::{
+    Catalog, NewStream, NewView, Parameter, Place, Query, RESULT_FILE, Setting, SqlError,
+    Statement, StreamChange, StreamColumn, TABLE_FILE, Target, Unprepared, Work, parse,
+};
+pub use cortado_types::{Language, SqlState};
 
 pub use self::prepare::{Prepared, prepare};

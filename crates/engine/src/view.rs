@@ -1,6 +1,6 @@
 //! Materialized views: a query over a stream, cut in two at its aggregation.
 //!
-//! A [`Draft`] checks the query and writes its definition, which [`View::open`] plans again on every node. A [`Folder`]
+//! A [`Draft`] checks the query and writes its definition, from which [`View::open`] makes the operators. A [`Folder`]
 //! turns events into partial states, a [`Merger`] combines the states of one key, and the view finishes them as rows.
 //! All of them use the operators and the states of ordinary queries.
 //!
@@ -8,6 +8,7 @@
 //! Definitions, keys and states are stored, so their bytes must not change between releases.
 
 mod attempt;
+mod bound;
 mod compiled;
 mod copies;
 mod counter;

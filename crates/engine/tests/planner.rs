@@ -12,6 +12,7 @@ fn plan(query: &str) -> Result<Plan, String> {
     {
         let parents = catalog.stored.get(parent).map_or(10, StoredTable::rows);
         let column = |(of, most): (&str, u64)| StoredColumn {
+            declared: None,
             name: format!("{name}_{of}"),
             ty: Type::Int,
             range: Some((1, most as i64)),

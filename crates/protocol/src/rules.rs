@@ -27,7 +27,8 @@ impl Rules {
     /// names, and any value in a field that it counts by. Files are read with [`Rules::checks_files`], sent with
     /// [`Rules::sends_columns`], and stored with [`Rules::stores_whole`].
     pub const V2: Self = Self(2);
-    /// Keys of events are compared with [`Rules::compares_values`].
+    /// Keys of events are compared with [`Rules::compares_values`], and files are read with [`Rules::reads_arrays`].
+    /// SQL has its second version, and streams have columns of the type `numeric`.
     pub const V3: Self = Self(3);
     /// The newest rules that this program knows.
     pub const NEWEST: Self = Self::V3;
@@ -40,6 +41,18 @@ impl Rules {
             23 => Self::V2,
             _ => Self::V3,
         }
+    }
+
+    /// Why something is refused while these rules are not in force.
+    #[must_use]
+    pub fn needed_by(self, what: &str) -> String {
+        format!("{what} needs rules {self}: upgrade all nodes first; see `cortado nodes`")
+    }
+
+    /// Whether a file may be an array of JSON, or have a line feed behind lines that end with carriage returns.
+    #[must_use]
+    pub const fn reads_arrays(self) -> bool {
+        self.0 >= Self::V3.0
     }
 
     /// The tail of an answer that names these rules.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cortado_engine::sql::StoredTable;
-use cortado_protocol::JobId;
+use cortado_protocol::{JobId, Rules};
 
 use crate::job::{Done, Job, Purpose};
 use crate::kind::Kind;
@@ -44,6 +44,14 @@ impl Backend {
         match self {
             Self::Local(local) => Ok(local.tables.contains_key(name).then_some(Kind::Table)),
             Self::Remote(remote) => remote.kind_of(name).await,
+        }
+    }
+
+    /// The rules of a new job.
+    pub(crate) async fn rules(&mut self) -> Result<Rules, Error> {
+        match self {
+            Self::Local(_) => Ok(Rules::NEWEST),
+            Self::Remote(remote) => Ok(remote.terms().await?.1),
         }
     }
 

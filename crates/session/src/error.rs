@@ -3,9 +3,12 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use cortado_engine::sql::SqlError;
+use cortado_engine::sql::{SqlError, SqlState};
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::job::{JobState, JobStatus};
+
+/// The end of the message about a job that was cancelled.
+const CANCELLED: &str = "was cancelled";
 
 /// Why a statement has failed. The statements before it have run.
 #[derive(Debug, thiserror::Error)]
@@ -52,6 +55,27 @@ pub enum Error {
 }
 
 impl Error {
+    /// Its SQLSTATE. The variant says what the caller can do, and the code says what has happened.
+    #[must_use]
+    pub fn code(&self) -> SqlState {
+        let (message, otherwise) = match self {
+            Self::Mistake { error, .. } => return error.code,
+            Self::Io { source, .. } if source.kind() == io::ErrorKind::StorageFull => {
+                return SqlState::DISK_FULL;
+            }
+            Self::Io { .. } => return SqlState::IO,
+            Self::BadInput(message) => (message, SqlState::INVALID_ARGUMENT),
+            Self::Forbidden(message) => (message, SqlState::FORBIDDEN),
+            Self::Conflict(message) => (message, SqlState::WRONG_STATE),
+            Self::NotFound(message) => (message, SqlState::UNDEFINED_OBJECT),
+            Self::Ended(message) if message.ends_with(CANCELLED) => return SqlState::CANCELLED,
+            Self::Ended(message) => (message, SqlState::JOB_FAILED),
+            Self::Incomplete(message) => (message, SqlState::DAMAGED),
+            Self::Unreachable(message) => (message, SqlState::UNREACHABLE),
+        };
+        SqlState::of_message(message).unwrap_or(otherwise)
+    }
+
     /// An I/O error at a path; `action` completes the sentence "can't …".
     #[must_use]
     pub fn io(action: &'static str, path: &Path, source: io::Error) -> Self {
@@ -65,7 +89,7 @@ impl Error {
             JobState::Failed { message } => {
                 Some(Self::Ended(format!("job {} failed: {message}", status.job)))
             }
-            JobState::Cancelled => Some(Self::Ended(format!("job {} was cancelled", status.job))),
+            JobState::Cancelled => Some(Self::Ended(format!("job {} {CANCELLED}", status.job))),
             _ => None,
         }
     }

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use cortado_dataset::Discovered;
+use cortado_dataset::{Discovered, Survey};
 use cortado_engine::sql::{Catalog, Parameter, nearest};
 
 use crate::Error;
 use crate::finder::Finder;
 use crate::listener::{Event, Listener};
+use crate::pipes::Pipes;
 
 /// How a session finds and reads files, and how it runs jobs.
 #[derive(Clone, Debug)]
@@ -90,9 +91,18 @@ fn folded(name: &str) -> impl Iterator<Item = char> {
 pub(crate) struct Files<'o> {
     options: &'o Options,
     finder: &'o dyn Finder,
-    /// The patterns as the queries write them, and what their files are.
-    found: Vec<(String, Discovered)>,
+    found: Vec<Pattern>,
     pub(crate) root: PathBuf,
+}
+
+/// A pattern, and what its files are.
+struct Pattern {
+    /// As the queries write it.
+    written: String,
+    /// The same, or the path of a pipe's copy.
+    path: String,
+    survey: Survey,
+    found: Discovered,
 }
 
 impl<'o> Files<'o> {
@@ -100,16 +110,27 @@ impl<'o> Files<'o> {
         Self { options, finder, found: Vec::new(), root: options.data.clone() }
     }
 
-    /// Looks at the files of a pattern, and describes them in the catalog.
-    pub(crate) async fn add(&mut self, pattern: String, to: &mut Catalog) -> Result<(), Error> {
+    /// Looks at the files of a pattern, and describes them in the catalog. That replaces an earlier look.
+    pub(crate) async fn add(
+        &mut self,
+        pattern: String,
+        survey: Survey,
+        pipes: &mut Pipes,
+        to: &mut Catalog,
+    ) -> Result<(), Error> {
         if pattern.contains("://") {
             let message = format!("'{pattern}': only local files are read; download it first");
             return Err(Error::BadInput(message));
         }
-        self.found.push((pattern, Discovered::default()));
-        let patterns: Vec<_> = self.found.iter().map(|(pattern, _)| pattern.as_str()).collect();
+        let path = match self.finder.pipe(&self.options.data, &pattern) {
+            Some(pipe) => pipes.copy(pipe, &self.options.temporary).await?,
+            None => pattern.clone(),
+        };
+        self.found.retain(|of| of.written != pattern);
+        self.found.push(Pattern { written: pattern, path, survey, found: Discovered::default() });
+        let patterns: Vec<_> = self.found.iter().map(|of| of.path.as_str()).collect();
         let (root, below) = self.finder.locate(&self.options.data, &patterns)?;
-        for ((written, found), pattern) in self.found.iter_mut().zip(below) {
+        for (Pattern { written, survey, found, .. }, pattern) in self.found.iter_mut().zip(below) {
             if root == self.root && found.table.pattern == pattern {
                 continue;
             }
@@ -118,9 +139,11 @@ impl<'o> Files<'o> {
             let keys = keys.map(|of| (of.key.clone(), of.value.clone())).collect();
             *found = self
                 .finder
-                .discover(root.clone(), pattern, keys, self.options.types.clone())
+                .discover(root.clone(), pattern, keys, self.options.types.clone(), *survey)
                 .await?;
             to.files.insert(written.clone(), found.table.clone());
+            to.sampled.remove(written);
+            to.sampled.extend(found.is_sample.then(|| written.clone()));
         }
         self.root = root;
         Ok(())
@@ -133,7 +156,7 @@ impl<'o> Files<'o> {
 
     /// Says what the files are taken for, and remembers them.
     pub(crate) fn tell(&self, seen: &mut Seen, listener: &dyn Listener) {
-        for (pattern, found) in &self.found {
+        for Pattern { written: pattern, found, .. } in &self.found {
             listener.tell(Event::Note(&found.note));
             found.warnings.iter().for_each(|warning| listener.tell(Event::Warning(warning)));
             seen.patterns.insert(pattern.clone());

@@ -1,13 +1,15 @@
 //! The way from a session to the files that its statements name.
 
+use std::os::unix::fs::FileTypeExt;
 use std::path::{Component, Path, PathBuf};
 
-use cortado_dataset::{Discovered, discover, scan};
+use cortado_dataset::{Discovered, Survey, scan};
 use cortado_engine::sql::Prepared;
 use cortado_protocol::job::TableFiles;
 
 use crate::Error;
 use crate::blocking::blocking;
+use crate::pipes::STANDARD_INPUT;
 use crate::requests::Reply;
 
 /// Looks at files. A session on a cluster opens none of the user's files itself.
@@ -18,14 +20,20 @@ pub trait Finder: Send + Sync {
     /// If a pattern names what may not be read.
     fn locate(&self, data: &Path, patterns: &[&str]) -> Result<(PathBuf, Vec<String>), Error>;
 
-    /// Like [`discover`].
+    /// Like [`Survey::discover`].
     fn discover(
         &self,
         root: PathBuf,
         pattern: String,
         options: toml::Table,
         types: Vec<(String, String)>,
+        survey: Survey,
     ) -> Reply<'_, Discovered>;
+
+    /// The path of a pipe, if the pattern names one that may be read.
+    fn pipe(&self, _data: &Path, _pattern: &str) -> Option<PathBuf> {
+        None
+    }
 
     /// Like [`scan`].
     fn scan(&self, root: PathBuf, prepared: Prepared) -> Reply<'_, Vec<TableFiles>>;
@@ -36,6 +44,14 @@ pub trait Finder: Send + Sync {
 pub struct OwnFiles;
 
 impl Finder for OwnFiles {
+    fn pipe(&self, data: &Path, pattern: &str) -> Option<PathBuf> {
+        if ["-", STANDARD_INPUT].contains(&pattern) {
+            return Some(STANDARD_INPUT.into());
+        }
+        Some(data.join(pattern))
+            .filter(|path| path.metadata().is_ok_and(|of| of.file_type().is_fifo()))
+    }
+
     fn locate(&self, data: &Path, patterns: &[&str]) -> Result<(PathBuf, Vec<String>), Error> {
         rooted(data, patterns)
     }
@@ -46,8 +62,9 @@ impl Finder for OwnFiles {
         pattern: String,
         options: toml::Table,
         types: Vec<(String, String)>,
+        survey: Survey,
     ) -> Reply<'_, Discovered> {
-        Box::pin(blocking(move || Ok(discover(&root, &pattern, &options, &types)?)))
+        Box::pin(blocking(move || Ok(survey.discover(&root, &pattern, &options, &types)?)))
     }
 
     fn scan(&self, root: PathBuf, prepared: Prepared) -> Reply<'_, Vec<TableFiles>> {

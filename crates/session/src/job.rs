@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use cortado_engine::sql::{Prepared, StoredTable};
+use cortado_engine::sql::{Loaded, Prepared};
 use cortado_engine::{Receipt, Type};
 use cortado_protocol::JobId;
 use cortado_protocol::job::{JobSpec, TableFiles};
@@ -100,14 +100,14 @@ impl Done {
     }
 
     /// What a load has stored.
-    pub(crate) fn table(&self) -> Result<StoredTable, Error> {
+    pub(crate) fn loaded(&self) -> Result<Loaded, Error> {
         let path = self.file.path();
-        stored_table(&std::fs::read(path).map_err(|source| Error::io("read", path, source))?)
+        loaded(&std::fs::read(path).map_err(|source| Error::io("read", path, source))?)
     }
 }
 
 /// Reads the description at the start of a load's result.
-pub(crate) fn stored_table(result: &[u8]) -> Result<StoredTable, Error> {
+pub(crate) fn loaded(result: &[u8]) -> Result<Loaded, Error> {
     let first = serde_json::Deserializer::from_slice(result).into_iter().next();
     first.and_then(Result::ok).ok_or_else(|| {
         Error::Incomplete("a load does not describe its table; is it of a newer version?".into())

@@ -21,6 +21,7 @@ mod kind;
 mod listener;
 mod local;
 pub mod losses;
+mod pipes;
 mod port;
 mod progress;
 mod rejects;

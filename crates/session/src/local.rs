@@ -81,7 +81,7 @@ impl Local {
         };
         let (loaded, done) = tokio::join!(computing, telling).0?;
         if purpose != Purpose::Query {
-            let load = done.table()?;
+            let load = done.loaded()?.table;
             match self.tables.get_mut(&name) {
                 None => drop(self.tables.insert(name, load)),
                 Some(table) => table.append(load).then_some(()).ok_or_else(|| {

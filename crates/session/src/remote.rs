@@ -50,6 +50,7 @@ impl Remote {
     /// Forgets what an earlier statement has seen.
     pub(crate) fn begin_statement(&mut self) {
         (self.states, self.submission, self.running) = (None, None, None);
+        self.terms.take_if(|(_, rules)| *rules < Rules::NEWEST);
         self.forget_streams();
     }
 
@@ -68,7 +69,7 @@ impl Remote {
         Ok(Arc::clone(self.directory.insert(Arc::new(directory))))
     }
 
-    async fn terms(&mut self) -> Result<(u8, Rules), Error> {
+    pub(crate) async fn terms(&mut self) -> Result<(u8, Rules), Error> {
         if let Some(terms) = self.terms {
             return Ok(terms);
         }

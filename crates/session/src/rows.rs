@@ -5,7 +5,7 @@ use std::io::{self, BufReader, BufWriter, Write};
 use std::path::Path;
 
 use cortado_engine::csv::{ResultRow, ResultRows};
-use cortado_engine::{ColumnType, Receipt, Type};
+use cortado_engine::{Chunk, ColumnType, Receipt, ResultChunks, Type};
 use cortado_protocol::JobId;
 use tempfile::NamedTempFile;
 
@@ -85,6 +85,18 @@ impl Rows {
         let mut rows = Vec::new();
         self.visit(most, |row| rows.push(row.fields().map(|value| value.map(text)).collect()))?;
         Ok(rows)
+    }
+
+    /// All rows as chunks of typed columns. A quotient has the digits that the CSV shows.
+    ///
+    /// # Errors
+    /// If the temporary file can't be read.
+    pub fn chunks(&self) -> Result<impl Iterator<Item = Result<Chunk, Error>>, Error> {
+        let failed = |source| self.unreadable(source);
+        let file = BufReader::new(File::open(self.path()).map_err(failed)?);
+        let chunks =
+            ResultChunks::new(file, self.columns.iter().map(|(_, ty)| *ty)).map_err(failed)?;
+        Ok(chunks.map(move |chunk| chunk.map_err(failed)))
     }
 
     /// Visits the first rows.

@@ -14,8 +14,11 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use cortado_dataset::Depth;
 use cortado_engine::Type;
-use cortado_engine::sql::{Prepared, Query, SqlError, Statement, Unprepared, Work};
+use cortado_engine::sql::{
+    Prepared, Query, RESULT_FILE, SqlError, SqlState, Statement, Target, Unprepared, Work,
+};
 use cortado_protocol::job::{JobStatus, TableFiles};
 
 use crate::answer::Answer;
@@ -23,8 +26,9 @@ use crate::backend::Backend;
 use crate::files::{Options, Seen};
 use crate::finder::{Finder, OwnFiles};
 use crate::job::Job;
-use crate::listener::Listener;
+use crate::listener::{Event, Listener};
 use crate::local::Local;
+use crate::pipes::Pipes;
 use crate::port::Port;
 use crate::remote::Remote;
 use crate::script::Script;
@@ -34,8 +38,7 @@ use crate::{Error, losses};
 
 /// The name of a query's plan in lists of jobs.
 const PLAN: &str = "sql";
-/// The name of a query's result file.
-const RESULT: &str = "result.csv";
+const BEGINS_AGAIN: &str = "a value does not fit the type that was guessed, so the statement begins again, with the types of all rows";
 
 /// Runs statements. Each load is a job with a receipt, and so is each query that names more than views.
 pub struct Session {
@@ -43,6 +46,7 @@ pub struct Session {
     finder: Arc<dyn Finder>,
     options: Options,
     seen: Seen,
+    pipes: Pipes,
     views: ViewCache,
     /// The columns of the tables, streams and views that statements have named.
     stored_columns: BTreeSet<String>,
@@ -79,6 +83,14 @@ struct Turn<'a> {
     /// Its index in the script.
     at: usize,
     listener: &'a dyn Listener,
+    /// How much of its files is read for their types.
+    depth: Depth,
+}
+
+impl Turn<'_> {
+    fn warn<'w>(self, warnings: impl Iterator<Item = &'w str>) {
+        warnings.for_each(|warning| self.listener.tell(Event::Warning(warning)));
+    }
 }
 
 impl Session {
@@ -95,8 +107,8 @@ impl Session {
     }
 
     fn on(backend: Backend, finder: Arc<dyn Finder>, options: Options) -> Self {
-        let (seen, views, stored_columns, is_open_ended) = Default::default();
-        Self { backend, finder, options, seen, views, stored_columns, is_open_ended }
+        let (seen, pipes, views, stored_columns, is_open_ended) = Default::default();
+        Self { backend, finder, options, seen, pipes, views, stored_columns, is_open_ended }
     }
 
     /// Shares what it learns about views with other sessions of the same cluster.
@@ -122,9 +134,21 @@ impl Session {
         at: usize,
         listener: &dyn Listener,
     ) -> Result<Answer, Error> {
-        let turn = Turn { script, at, listener };
+        // Nobody is left to begin a detached job again.
+        let depth = if self.options.detach { Depth::AllRows } else { Depth::Sample };
+        let turn = Turn { script, at, listener, depth };
+        match self.attempt(turn).await {
+            Err(error) if error.code() == SqlState::WRONG_GUESS => {
+                listener.tell(Event::Note(BEGINS_AGAIN));
+                self.attempt(Turn { depth: Depth::AfterMisfit, ..turn }).await
+            }
+            answer => answer,
+        }
+    }
+
+    async fn attempt(&mut self, turn: Turn<'_>) -> Result<Answer, Error> {
         self.begin_statement();
-        match script.statements().get(at) {
+        match turn.script.statements().get(turn.at) {
             None => Ok(Answer::Unchanged),
             Some(Statement::Query(query)) => self.query(turn, query, Answer::Rows).await,
             Some(Statement::Copy { query, to }) => {
@@ -189,9 +213,10 @@ impl Session {
         &mut self,
         name: &str,
         script: &Script,
+        depth: Depth,
         listener: &dyn Listener,
     ) -> Result<Planned, Error> {
-        let refused = |message: String, place| script.mistake(&SqlError { message, place });
+        let refused = |message: String, place| script.mistake(&SqlError::new(message, place));
         let report = |(number, statement): (usize, &Statement)| match statement {
             Statement::Copy { query, to } if to.ends_with(".csv") => {
                 Ok((to.clone(), query.clone()))
@@ -214,8 +239,17 @@ impl Session {
             return Err(refused("expected COPY (query) TO 'name.csv'".to_owned(), None));
         }
         self.begin_statement();
-        let turn = Turn { script, at: reports.len() - 1, listener };
+        let turn = Turn { script, at: reports.len() - 1, listener, depth };
+        if depth == Depth::AfterMisfit {
+            listener.tell(Event::Note(BEGINS_AGAIN));
+        }
         let ready = self.ready(turn, name, Work::Reports(reports)).await?;
+        if !self.pipes.is_empty() {
+            return Err(refused(
+                "only `cortado sql` reads pipes; write the input into a file".to_owned(),
+                None,
+            ));
+        }
         let Job { prepared, root, staging, tables, .. } = self.job_of(turn, ready).await?;
         Ok(Planned { prepared, tables, root, staging })
     }
@@ -239,12 +273,17 @@ impl Session {
 
 /// The work of one query.
 fn work_of(query: &Query) -> Work {
-    Work::Reports(vec![(RESULT.to_owned(), query.clone())])
+    Work::Reports(vec![(RESULT_FILE.to_owned(), query.clone())])
 }
 
-/// The names and types of the columns of that query.
+/// The work of a query whose rows another plan reads.
+fn unrounded(query: Query) -> Work {
+    Work::Rows(Target::default(), query)
+}
+
+/// The names and types of the columns of either.
 fn columns_of(prepared: &Prepared) -> Vec<(String, Type)> {
-    let columns = prepared.plan.columns_of(RESULT).into_iter();
+    let columns = prepared.plan.columns_of(RESULT_FILE).into_iter();
     columns.map(|(name, column)| (name.to_owned(), column.ty)).collect()
 }
 

@@ -75,6 +75,7 @@ pub(crate) fn table(name: &str, columns: &[(String, Type)]) -> FileTable {
         // Files have no columns of some types.
         let read_as = match ty {
             Type::Time | Type::YearMonth | Type::YearHalf => Type::Text,
+            Type::LocalTimestamp => Type::Timestamp,
             _ => *ty,
         };
         file.columns.push((key(at), format!("{read_as}?").into()));

@@ -72,8 +72,5 @@ pub fn check_sql(rules: Rules) -> Result<(), Error> {
     if rules >= Rules::V2 {
         return Ok(());
     }
-    let needed = Rules::V2;
-    Err(Error::BadInput(format!(
-        "SQL needs rules {needed}: upgrade all nodes first; see `cortado nodes`"
-    )))
+    Err(Error::BadInput(Rules::V2.needed_by("SQL")))
 }

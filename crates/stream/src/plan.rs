@@ -151,6 +151,7 @@ impl StreamPlan {
         let id =
             EventId::new(stream.id.get_ref(), &columns, rules).map_err(place(stream.id.span()))?;
         let columns = Columns::new(columns, time_column).map_err(here)?;
+        columns.check_rules(rules).map_err(here)?;
         let events_at = stream.events_at.as_deref().map(|name| match rules {
             Rules::V1 => Err(identity::needs_upgrade("'events_at'")),
             _ => Field::parse(name),

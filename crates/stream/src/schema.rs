@@ -77,6 +77,10 @@ impl SchemaSet {
         budget: Budget,
     ) -> Result<Self, SchemaError> {
         let set = Self::within(files, rules, budget)?;
+        set.columns
+            .iter()
+            .try_for_each(|columns| columns.check_rules(rules))
+            .map_err(|why| error(Self::COLUMNS_FILE, why))?;
         let fits =
             |columns: &Columns| plan.has_columns() && columns.time() == plan.columns().time();
         if !set.columns.as_ref().is_none_or(fits) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use cortado_engine::sql::function_names;
 use cortado_report::escaped_inline;
 use rustyline::completion::Completer;
 use rustyline::highlight::Highlighter;
@@ -10,11 +11,11 @@ use rustyline::hint::Hinter;
 use rustyline::validate::{ValidationContext, ValidationResult, Validator};
 use rustyline::{Context, Helper};
 
-const KEYWORDS: &str = "ALL ALTER ANALYZE AND AS ASC AVG BETWEEN BY CASCADE CASE CAST COALESCE COLUMN COPY COUNT \
-    CREATE CROSS DATE_BIN DATE_TRUNC DESC DESCRIBE DISTINCT DROP ELSE END EXCEPT EXISTS EXPLAIN EXTRACT FILTER FROM \
-    FULL GROUP HAVING ILIKE IN INNER INSERT INTERSECT INTERVAL INTO IS JOIN LAG LEAD LEFT LIKE LIMIT MATERIALIZED \
-    MAX MEDIAN MIN NOT NULL OFFSET ON OR ORDER OVER PARTITION PRIMARY QUALIFY RANK RIGHT ROUND ROW_NUMBER SELECT \
-    SHOW STREAM STREAMS SUM TABLE TABLES THEN UNION USING VALUES VIEW VIEWS WHEN WHERE WITH";
+const KEYWORDS: &str = "ALL ALTER ANALYZE AND AS ASC BETWEEN BY CASCADE CASE CAST COLUMN COPY CREATE CROSS \
+    DESC DESCRIBE DISTINCT DROP ELSE END EXCEPT EXISTS EXPLAIN FILTER FROM FULL GROUP HAVING ILIKE IN INNER INSERT \
+    INTERSECT INTERVAL INTO IS JOIN LEFT LIKE LIMIT MATERIALIZED NOT NULL OFFSET ON OR ORDER OVER PARTITION \
+    PRIMARY QUALIFY RIGHT SELECT SHOW STREAM STREAMS TABLE TABLES THEN UNION USING VALUES VIEW VIEWS WHEN WHERE \
+    WITH";
 
 /// Knows the names that can be completed.
 pub(super) struct Completion {
@@ -83,8 +84,9 @@ impl Completion {
             false => format!("\"{}\"", name.replace('"', "\"\"")),
         };
         let names = self.names.iter().map(String::as_str).filter(fits).filter(|of| is_plain(of));
-        let cased = |key: &str| if word == lower { key.to_lowercase() } else { key.to_owned() };
-        let keywords = KEYWORDS.split_whitespace().filter(fits).map(cased);
+        let cased = |key: &str| if word == lower { key.to_lowercase() } else { key.to_uppercase() };
+        let keywords: BTreeSet<_> =
+            KEYWORDS.split_whitespace().chain(function_names()).filter(fits).map(cased).collect();
         (before.len(), names.map(spelled).chain(keywords).collect())
     }
 

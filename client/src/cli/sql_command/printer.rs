@@ -250,8 +250,7 @@ fn block(stage: &Stage) -> String {
 /// The first rows as a table, and how many there are.
 fn table(rows: &Rows, most: usize) -> Result<String, Error> {
     let names: Vec<_> = rows.columns.iter().map(|(name, _)| name.as_str()).collect();
-    let is_number =
-        |at: &usize| matches!(rows.columns[*at].1, Type::Int | Type::Decimal(_) | Type::Float);
+    let is_number = |at: &usize| rows.columns[*at].1.is_number();
     let right: Vec<_> = (0..names.len()).filter(is_number).collect();
     let shown = |value: Option<String>| value.unwrap_or_else(|| "NULL".to_owned());
     let values = rows.values(most)?.into_iter().map(|row| row.into_iter().map(shown).collect());

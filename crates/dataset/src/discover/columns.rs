@@ -6,6 +6,10 @@ use cortado_engine::Type;
 use cortado_protocol::job::FileSpec;
 use percent_encoding::percent_decode_str;
 
+use super::witnesses::Witnesses;
+
+/// What databases export for null. Among values that are no texts, these have no other meaning.
+const MARKERS: [&str; 4] = ["NULL", "Null", "null", "\\N"];
 /// What Hive and Spark write in the name of a folder for null.
 const NULL_FOLDER: &str = "__HIVE_DEFAULT_PARTITION__";
 
@@ -18,11 +22,13 @@ pub(super) struct Contents {
     pub(super) rows: u64,
     /// Whether the types are certain: all values were seen, or the files declare them.
     pub(super) is_whole: bool,
+    /// Whether some are workbooks.
+    pub(super) has_sheets: bool,
 }
 
 impl Contents {
     pub(super) const fn of(columns: Columns) -> Self {
-        Self { columns, headers: Vec::new(), rows: 0, is_whole: true }
+        Self { columns, headers: Vec::new(), rows: 0, is_whole: true, has_sheets: false }
     }
 }
 
@@ -36,9 +42,15 @@ pub(super) struct Column {
     pub(super) has_decimals: bool,
     /// Whether its values are all strings of JSON.
     pub(super) is_quoted: bool,
-    /// The values that are not null, one behind the other, and where each ends.
-    bytes: Vec<u8>,
-    ends: Vec<usize>,
+    /// Whether a workbook says of a value with digits that it is a text.
+    pub(super) has_text_cells: bool,
+    /// Whether it has an empty text that is not null.
+    pub(super) has_empty_texts: bool,
+    pub(super) may_have_nan: bool,
+    /// Those of [`MARKERS`] that it has.
+    pub(super) markers: BTreeSet<&'static str>,
+    /// Of its other values that are not null.
+    witnesses: Witnesses,
 }
 
 impl Column {
@@ -46,17 +58,19 @@ impl Column {
         Self { name: name.to_owned(), ..Self::default() }
     }
 
-    /// Adds a value, unless it is empty or one of the words for null.
+    /// Adds a value, unless it is one of the words for null.
     pub(super) fn add(&mut self, value: &[u8], nulls: &[String]) {
-        if !value.is_empty() && !nulls.iter().any(|null| null.as_bytes() == value) {
-            self.bytes.extend_from_slice(value);
-            self.ends.push(self.bytes.len());
+        match MARKERS.into_iter().find(|marker| marker.as_bytes() == value) {
+            _ if nulls.iter().any(|null| null.as_bytes() == value) => {}
+            Some(marker) => _ = self.markers.insert(marker),
+            None if value.is_empty() => self.has_empty_texts = true,
+            None => self.witnesses.add(value),
         }
     }
 
+    /// The values that decide its type.
     pub(super) fn values(&self) -> impl Iterator<Item = &[u8]> + Clone {
-        let starts = std::iter::once(&0).chain(&self.ends);
-        starts.zip(&self.ends).map(|(start, end)| &self.bytes[*start..*end])
+        self.witnesses.iter()
     }
 
     /// Widens the declared type, so that it also holds the type of another file.
@@ -100,6 +114,8 @@ impl Columns {
         };
         known.declare(column.declared);
         known.is_quoted &= column.is_quoted;
+        known.has_empty_texts |= column.has_empty_texts;
+        known.markers.extend(&column.markers);
         column.values().for_each(|value| known.add(value, &[]));
     }
 

@@ -7,7 +7,9 @@ use std::path::Path;
 use cortado_engine::TableSchema;
 use cortado_protocol::limits::RECORD_BYTES;
 
+use super::Depth;
 use crate::Error;
+use crate::ndjson::LINE_BYTES;
 use crate::source::{SAMPLE_BYTES, Source};
 
 /// Files with at most so many bytes together are read whole, as long as they unpack to no more than twice that.
@@ -30,6 +32,12 @@ pub(super) struct Piece {
     pub(super) is_last: bool,
 }
 
+/// The rows of a piece, and how many of its bytes were read for them.
+pub(super) struct Counted {
+    pub(super) rows: u64,
+    pub(super) bytes: usize,
+}
+
 /// What the pieces tell about all files.
 pub(super) struct Coverage {
     pub(super) rows: u64,
@@ -42,8 +50,15 @@ pub(super) fn read(
     (root, table): (&Path, &TableSchema),
     files: &[(&str, u64)],
     needed: BTreeSet<usize>,
-    mut count: impl FnMut(usize, &Piece) -> u64,
+    depth: Depth,
+    mut count: impl FnMut(usize, &Piece) -> Counted,
 ) -> Result<Coverage, Error> {
+    if depth != Depth::Sample {
+        let rows = files.iter().enumerate().map(|(file, (name, _))| {
+            read_all(Source::text(root, name, table)?, |piece| count(file, piece))
+        });
+        return Ok(Coverage { rows: rows.sum::<Result<_, _>>()?, is_whole: true });
+    }
     let all_bytes = files.iter().map(|(_, bytes)| *bytes).fold(0, u64::saturating_add);
     let is_small = all_bytes <= WHOLE_BYTES;
     let mut chosen = needed;
@@ -60,13 +75,29 @@ pub(super) fn read(
             false => SAMPLED_BYTES / chosen.len() as u64,
         };
         let (pieces, text_bytes) = pieces(Source::text(root, name, table)?, share)?;
-        let seen: u64 = pieces.iter().map(|piece| count(*file, piece)).sum();
+        let seen: u64 = pieces.iter().map(|piece| count(*file, piece).rows).sum();
         let seen_bytes: usize = pieces.iter().map(|piece| piece.text.len()).sum();
         rows += seen as f64 * text_bytes as f64 / seen_bytes.max(1) as f64;
         bytes += size;
         is_whole &= pieces.iter().all(|piece| piece.is_first && piece.is_last);
     }
     Ok(Coverage { rows: (rows * all_bytes as f64 / bytes.max(1) as f64).round() as u64, is_whole })
+}
+
+/// Hands all of a file to `count`. Each piece begins with the first row that is not read yet.
+fn read_all(mut source: Source, mut count: impl FnMut(&Piece) -> Counted) -> Result<u64, Error> {
+    let (mut piece, mut all) = (Piece { text: Vec::new(), is_first: true, is_last: false }, 0);
+    while !piece.is_last {
+        piece.is_last = (source.read(&mut piece.text, WHOLE_BYTES)? as u64) < WHOLE_BYTES;
+        let Counted { rows, mut bytes } = count(&piece);
+        // No job takes so long a row.
+        if bytes == 0 && piece.text.len() > LINE_BYTES {
+            bytes = memchr::memchr(b'\n', &piece.text).map_or(piece.text.len(), |end| end + 1);
+        }
+        piece.text.drain(..bytes);
+        (piece.is_first, all) = (false, all + rows);
+    }
+    Ok(all)
 }
 
 /// Pieces of a file with about so many bytes together, and about the length of all its text.

@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use cortado_engine::sql::FileTable;
 use cortado_engine::{ColumnSchema, Format, TableSchema, Type};
+use cortado_protocol::Rules;
 
 use super::columns::{Column, Contents};
 use super::given::{Given, Wanted};
 use super::numbers::Numbers;
 use super::times;
+use super::witnesses::is_uuid;
 use crate::Error;
 use crate::sniff::numbers::{self, SPELLINGS, Spelling};
 use crate::sniff::sample::{Findings, Value};
@@ -16,7 +18,14 @@ use crate::sniff::sample::{Findings, Value};
 /// Most different words among numbers or times that a warning names.
 const STRAY_WORDS: usize = 3;
 
-/// The names and types of all columns. The table gets the spelling and the units of its numbers.
+/// The names and types of all columns.
+pub(super) struct Guess {
+    pub(super) columns: Vec<(String, toml::Value)>,
+    /// Whether more rows may give other types, even if no value contradicts these.
+    pub(super) is_in_doubt: bool,
+}
+
+/// Guesses the types that are not given. The table gets the spelling and the units of its numbers.
 ///
 /// # Errors
 /// If the user says that a column has numbers or times, and they can be read in two ways.
@@ -25,9 +34,9 @@ pub(super) fn types(
     contents: &Contents,
     given: &Given<'_>,
     found: &mut Findings,
-) -> Result<Vec<(String, toml::Value)>, Error> {
+) -> Result<Guess, Error> {
     let (reader, columns) = (any_number()?, contents.columns.all());
-    let spellings = spellings(table);
+    let (spellings, has_rules_3) = (spellings(table), table.files.rules >= Rules::V3);
     let as_numbers = |column: &Column| {
         let notation = (table.files.unit_of(&column.name), &spellings[..]);
         let numbers = Numbers::of(column.values(), &reader, notation)?;
@@ -37,7 +46,12 @@ pub(super) fn types(
         );
         (is_number && spellings.iter().any(|of| numbers.fit(*of))).then_some(numbers)
     };
-    let numbers: Vec<_> = columns.iter().map(as_numbers).collect();
+    let mut numbers: Vec<_> = columns.iter().map(as_numbers).collect();
+    for (Column { name, has_text_cells, .. }, numbers) in columns.iter().zip(&mut numbers) {
+        if numbers.take_if(|_| *has_text_cells && given.of(name).is_none()).is_some() {
+            found.warnings.push(format!("column '{name}' is text, as the workbook says; --types '{name}=numeric' reads numbers"));
+        }
+    }
     let is_said = has_separators(table);
     let spelling = spelling(table, &reader, &numbers, found);
     if !is_said && spelling.is_some_and(|(_, thousands)| thousands == Some('.')) {
@@ -47,7 +61,8 @@ pub(super) fn types(
     let mut chooser = Chooser {
         reader: &reader,
         spelling,
-        is_whole: contents.is_whole,
+        is_in_doubt: spelling.is_none(),
+        has_rules_3,
         warnings: &mut found.warnings,
     };
     let mut types = Vec::new();
@@ -63,13 +78,30 @@ pub(super) fn types(
         let unit = said.or_else(|| numbers.as_ref()?.units.first()).filter(|_| choice.is_number);
         if let Some(unit) = unit.filter(|unit| !unit.is_empty()) {
             found.words.push(format!("'{name}' in {unit}"));
+            if contents.has_sheets && unit == "%" {
+                chooser.warnings.push(format!(
+                    "column '{name}' has percentages, so 7% is read as 7, not as 0.07"
+                ));
+            }
             table.files.units.push((name.clone(), unit.clone()));
         }
-        let is_guessed =
-            given.of(name).is_none() && column.declared.is_none() && !contents.is_whole;
-        types.push((name.clone(), choice.described(is_guessed)));
+        let is_open = given.of(name).is_none() && column.declared.is_none();
+        let mut keys = if has_rules_3 {
+            chooser.nulls(column, &choice, &mut found.words)
+        } else {
+            toml::Table::new()
+        };
+        let is_unseen = column.values().next().is_none();
+        let is_empty = is_unseen && column.markers.is_empty() && !column.has_empty_texts;
+        chooser.is_in_doubt |= given.of(name) == Some(&Wanted::Decimal(None));
+        if is_open && !contents.is_whole && (is_unseen || !choice.is_text()) {
+            keys.insert("guessed".to_owned(), true.into());
+        } else if is_open && is_empty && has_rules_3 {
+            keys.insert("empty".to_owned(), true.into());
+        }
+        types.push((name.clone(), choice.described(keys)));
     }
-    Ok(types)
+    Ok(Guess { columns: types, is_in_doubt: chooser.is_in_doubt })
 }
 
 /// Whether the options say how numbers are written.
@@ -139,25 +171,25 @@ fn spelling(
 /// The type of a column, as a plan spells it.
 struct Choice {
     name: String,
-    format: Option<String>,
+    format: Option<toml::Value>,
     is_number: bool,
 }
 
 impl From<Type> for Choice {
     fn from(ty: Type) -> Self {
-        let is_number = matches!(ty, Type::Int | Type::Decimal(_) | Type::Float);
-        Self { name: ty.to_string(), format: None, is_number }
+        Self { name: ty.to_string(), format: None, is_number: ty.is_number() }
     }
 }
 
 impl Choice {
-    /// As a column of a [`FileTable`]. A type `is_guessed` unless it is known to hold all values.
-    fn described(self, is_guessed: bool) -> toml::Value {
+    fn is_text(&self) -> bool {
+        self.name == Type::Text.to_string()
+    }
+
+    /// As a column of a [`FileTable`], with these further keys.
+    fn described(self, mut keys: toml::Table) -> toml::Value {
         let ty = toml::Value::from(format!("{}?", self.name));
-        let is_guessed = is_guessed && self.name != Type::Text.to_string();
-        let mut keys = toml::Table::new();
-        keys.extend(self.format.map(|format| ("format".to_owned(), format.into())));
-        keys.extend(is_guessed.then(|| ("guessed".to_owned(), true.into())));
+        keys.extend(self.format.map(|format| ("format".to_owned(), format)));
         if keys.is_empty() {
             return ty;
         }
@@ -171,17 +203,38 @@ struct Chooser<'c> {
     reader: &'c ColumnSchema,
     /// That of the table's numbers; `None` if they leave it open.
     spelling: Option<Spelling>,
-    is_whole: bool,
+    is_in_doubt: bool,
+    has_rules_3: bool,
     warnings: &'c mut Vec<String>,
 }
 
 impl Chooser<'_> {
+    /// The key with the words that are null in a column, if it needs one.
+    fn nulls(&mut self, column: &Column, choice: &Choice, words: &mut Vec<String>) -> toml::Table {
+        let (name, mut nulls) = (
+            &column.name,
+            Vec::from_iter(column.markers.iter().copied().filter(|_| !choice.is_text())),
+        );
+        words.extend(nulls.iter().map(|null| format!("{null} in '{name}' is null")));
+        if column.may_have_nan && column.declared == Some(Type::Float) && choice.is_number {
+            self.warnings.push(format!("any NaN in the column '{name}' is read as null"));
+            nulls.push("NaN");
+        }
+        toml::Table::from_iter((!nulls.is_empty()).then(|| ("null".to_owned(), nulls.into())))
+    }
+
     fn guess(&mut self, column: &Column, numbers: Option<&Numbers<'_>>) -> Choice {
         let guessed = match (column.declared, numbers) {
             (Some(ty), _) => Ok(ty.into()),
             (None, Some(numbers)) => self.of_numbers(numbers).map(Choice::from),
             (None, None) => self.of_others(column),
         };
+        let guessed = guessed.and_then(|choice| {
+            match self.has_rules_3 || choice.is_text() || column.markers.is_empty() {
+                true => Ok(choice),
+                false => Err(null_advice(column.markers.iter().copied(), "other values")),
+            }
+        });
         let name = &column.name;
         if column.has_decimals && column.declared == Some(Type::Float) {
             self.warnings.push(format!(
@@ -189,7 +242,7 @@ impl Chooser<'_> {
                  '{name}=decimal(38, SCALE)' reads all as decimals"
             ));
         }
-        if let Ok(Choice { name: ty, format: Some(format), .. }) = &guessed
+        if let Ok(Choice { name: ty, format: Some(toml::Value::String(format)), .. }) = &guessed
             && format.contains("%y")
         {
             self.warnings.push(format!(
@@ -204,15 +257,18 @@ impl Chooser<'_> {
     }
 
     /// Fails with the reason why the numbers stay text.
-    fn of_numbers(&self, numbers: &Numbers<'_>) -> Result<Type, String> {
+    fn of_numbers(&mut self, numbers: &Numbers<'_>) -> Result<Type, String> {
         if !numbers.add_up() {
             let mut units = Vec::from_iter(numbers.units.iter().map(|unit| format!("in {unit}")));
             units.extend((units.len() == 1).then(|| "without a unit".to_owned()));
             return Err(format!("has numbers {}, which do not add up", units.join(" and ")));
         }
         let spelling = self.spelling_of(numbers)?;
-        match numbers.ty(spelling.0, self.is_whole) {
-            Type::Text if numbers.scale(spelling.0) > 0 => Err(
+        let ty = numbers.ty(spelling.0);
+        self.is_in_doubt |= ty != Type::Float && numbers.has_computed(spelling.0);
+        match ty {
+            Type::Numeric(_) if self.has_rules_3 => Ok(ty),
+            Type::Text | Type::Numeric(_) if numbers.scale(spelling.0) > 0 => Err(
                 "has numbers that need more than 38 digits together; a cast to double rounds them"
                     .to_owned(),
             ),
@@ -234,14 +290,9 @@ impl Chooser<'_> {
     }
 
     /// Fails with the reason why the column stays text, if the user may not expect that.
-    fn of_others(&self, column: &Column) -> Result<Choice, String> {
+    fn of_others(&mut self, column: &Column) -> Result<Choice, String> {
         let is_bool = |value: &[u8]| {
             value.eq_ignore_ascii_case(b"true") || value.eq_ignore_ascii_case(b"false")
-        };
-        // Other spellings would come out changed.
-        let is_uuid = |value: &[u8]| {
-            let is_usual = value.len() == 36 && !value.iter().any(u8::is_ascii_uppercase);
-            is_usual && uuid::Uuid::try_parse_ascii(value).is_ok()
         };
         if column.values().next().is_none() {
             Ok(Type::Text.into())
@@ -249,10 +300,25 @@ impl Chooser<'_> {
             Ok(Type::Bool.into())
         } else if column.values().all(is_uuid) {
             Ok(Type::Uuid.into())
-        } else if let Some(choice) = of_times(column)? {
+        } else if let Some(choice) = of_times(column).inspect_err(|_| self.is_in_doubt = true)? {
             Ok(choice)
         } else if column.values().all(times::is_time) {
+            self.is_in_doubt = true;
+            if let Some(all) = times::find_mixed(column.values()).filter(|_| self.has_rules_3) {
+                let ty = if all.iter().all(|of| of.ty == Type::Date) {
+                    Type::Date
+                } else {
+                    Type::Timestamp
+                };
+                let formats = Vec::from_iter(all.iter().filter_map(|of| of.format.clone()));
+                return Ok(Choice { format: Some(formats.into()), ..ty.into() });
+            }
+
             Err("has times in several spellings; read their files one by one, or convert them in the query".to_owned())
+        } else if column.has_text_cells
+            && column.values().all(|value| !value.iter().any(u8::is_ascii_alphabetic))
+        {
+            Ok(Type::Text.into())
         } else {
             self.stray_words(column).map_or(Ok(Type::Text.into()), Err)
         }
@@ -289,8 +355,7 @@ impl Chooser<'_> {
         if words.is_empty() {
             return Some(format!("has blanks beside {what}; --read trim=true removes them"));
         }
-        let words = toml::Value::from(Vec::from_iter(words.iter().map(|word| &**word)));
-        Some(format!("has {words} among {what}; if that means no value, say --read 'null={words}'"))
+        Some(null_advice(words.iter().map(|word| &**word), what))
     }
 
     /// Takes from the values what a given type leaves open.
@@ -306,6 +371,16 @@ impl Chooser<'_> {
             Wanted::Decimal(Some(size)) => {
                 Choice { name: format!("decimal({size})"), ..Type::Decimal(0).into() }
             }
+            Wanted::Decimal(None)
+                if self.has_rules_3
+                    && numbers
+                        .zip(point)
+                        .map_or(column.declared == Some(Type::Float), |(of, point)| {
+                            !of.fit_decimals(point)
+                        }) =>
+            {
+                Type::Numeric(0).into()
+            }
             Wanted::Decimal(None) => Type::Decimal(match (column.declared, numbers.zip(point)) {
                 (Some(Type::Decimal(scale)), _) => scale,
                 (_, Some((numbers, point))) => numbers.scale(point),
@@ -314,7 +389,7 @@ impl Chooser<'_> {
             .into(),
             Wanted::Time(ty, format) => {
                 let format = match format {
-                    Some(format) => Some(format.clone()),
+                    Some(format) => Some(format.as_str().into()),
                     None => of_times(column)?.and_then(|choice| choice.format),
                 };
                 Choice { format, ..(*ty).into() }
@@ -323,11 +398,24 @@ impl Chooser<'_> {
     }
 }
 
+/// Says how some words become null. Empty fields stay null with it.
+fn null_advice<'w>(words: impl Iterator<Item = &'w str>, among: &str) -> String {
+    // A string of JSON is one of TOML, and never stands in the single quotes that the shell needs.
+    let words =
+        Vec::from_iter(words.map(|word| serde_json::Value::from(word).to_string())).join(", ");
+    let quoted = words.replace('\'', r"\u0027");
+    format!(
+        "has [{words}] among {among}; if that means no value, say --read 'null=[\"\", {quoted}]'"
+    )
+}
+
 /// The type of a column of dates or timestamps. Fails if day and month can't be told apart.
 fn of_times(column: &Column) -> Result<Option<Choice>, String> {
     match times::find(column.values())[..] {
         [] => Ok(None),
-        [only] => Ok(Some(Choice { format: only.format.clone(), ..only.ty.into() })),
+        [only] => {
+            Ok(Some(Choice { format: only.format.clone().map(Into::into), ..only.ty.into() }))
+        }
         [one, other, ..] => {
             let example = String::from_utf8_lossy(column.values().next().unwrap_or_default());
             let [one, other] = [one, other].map(|of| {

@@ -1,22 +1,22 @@
 //! Recognises columns of numbers, and finds the type that holds all their digits.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
 
 use cortado_engine::{ColumnSchema, Type, unit};
 
+use super::witnesses::{MOST_SHAPES, is_address, shape};
 use crate::sniff::numbers::{SPELLINGS, Spelling};
 
 /// Most digits of a decimal.
 const DECIMAL_DIGITS: usize = 38;
 /// A float holds so many digits of any number, and prints as at most so many.
 const FLOAT_DIGITS: std::ops::RangeInclusive<usize> = 15..=17;
+/// With an exponent, some programs print so many.
+const PRINTED_DIGITS: usize = 21;
 /// No amount has so many fractional digits.
 const COMPUTED_SCALE: usize = 10;
 /// With a plus before it, a whole number of so many digits is a phone number.
 const PHONE_DIGITS: usize = 7;
-/// A column with more shapes is no column of numbers.
-const MOST_SHAPES: usize = 4_096;
 
 /// The values of a column, each of which is a number in some spelling.
 pub(super) struct Numbers<'c> {
@@ -33,22 +33,6 @@ pub(super) struct Numbers<'c> {
     are_addresses: bool,
 }
 
-/// A hash of a value in which all digits are alike, except for a zero in front and the digits of an exponent.
-fn shape(value: &[u8]) -> u64 {
-    let (mut is_first, mut is_exponent) = (true, false);
-    value.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        let is_digit = byte.is_ascii_digit();
-        let counts = !is_digit || is_exponent || (is_first && *byte == b'0');
-        is_first &= !is_digit;
-        is_exponent |= matches!(byte, b'e' | b'E');
-        (hash ^ u64::from(if counts { *byte } else { b'1' })).wrapping_mul(0x0100_0000_01b3)
-    })
-}
-
-fn is_address(value: &[u8]) -> bool {
-    str::from_utf8(value).is_ok_and(|text| text.trim().parse::<Ipv4Addr>().is_ok())
-}
-
 /// The digits of a number, as it would be written without an exponent.
 struct Digits {
     whole: usize,
@@ -59,6 +43,10 @@ struct Digits {
 }
 
 impl Digits {
+    fn is_computed(&self) -> bool {
+        self.fraction >= COMPUTED_SCALE && FLOAT_DIGITS.contains(&self.significant)
+    }
+
     fn of(number: &[u8], point: u8) -> Self {
         let mantissa = number.split(|byte| matches!(byte, b'e' | b'E')).next().unwrap_or(number);
         let digits = || mantissa.iter().filter(|byte| byte.is_ascii_digit());
@@ -186,29 +174,42 @@ impl<'c> Numbers<'c> {
         scales.max().unwrap_or(0).min(DECIMAL_DIGITS) as u8
     }
 
-    /// The type that holds all values; text if none does. Unless the values are `all`, floats that a program has
-    /// printed are floats again: the next one may have more digits, or an exponent.
-    pub(super) fn ty(&self, point: u8, all: bool) -> Type {
+    /// Whether one scale holds all values within 38 digits.
+    pub(super) fn fit_decimals(&self, point: u8) -> bool {
+        let digits = self.examples.iter().map(|number| Digits::of(number, point));
+        let (whole, scale) =
+            digits.fold((0, 0), |most, of| (of.whole.max(most.0), of.fraction.max(most.1)));
+        whole + scale <= DECIMAL_DIGITS
+    }
+
+    /// Whether a value looks like a printed float. The next one may have more digits, or an exponent.
+    pub(super) fn has_computed(&self, point: u8) -> bool {
+        self.examples.iter().any(|number| Digits::of(number, point).is_computed())
+    }
+
+    /// The type that holds all values; text if none does.
+    pub(super) fn ty(&self, point: u8) -> Type {
         let digits: Vec<_> = self.examples.iter().map(|of| Digits::of(of, point)).collect();
         let most = |count: fn(&Digits) -> usize| digits.iter().map(count).max().unwrap_or(0);
         let fit_floats = digits.iter().all(|of| {
             let limit = if of.fraction == 0 { FLOAT_DIGITS.start() } else { FLOAT_DIGITS.end() };
-            of.has_exponent || of.significant <= *limit
+            of.significant <= if of.has_exponent { PRINTED_DIGITS } else { *limit }
         });
-        let is_computed =
-            |of: &Digits| of.fraction >= COMPUTED_SCALE && FLOAT_DIGITS.contains(&of.significant);
         let scale = most(|of| of.fraction);
-        let is_too_long = most(|of| of.whole) + scale > DECIMAL_DIGITS;
+        let is_too_long = !self.fit_decimals(point);
         if digits.iter().any(|of| of.has_exponent) || is_too_long {
-            let is_float = fit_floats && digits.iter().any(|of| of.has_exponent || is_computed(of));
+            let is_float =
+                fit_floats && digits.iter().any(|of| of.has_exponent || of.is_computed());
             return match is_float {
                 true => Type::Float,
+                false
+                    if is_too_long && scale > 0 && most(|of| of.significant) <= DECIMAL_DIGITS =>
+                {
+                    Type::Numeric(0)
+                }
                 false if is_too_long => Type::Text,
                 false => Type::Decimal(scale as u8),
             };
-        }
-        if !all && fit_floats && digits.iter().any(is_computed) {
-            return Type::Float;
         }
         let fits_int = |number: &Vec<u8>| {
             let digits = number.iter().filter(|byte| byte.is_ascii_digit());

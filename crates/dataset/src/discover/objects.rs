@@ -11,8 +11,9 @@ use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
+use super::Depth;
 use super::columns::{Column, Columns, Contents};
-use super::excerpt::{self, Piece};
+use super::excerpt::{self, Counted, Piece};
 use crate::Error;
 use crate::sniff::sample::Findings;
 use crate::source::Source;
@@ -27,6 +28,7 @@ pub(super) fn read(
     root: &Path,
     table: &TableSchema,
     names: &[String],
+    depth: Depth,
     found: &mut Findings,
 ) -> Result<Contents, Error> {
     let size = |name| Source::size(root, name, table);
@@ -36,9 +38,10 @@ pub(super) fn read(
     let add = |_, piece: &Piece| {
         let lines = piece.text.split_inclusive(|byte| *byte == b'\n');
         let objects = lines.filter_map(|line| serde_json::from_slice(line).ok());
-        objects.map(|object| top.add_members(object, table, 0)).count() as u64
+        let rows = objects.map(|object| top.add_members(object, table, 0)).count() as u64;
+        Counted { rows, bytes: memchr::memrchr(b'\n', &piece.text).map_or(0, |end| end + 1) }
     };
-    let covered = excerpt::read((root, table), &sizes, BTreeSet::new(), add)?;
+    let covered = excerpt::read((root, table), &sizes, BTreeSet::new(), depth, add)?;
     let mut columns = Columns::default();
     for member in top.members {
         match member.column.name.clone() {

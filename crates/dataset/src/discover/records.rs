@@ -1,19 +1,23 @@
 //! Collects the columns and values of CSV files and sheets, and finds out whether they have a header.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
 use std::path::Path;
 
 use cortado_engine::csv::{ROW_END, Records};
 use cortado_engine::{TableSchema, unit};
+use cortado_protocol::job::FileSpec;
 
+use super::Depth;
 use super::columns::{Columns, Contents};
-use super::excerpt::{self, Piece};
+use super::excerpt::{self, Counted, Piece};
 use super::times;
 use crate::sniff::Look;
 use crate::sniff::sample::{Findings, Sample};
 use crate::sniff::titles::is_period;
-use crate::{Error, names, prologue, scan};
+use crate::source::Source;
+use crate::{Error, names, prologue, scan, workbook};
 
 /// Most records with which the first one is compared.
 const COMPARED_RECORDS: usize = 50;
@@ -23,6 +27,7 @@ pub(super) fn read(
     root: &Path,
     table: &mut TableSchema,
     look: &Look,
+    depth: Depth,
     found: &mut Findings,
 ) -> Result<Contents, Error> {
     if table.files.header.is_none() && lacks_header(table, &look.samples)? {
@@ -45,7 +50,12 @@ pub(super) fn read(
         places.push(columns.place(&file.header[..named]));
         with_news.extend((columns.all().len() > before).then_some(at));
     }
-    let nulls = table.files.null.as_deref().unwrap_or_default();
+    let nulls = &table.files.null.clone().unwrap_or_else(|| vec![String::new()]);
+    let has_sheets = look.samples.iter().any(|sample| sample.is_sheet);
+    let text_cells =
+        headers.iter().filter(|_| has_sheets).map(|file| text_cells(root, file, table));
+    let text_cells = text_cells.collect::<Result<Vec<_>, _>>()?;
+    let (is_list, mut has_blank_lines) = (columns.all().len() == 1, false);
     let add = |at: usize, piece: &Piece| {
         let (file, mut rows) = (&headers[at], 0);
         let start = match piece.is_first {
@@ -55,18 +65,37 @@ pub(super) fn read(
                 .map_or(piece.text.len(), |found| found.bytes),
             false => 0,
         };
-        let records = Records::new(table.files.dialect(), &piece.text[start..], piece.is_last);
-        for record in records.filter(|record| record.len() == file.header.len()) {
-            if !(table.files.has_header() && repeats(&record, &file.header)) {
-                let values = places[at].iter().zip(&record);
-                values.for_each(|(column, value)| columns.at(*column).add(value, nulls));
-                rows += 1;
+        let mut records = Records::new(table.files.dialect(), &piece.text[start..], piece.is_last);
+        let fits = |record: &Vec<_>| [file.header.len(), places[at].len()].contains(&record.len());
+        for record in records
+            .by_ref()
+            .filter(fits)
+            .filter(|record| !(table.files.has_header() && repeats(record, &file.header)))
+        {
+            places[at]
+                .iter()
+                .zip(&record)
+                .for_each(|(column, value)| columns.at(*column).add(value, nulls));
+            for (field, texts) in
+                text_cells.get(at).into_iter().flat_map(|of| of.range(..places[at].len()))
+            {
+                columns.at(places[at][*field]).has_text_cells |= texts.contains(&*record[*field]);
             }
+            rows += 1;
         }
-        rows
+        let mut lines = piece.text[start..].split_inclusive(|byte| *byte == b'\n');
+        has_blank_lines |= is_list && lines.any(|line| matches!(line, b"\n" | b"\r\n"));
+        Counted { rows, bytes: start + records.position() }
     };
     let sizes: Vec<_> = headers.iter().map(|file| (file.name.as_str(), file.bytes)).collect();
-    let covered = excerpt::read((root, table), &sizes, with_news, add)?;
+    // No job would notice a text cell or a blank line outside of the sample.
+    let depth = if has_sheets || is_list { Depth::AllRows } else { depth };
+    let covered = excerpt::read((root, table), &sizes, with_news, depth, add)?;
+    if has_blank_lines {
+        found.warnings.push(
+            "the table has one column, and its blank lines are no rows; if they stand for null, write the file as \
+             .ndjson or .parquet, or with another column".to_owned());
+    }
     // Delimiters at the end of all lines make no columns.
     while let [_, .., last] = columns.all()
         && covered.is_whole
@@ -75,7 +104,25 @@ pub(super) fn read(
     {
         columns.pop();
     }
-    Ok(Contents { columns, headers, rows: covered.rows, is_whole: covered.is_whole })
+    Ok(Contents { columns, headers, rows: covered.rows, is_whole: covered.is_whole, has_sheets })
+}
+
+/// By field, some texts below the header that may be taken for numbers, if the file is a workbook.
+fn text_cells(
+    root: &Path,
+    file: &FileSpec,
+    table: &TableSchema,
+) -> Result<BTreeMap<usize, BTreeSet<Vec<u8>>>, Error> {
+    if Source::text(root, &file.name, table)?.kind.sheet.is_none() {
+        return Ok(BTreeMap::new());
+    }
+    let path = root.join(&file.name);
+    let found = File::open(&path).and_then(|file| workbook::numbers_in_text_cells(file, table));
+    let mut found = found.map_err(|error| Error::reading(&path, error))?;
+    for (field, texts) in &mut found {
+        texts.retain(|text| file.header.get(*field).is_none_or(|name| name.as_bytes() != text));
+    }
+    Ok(found)
 }
 
 /// Whether a record is the header again, as in files that were joined.

@@ -26,6 +26,8 @@ const DAYS: [&str; 16] = [
 /// What may follow a day.
 const CLOCKS: [&str; 7] =
     ["", " %H:%M", " %H:%M:%S", " %H:%M:%S.%f", " %H:%M:%S %z", " %I:%M %p", " %I:%M:%S %p"];
+/// With the two of ISO 8601.
+pub(super) const SPELLING_COUNT: usize = 2 + DAYS.len() * CLOCKS.len();
 /// The length of `1/2/24`.
 const SHORTEST: usize = 6;
 
@@ -58,6 +60,33 @@ static SPELLINGS: LazyLock<Vec<Spelling>> = LazyLock::new(|| {
     };
     all.chain(DAYS.into_iter().flat_map(with_clocks)).filter_map(spelling).collect()
 });
+
+/// Whether the spelling with this number reads a value.
+pub(super) fn has_spelling(value: &[u8], number: usize) -> bool {
+    SPELLINGS.get(number).is_some_and(|spelling| spelling.reads(value))
+}
+
+/// The spellings of values that have several, if no value can mean two times. Each is the only one for some value.
+pub(super) fn find_mixed<'v>(
+    mut values: impl Iterator<Item = &'v [u8]> + Clone,
+) -> Option<Vec<&'static Spelling>> {
+    let mut needed: Vec<&Spelling> = Vec::new();
+    for value in values.clone() {
+        if let [only] = find(std::iter::once(value))[..]
+            && !needed.iter().any(|of| std::ptr::eq(*of, only))
+        {
+            needed.push(only);
+        }
+    }
+    let has_first = |part| {
+        needed
+            .iter()
+            .filter_map(|of| of.format.as_ref())
+            .any(|format| format.starts_with(part) && format.contains("%m"))
+    };
+    let has_one_order = ["%d", "%m", "%y"].into_iter().filter(|part| has_first(*part)).count() <= 1;
+    (has_one_order && values.all(|value| needed.iter().any(|of| of.reads(value)))).then_some(needed)
+}
 
 /// Whether a value is a date or a timestamp in any spelling.
 pub(super) fn is_time(value: &[u8]) -> bool {

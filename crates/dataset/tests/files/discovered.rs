@@ -55,9 +55,9 @@ fn a_column_in_doubt_stays_text_and_a_warning_names_the_option() {
     for (one, other, option) in [
         ("01/02/2024", "03/04/2024", "--types 'v=date(%d/%m/%Y)'"),
         ("24/01/15", "23/12/30", "--types 'v=date(%y/%m/%d)'"),
-        ("2024-01-31", "2/28/2024", "several spellings"),
+        ("2024-01-31", "2/3/2024", "several spellings"),
         ("1", "unknown", "--read 'null="),
-        ("1.5", "#DIV/0!", "--read 'null=[\"#DIV/0!\"]'"),
+        ("1.5", "#DIV/0!", "--read 'null=[\"\", \"#DIV/0!\"]'"),
         ("1.5", "about 12", "[\"about 12\"] among numbers"),
     ] {
         let found = of_csv(&format!("k,v\na,{one}\nb,{other}\n"));

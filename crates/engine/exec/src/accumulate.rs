@@ -4,6 +4,7 @@
 mod distinct;
 mod kept;
 mod moments;
+mod numerics;
 mod ordered;
 mod sums;
 
@@ -12,11 +13,12 @@ use std::cmp::Ordering;
 use cortado_expr::{Aggregate, Outcome, State};
 use cortado_types::batch::{Column, Texts, VALUE};
 use cortado_types::wire::{Cell, DeltaError, Reader, put_int, put_too_large, put_uint, signed};
-use cortado_types::{ColumnType, Type, float, number};
+use cortado_types::{ColumnType, Numeric, Type, float, number};
 
 use self::distinct::Distinct;
 use self::kept::Kept;
 use self::moments::Moments;
+use self::numerics::NumericSums;
 use self::ordered::Ordered;
 use self::sums::Sums;
 use crate::exact::ExactSums;
@@ -43,6 +45,7 @@ enum States {
     Nothing,
     Sums(Sums),
     FloatSums(ExactSums),
+    NumericSums(NumericSums),
     /// The value for which the comparison with all others has this outcome.
     Extremes(Kept, Ordering),
     Ordered(Ordered),
@@ -61,6 +64,7 @@ impl States {
         match aggregate.kind.rule().state {
             State::Nothing => Self::Nothing,
             State::Sum if input.ty == Type::Float => Self::FloatSums(ExactSums::default()),
+            State::Sum if input.ty.is_numeric() => Self::NumericSums(NumericSums::default()),
             State::Sum => Self::Sums(Sums::default()),
             State::Least => Self::Extremes(Kept::new(input), Ordering::Less),
             State::Greatest => Self::Extremes(Kept::new(input), Ordering::Greater),
@@ -95,6 +99,7 @@ impl Accumulator {
             States::Nothing => 0,
             States::Sums(sums) => sums.bytes(),
             States::FloatSums(sums) => sums.bytes(),
+            States::NumericSums(sums) => sums.bytes(),
             States::Extremes(values, _) => values.bytes(),
             States::Ordered(values) => values.bytes(),
             States::Moments(moments) => moments.bytes(),
@@ -110,6 +115,7 @@ impl Accumulator {
             States::Nothing => {}
             States::Sums(sums) => sums.numbers.resize(groups, 0),
             States::FloatSums(sums) => sums.resize(groups),
+            States::NumericSums(all) => all.sums.resize_with(groups, Default::default),
             States::Extremes(values, _) => values.resize(groups),
             States::Ordered(values) => values.resize(groups),
             States::Moments(moments) => moments.resize(groups),
@@ -125,6 +131,7 @@ impl Accumulator {
             States::Nothing | States::Extremes(..) | States::Ordered(_) => {}
             States::Sums(sums) => sums.clear(),
             States::FloatSums(sums) => sums.clear(),
+            States::NumericSums(sums) => sums.clear(),
             States::Moments(moments) => moments.clear(),
             States::Distinct(values) => {
                 *values = Distinct::default();
@@ -164,6 +171,9 @@ impl Accumulator {
             (States::Moments(moments), Cell::Number(number)) => {
                 moments.add(group, number, self.input.ty);
             }
+            // The bytes of a column have a checksum.
+            (States::NumericSums(sums), Cell::Text(bytes)) => _ = sums.add(group, bytes),
+            (States::NumericSums(_), Cell::Number(_)) => {}
             // A plan that calculates with texts is refused.
             (States::Sums(_) | States::FloatSums(_) | States::Moments(_), Cell::Text(_)) => {}
             (States::Nothing, _) => {}
@@ -199,8 +209,8 @@ impl Accumulator {
         match &self.states {
             States::Nothing => Some(&[1]),
             States::Sums(_) => Some(with_value),
-            States::Extremes(values, _) => (!values.is_text()).then_some(with_value),
-            States::FloatSums(_) | States::Ordered(_) => None,
+            States::Extremes(values, _) => (!values.is_bytes()).then_some(with_value),
+            States::FloatSums(_) | States::NumericSums(_) | States::Ordered(_) => None,
             States::Moments(_) | States::Distinct(_) => None,
         }
     }
@@ -236,6 +246,7 @@ impl Accumulator {
                 })
             }
             States::FloatSums(_)
+            | States::NumericSums(_)
             | States::Ordered(_)
             | States::Moments(_)
             | States::Distinct(_) => Err(DeltaError::Malformed("numbers for another state")),
@@ -272,6 +283,7 @@ impl Accumulator {
             States::Nothing => {}
             States::Sums(sums) => sums.encode(group, out),
             States::FloatSums(sums) => sums.encode(group, out),
+            States::NumericSums(sums) => sums.encode(group, out),
             States::Extremes(values, _) => values.get(group).put(out),
             States::Ordered(values) => values.encode(group, out),
             States::Moments(moments) => moments.encode(group, out),
@@ -287,7 +299,7 @@ impl Accumulator {
         if count == 0 {
             return Ok(());
         }
-        let (empty, is_text) = (self.counts[group] == 0, self.input.ty.is_text());
+        let (empty, is_bytes) = (self.counts[group] == 0, self.input.ty.is_bytes());
         match &mut self.states {
             States::Nothing => {}
             States::Sums(sums) => {
@@ -297,15 +309,16 @@ impl Accumulator {
                 }
             }
             States::FloatSums(sums) => sums.merge(group, reader)?,
+            States::NumericSums(sums) => sums.add(group, reader.bytes()?)?,
             States::Extremes(values, wanted) => {
-                let value = reader.cell(is_text)?;
+                let value = reader.cell(is_bytes)?;
                 if empty || value.cmp(&values.get(group)) == *wanted {
                     values.set(group, value);
                 }
             }
             States::Ordered(values) => values.merge(group, empty, reader)?,
             States::Moments(moments) => moments.merge(group, reader)?,
-            States::Distinct(values) => count = values.merge(group, count, is_text, reader)?,
+            States::Distinct(values) => count = values.merge(group, count, is_bytes, reader)?,
         }
         let total = self.counts[group].checked_add(count);
         self.counts[group] = total.ok_or(TOO_MANY)?;
@@ -327,7 +340,7 @@ impl Accumulator {
                 return;
             }
         }
-        match self.result(group) {
+        match self.result(group, &mut Vec::new()) {
             _ if count < least => put_int(out, 0),
             Some(result) => result.put(out),
             None => put_too_large(out),
@@ -335,7 +348,7 @@ impl Accumulator {
     }
 
     /// The result of a group with enough values; `None` if it does not fit its type.
-    fn result(&self, group: usize) -> Option<Cell<'_>> {
+    fn result<'r>(&'r self, group: usize, buffer: &'r mut Vec<u8>) -> Option<Cell<'r>> {
         let count = self.counts[group];
         let float = |value: Option<f64>| Some(Cell::Number(i128::from(float::pack(value?)?)));
         match self.outcome {
@@ -348,9 +361,18 @@ impl Accumulator {
                 States::FloatSums(sums) => float(mean(sums, group, 1)),
                 States::Extremes(values, _) => Some(values.get(group)),
                 States::Ordered(values) => Some(values.get(group)),
+                States::NumericSums(all) if matches!(self.output, Type::Quotient(_)) => {
+                    numeric(all.sums[group].mean(1), buffer)
+                }
+                States::NumericSums(all) => numeric(all.sums[group].exact(), buffer),
                 States::Nothing | States::Moments(_) | States::Distinct(_) => None,
             },
             Outcome::Mean => match &self.states {
+                States::NumericSums(all) => numeric(all.sums[group].mean(count), buffer),
+                States::Sums(sums) if self.output.is_numeric() => {
+                    let sum = Numeric::of_sum(sums.get(group), self.input.ty.scale()?);
+                    numeric(sum.divided(Numeric::of_decimal(count.into(), 0)), buffer)
+                }
                 States::Sums(sums) => {
                     let shift = self.output.scale()?.saturating_sub(self.input.ty.scale()?);
                     number::mean(sums.get(group), count, shift).map(Cell::Number)
@@ -364,7 +386,10 @@ impl Accumulator {
                     let scale = self.input.ty.scale().unwrap_or(0);
                     float(moments.spread(group, count, scale, spread))
                 }
-                States::Nothing | States::Sums(_) | States::FloatSums(_) => None,
+                States::Nothing
+                | States::Sums(_)
+                | States::FloatSums(_)
+                | States::NumericSums(_) => None,
                 States::Extremes(..) | States::Ordered(_) | States::Distinct(_) => None,
             },
         }
@@ -386,6 +411,11 @@ fn count_each(
         add(group, empty, value);
     }
     Ok(())
+}
+
+fn numeric(value: Option<Numeric>, buffer: &mut Vec<u8>) -> Option<Cell<'_>> {
+    value?.encode(buffer);
+    Some(Cell::Text(buffer))
 }
 
 /// A sum divided by a number, as the nearest float.

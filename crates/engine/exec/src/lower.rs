@@ -56,7 +56,7 @@ pub fn lower_fragment(
 
 impl Lowering<'_> {
     fn output(&mut self, output: &Output, marks_empty: bool) -> Result<usize, String> {
-        let Output { name, relation, select, order, offset, limit } = output;
+        let Output { name, relation, select, order, offset, limit, is_unrounded } = output;
         let needed =
             select.iter().map(|(_, column)| *column).chain(order.iter().map(|by| by.column));
         let mut flow = self.exactly(relation, &needed.collect())?;
@@ -70,8 +70,9 @@ impl Lowering<'_> {
             flow = flow.then(self.scalars, columns, |input| Does::Top(input, top));
         }
         let field = |(name, column): &(String, ColumnId)| {
+            let ty = self.scalars.column_type(*column);
             Ok((
-                Field { name: name.clone(), ty: self.scalars.column_type(*column) },
+                Field { name: name.clone(), ty: if *is_unrounded { ty.unrounded() } else { ty } },
                 flow.place(*column)?,
             ))
         };

@@ -4,6 +4,8 @@
 //! the table's owner in eight bytes, the length of the head in four, the head, and the columns. The head describes each
 //! column, with a hash of its bytes before compression. The identity is a hash of the owner and that description.
 
+mod fixed_point;
+
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -63,6 +65,7 @@ pub fn pack(
     let (mut lengths, mut body, mut plain, mut all) = (Vec::new(), Vec::new(), Vec::new(), 0);
     for column in columns {
         let (vector, ty) = column?;
+        let (vector, ty) = fixed_point::decimals(&vector, ty, rows).unwrap_or((vector, ty));
         plain.clear();
         let dictionary = vector.encode(Coding::Compact, &mut plain);
         // Whether a batch fits an entry must not depend on the compressor.
@@ -72,7 +75,7 @@ pub fn pack(
         }
         let range = match dictionary {
             Some(texts) => Some((1, texts as i64)),
-            None if ty.is_text() => Some(MANY_TEXTS).filter(|_| rows > 0),
+            None if ty.is_bytes() => Some(MANY_TEXTS).filter(|_| rows > 0),
             None => range_of(&vector, rows),
         };
         content.columns.push(Described {
@@ -81,7 +84,7 @@ pub fn pack(
             range,
         });
         // Each scan pays for the compression, so it has to halve the bytes.
-        let compressed = ty.is_text().then(|| lz4_flex::block::compress(&plain));
+        let compressed = ty.is_bytes().then(|| lz4_flex::block::compress(&plain));
         let stored = compressed
             .as_ref()
             .filter(|compressed| 2 * compressed.len() < plain.len())
@@ -177,7 +180,17 @@ impl<'p> StoredBatch<'p> {
             }
             (content_hash(&bytes) == hash).then_some(bytes)
         };
-        Ok(Vector::decode(&read().ok_or(FinalError::Damaged)?, ty, self.rows()?)?)
+        let (bytes, rows) = (read().ok_or(FinalError::Damaged)?, self.rows()?);
+        Ok(match ty {
+            Type::Numeric(scale) | Type::Quotient(scale) if Vector::has_numbers(&bytes) => {
+                fixed_point::numerics(
+                    Vector::decode(&bytes, Type::Decimal(scale), rows)?,
+                    scale,
+                    rows,
+                )
+            }
+            _ => Vector::decode(&bytes, ty, rows)?,
+        })
     }
 }
 

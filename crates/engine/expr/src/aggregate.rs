@@ -1,6 +1,7 @@
 //! Aggregates: the table of them, and calls such as `sum(x)`, `count(*)` or `first(x order by y)`.
 
 use cortado_types::{ColumnType, Type};
+use serde::{Deserialize, Serialize};
 use sqlparser::ast::{
     DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
     FunctionArguments, OrderByExpr, OrderBySort,
@@ -12,14 +13,17 @@ use crate::parse::parse_sql;
 use crate::program::{NodeId, average_type};
 
 /// The aggregates over the rows of a group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AggregateKind {
     Count,
     CountDistinct,
     Sum,
     Min,
     Max,
+    /// With a fixed scale.
     Average,
+    /// An average that keeps the digits of a quotient.
+    Quotient,
     Variance,
     VariancePop,
     Deviation,
@@ -78,7 +82,7 @@ pub struct Rule {
 }
 
 impl AggregateKind {
-    /// All aggregates.
+    /// The aggregates of TOML plans.
     pub const ALL: [Self; 12] = [
         Self::Sum,
         Self::Count,
@@ -107,7 +111,7 @@ impl AggregateKind {
             Self::Sum => rule("sum", true, State::Sum, Outcome::State),
             Self::Min => rule("min", false, State::Least, Outcome::State),
             Self::Max => rule("max", false, State::Greatest, Outcome::State),
-            Self::Average => rule("avg", true, State::Sum, Outcome::Mean),
+            Self::Average | Self::Quotient => rule("avg", true, State::Sum, Outcome::Mean),
             Self::Variance => spread("variance", true, false),
             Self::VariancePop => spread("var_pop", false, false),
             Self::Deviation => spread("stddev", true, true),
@@ -136,7 +140,7 @@ impl AggregateKind {
 }
 
 /// An aggregate of a pipeline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Aggregate {
     pub kind: AggregateKind,
     /// The argument; `None` for `count(*)`.
@@ -152,7 +156,7 @@ pub struct Aggregate {
 }
 
 /// The values of a group that an aggregate takes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Selection {
     /// Each different value, once.
     Distinct,
@@ -161,7 +165,7 @@ pub enum Selection {
 }
 
 /// A place among the sorted values of a group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rank {
     /// The numerator and the denominator of a number from 0 to 1.
     pub fraction: (u128, u128),
@@ -172,7 +176,7 @@ pub struct Rank {
 }
 
 /// Which value stands for a fraction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Nearest {
     /// The first value that completes this share of all.
     Covering,
@@ -183,7 +187,7 @@ pub enum Nearest {
 }
 
 /// An order of a group's rows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RowOrder {
     pub node: NodeId,
     pub ty: ColumnType,
@@ -201,7 +205,12 @@ impl Aggregate {
         let (ty, nullable) = match kind.rule().outcome {
             Outcome::Count => (Type::Int, false),
             Outcome::State => (input.ty, input.nullable || order.is_some_and(|o| o.ty.nullable)),
-            Outcome::Mean => (average_type(input.ty), input.nullable),
+            Outcome::Mean => match average_type(input.ty) {
+                Type::Decimal(scale) if kind == AggregateKind::Quotient => {
+                    (Type::Quotient(scale), input.nullable)
+                }
+                ty => (ty, input.nullable),
+            },
             // A sample of one value has no variance.
             Outcome::Spread(spread) => (Type::Float, input.nullable || spread.sample),
         };

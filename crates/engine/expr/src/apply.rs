@@ -4,14 +4,18 @@ use cortado_types::Type;
 use cortado_types::batch::{Column, Texts};
 
 use crate::arena::{Full, StringArena};
-use crate::function::{Function, RegexUse, Side};
-use crate::kernels::{Operand, casts, choices, conditions, dates, numbers, searches, texts, times};
+use crate::floats;
+use crate::function::{Function, RegexUse};
+use crate::kernels::{
+    Operand, casts, choices, conditions, dates, numbers, numerics, searches, texts, times,
+};
 use crate::matcher::Matcher;
+use crate::registry::Form;
 
-/// The operands of a function, and the type of the first.
+/// The operands of a function, and their types.
 pub(super) struct Arguments<'a> {
     pub(super) operands: Vec<Operand<'a>>,
-    pub(super) first: Type,
+    pub(super) types: Vec<Type>,
     pub(super) rows: usize,
     pub(super) texts: Texts<'a>,
     pub(super) matcher: Option<&'a Matcher>,
@@ -19,8 +23,17 @@ pub(super) struct Arguments<'a> {
 
 impl<'a> Arguments<'a> {
     /// The first operands; the compiler gives each function as many as it takes.
-    fn take<const N: usize>(&self) -> [Operand<'a>; N] {
+    pub(super) fn take<const N: usize>(&self) -> [Operand<'a>; N] {
         *self.operands.first_chunk().expect("the compiler has counted them")
+    }
+
+    pub(super) fn one(&self) -> Operand<'a> {
+        self.take::<1>()[0]
+    }
+
+    /// Applies a function to floats. Take it from `libm`: those of operating systems differ in the last bit.
+    pub(super) fn floats(&self, f: fn(f64) -> f64) -> Column {
+        floats::zip(self.one(), self.one(), self.rows, |value, _| f(value))
     }
 
     /// A column of values of type `ty`.
@@ -31,70 +44,73 @@ impl<'a> Arguments<'a> {
         arena: &mut StringArena<'a>,
     ) -> Result<Column, Full> {
         let (rows, texts) = (self.rows, self.texts);
-        let one = || self.take::<1>()[0];
+
+        let has_numerics = ty.is_numeric() || self.types[0].is_numeric();
         Ok(match function {
+            Function::Scalar(scalar) => match scalar.entry().form {
+                Form::Kernel { compute, .. } => compute(self, arena)?,
+                Form::Bound(_) | Form::Syntax => unreachable!("only kernels are called"),
+            },
+            Function::Relabel => self.one().to_column(rows),
+            Function::Sign if has_numerics => numerics::sign(self),
+            Function::Absolute if has_numerics => numerics::absolute(self, arena)?,
+            Function::Quotient if has_numerics => numerics::whole_quotient(self),
+            Function::RoundNumeric(rounding, digits) => {
+                numerics::round(rounding, digits, self, arena)?
+            }
             Function::If => choices::choose(self.take(), rows),
             Function::Greatest => choices::extreme(true, self.take(), rows, texts),
             Function::Least => choices::extreme(false, self.take(), rows, texts),
             Function::Same => conditions::same(self.take(), rows, texts),
-            Function::MayHold => conditions::may_hold(one(), rows),
-            Function::Sign => numbers::sign(one(), rows),
+            Function::MayHold => conditions::may_hold(self.one(), rows),
+            Function::Sign => numbers::sign(self.one(), rows),
             Function::Quotient => numbers::quotient(self.take(), rows, ty),
-            Function::Power => numbers::power(self.take(), rows),
-            Function::Absolute => numbers::absolute(one(), rows, ty),
+            Function::Absolute => numbers::absolute(self.one(), rows, ty),
             Function::Round(rounding, by, times) => {
-                numbers::round(rounding, (by, times), one(), rows, ty)
+                numbers::round(rounding, (by, times), self.one(), rows, ty)
             }
-            Function::Float(function) => numbers::float(function, one(), rows),
-            Function::Upper => texts::change_case(true, one(), rows, arena)?,
-            Function::Lower => texts::change_case(false, one(), rows, arena)?,
-            Function::Length => texts::length(one(), rows, texts),
+            Function::Float(function) => numbers::float(function, self.one(), rows),
             Function::Concat => texts::concat(&self.operands, rows, arena)?,
-            Function::Replace => texts::replace(self.take(), rows, arena)?,
             Function::Substring => {
                 let length = self.operands.get(2).copied();
                 texts::substring(self.take(), length, rows, texts)?
             }
-            Function::Left => texts::end_of_text(Side::Start, self.take(), rows, texts)?,
-            Function::Right => texts::end_of_text(Side::End, self.take(), rows, texts)?,
             Function::Trim(side) => texts::trim(side, self.take(), rows, texts)?,
             Function::Like(escape) if self.matcher.is_none() => {
                 searches::like(self.take(), escape, rows, texts)
             }
             Function::In | Function::Like(_) | Function::Regex(RegexUse::Matches) => {
-                searches::matches(one(), self.matcher, rows, texts)
+                searches::matches(self.one(), self.matcher, rows, texts)
             }
             Function::Regex(RegexUse::Extract(group)) => {
-                searches::extract(one(), self.matcher, group, rows, texts)?
+                searches::extract(self.one(), self.matcher, group, rows, texts)?
             }
             Function::Regex(RegexUse::Replace { all }) => {
                 searches::replace(self.take(), self.matcher, all, rows, arena)?
             }
-            Function::Has(side) => searches::has(side, self.take(), rows, texts),
-            Function::Position => searches::position(self.take(), rows, texts),
-            Function::SplitPart => searches::split_part(self.take(), rows, texts)?,
-            Function::Pad(side) => texts::pad(side, self.take(), rows, arena)?,
-            Function::Repeat => texts::repeat(self.take(), rows, arena)?,
-            Function::Reverse => texts::reverse(one(), rows, arena)?,
-            Function::MakeDate => dates::make(self.take(), rows),
-            Function::FromEpoch => times::from_epoch(one(), rows),
+            Function::FromEpoch => times::from_epoch(self.one(), rows),
             Function::Bin(width) => times::bin(width, self.take(), rows),
             Function::WriteTime => times::write(self.take(), rows, arena)?,
             Function::ReadTime => times::read(self.take(), rows, texts),
-            Function::Clock(part) => times::clock(part, one(), rows),
-            Function::Epoch => times::epoch(one(), rows, ty),
-            Function::Midnight => times::midnight(one(), rows),
-            Function::Truncate(unit) => times::truncate(unit, one(), rows),
+            Function::Clock(part) => times::clock(part, self.one(), rows),
+            Function::Epoch => times::epoch(self.one(), rows, ty),
+            Function::Midnight => times::midnight(self.one(), rows),
+            Function::Truncate(unit) => times::truncate(unit, self.one(), rows),
             Function::TruncateIn(unit) => times::truncate_in(unit, self.take(), rows, texts),
-            Function::Shift(interval) => times::shift(interval, one(), rows),
+            Function::Shift(interval) => times::shift(interval, self.one(), rows),
             Function::InZone => times::in_zone(self.take(), rows, texts),
+            Function::FromZone => times::from_zone(self.take(), rows, texts),
             Function::AddDays => dates::add_days(self.take(), rows),
             Function::Difference(unit) => times::difference(unit, self.take(), rows),
             Function::Cast { .. } if ty == Type::Text => {
-                casts::to_text(one(), self.first, rows, arena)?
+                casts::to_text(self.one(), self.types[0], rows, arena)?
             }
             Function::Cast { digits, lenient } => {
-                casts::convert(one(), (self.first, ty), (digits, lenient), rows, texts)
+                let column = match ty.is_numeric() {
+                    true => numerics::convert(self, arena)?,
+                    false => casts::convert(self.one(), (self.types[0], ty), digits, rows, texts),
+                };
+                if lenient { casts::excuse(column, self.one()) } else { column }
             }
         })
     }

@@ -1,23 +1,28 @@
 //! Compiles SQL expressions into typed nodes. The plan's parser calls it.
 
-pub(super) mod casts;
+mod arithmetic;
+mod calls;
+mod casts;
 mod choices;
 mod conditions;
 mod constants;
+mod literals;
 mod numbers;
 mod patterns;
 mod syntax;
 mod texts;
 pub(super) mod times;
+pub(super) mod type_names;
+mod zones;
 
-use cortado_types::{ColumnType, MAX_SCALE, Type, number};
+use cortado_types::{ColumnType, Type};
 use sqlparser::ast::{BinaryOperator, Expr, UnaryOperator, Value};
 
 use crate::constant::Constant;
 use crate::fuel;
 use crate::function::Function;
 use crate::parse::parse_sql;
-use crate::program::{Arithmetic, Comparison, Node, NodeId, Op, Program, quotient_scale};
+use crate::program::{Arithmetic, Comparison, Node, NodeId, Op, Program};
 
 /// Compiles expressions over one table's columns.
 pub struct Compiler<'a> {
@@ -69,7 +74,7 @@ impl Compiler<'_> {
     /// Whether it compiles an SQL query. Only then may it make fewer nodes, or fewer that can fail, than the first
     /// release did: in a TOML plan both decide what a batch maps to.
     pub(super) fn is_query(&self) -> bool {
-        self.names.is_some()
+        self.names.is_some() || self.program.is_corrected()
     }
 
     /// Notes a construct that needs rules 2.
@@ -84,14 +89,14 @@ impl Compiler<'_> {
         let fallible = fails || operands.iter().any(|id| self.program.nodes[*id].fallible);
         let node = Node { op, ty: ColumnType { ty, nullable }, fallible };
         let is_known = |id: &NodeId| match self.program.nodes[*id].op {
-            Op::Number(_) => self.is_query() || !ty.is_text(),
+            Op::Number(_) => self.is_query() || !ty.is_bytes(),
             Op::Text(..) | Op::Null => self.is_query(),
             _ => false,
         };
         let known = !operands.is_empty() && operands.iter().all(is_known);
         match known.then(|| self.program.constant(&node)).flatten() {
             Some(Constant::Number(value)) => self.program.apply(Op::Number(value), ty),
-            Some(Constant::Text(text)) => self.text_literal(&text),
+            Some(Constant::Text(text)) => self.program.bytes(text.as_bytes(), ty),
             Some(Constant::Null) if self.is_query() => self.null(ty),
             _ => self.program.add(node.op, node.ty, node.fallible),
         }
@@ -157,6 +162,9 @@ impl Compiler<'_> {
                 self.newer("E'…'");
                 Ok(self.text_literal(text))
             }
+            Value::DollarQuotedString(text) if self.program.is_corrected() => {
+                Ok(self.text_literal(&text.value))
+            }
             Value::Null => {
                 self.newer("null");
                 Ok(self.null(Type::Text))
@@ -166,7 +174,7 @@ impl Compiler<'_> {
     }
 
     pub(super) fn text_literal(&mut self, text: &str) -> NodeId {
-        self.program.text(text.as_bytes())
+        self.program.bytes(text.as_bytes(), Type::Text)
     }
 
     fn unary(&mut self, op: UnaryOperator, inner: &Expr) -> Compiled {
@@ -184,7 +192,12 @@ impl Compiler<'_> {
                 {
                     return Ok(self.node(Op::Number(negative), ty, &[], false));
                 }
-                let zero = self.node(Op::Number(0), ty, &[], false);
+                let zero = self.node(
+                    Op::Number(0),
+                    if ty.is_numeric() { Type::Int } else { ty },
+                    &[],
+                    false,
+                );
                 let op = Op::Arithmetic(Arithmetic::Subtract, zero, node);
                 Ok(self.node(op, ty, &[node], true))
             }
@@ -239,76 +252,4 @@ impl Compiler<'_> {
         let (l, r) = (self.expression(left)?, self.expression(right)?);
         self.arithmetic(op, l, r)
     }
-
-    /// Gives two values one type: the same scale to numbers, and to a text literal or a bare null the type of the
-    /// other side.
-    pub fn unify(&mut self, l: NodeId, r: NodeId, verb: &str) -> Result<(NodeId, NodeId), String> {
-        let (l, r) = self.adapted(l, r);
-        let (lt, rt) = (self.ty(l), self.ty(r));
-        if lt == rt {
-            return Ok((l, r));
-        }
-        if let (Some(ls), Some(rs)) = (lt.scale(), rt.scale()) {
-            let scale = ls.max(rs);
-            return Ok((self.rescale(l, scale)?, self.rescale(r, scale)?));
-        }
-        if lt.is_number() && rt.is_number() {
-            return Ok((self.float(l)?, self.float(r)?));
-        }
-        if let (Type::Date, Type::Timestamp) | (Type::Timestamp, Type::Date) = (lt, rt) {
-            return Ok((self.as_timestamp(l), self.as_timestamp(r)));
-        }
-        if let Some(r) = self.literal_as(r, lt)? {
-            return Ok((l, r));
-        }
-        if let Some(l) = self.literal_as(l, rt)? {
-            return Ok((l, r));
-        }
-        Err(format!("{lt:#} can't be {verb} with {rt:#}"))
-    }
-
-    fn rescale(&mut self, node: NodeId, scale: u8) -> Compiled {
-        let ty = self.program.ty(node);
-        let by = scale - ty.ty.scale().unwrap_or(scale);
-        if by == 0 {
-            return Ok(node);
-        }
-        let factor = number::power_of_ten(by).ok_or("scale is out of range")?;
-        if let Op::Number(value) = self.program.nodes[node].op {
-            let value = value.checked_mul(factor).ok_or("literal is out of range")?;
-            return Ok(self.node(Op::Number(value), Type::Decimal(scale), &[], false));
-        }
-        let fails = !(self.is_query() && always_fits(ty.ty, scale));
-        Ok(self.node(Op::Rescale(node, factor), Type::Decimal(scale), &[node], fails))
-    }
-
-    pub fn arithmetic(&mut self, op: Arithmetic, l: NodeId, r: NodeId) -> Compiled {
-        let (l, r) = (self.adapt(l, Type::Int), self.adapt(r, Type::Int));
-        let (Some(ls), Some(rs)) = (self.ty(l).scale(), self.ty(r).scale()) else {
-            if self.ty(l).is_number() && self.ty(r).is_number() {
-                let (l, r) = (self.float(l)?, self.float(r)?);
-                return Ok(self.node(Op::Arithmetic(op, l, r), Type::Float, &[l, r], true));
-            }
-            return self.date_arithmetic(op, l, r);
-        };
-        let whole = self.ty(l) == Type::Int && self.ty(r) == Type::Int;
-        let typed = |scale| if whole { Type::Int } else { Type::Decimal(scale) };
-        let (l, r, ty) = match op {
-            Arithmetic::Add | Arithmetic::Subtract | Arithmetic::Remainder => {
-                let scale = ls.max(rs);
-                (self.rescale(l, scale)?, self.rescale(r, scale)?, typed(scale))
-            }
-            Arithmetic::Multiply if ls + rs > MAX_SCALE => {
-                return Err(format!("product has more than {MAX_SCALE} fractional digits"));
-            }
-            Arithmetic::Multiply => (l, r, typed(ls + rs)),
-            Arithmetic::Divide => (l, r, Type::Decimal(quotient_scale(ls, rs))),
-        };
-        Ok(self.node(Op::Arithmetic(op, l, r), ty, &[l, r], true))
-    }
-}
-
-/// Whether every value of a type has room for so many fractional digits: 64 bits have 19 of the 38 digits.
-fn always_fits(ty: Type, scale: u8) -> bool {
-    ty == Type::Int && scale <= 19
 }

@@ -1,4 +1,4 @@
-//! The generic dialect of the parser, with a count of its steps.
+//! The generic dialect of the parser with PostgreSQL's precedence, and with a count of its steps.
 //!
 //! The parser backtracks: it tries one reading of a call such as `position(…)`, and then another. Each level of such
 //! calls doubles its work. It asks its dialect before every operand and operator, so the dialect can stop it.
@@ -6,8 +6,9 @@
 use std::any::TypeId;
 use std::cell::Cell;
 
+use cortado_types::Language;
 use sqlparser::ast::Expr;
-use sqlparser::dialect::{Dialect, GenericDialect};
+use sqlparser::dialect::{Dialect, GenericDialect, Precedence};
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
@@ -21,6 +22,8 @@ const TOKEN_STEPS: usize = 512;
 /// The dialect for one list of tokens.
 #[derive(Debug)]
 pub struct Metered {
+    /// Whether tokens and precedence are those of PostgreSQL.
+    is_postgres: bool,
     /// The steps for reading up to each token, and up to the end.
     steps_to: Vec<usize>,
     /// Where the parser has asked last, in these steps.
@@ -38,7 +41,7 @@ macro_rules! as_generic {
 }
 
 impl Metered {
-    pub fn new(tokens: &[TokenWithSpan]) -> Self {
+    pub fn new(tokens: &[TokenWithSpan], language: Language) -> Self {
         let (mut steps_to, mut all) = (vec![0], 0);
         for TokenWithSpan { token, .. } in tokens {
             all += match token {
@@ -47,7 +50,25 @@ impl Metered {
             };
             steps_to.push(all);
         }
-        Self { steps_to, last: 0.into(), free: (FREE_PASSES * all).into() }
+        Self {
+            is_postgres: language >= Language::V2,
+            steps_to,
+            last: 0.into(),
+            free: (FREE_PASSES * all).into(),
+        }
+    }
+
+    /// The precedence of an operator that the generic dialect puts into another class.
+    fn precedence(&self, token: &Token) -> Option<Precedence> {
+        match token {
+            _ if !self.is_postgres => None,
+            Token::StringConcat
+            | Token::Tilde
+            | Token::TildeAsterisk
+            | Token::ExclamationMarkTilde
+            | Token::ExclamationMarkTildeAsterisk => Some(Precedence::PgOther),
+            _ => is_isnull(token).then_some(Precedence::Is),
+        }
     }
 
     /// Counts the tokens since the last question. The error is the only one after which the parser tries nothing else.
@@ -60,6 +81,11 @@ impl Metered {
     }
 }
 
+/// The parser has no keyword for this operator.
+pub(crate) fn is_isnull(token: &Token) -> bool {
+    matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("isnull"))
+}
+
 impl Dialect for Metered {
     fn dialect(&self) -> TypeId {
         GenericDialect.dialect()
@@ -70,7 +96,44 @@ impl Dialect for Metered {
     }
 
     fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
-        self.stop(parser)
+        self.stop(parser).or_else(|| {
+            self.precedence(&parser.peek_token_ref().token).map(|of| Ok(self.prec_value(of)))
+        })
+    }
+
+    fn prec_value(&self, precedence: Precedence) -> u8 {
+        let generic = |precedence| GenericDialect.prec_value(precedence);
+        match precedence {
+            Precedence::Like if self.is_postgres => generic(Precedence::Between),
+            Precedence::Eq if self.is_postgres => generic(Precedence::Between) - 1,
+            other => generic(other),
+        }
+    }
+
+    fn parse_infix(
+        &self,
+        parser: &mut Parser<'_>,
+        left: &Expr,
+        _: u8,
+    ) -> Option<Result<Expr, ParserError>> {
+        (self.is_postgres && is_isnull(&parser.peek_token_ref().token)).then(|| {
+            parser.advance_token();
+            // The copy may be as long as all that was read.
+            fuel::spend(self.last.get() / 64);
+            Ok(Expr::IsNull(Box::new(left.clone())))
+        })
+    }
+
+    fn supports_notnull_operator(&self) -> bool {
+        self.is_postgres
+    }
+
+    fn supports_numeric_literal_underscores(&self) -> bool {
+        self.is_postgres
+    }
+
+    fn supports_multiline_comment_hints(&self) -> bool {
+        !self.is_postgres
     }
 
     fn is_delimited_identifier_start(&self, character: char) -> bool {
@@ -101,7 +164,7 @@ impl Dialect for Metered {
         supports_interval_options supports_key_column_option
         supports_left_associative_joins_without_parens supports_limit_by supports_limit_comma
         supports_load_extension supports_match_against supports_match_recognize
-        supports_multiline_comment_hints supports_named_fn_args_with_assignment_operator
+        supports_named_fn_args_with_assignment_operator
         supports_nested_comments supports_optimize_table supports_parens_around_table_factor
         supports_parenthesized_set_variables supports_partition_by_after_order_by
         supports_pipe_operator supports_prewhere supports_projection_trailing_commas

@@ -6,14 +6,14 @@ use cortado_types::{Type, instant};
 use crate::apply::Arguments;
 use crate::arena::{Full, StringArena};
 use crate::floats;
-use crate::function::Function;
-use crate::kernels::{self, Operand, arithmetic, choices, conditions, dates};
+
+use crate::kernels::{self, Operand, arithmetic, choices, conditions, dates, numerics};
 use crate::program::{NodeId, Op, Program};
 
 /// The columns of all nodes for one batch.
 pub struct Evaluation<'a> {
     batch: Batch<'a>,
-    program: &'a Program,
+    pub(super) program: &'a Program,
     results: Vec<Option<Column>>,
 }
 
@@ -64,23 +64,26 @@ impl<'a> Evaluation<'a> {
         (base + start, base + end)
     }
 
-    /// Computes a function. Its new texts become part of the batch's, and take of the room.
-    fn call(
-        &mut self,
-        call: NodeId,
-        function: Function,
-        operands: &[NodeId],
-        room: &mut usize,
-    ) -> Result<Column, Full> {
-        let arguments = Arguments {
+    pub(super) fn arguments(&self, node: NodeId) -> Arguments<'_> {
+        let operands = self.program.nodes[node].op.operands();
+        Arguments {
             operands: operands.iter().map(|node| self.operand(*node)).collect(),
-            first: self.program.ty(operands[0]).ty,
+            types: operands.iter().map(|node| self.program.ty(*node).ty).collect(),
             rows: self.batch.rows,
             texts: self.texts(),
-            matcher: self.program.matcher(call),
-        };
+            matcher: self.program.matcher(node),
+        }
+    }
+
+    /// Computes a node that may make bytes. They become part of the batch's, and take of the room.
+    fn call(
+        &mut self,
+        node: NodeId,
+        room: &mut usize,
+        compute: impl for<'t> FnOnce(&Arguments<'t>, &mut StringArena<'t>) -> Result<Column, Full>,
+    ) -> Result<Column, Full> {
         let mut arena = StringArena::new(self.texts(), *room);
-        let column = arguments.apply(function, self.program.ty(call).ty, &mut arena)?;
+        let column = compute(&self.arguments(node), &mut arena)?;
         let bytes = arena.into_bytes();
         *room -= bytes.len();
         // Not more than needed, since the room counts on it.
@@ -92,16 +95,14 @@ impl<'a> Evaluation<'a> {
     fn evaluate(&mut self, id: NodeId, room: &mut usize) -> Result<Column, Full> {
         let (node, rows) = (&self.program.nodes[id], self.batch.rows);
         Ok(match node.op {
-            Op::Call(function, ref operands) => self.call(id, function, operands, room)?,
-            Op::Column(index) => self.batch.columns[index].clone(),
-            Op::Number(value) => {
-                Column { values: Values::repeated(value, rows), states: Vec::new() }
+            Op::Call(function, _) => {
+                self.call(id, room, |of, arena| of.apply(function, node.ty.ty, arena))?
             }
-            Op::Text(start, end) => Column {
-                values: Values::Texts(vec![self.literal(start, end); rows]),
-                states: Vec::new(),
-            },
-            Op::Null if node.ty.ty.is_text() => {
+            Op::Arithmetic(op, ..) if node.ty.ty.is_numeric() => {
+                self.call(id, room, |of, arena| numerics::calculate(op, node.ty.ty, of, arena))?
+            }
+            Op::Column(_) | Op::Number(_) | Op::Text(..) => self.operand(id).to_column(rows),
+            Op::Null if node.ty.ty.is_bytes() => {
                 Column { values: Values::Texts(vec![(0, 0); rows]), states: vec![NULL; rows] }
             }
             Op::Null => Column { values: Values::repeated(0, rows), states: vec![NULL; rows] },

@@ -1,9 +1,16 @@
 //! What the functions and operators beyond comparisons, logic and `+ - * /` compute. The compiler picks
-//! them, and the kernels of the same family compute them.
+//! them, and the kernels of the same family compute them. Views store the names of these variants.
+
+pub(crate) use cortado_types::number::Rounding;
+use serde::{Deserialize, Serialize};
+
+use crate::registry::Scalar;
 
 /// A function of its operands, which the compiler has given the types that it takes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Function {
+    /// A function whose entry in the registry computes it.
+    Scalar(Scalar),
     /// The second operand where the first one is true, otherwise the third.
     If,
     /// The greater of two values; a null does not count.
@@ -21,46 +28,22 @@ pub enum Function {
     Sign,
     /// The quotient of two numbers of equal scale, without its fraction.
     Quotient,
-    /// A float to the power of another.
-    Power,
     /// Divides a mantissa by the first power of ten, rounds, and multiplies it by the second.
     Round(Rounding, i128, i128),
-    /// A function of a float.
+    /// Rounds a numeric to so many fractional digits.
+    RoundNumeric(Rounding, i16),
+    /// Rounds a float.
     Float(FloatFunction),
-    Upper,
-    Lower,
-    /// The number of characters.
-    Length,
     /// All operands, one after the other.
     Concat,
-    /// The first operand with the second replaced by the third.
-    Replace,
     /// The characters of the first operand from the second on, at most as many as the third.
     Substring,
-    /// The first characters; all but the last ones if their number is negative.
-    Left,
-    /// The last characters; all but the first ones if their number is negative.
-    Right,
     /// The first operand without the characters of the second at these ends.
     Trim(Side),
     /// Whether the first operand is like the pattern, in which this character escapes.
     Like(Option<char>),
     /// Applies the regular expression in the second operand to the first.
     Regex(RegexUse),
-    /// Whether the first operand has the second at this end; anywhere for both ends.
-    Has(Side),
-    /// The number of the character at which the first operand has the second, or 0.
-    Position,
-    /// Cuts the first operand at each place of the second, and gives the part that the third one counts.
-    SplitPart,
-    /// Fills the first operand at this end with the third, to as many characters as the second.
-    Pad(Side),
-    /// The first operand as many times as the second.
-    Repeat,
-    /// The characters in reverse order.
-    Reverse,
-    /// The day of a year, a month and a day of the month.
-    MakeDate,
     /// The timestamp of seconds since 1970-01-01 with nine fractional digits.
     FromEpoch,
     /// The start of the bin of so many nanoseconds in which a time lies. One starts at the second operand.
@@ -83,6 +66,10 @@ pub enum Function {
     Shift(Interval),
     /// What the clocks show at a time in UTC, in the zone that the second operand names.
     InZone,
+    /// The time in UTC at which the clocks of that zone show a local time.
+    FromZone,
+    /// The same numbers or bytes, as values of another type.
+    Relabel,
     /// A day and a number of days.
     AddDays,
     /// How many starts of a unit lie between two times.
@@ -96,7 +83,7 @@ pub enum Function {
 }
 
 /// What is done with a regular expression.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum RegexUse {
     /// Whether it matches anywhere.
     Matches,
@@ -106,32 +93,16 @@ pub enum RegexUse {
     Replace { all: bool },
 }
 
-/// How a number is rounded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Rounding {
-    Floor,
-    Ceiling,
-    /// To the nearest, halves away from zero.
-    Nearest,
-    TowardZero,
-}
-
-/// Functions of floats. Their results have the same bits on every machine.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+/// The roundings of floats. Their results have the same bits on every machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum FloatFunction {
     Round(Rounding),
     /// Rounds to so many decimal digits, as far as a float has them.
     Digits(Rounding, i8),
-    SquareRoot,
-    /// The natural logarithm.
-    Logarithm,
-    Logarithm10,
-    Logarithm2,
-    Exponential,
 }
 
 /// The ends of a text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Side {
     Start,
     End,
@@ -139,7 +110,7 @@ pub enum Side {
 }
 
 /// Parts of a time of day.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ClockPart {
     Hour,
     Minute,
@@ -151,7 +122,7 @@ pub enum ClockPart {
 }
 
 /// Units of time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Unit {
     Year,
     Quarter,
@@ -167,7 +138,7 @@ pub enum Unit {
 }
 
 /// A span of time. Months, days and nanoseconds are added in this order.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Interval {
     pub months: i64,
     pub days: i64,

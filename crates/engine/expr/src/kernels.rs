@@ -6,6 +6,7 @@ pub(super) mod choices;
 pub(super) mod conditions;
 pub(super) mod dates;
 pub(super) mod numbers;
+pub(super) mod numerics;
 pub(super) mod searches;
 pub(super) mod texts;
 pub(super) mod times;
@@ -36,7 +37,16 @@ impl Operand<'_> {
         }
     }
 
-    fn state(&self, row: usize) -> u8 {
+    pub(super) fn to_column(self, rows: usize) -> Column {
+        let values = match self {
+            Self::Column(column) => return column.clone(),
+            Self::Number(number) => Values::repeated(number, rows),
+            Self::Text(span) => Values::Texts(vec![span; rows]),
+        };
+        Column { values, states: Vec::new() }
+    }
+
+    pub(super) fn state(&self, row: usize) -> u8 {
         self.states().get(row).copied().unwrap_or(VALUE)
     }
 

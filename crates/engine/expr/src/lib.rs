@@ -16,13 +16,15 @@ mod compile;
 mod constant;
 mod dialect;
 mod eval;
+mod fault;
 mod floats;
 pub mod fuel;
 mod function;
-mod functions;
 mod kernels;
 mod matcher;
-mod numbers;
+mod registry;
+mod remarks;
+
 mod parse;
 mod pattern;
 mod program;
@@ -36,8 +38,8 @@ pub use aggregate::{
     Aggregate, AggregateKind, Nearest, Outcome, Rank, RowOrder, Selection, Spread, State,
     parse_aggregate,
 };
-pub use compile::casts::spelling_of;
 pub use compile::times::BIN_ORIGIN;
+pub use compile::type_names::{Declared, spelling_of};
 pub use compile::{Compiled, Compiler, Names};
 pub use dialect::Metered;
 pub use eval::Evaluation;
@@ -45,3 +47,5 @@ pub use function::{Function, Unit};
 pub use parse::is_operator;
 pub use parse::parse_sql;
 pub use program::{Arithmetic, Comparison, DatePart, NodeId, Op, Program};
+pub use registry::function_names;
+pub use remarks::{Correction, Remarks};

@@ -1,12 +1,13 @@
 //! Reads the text of an SQL expression, within limits.
 
+use cortado_types::Language;
 use sqlparser::ast::Expr;
 use sqlparser::dialect::GenericDialect;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 
-use crate::dialect::Metered;
+use crate::dialect::{Metered, is_isnull};
 
 /// Longest expression, in bytes.
 const EXPRESSION_BYTES: usize = 4_096;
@@ -31,7 +32,7 @@ pub fn parse_sql(text: &str) -> Result<Expr, String> {
         ));
     }
     let tokens: Vec<_> = tokens.into_iter().map(TokenWithSpan::wrap).collect();
-    let dialect = Metered::new(&tokens);
+    let dialect = Metered::new(&tokens, Language::V1);
     let mut parser = Parser::new(&dialect).with_tokens_with_locations(tokens);
     let expr = parser.parse_expr().map_err(message)?;
     match &parser.peek_token_ref().token {
@@ -43,7 +44,7 @@ pub fn parse_sql(text: &str) -> Result<Expr, String> {
 /// Whether a token can make the tree deeper: all tokens except operands and separators.
 pub fn is_operator(token: &Token) -> bool {
     match token {
-        Token::Word(word) => word.keyword != Keyword::NoKeyword,
+        Token::Word(word) => word.keyword != Keyword::NoKeyword || is_isnull(token),
         Token::Number(..) | Token::SingleQuotedString(_) | Token::DoubleQuotedString(_) => false,
         Token::Comma | Token::Whitespace(_) | Token::RParen | Token::EOF => false,
         _ => true,

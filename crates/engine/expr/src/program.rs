@@ -5,18 +5,20 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use cortado_types::wire::Cell;
-use cortado_types::{ColumnType, Type};
+use cortado_types::{ColumnType, Language, Type};
 use hashbrown::HashMap;
+use serde::{Deserialize, Serialize};
 
 use crate::fuel;
 use crate::function::Function;
 use crate::matcher::Matcher;
+use crate::remarks::{Correction, Remarks};
 
 /// A node's index in [`Program::nodes`].
 pub type NodeId = usize;
 
 /// Comparison operators.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Comparison {
     Less,
     LessEqual,
@@ -27,7 +29,7 @@ pub enum Comparison {
 }
 
 /// Arithmetic operators.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Arithmetic {
     Add,
     Subtract,
@@ -38,7 +40,7 @@ pub enum Arithmetic {
 }
 
 /// Functions of a date.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum DatePart {
     Year,
     Month,
@@ -60,20 +62,20 @@ pub enum DatePart {
 }
 
 /// What a node computes.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Op {
     /// A column of the table.
     Column(usize),
     /// A number, or another value that is stored as one.
     Number(i128),
-    /// Start and end in [`Program::literals`].
+    /// A text or a numeric: its start and end in [`Program::literals`].
     Text(u32, u32),
     Compare(Comparison, NodeId, NodeId),
     And(NodeId, NodeId),
     Or(NodeId, NodeId),
     Not(NodeId),
     IsNull(NodeId),
-    /// Operands of equal scale, except for multiplication and division.
+    /// Operands of equal scale, except for multiplication and division, and for a result that is a numeric.
     Arithmetic(Arithmetic, NodeId, NodeId),
     /// Multiplies a mantissa by a power of ten.
     Rescale(NodeId, i128),
@@ -98,7 +100,7 @@ impl Op {
 }
 
 /// A typed node.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Node {
     pub op: Op,
     pub ty: ColumnType,
@@ -107,7 +109,8 @@ pub struct Node {
 }
 
 /// All expressions over one table.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(from = "Stored", into = "Stored")]
 pub struct Program {
     pub nodes: Vec<Node>,
     /// Bytes of the text literals.
@@ -123,6 +126,33 @@ pub struct Program {
     pub(super) checked: BTreeMap<String, usize>,
     /// The first construct that a node of the cluster with rules 1 can't compile.
     pub(super) newer: Option<String>,
+    /// That of its queries; `None` in a TOML plan.
+    pub language: Option<Language>,
+    pub remarks: Box<Remarks>,
+}
+
+/// What a view stores of a program.
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    nodes: Vec<Node>,
+    literals: Vec<u8>,
+    constants: BTreeSet<NodeId>,
+}
+
+impl From<Program> for Stored {
+    fn from(Program { nodes, literals, constants, .. }: Program) -> Self {
+        Self { nodes, literals, constants }
+    }
+}
+
+impl From<Stored> for Program {
+    fn from(Stored { nodes, literals, constants }: Stored) -> Self {
+        let mut program = Self { literals, constants, ..Self::default() };
+        for Node { op, ty, fallible } in nodes {
+            program.add(op, ty, fallible);
+        }
+        program
+    }
 }
 
 /// Without the index and the matchers, so that equal programs have the same text.
@@ -137,6 +167,17 @@ impl fmt::Debug for Program {
 }
 
 impl Program {
+    /// Whether its language has this correction. It notes that the query depends on it.
+    pub fn corrects(&mut self, correction: Correction) -> bool {
+        self.remarks.corrections.insert(correction);
+        self.is_corrected()
+    }
+
+    /// Whether its language has all [corrections](Correction).
+    pub fn is_corrected(&self) -> bool {
+        self.language >= Some(Language::V2)
+    }
+
     /// The first construct that needs rules 2.
     pub fn needs_rules_2(&self) -> Option<&str> {
         self.newer.as_deref()
@@ -208,6 +249,6 @@ const AVERAGE_SCALE: u8 = 18;
 /// The type of an average: a float of floats, otherwise six fractional digits more than its values, but not more than 18 unless
 /// the values have more.
 pub(crate) fn average_type(ty: Type) -> Type {
-    let Some(scale) = ty.scale() else { return Type::Float };
+    let Some(scale) = ty.shown_scale() else { return Type::Float };
     Type::Decimal((scale + 6).min(AVERAGE_SCALE).max(scale))
 }

@@ -87,16 +87,16 @@ impl Program {
         self.with_replaced(root, |id| regrouped.get(&id).copied())
     }
 
-    /// A text that stands in an expression. Equal ones are one node: each is at its first place in the literals, also
-    /// if it begins before the bytes that were appended for it.
-    pub(crate) fn text(&mut self, text: &[u8]) -> NodeId {
+    /// A text or a numeric that stands in an expression. Equal ones are one node: each is at its first place in the
+    /// literals, also if it begins before the bytes that were appended for it.
+    pub(crate) fn bytes(&mut self, text: &[u8], ty: Type) -> NodeId {
         fuel::spend(self.literals.len() / 512 + text.len() / 32);
         if memmem::find(&self.literals, text).is_none() {
             fuel::spend(text.len() / 2);
             self.literals.extend_from_slice(text);
         }
         let start = memmem::find(&self.literals, text).unwrap_or_default() as u32;
-        self.apply(Op::Text(start, start + text.len() as u32), Type::Text)
+        self.apply(Op::Text(start, start + text.len() as u32), ty)
     }
 
     /// These nodes and all that they are computed from.
@@ -154,7 +154,9 @@ impl Program {
             let node = &from.nodes[id];
             let copy = match node.op {
                 Op::Column(index) => self.column(column(index), node.ty),
-                Op::Text(start, end) => self.text(&from.literals[start as usize..end as usize]),
+                Op::Text(start, end) => {
+                    self.bytes(&from.literals[start as usize..end as usize], node.ty.ty)
+                }
                 _ => self.add_copy(from.original(id), &copies),
             };
             copies.insert(id, copy);

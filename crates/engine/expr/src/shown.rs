@@ -41,6 +41,13 @@ impl Program {
                 return ty.write(*number, out);
             }
             Op::Number(number) => return quoted(out, |out| ty.write(*number, out)),
+            Op::Text(..) if ty.is_numeric() => {
+                return self.literal(node).into_iter().for_each(|value| ty.write_cell(value, out));
+            }
+            Op::Call(Function::Relabel, inner) => {
+                return self.show((inner[0], is_operand), name, out);
+            }
+            Op::Call(Function::Scalar(scalar), _) => call(scalar.name()),
             Op::Text(start, end) => {
                 return quoted(out, |out| {
                     out.extend_from_slice(&self.literals[*start as usize..*end as usize])
@@ -72,6 +79,7 @@ impl Program {
             Op::DateOf(_) => call("date"),
             Op::TimeOf(_) => call("time"),
             Op::Coalesce(..) => call("coalesce"),
+            Op::Call(Function::RoundNumeric(..), _) => call("round"),
             Op::Call(Function::MayHold, _) => call("may_hold"),
             Op::Call(Function::Cast { .. }, _) => {
                 ("cast(".to_owned(), String::new(), format!(" as {ty})"))

@@ -74,6 +74,15 @@ pub(super) fn of_to_char(pattern: &str) -> Result<String, String> {
     })
 }
 
+/// A field of PostgreSQL's `to_char` that is not supported, and that [`of_to_char`] would read as two.
+pub(super) fn misread_field(pattern: &str) -> Option<&'static str> {
+    let mut unquoted = pattern.split('"').step_by(2).map(str::to_ascii_uppercase);
+    // In `MIDDD`, the I belongs to the minutes.
+    unquoted.find_map(|part| {
+        ["SSSS", "IDDD"].into_iter().find(|field| part.replace("MI", " ").contains(field))
+    })
+}
+
 /// `field` gives the length and the translation of the field at the start of a text, if there is one.
 fn translate(
     pattern: &str,

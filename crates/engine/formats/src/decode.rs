@@ -14,13 +14,14 @@ mod typed;
 mod value;
 
 use cortado_protocol::Rules;
-use cortado_types::batch::{Batch, Column, Span, Texts, retain};
+use cortado_types::batch::{Batch, Column, NULL, Span, Texts, Values, retain};
 use cortado_types::budget::MapError;
-use cortado_types::unit;
+use cortado_types::number::Spelling;
+use cortado_types::{Numeric, unit};
 
 use crate::columns::{Columns, Gap, MARK};
 use crate::schema::{Layout, TableSchema};
-use columns::ColumnReader;
+use columns::{ColumnReader, NULL_SPAN};
 pub use guessed::is_code;
 use no_data::NoData;
 pub use problem::Problem;
@@ -128,6 +129,12 @@ fn read(
     mut on_problem: impl FnMut(usize, ValueProblem),
 ) -> Column {
     let ColumnReader { column, files, .. } = reader;
+    for word in &column.nulls {
+        let is_null = |span: &&mut Span| {
+            reader.dialect.trimmed(Texts { payload, side }.get(**span)) == word.as_bytes()
+        };
+        spans.iter_mut().filter(is_null).for_each(|span| *span = NULL_SPAN);
+    }
     if let Some(unit) = files.unit_of(&column.name) {
         remove_unit((unit, reader), &mut spans, (payload, side), &mut on_problem);
     }
@@ -141,7 +148,31 @@ fn read(
         let on_change = |row| on_problem(row, ValueProblem::Changed);
         guessed::check((column, files, reader.dialect), &spans, texts, on_change);
     }
-    reader.read(spans, texts, valid_utf8, on_problem)
+    let mut read = reader.read(spans, texts, valid_utf8, &mut on_problem);
+    if column.ty.ty.is_numeric() {
+        encode_numerics(&mut read, files.spelling(), (payload, side), on_problem);
+    }
+    read
+}
+
+/// Replaces the texts of a column with the bytes of their numerics.
+fn encode_numerics(
+    Column { values, states }: &mut Column,
+    spelling: Spelling,
+    (payload, side): (&[u8], &mut Vec<u8>),
+    mut on_problem: impl FnMut(usize, ValueProblem),
+) {
+    let Values::Texts(spans) = values else { return };
+    for (row, span) in
+        spans.iter_mut().enumerate().filter(|(row, _)| states.get(*row) != Some(&NULL))
+    {
+        let start = payload.len() + side.len();
+        match Numeric::parse_field(Texts { payload, side }.get(*span), spelling) {
+            Ok(number) => number.encode(side),
+            Err(error) => on_problem(row, error.into()),
+        }
+        *span = (start as u32, (payload.len() + side.len()) as u32);
+    }
 }
 
 impl Decoded<'_> {

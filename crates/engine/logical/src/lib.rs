@@ -17,7 +17,7 @@ mod window;
 pub use self::order::SortKey;
 pub use self::relation::{Join, JoinKey, JoinKind, Relation, Side, Top, Upload};
 pub use self::scalars::{ColumnId, Scalars};
-pub use self::stored::{Load, StoredColumn, StoredTable};
+pub use self::stored::{Load, Loaded, Misfit, StoredColumn, StoredTable};
 pub use self::streams::{StreamCut, StreamTable, ViewTable};
 pub use self::table::Table;
 pub use self::window::{Bound, Frame, FrameUnit, Window, WindowCall, WindowFunction};
@@ -55,4 +55,6 @@ pub struct Output {
     pub offset: u64,
     /// Most rows.
     pub limit: Option<u64>,
+    /// Whether quotients are written with all their digits, because another plan reads the file.
+    pub is_unrounded: bool,
 }

@@ -1,9 +1,10 @@
 //! Orders of rows.
 
 use crate::scalars::ColumnId;
+use serde::{Deserialize, Serialize};
 
 /// A column to order by.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SortKey {
     pub column: ColumnId,
     pub descending: bool,

@@ -1,6 +1,7 @@
 //! The relational operators of a logical plan.
 
 use cortado_expr::{Aggregate, NodeId, fuel};
+use serde::{Deserialize, Serialize};
 
 use crate::order::SortKey;
 use crate::scalars::ColumnId;
@@ -10,7 +11,7 @@ use crate::window::Window;
 /// operator's inputs. Inside the right side of a dependent join they may also read the columns of its left side.
 ///
 /// An expression that can't be computed for a row that reaches its operator fails the query.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Relation {
     /// Rows of expressions that read no columns of an input. There may be no rows, or no columns.
     Values {
@@ -74,7 +75,7 @@ pub enum Relation {
 }
 
 /// A part of what batches are mapped to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Upload {
     /// The rows or the complete groups of this pipeline, and of those that go into it.
     Pipeline(usize),
@@ -83,7 +84,7 @@ pub enum Upload {
 }
 
 /// The first rows of each group of rows. Without `per` it is `LIMIT`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Top {
     pub per: Vec<ColumnId>,
     /// The other columns break ties, by ascending ids.
@@ -97,7 +98,7 @@ pub struct Top {
 }
 
 /// Two rows match if their keys are equal and all conditions are true, with the guards of a filter.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Join {
     pub kind: JoinKind,
     pub left: Relation,
@@ -115,7 +116,7 @@ pub struct Join {
 }
 
 /// Which rows a join has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JoinKind {
     /// The pairs that match.
     Inner,
@@ -134,14 +135,14 @@ pub enum JoinKind {
 }
 
 /// A side of a join.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Side {
     Left,
     Right,
 }
 
 /// An expression over each side. Both have one type, or are exact numbers of one scale.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinKey {
     pub left: NodeId,
     pub right: NodeId,

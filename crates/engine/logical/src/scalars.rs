@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 
 use cortado_expr::{Comparison, Function, NodeId, Op, Program, fuel};
 use cortado_types::{ColumnType, Type};
+use serde::{Deserialize, Serialize};
 
 /// A column of a logical plan.
 pub type ColumnId = usize;
 
 /// All expressions of a plan are nodes of one program, in which [`Op::Column`] holds a [`ColumnId`]. Equal expressions
 /// are one node. Every column can be null, since an outer join may be above it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Scalars {
     pub program: Program,
     /// By id: a name for messages, and the type.

@@ -1,5 +1,6 @@
 //! The entries of stored tables in a catalog.
 
+use cortado_expr::Declared;
 use cortado_protocol::JobId;
 use cortado_types::{Tally, Type};
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,56 @@ pub struct StoredColumn {
     /// The least and the greatest of its values as numbers, if they are known. They only guide the order of joins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub range: Option<(i64, i64)>,
+    /// What `CREATE TABLE` has said about its type; `None` if the table was made under rules 2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub declared: Option<Declared>,
+}
+
+impl StoredColumn {
+    /// A column of which only the name and the type are known.
+    pub fn new(name: impl Into<String>, ty: Type) -> Self {
+        Self { name: name.into(), ty, range: None, declared: None }
+    }
+
+    /// The name of its type, as it was declared.
+    pub fn type_name(&self) -> String {
+        self.declared.unwrap_or(Declared::Nothing).name(self.ty)
+    }
+
+    /// The type that reads the batches of both, if they are one column of two loads.
+    fn widest(&self, other: &Self) -> Option<Type> {
+        match (self.ty, other.ty) {
+            (a, b) if self.name != other.name || a.shown_scale() != b.shown_scale() => None,
+            (ty @ Type::Numeric(_), _) | (_, ty @ Type::Numeric(_)) => Some(ty),
+            (ty @ Type::Quotient(_), _) | (_, ty @ Type::Quotient(_)) => Some(ty),
+            (a, b) => (a == b).then_some(a),
+        }
+    }
+}
+
+/// What a load has done with values that do not fit their column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Misfit {
+    /// The column has got this type.
+    Widened(Type),
+    /// The numbers were rounded.
+    Rounded,
+    /// The texts were stored whole.
+    TooLong,
+    /// Only the dates of the timestamps were stored.
+    LostTime,
+}
+
+/// The result of a load.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Loaded {
+    /// It has only this load.
+    #[serde(flatten)]
+    pub table: StoredTable,
+    /// With the places of their columns.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub misfits: Vec<(usize, Misfit)>,
 }
 
 /// A complete upload of a stored table.
@@ -54,7 +105,7 @@ impl Load {
 }
 
 impl StoredTable {
-    /// Reads a [`TABLE_FILE`].
+    /// Reads the result of a load.
     ///
     /// # Errors
     /// If the bytes are none.
@@ -65,13 +116,13 @@ impl StoredTable {
     /// Adds the loads of an `INSERT`. Returns false and adds nothing if they have another name, owner or columns.
     #[must_use]
     pub fn append(&mut self, other: Self) -> bool {
-        let columns =
-            |of: &Self| of.columns.iter().map(|of| (of.name.clone(), of.ty)).collect::<Vec<_>>();
-        if (&self.name, &self.owner, columns(self)) != (&other.name, &other.owner, columns(&other))
-        {
-            return false;
-        }
-        for (column, other) in self.columns.iter_mut().zip(other.columns) {
+        let types: Option<Vec<_>> =
+            self.columns.iter().zip(&other.columns).map(|(own, other)| own.widest(other)).collect();
+        let is_same = (&self.name, &self.owner, self.columns.len())
+            == (&other.name, &other.owner, other.columns.len());
+        let Some(types) = types.filter(|_| is_same) else { return false };
+        for ((column, other), ty) in self.columns.iter_mut().zip(other.columns).zip(types) {
+            column.ty = ty;
             let ranges = column.range.into_iter().chain(other.range);
             column.range = ranges.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
         }

@@ -1,13 +1,14 @@
 //! Window functions in a logical plan.
 
 use cortado_expr::AggregateKind;
+use serde::{Deserialize, Serialize};
 
 use crate::order::SortKey;
 use crate::scalars::ColumnId;
 
 /// Functions over one partitioning and order of the rows. Rows that are equal by `order` are *peers*. Among peers, the
 /// other columns decide the order, by ascending ids.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
     pub partition: Vec<ColumnId>,
     pub order: Vec<SortKey>,
@@ -15,7 +16,7 @@ pub struct Window {
 }
 
 /// A function and the column that gets its values.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WindowCall {
     pub column: ColumnId,
     pub function: WindowFunction,
@@ -24,7 +25,7 @@ pub struct WindowCall {
 }
 
 /// What a call computes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WindowFunction {
     RowNumber,
     Rank,
@@ -50,7 +51,7 @@ pub enum WindowFunction {
 }
 
 /// The rows of its partition that a row's function sees.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Frame {
     pub unit: FrameUnit,
     pub start: Bound,
@@ -58,7 +59,7 @@ pub struct Frame {
 }
 
 /// What the bounds of a frame count.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FrameUnit {
     Rows,
     /// Groups of peers. `RANGE` with `CURRENT ROW` is this unit with the offset 0.
@@ -66,7 +67,7 @@ pub enum FrameUnit {
 }
 
 /// An end of a frame. Both ends belong to it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Bound {
     /// The partition's first row as a start, and its last row as an end.
     Unbounded,

@@ -4,6 +4,7 @@
 //! A `WITH` query is bound again for each use, so the work could double with each level. The limits here bound it.
 
 mod aggregate;
+mod assignment;
 mod call;
 mod error;
 mod expression;
@@ -14,6 +15,7 @@ mod hop;
 mod items;
 mod load;
 mod nodes;
+mod origins;
 mod parameters;
 mod percentile;
 mod query;
@@ -24,13 +26,17 @@ mod subquery;
 mod window;
 mod windowing;
 
-use cortado_expr::fuel;
-use cortado_logical::{Logical, Output};
+use std::collections::BTreeSet;
+
+use cortado_expr::{Correction, fuel};
+use cortado_logical::{ColumnId, Logical, Misfit, Output, StoredColumn};
+use cortado_types::{Language, SqlState, Type};
 use sqlparser::tokenizer::Span;
 
-use self::error::{Binding, wrong};
+use self::error::{Binding, coded, wrong};
+pub use self::origins::Retyped;
 use self::scope::{Env, Read, Rows};
-use crate::{Catalog, Query, TABLE_FILE, Unprepared, Work};
+use crate::{Catalog, Query, Unprepared, Work, syntax};
 
 /// Most nodes of all expressions of a job.
 const NODES: usize = 16_384;
@@ -45,36 +51,52 @@ const DEPTH: usize = 64;
 /// Most columns of a query.
 const COLUMNS: usize = 1_024;
 
+/// What the binder finds beside the plan.
+#[derive(Debug, Default)]
+pub struct Findings {
+    /// Whether a query takes all columns of something, whichever those are.
+    pub has_wildcard: bool,
+    /// The columns of the table that gets the rows.
+    pub columns: Vec<StoredColumn>,
+    /// Behind these columns, a load has a truth value for each of these: whether the row does not fit that column.
+    pub checks: Vec<(usize, Misfit)>,
+    /// The columns of files that are better read with the types of that table.
+    pub retyped: Vec<Retyped>,
+}
+
 /// Makes the logical plan of a job. Call it within [`cortado_expr::fuel::run`].
-pub fn bind(work: &Work, catalog: &Catalog) -> Result<Logical, Unprepared> {
-    bind_for(work, catalog, false)
+pub fn bind(work: &Work, catalog: &Catalog) -> Result<(Logical, Findings), Unprepared> {
+    let mut binder = Binder::new(catalog);
+    binder.work(work).map(|()| (binder.plan, binder.found))
 }
 
 /// Like [`bind`], for the query of a view. All its aggregates have states that can be merged.
 pub fn bind_view(query: &Query, catalog: &Catalog) -> Result<Logical, Unprepared> {
-    bind_for(&Work::Reports(vec![(String::new(), query.clone())]), catalog, true)
+    let mut binder = Binder { is_view: true, ..Binder::new(catalog) };
+    binder.work(&Work::Reports(vec![(String::new(), query.clone())])).map(|()| binder.plan)
 }
 
-fn bind_for(work: &Work, catalog: &Catalog, is_view: bool) -> Result<Logical, Unprepared> {
-    let mut binder = Binder {
-        catalog,
-        is_view,
-        plan: Logical::default(),
-        reads: Vec::new(),
-        parameters: Vec::new(),
-        used: Used::default(),
+/// What [`Language::V1`] may get wrong in some work. Call it within [`cortado_expr::fuel::run`].
+pub fn corrections(work: &Work, catalog: &Catalog) -> BTreeSet<Correction> {
+    let catalog = Catalog { language: Language::V2, ..catalog.clone() };
+    let mut binder = Binder::new(&catalog);
+    // Some corrections are refusals.
+    let _ = binder.work(work);
+    let tree = |query: &Query, language| {
+        syntax::query(syntax::tokens(&query.text, language).ok()?, language).ok()
     };
-    match work {
-        Work::Reports(reports) => {
-            for (name, query) in reports {
-                binder.output(name, query, |_, rows| Ok(rows))?;
-            }
-        }
-        Work::Load(target, query) => {
-            binder.output(TABLE_FILE, query, |binder, rows| binder.load(target, rows))?;
-        }
-    }
-    Ok(binder.plan)
+    let differs = work
+        .queries()
+        .iter()
+        .any(|(_, query)| tree(query, Language::V1) != tree(query, Language::V2));
+    let mut all = binder.plan.scalars.program.remarks.corrections;
+    all.extend(differs.then_some(Correction::Syntax));
+    all
+}
+
+/// The names of all functions, with aggregates and window functions.
+pub fn function_names() -> impl Iterator<Item = &'static str> {
+    cortado_expr::function_names().chain(expression::Block::function_names())
 }
 
 /// What all queries of a job share.
@@ -87,6 +109,11 @@ struct Binder<'c> {
     /// Where the current query has parameters.
     parameters: Vec<Span>,
     used: Used,
+    /// The columns of files that have no value, and the columns of subqueries that pass them on.
+    nulls: BTreeSet<ColumnId>,
+    /// The types for the values of `INSERT … VALUES`.
+    inserted: Vec<Type>,
+    found: Findings,
 }
 
 /// How much of each limit is used.
@@ -98,16 +125,34 @@ struct Used {
     depth: usize,
 }
 
-impl Binder<'_> {
-    fn output(
-        &mut self,
-        name: &str,
-        query: &Query,
-        finish: impl FnOnce(&mut Self, Rows) -> Binding<Rows>,
-    ) -> Binding<()> {
+impl<'c> Binder<'c> {
+    fn new(catalog: &'c Catalog) -> Self {
+        let (reads, parameters, used, nulls, inserted, found) = Default::default();
+        let mut plan = Logical::default();
+        plan.scalars.program.language = Some(catalog.language);
+        Self { catalog, is_view: false, plan, reads, parameters, used, nulls, inserted, found }
+    }
+
+    fn work(&mut self, work: &Work) -> Binding<()> {
+        work.queries().into_iter().try_for_each(|(name, query)| self.output(name, query, work))
+    }
+
+    /// Whether the language has a correction, on which the query depends.
+    fn corrects(&mut self, correction: Correction) -> bool {
+        self.plan.scalars.program.corrects(correction)
+    }
+
+    fn is_corrected(&self) -> bool {
+        self.plan.scalars.program.is_corrected()
+    }
+
+    fn output(&mut self, name: &str, query: &Query, work: &Work) -> Binding<()> {
         let rows = self.parse(&query.text).and_then(|tree| {
-            let rows = self.query(&tree, &Env::Root)?;
-            let rows = finish(self, rows)?;
+            let rows = match work {
+                Work::Reports(_) => self.query(&tree, &Env::Root)?,
+                Work::Rows(target, _) => self.rows_for(target, &tree)?,
+                Work::Load(target, _) => self.load(target, &tree)?,
+            };
             self.check_limits(Span::empty()).map(|()| rows)
         });
         let rows = rows.map_err(|error| match error {
@@ -120,13 +165,21 @@ impl Binder<'_> {
         let order = rows.total_order();
         let Rows { relation, columns, offset, limit, .. } = rows;
         let select = columns.into_iter().map(|column| (column.name, column.id)).collect();
-        let name = name.to_owned();
-        self.plan.outputs.push(Output { name, relation, select, order, offset, limit });
+        let (name, is_unrounded) = (name.to_owned(), matches!(work, Work::Rows(..)));
+        self.plan.outputs.push(Output {
+            name,
+            relation,
+            select,
+            order,
+            offset,
+            limit,
+            is_unrounded,
+        });
         Ok(())
     }
 
     fn check_limits(&self, at: Span) -> Binding<()> {
-        fuel::check().map_err(|message| wrong(message, at))?;
+        fuel::check().map_err(|message| coded(SqlState::LIMIT, message, at))?;
         let limits = [
             (self.used.scans, SCANS, "uses of files and tables"),
             (self.used.selects, SELECTS, "SELECTs"),
@@ -140,7 +193,7 @@ impl Binder<'_> {
         let message = format!(
             "a statement has at most {most} {what}, with each use of a WITH query; store a part with CREATE TABLE"
         );
-        Err(wrong(message, at))
+        Err(coded(SqlState::LIMIT, message, at))
     }
 }
 

@@ -1,13 +1,16 @@
 //! What a query can name: file patterns, stored tables, streams, views and parameters.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_formats::schema::FileTable;
 use cortado_logical::{StoredTable, StreamTable, ViewTable};
+use cortado_types::Language;
 use serde::{Deserialize, Serialize};
 
 /// The result file of a load: a [`StoredTable`] with that one load, as JSON.
 pub const TABLE_FILE: &str = "table.json";
+/// The result file of a single query.
+pub const RESULT_FILE: &str = "result.csv";
 
 /// See the module's description.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -24,6 +27,12 @@ pub struct Catalog {
     pub views: BTreeMap<String, ViewTable>,
     /// The values of `$1`, `$2` and so on.
     pub parameters: Vec<Parameter>,
+    /// The patterns of which only a sample was seen.
+    #[serde(skip)]
+    pub sampled: BTreeSet<String>,
+    /// What the texts of queries mean.
+    #[serde(skip)]
+    pub language: Language,
 }
 
 /// The value of a parameter. It stands where a literal would, and is never read as SQL.

@@ -1,5 +1,6 @@
 //! What is wrong with a statement, and where.
 
+use cortado_types::SqlState;
 use serde::{Deserialize, Serialize};
 use sqlparser::tokenizer::Location;
 
@@ -41,12 +42,20 @@ pub struct SqlError {
     pub message: String,
     /// Where, if it has a place.
     pub place: Option<Place>,
+    /// What kind of mistake it is.
+    pub code: SqlState,
 }
 
 impl SqlError {
     /// An error, at a place of the statement if that is known.
     pub fn new(message: impl Into<String>, place: Option<Place>) -> Self {
-        Self { message: message.into(), place }
+        Self { message: message.into(), place, code: SqlState::INVALID_STATEMENT }
+    }
+
+    /// The same error with this code.
+    #[must_use]
+    pub fn coded(self, code: SqlState) -> Self {
+        Self { code, ..self }
     }
 
     /// The error, the line of the script, and a mark below the place.
@@ -64,12 +73,15 @@ impl SqlError {
     }
 }
 
-/// Why [`prepare`](super::prepare) gives no plan.
+/// Why a statement gets no plan.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unprepared {
     /// The catalog lacks the files of this pattern. Add them, and call again.
     #[error("the files '{0}' are not known")]
     NeedsFiles(String),
+    /// The sample of this pattern does not tell what the statement needs. Describe all its rows, and call again.
+    #[error("the files '{0}' are known only by a sample")]
+    NeedsAllRows(String),
     /// The catalog lacks this stored table, stream or view. Add it and call again, or report the error.
     #[error("{1}")]
     NeedsTable(String, SqlError),

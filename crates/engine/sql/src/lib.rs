@@ -12,8 +12,9 @@ mod query;
 mod spec;
 mod statement;
 pub mod syntax;
+mod tokens;
 
-pub use self::catalog::{Catalog, Parameter, TABLE_FILE};
+pub use self::catalog::{Catalog, Parameter, RESULT_FILE, TABLE_FILE};
 pub use self::definitions::{NewStream, NewView, Setting, StreamChange, StreamColumn};
 pub use self::error::{Place, SqlError, Unprepared};
 pub use self::query::Query;

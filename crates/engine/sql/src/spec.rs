@@ -3,6 +3,7 @@
 use cortado_logical::StoredColumn;
 use serde::{Deserialize, Serialize};
 
+use crate::catalog::{RESULT_FILE, TABLE_FILE};
 use crate::query::Query;
 
 /// What a job computes.
@@ -14,6 +15,22 @@ pub enum Work {
     /// The query's rows stay as a load of a stored table. The only result file is the
     /// [`TABLE_FILE`](super::TABLE_FILE).
     Load(Target, Query),
+    /// The [`RESULT_FILE`](super::RESULT_FILE) has the query's rows with all their digits, for a later load into this
+    /// table or for another query.
+    Rows(Target, Query),
+}
+
+impl Work {
+    /// Each query with the name of its result file.
+    pub fn queries(&self) -> Vec<(&str, &Query)> {
+        match self {
+            Self::Reports(reports) => {
+                reports.iter().map(|(name, query)| (&**name, query)).collect()
+            }
+            Self::Load(_, query) => vec![(TABLE_FILE, query)],
+            Self::Rows(_, query) => vec![(RESULT_FILE, query)],
+        }
+    }
 }
 
 /// The table that gets a load.
@@ -21,8 +38,11 @@ pub enum Work {
 pub struct Target {
     /// Its name.
     pub name: String,
-    /// Its columns, to whose types the query's values are converted. Empty if the load creates the table.
+    /// Its columns, to whose types the query's values are converted. Empty for those of the query.
     pub columns: Vec<StoredColumn>,
     /// The columns that the query gives, in its order; the others are null. Empty for all.
     pub given: Vec<String>,
+    /// Whether it was created without rows. Of a table of rules 2, only this tells that its types were declared.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub began_empty: bool,
 }

@@ -4,6 +4,7 @@ mod streams;
 
 use cortado_expr::Metered;
 use cortado_expr::fuel::{self, Budget};
+use cortado_types::{Language, SqlState};
 use sqlparser::ast::{ColumnOption, Ident};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{IsOptional, Parser, ParserError};
@@ -104,7 +105,7 @@ pub enum Statement {
 /// The first mistake of syntax, or the first statement that is not supported.
 pub fn parse(script: &str) -> Result<Vec<Statement>, SqlError> {
     let parse = || {
-        let tokens = syntax::tokens(script)?;
+        let tokens = syntax::tokens(script, Language::default())?;
         let lines = std::iter::once(0).chain(script.match_indices('\n').map(|(at, _)| at + 1));
         let script = Script { text: script, lines: lines.collect() };
         let statements = tokens.split(|token| token.token == Token::SemiColon);
@@ -143,7 +144,7 @@ impl Script<'_> {
             );
             return Err(SqlError::new(message, Place::of(first.span.start)));
         }
-        let dialect = Metered::new(tokens);
+        let dialect = Metered::new(tokens, Language::default());
         let mut reader =
             Reader { script: self, parser: syntax::parser(&dialect, tokens.to_vec())?, end };
         let statement = reader.statement().and_then(|statement| {
@@ -152,6 +153,9 @@ impl Script<'_> {
         });
         statement.map_err(|problem| match problem {
             Problem::Syntax(error) => syntax::error(error, Place::of(end)),
+            Problem::Unsupported(message, at) => {
+                SqlError::new(message, Place::of(at)).coded(SqlState::UNSUPPORTED)
+            }
             Problem::Other(message, at) => SqlError::new(message, Place::of(at)),
         })
     }
@@ -159,6 +163,7 @@ impl Script<'_> {
 
 enum Problem {
     Syntax(ParserError),
+    Unsupported(String, Location),
     Other(String, Location),
 }
 
@@ -232,7 +237,7 @@ impl<'s> Reader<'s> {
         {
             let message =
                 "CREATE OR REPLACE is not supported; write DROP TABLE IF EXISTS name first";
-            return Problem::Other(message.to_owned(), first.span.start);
+            return Problem::Unsupported(message.to_owned(), first.span.start);
         }
         let has_object = [Keyword::CREATE, Keyword::DROP, Keyword::SHOW, Keyword::ALTER];
         let what = match has_object.into_iter().any(|word| self.parser.peek_keyword(word)) {
@@ -244,7 +249,14 @@ impl<'s> Reader<'s> {
              INSERT INTO, CREATE STREAM, ALTER STREAM, CREATE MATERIALIZED VIEW, DROP TABLE, DROP STREAM, \
              DROP MATERIALIZED VIEW, SHOW TABLES, SHOW STREAMS or SHOW VIEWS"
         );
-        Problem::Other(message, first.span.start)
+        match first.token {
+            Token::Word(word) if word.keyword != Keyword::NoKeyword => {
+                Problem::Unsupported(message, first.span.start)
+            }
+            _ => {
+                Problem::Syntax(ParserError::ParserError(format!("{message}{}", first.span.start)))
+            }
+        }
     }
 
     /// The text of what `parse` reads.
@@ -288,7 +300,7 @@ impl<'s> Reader<'s> {
         let at = self.parser.peek_token_ref().span.start;
         if self.takes(&[Keyword::FROM]) {
             let message = "COPY FROM is not supported; write INSERT INTO name SELECT * FROM 'file'";
-            return Err(Problem::Other(message.to_owned(), at));
+            return Err(Problem::Unsupported(message.to_owned(), at));
         }
         self.parser.expect_keyword_is(Keyword::TO)?;
         let to = self.parser.parse_literal_string()?;
@@ -296,7 +308,7 @@ impl<'s> Reader<'s> {
             TokenWithSpan { token: Token::EOF, .. } => Ok(Statement::Copy { query, to }),
             more => {
                 let message = "options of COPY are not supported; the file has a header, and --format says its format";
-                Err(Problem::Other(message.to_owned(), more.span.start))
+                Err(Problem::Unsupported(message.to_owned(), more.span.start))
             }
         }
     }
@@ -325,7 +337,7 @@ impl<'s> Reader<'s> {
             let message = format!(
                 "{constraint} is not supported: tables have no constraints and no defaults"
             );
-            return Err(Problem::Other(message, at));
+            return Err(Problem::Unsupported(message, at));
         }
         if columns.is_empty() {
             return Ok(self

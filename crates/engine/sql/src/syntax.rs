@@ -1,12 +1,13 @@
 //! Turns text into tokens and syntax trees, within limits.
 
 use cortado_expr::{Metered, is_operator};
+use cortado_types::{Language, SqlState};
 use sqlparser::ast;
-use sqlparser::dialect::GenericDialect;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 
 use crate::error::{Place, SqlError};
+use crate::tokens::join_literals;
 
 /// Longest statement, in bytes.
 pub(super) const STATEMENT_BYTES: usize = 128 << 10;
@@ -16,10 +17,13 @@ const OPERATORS: usize = 4_096;
 /// Most levels of parentheses, subqueries and calls. A subquery counts twice.
 const DEPTH: usize = 64;
 
-/// The tokens of a text, without blanks and comments at their start.
-pub fn tokens(text: &str) -> Result<Vec<TokenWithSpan>, SqlError> {
-    let tokens = Tokenizer::new(&GenericDialect {}, text).tokenize_with_location();
-    tokens.map_err(|error| SqlError::new(error.message, Place::of(error.location)))
+/// The tokens of a text.
+pub fn tokens(text: &str, language: Language) -> Result<Vec<TokenWithSpan>, SqlError> {
+    let tokens = Tokenizer::new(&Metered::new(&[], language), text).tokenize_with_location();
+    let tokens = tokens.map_err(|error| {
+        SqlError::new(error.message, Place::of(error.location)).coded(SqlState::SYNTAX)
+    })?;
+    if language >= Language::V2 { join_literals(tokens) } else { Ok(tokens) }
 }
 
 /// A parser of one statement. Use it within [`cortado_expr::fuel::run`].
@@ -29,7 +33,7 @@ pub(super) fn parser(
 ) -> Result<Parser<'_>, SqlError> {
     if let Some(last) = tokens.iter().filter(|token| is_operator(&token.token)).nth(OPERATORS) {
         let message = format!("a statement has at most {OPERATORS} keywords and operators");
-        return Err(SqlError::new(message, Place::of(last.span.start)));
+        return Err(SqlError::new(message, Place::of(last.span.start)).coded(SqlState::LIMIT));
     }
     Ok(Parser::new(dialect).with_recursion_limit(DEPTH).with_tokens_with_locations(tokens))
 }
@@ -48,7 +52,8 @@ pub(super) fn error(error: ParserError, end: Option<Place>) -> SqlError {
         return SqlError::new(
             format!("the statement is nested more than {DEPTH} levels deep"),
             None,
-        );
+        )
+        .coded(SqlState::LIMIT);
     };
     let placed = message.rsplit_once(" at Line: ").and_then(|(message, place)| {
         let (line, column) = place.split_once(", Column: ")?;
@@ -57,12 +62,13 @@ pub(super) fn error(error: ParserError, end: Option<Place>) -> SqlError {
     let (message, place) = placed.unwrap_or((&message, end));
     let message = message.replace("Expected: ", "expected ").replace("found: EOF", "found the end");
     SqlError::new(format!("syntax error: {}", message.replace("found: ", "found ")), place)
+        .coded(SqlState::SYNTAX)
 }
 
 /// Parses the tokens of one query.
-pub fn query(tokens: Vec<TokenWithSpan>) -> Result<Box<ast::Query>, SqlError> {
+pub fn query(tokens: Vec<TokenWithSpan>, language: Language) -> Result<Box<ast::Query>, SqlError> {
     let end = tokens.last().and_then(|last| Place::of(last.span.end));
-    let dialect = Metered::new(&tokens);
+    let dialect = Metered::new(&tokens, language);
     let mut parser = parser(&dialect, tokens)?;
     let query = parser.parse_query().and_then(|query| expect_end(&parser).map(|()| query));
     query.map_err(|problem| error(problem, end))

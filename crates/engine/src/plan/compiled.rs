@@ -8,8 +8,8 @@ use cortado_exec::lower::{Mapped, lower};
 use cortado_expr::Program;
 use cortado_formats::schema::TableSchema;
 use cortado_logical::{Logical, Relation, StoredTable, StreamTable, Table, Upload, ViewTable};
-use cortado_sql::Target;
-use cortado_types::{ColumnType, Type};
+use cortado_sql::binder::Findings;
+use cortado_types::{ColumnType, Language, Type};
 
 use super::types::{Keying, Pipeline, Shape};
 use crate::names::RECEIPT_FILE;
@@ -20,7 +20,10 @@ use crate::view::ranges::Ranges;
 pub(crate) struct Compiled {
     pub(super) name: String,
     pub(super) hash: u64,
-    pub(super) is_sql: bool,
+    /// `None` for a TOML plan.
+    pub(crate) language: Option<Language>,
+    pub(super) warnings: BTreeSet<String>,
+    pub(crate) found: Findings,
     /// The name of something in it that older rules do not know.
     pub(super) needs_rules_2: Option<String>,
     /// By table.
@@ -32,8 +35,8 @@ pub(crate) struct Compiled {
     pub(super) views: Vec<ViewTable>,
     /// What it needs of these views and streams.
     pub(super) ranges: Ranges,
-    /// The table that it loads, with all its columns.
-    pub(crate) target: Option<Target>,
+    /// The table that it loads.
+    pub(crate) target: Option<String>,
     pub(crate) results: Vec<ResultFile>,
     pub(super) dataflow: Dataflow,
 }
@@ -88,7 +91,8 @@ impl Compiled {
             }
             self.results.push(ResultFile { name: output.name.clone(), columns, pipelines });
         }
-        let dataflow = lower(&mut plan, &|upload| self.scans(tables, upload), self.is_sql)?;
+        let dataflow =
+            lower(&mut plan, &|upload| self.scans(tables, upload), self.language.is_some())?;
         let ranges = Ranges::of(&plan);
         for table in plan.tables {
             match table {

@@ -74,5 +74,13 @@ fn output(query: &Query, scalars: &mut Scalars) -> Output {
     let order =
         query.order.iter().map(key).chain(others.map(|at| SortKey::ascending(ids[at]))).collect();
     let select = query.select.iter().map(|(name, at)| (name.clone(), ids[*at])).collect();
-    Output { name: query.output.clone(), relation, select, order, offset: 0, limit: query.limit }
+    Output {
+        name: query.output.clone(),
+        relation,
+        select,
+        order,
+        offset: 0,
+        limit: query.limit,
+        is_unrounded: false,
+    }
 }

@@ -3,33 +3,33 @@
 use cortado_expr::fuel::{self, Budget};
 use cortado_expr::{Aggregate, AggregateKind};
 use cortado_formats::schema::TableSchema;
-use cortado_logical::{Logical, Output, Relation, SortKey, StoredColumn, Table, Upload};
-use cortado_sql::binder::bind;
+use cortado_logical::{Logical, Output, Relation, SortKey, Table, Upload};
+use cortado_sql::binder::{bind, corrections};
 use cortado_sql::optimizer::optimize;
-use cortado_sql::{Catalog, SqlError, Target, Unprepared, Work};
-use cortado_types::Type;
+use cortado_sql::{Catalog, RESULT_FILE, SqlError, Unprepared, Work};
+use cortado_types::{Language, Type};
 use serde::{Deserialize, Serialize};
 
 use super::compiled::{Compiled, check_output};
+use super::file_types;
 use super::push_into_upload::{Chain, Uploads};
 use super::types::{LIST_LIMIT, Shape};
 
 /// How the text begins. No TOML does.
 pub(super) const MARK: &str = "{\"sql\":";
-/// The version of the planner. Nodes that plan a text in different ways must not share a job.
-const VERSION: u32 = 1;
 /// Longest text in bytes. It names all loads of its tables.
 const TEXT_BYTES: usize = 1 << 20;
 
 #[derive(Serialize, Deserialize)]
 struct Text {
+    /// The number of its [`Language`].
     sql: u32,
     name: String,
     work: Work,
     catalog: Catalog,
 }
 
-type Planned = (Compiled, Vec<TableSchema>);
+pub(super) type Planned = (Compiled, Vec<TableSchema>);
 
 /// Plans some work, and writes its text.
 pub(crate) fn write(
@@ -37,9 +37,25 @@ pub(crate) fn write(
     work: &Work,
     catalog: &Catalog,
 ) -> Result<(Planned, String), Unprepared> {
-    let (planned, named) =
-        fuel::run(Budget::NEW, || plan(name, work, catalog)).map_err(wrong)??;
-    let text = Text { sql: VERSION, name: name.to_owned(), work: work.clone(), catalog: named };
+    let work = match (work, catalog.language) {
+        (Work::Rows(_, query), Language::V1) => {
+            Work::Reports(vec![(RESULT_FILE.to_owned(), query.clone())])
+        }
+        _ => work.clone(),
+    };
+    let plan_new = || {
+        let (mut planned, named) =
+            file_types::settle(catalog, |catalog| plan(name, &work, catalog))?;
+        if catalog.language == Language::V1 {
+            let until = |fault| {
+                format!("until all nodes are upgraded, this cluster {fault}; see `cortado nodes`")
+            };
+            planned.0.warnings.extend(corrections(&work, catalog).into_iter().map(until));
+        }
+        Ok::<_, Unprepared>((planned, named))
+    };
+    let (planned, named) = fuel::run(Budget::NEW, plan_new).map_err(wrong)??;
+    let text = Text { sql: catalog.language as u32, name: name.to_owned(), work, catalog: named };
     let text = serde_json::to_string(&text).map_err(|error| wrong(error.to_string()))?;
     if text.len() > TEXT_BYTES {
         return Err(wrong(format!(
@@ -55,11 +71,10 @@ pub(super) fn read(text: &str, budget: Budget) -> Result<Planned, String> {
     }
     let Text { sql, name, work, catalog } =
         serde_json::from_str(text).map_err(|error| error.to_string())?;
-    if sql != VERSION {
-        return Err(format!(
-            "this is version {VERSION} of the planner, not {sql}: use one release for all"
-        ));
-    }
+    let language = Language::numbered(sql).ok_or_else(|| {
+        format!("this release does not know version {sql} of SQL: use one release for all")
+    })?;
+    let catalog = Catalog { language, ..catalog };
     Ok(fuel::run(budget, || plan(&name, &work, &catalog))?.map_err(|error| error.to_string())?.0)
 }
 
@@ -78,7 +93,7 @@ fn plan(name: &str, work: &Work, catalog: &Catalog) -> Result<(Planned, Catalog)
                 .map_err(wrong)?;
         }
     }
-    let (mut logical, mut named, mut uploads) =
+    let ((mut logical, found), mut named, mut uploads) =
         (bind(work, catalog)?, catalog.clone(), Uploads::default());
     named.files.retain(|name, _| logical.files.iter().any(|files| files.name == *name));
     named.stored.retain(|_, table| logical.tables.contains(&Table::Stored(table.clone())));
@@ -88,8 +103,10 @@ fn plan(name: &str, work: &Work, catalog: &Catalog) -> Result<(Planned, Catalog)
     named.views.values_mut().for_each(|view| view.cut.kept.clear());
     optimize(&mut logical)?;
     let target = match work {
-        Work::Load(target, _) => Some(load(&target.name, &mut logical, &mut uploads)?),
-        Work::Reports(_) => None,
+        Work::Load(target, _) => {
+            load(&mut logical, &mut uploads).map(|()| Some(target.name.clone()))?
+        }
+        Work::Reports(_) | Work::Rows(..) => None,
     };
     logical
         .outputs
@@ -107,18 +124,20 @@ fn plan(name: &str, work: &Work, catalog: &Catalog) -> Result<(Planned, Catalog)
         (name.to_owned(), uploads.pipelines, Some("SQL".to_owned()));
     let compiled = Compiled {
         name,
-        is_sql: true,
         needs_rules_2,
         programs,
         pipelines,
         target,
+        found,
+        language: Some(catalog.language),
+        warnings: std::mem::take(&mut logical.scalars.program.remarks.warnings),
         ..Compiled::default()
     };
     Ok(((compiled.lowered(&tables, logical).map_err(wrong)?, tables), named))
 }
 
 /// Lets the batches keep the query's rows. The stages only find the range of each column then.
-fn load(name: &str, logical: &mut Logical, uploads: &mut Uploads) -> Result<Target, Unprepared> {
+fn load(logical: &mut Logical, uploads: &mut Uploads) -> Result<(), Unprepared> {
     let Logical { scalars, outputs, .. } = logical;
     let [Output { relation, select, order, offset: 0, limit: None, .. }] = &mut outputs[..] else {
         return Err(Unprepared::Indirect);
@@ -126,12 +145,6 @@ fn load(name: &str, logical: &mut Logical, uploads: &mut Uploads) -> Result<Targ
     let chain = Chain::of(relation, scalars).ok_or(Unprepared::Indirect)?;
     let shape = Shape::Stored(select.iter().map(|(_, column)| scalars.read(*column)).collect());
     let upload = Upload::Pipeline(uploads.add(&chain, &shape, scalars));
-    let column = |(name, id): &(String, _)| StoredColumn {
-        name: name.clone(),
-        ty: scalars.column_type(*id),
-        range: None,
-    };
-    let columns = select.iter().map(column).collect();
     let [place, from, to, least, most] =
         ["column", "from", "to", "least", "most"].map(|name| scalars.declare(name, Type::Int));
     let aggregates = [(least, AggregateKind::Min, from), (most, AggregateKind::Max, to)].map(
@@ -148,7 +161,7 @@ fn load(name: &str, logical: &mut Logical, uploads: &mut Uploads) -> Result<Targ
         Relation::Aggregate { input, keys: scalars.passed([place]), aggregates: aggregates.into() };
     *select = [place, least, most].map(|id| (scalars.name(id).to_owned(), id)).into();
     *order = vec![SortKey::ascending(place)];
-    Ok(Target { name: name.to_owned(), columns, given: Vec::new() })
+    Ok(())
 }
 
 #[cfg(test)]

@@ -1,6 +1,8 @@
 //! Makes the text of a job's plan.
 
+use cortado_protocol::Rules;
 use cortado_sql::{Catalog, Unprepared, Work};
+use cortado_types::Language;
 
 use crate::plan::{self, Plan};
 
@@ -19,5 +21,6 @@ pub struct Prepared {
 /// What the catalog lacks, or what is wrong.
 pub fn prepare(name: &str, work: &Work, catalog: &Catalog) -> Result<Prepared, Unprepared> {
     let (compiled, text) = plan::sql::write(name, work, catalog)?;
-    Ok(Prepared { plan: Plan::of(compiled, &text), text })
+    let rules = if catalog.language == Language::V1 { Rules::V2 } else { Rules::NEWEST };
+    Ok(Prepared { plan: Plan::of(compiled, &text).under(rules), text })
 }

@@ -6,9 +6,10 @@ use cortado_formats::columns::Columns;
 use cortado_formats::csv::Records;
 use cortado_formats::decode::{Problem, ValueProblem, has_columns, is_code};
 use cortado_formats::schema::{ColumnSchema, Format, Layout, TableSchema};
+use cortado_logical::StoredColumn;
 use cortado_protocol::job::BatchHeader;
 use cortado_types::decimal::{self, MAX_DIGITS};
-use cortado_types::{Type, float, instant, unit};
+use cortado_types::{SqlState, Type, float, instant, unit};
 use serde::{Deserialize, Serialize};
 
 use super::rows::{count_lines, rejected_row};
@@ -32,6 +33,7 @@ impl Failure {
         (table, layout): (&TableSchema, &Layout),
         (header, payload): (&BatchHeader, &[u8]),
         problems: &[(u32, Problem)],
+        explain: impl Fn(u32, Problem) -> Problem,
     ) -> Option<Self> {
         table.files.discovered.as_ref()?;
         let fails = |problem| matches!(problem, Problem::Value { .. } | Problem::Arithmetic { .. });
@@ -52,7 +54,7 @@ impl Failure {
         };
         text.truncate(SHOWN_BYTES + 1);
         let line = header.first_line.saturating_add(lines);
-        Some(Self { file: header.file, line, problem, text })
+        Some(Self { file: header.file, line, problem: explain(start, problem), text })
     }
 
     /// The one that stands earlier in its table.
@@ -60,9 +62,48 @@ impl Failure {
         one.into_iter().chain(other).min_by_key(|failure| (failure.file, failure.line))
     }
 
-    pub(super) fn sentence(&self, table: &TableSchema, file: &str) -> String {
+    /// The message of the job, with its code. A load has the `target` columns.
+    pub(super) fn message(
+        &self,
+        table: &TableSchema,
+        file: &str,
+        target: &[StoredColumn],
+    ) -> String {
+        let code = match self.problem {
+            Problem::Fault { code, column } => {
+                if let Some(column) = column.and_then(|column| target.get(column))
+                    && code != SqlState::DIVISION_BY_ZERO
+                {
+                    let (name, ty, row) =
+                        (plain(&column.name), column.type_name(), self.row(table));
+                    let place = self.place(table, file);
+                    return code.tag(format!("{place}: the row {row} gives no {ty} for the column '{name}'; nothing was stored"));
+                }
+                code
+            }
+            Problem::Value { problem: ValueProblem::NotFinite, .. }
+                if table.files.format == Some(Format::Parquet) =>
+            {
+                SqlState::WRONG_GUESS
+            }
+            Problem::Value { column, .. }
+                if table.columns.get(column).is_some_and(|of| of.is_guessed) =>
+            {
+                SqlState::WRONG_GUESS
+            }
+            Problem::Value { .. } => SqlState::INVALID_TEXT,
+            _ => SqlState::INVALID_ARGUMENT,
+        };
+        code.tag(self.sentence(table, file))
+    }
+
+    fn place(&self, table: &TableSchema, file: &str) -> String {
         let unit = if table.files.format == Some(Format::Parquet) { "row" } else { "line" };
-        let place = format!("{}, {unit} {}", plain(file), self.line);
+        format!("{}, {unit} {}", plain(file), self.line)
+    }
+
+    fn sentence(&self, table: &TableSchema, file: &str) -> String {
+        let place = self.place(table, file);
         let misfit = match self.problem {
             Problem::Value { column, problem } => table.columns.get(column).zip(Some(problem)),
             _ => None,

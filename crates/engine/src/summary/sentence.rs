@@ -12,7 +12,11 @@ impl SummaryFold {
         tables.find_map(|((summary, table), files)| {
             let failure = summary.failure.as_ref()?;
             let file = files.files.get(failure.file as usize);
-            Some(failure.sentence(table, file.map_or(&table.name, |file| &file.name)))
+            Some(failure.message(
+                table,
+                file.map_or(&table.name, |file| &file.name),
+                self.plan.target_columns(),
+            ))
         })
     }
 }

@@ -1,14 +1,20 @@
 //! A view that is ready to run.
 
+use std::sync::OnceLock;
+
 use bytes::Bytes;
 use cortado_exec::error::FinalError;
 use cortado_exec::operators::expressions::Expressions;
-use cortado_expr::fuel::Budget;
-use cortado_expr::{Aggregate, AggregateKind, Arithmetic, Op};
+use cortado_expr::fuel::{self, Budget};
+use cortado_expr::{Aggregate, AggregateKind, Arithmetic, Function, Op};
 use cortado_logical::ViewTable;
-use cortado_sql::Query;
-use cortado_types::Field;
+use cortado_protocol::Rules;
+use cortado_sql::binder::corrections;
+use cortado_sql::{Query, Work};
+use cortado_types::wire::Cell;
+use cortado_types::{Field, Language, Numeric, Type};
 
+use super::bound::BoundView;
 use super::definition::Definition;
 use super::folder::Folder;
 use super::key::{self, NO_WINDOW};
@@ -20,6 +26,7 @@ use super::planner::ViewPlan;
 pub struct View {
     pub(super) definition: Definition,
     pub(super) plan: ViewPlan,
+    faults: OnceLock<Option<String>>,
 }
 
 impl View {
@@ -31,16 +38,53 @@ impl View {
         Self::open_within(definition, Budget::ACCEPTED)
     }
 
-    /// Like [`View::open`], with this budget of steps.
+    /// Like [`View::open`], with this budget of steps. Unless the definition was accepted before, this checks that its
+    /// plan is that of its query.
     ///
     /// # Errors
     /// Like [`View::open`].
     pub fn open_within(definition: &Bytes, budget: Budget) -> Result<Self, String> {
         let definition = Definition::decode(definition)?;
-        let plan = ViewPlan::new(&Query::new(&definition.query), &definition.catalog(), budget);
-        let view = Self { plan: plan.map_err(|error| error.to_string())?, definition };
+        let catalog = definition.catalog();
+        let bind = || {
+            BoundView::new(&Query::new(&definition.query), &catalog)
+                .map_err(|error| error.to_string())
+        };
+        let bound = || match &definition.plan {
+            None => bind(),
+            Some(plan) if budget == Budget::ACCEPTED || bind()?.to_json() == *plan => {
+                BoundView::from_json(plan)
+            }
+            Some(_) => {
+                Err("the view's plan is not that of its query: use one release for all".to_owned())
+            }
+        };
+        let plan = fuel::run(budget, || ViewPlan::new(bound()?, &catalog))??;
+        let view = Self { plan, definition, faults: OnceLock::new() };
         view.folder().map_err(|error| error.to_string())?;
         Ok(view)
+    }
+
+    /// Checks that all nodes with these rules can open a definition.
+    ///
+    /// # Errors
+    /// A sentence that says what to do.
+    pub fn check_rules(definition: &[u8], rules: Rules) -> Result<(), String> {
+        let is_known = Definition::language_of(definition)? <= Language::of(rules);
+        if is_known { Ok(()) } else { Err(Rules::V3.needed_by("this version of a view")) }
+    }
+
+    /// What its version of SQL does with its query, and a new view would not: `rounds each quotient …`.
+    #[must_use]
+    pub fn faults(&self) -> Option<&str> {
+        let find = || {
+            let work = Work::Reports(vec![(String::new(), Query::new(self.query()))]);
+            let found =
+                fuel::run(Budget::ACCEPTED, || corrections(&work, &self.definition.catalog()))
+                    .ok()?;
+            found.iter().map(ToString::to_string).reduce(|all, next| format!("{all}, and {next}"))
+        };
+        self.faults.get_or_init(|| self.definition.plan.is_none().then(find)?).as_deref()
     }
 
     /// The text of its query.
@@ -87,9 +131,13 @@ impl View {
         let is_sum = |of: &Aggregate| {
             matches!(of.kind, AggregateKind::Sum | AggregateKind::Count) && of.selection.is_none()
         };
+        let is_zero = |value: Cell<'_>| match value {
+            Cell::Number(number) => number == 0,
+            Cell::Text(bytes) => Numeric::decode(bytes) == Some(Numeric::default()),
+        };
         // The operands of a node come before it.
         let (mut adds, mut is_constant) = (Vec::<bool>::new(), Vec::<bool>::new());
-        for op in program.nodes.iter().map(|node| &node.op) {
+        for (op, ty) in program.nodes.iter().map(|node| (&node.op, node.ty.ty)) {
             is_constant.push(
                 !matches!(op, Op::Column(_)) && op.operands().iter().all(|of| is_constant[*of]),
             );
@@ -98,7 +146,10 @@ impl View {
                     .checked_sub(grouping.keys.len())
                     .is_some_and(|at| is_sum(&grouping.aggregates[at])),
                 Op::Rescale(of, _) | Op::Float(of) => adds[of],
-                Op::Coalesce(of, other) => adds[of] && program.nodes[other].op == Op::Number(0),
+                Op::Call(Function::Cast { .. } | Function::Relabel, ref of) => {
+                    adds[of[0]] && (ty.is_numeric() || ty == Type::Float)
+                }
+                Op::Coalesce(of, other) => adds[of] && program.literal(other).is_some_and(is_zero),
                 Op::Arithmetic(Arithmetic::Add | Arithmetic::Subtract, left, right) => {
                     adds[left] && adds[right]
                 }

@@ -1,6 +1,7 @@
-//! The stored form of a view: its query with all that the query names.
+//! The stored form of a view: its query, its bound plan, and all that the query names.
 //!
-//! The bytes are the version, the length of the body in four bytes, and the body (postcard) as a block of LZ4.
+//! The bytes are the version, the length of the body in four bytes, and the body (postcard) as a block of LZ4. The version
+//! is the number of the query's language. Version 1 has no plan, so its text is bound again in that language.
 
 use bytes::Bytes;
 use cortado_exec::chunk::EventChunk;
@@ -8,13 +9,11 @@ use cortado_exec::error::FinalError;
 use cortado_logical::{StoredColumn, StoredTable, StreamTable};
 use cortado_protocol::frame;
 use cortado_sql::Catalog;
-use cortado_types::{Field, MAX_SCALE};
+use cortado_types::{Field, Language, MAX_SCALE};
 use serde::{Deserialize, Serialize};
 
 use super::page::Encoded;
 
-/// It also stands for the encoding of keys and states.
-const VERSION: u8 = 1;
 /// Most bytes of a body.
 pub(super) const BODY_BYTES: usize = 16 << 20;
 
@@ -30,6 +29,9 @@ pub(super) struct Definition {
     pub(super) time: Option<String>,
     /// The joined tables, and behind them [their fingerprints](super::copies).
     pub(super) tables: Vec<Frozen>,
+    /// The [bound plan](super::bound). From version 2 on, it follows the other fields.
+    #[serde(skip)]
+    pub(super) plan: Option<String>,
 }
 
 /// A stored table as it was when the view was created.
@@ -46,40 +48,55 @@ pub(super) struct Frozen {
 impl Definition {
     /// `None` if the body is too long.
     pub(super) fn encode(&self) -> Option<Bytes> {
-        let body = frame::to_postcard(self);
+        let body = match &self.plan {
+            Some(plan) => frame::to_postcard(&(self, plan)),
+            None => frame::to_postcard(self),
+        };
         (body.len() <= BODY_BYTES).then(|| {
-            [&[VERSION][..], &lz4_flex::block::compress_prepend_size(&body)].concat().into()
+            [&[self.language() as u8][..], &lz4_flex::block::compress_prepend_size(&body)]
+                .concat()
+                .into()
         })
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
-        if let Some(version) = bytes.first().filter(|version| **version != VERSION) {
-            return Err(format!(
-                "the view's definition has version {version}, and this release reads version {VERSION}: use one release for all"
-            ));
-        }
+        let language = Self::language_of(bytes)?;
         let read = || {
             let (len, block) = bytes.get(1..)?.split_first_chunk()?;
             let body = lz4_flex::block::decompress(
                 block,
                 BODY_BYTES.min(u32::from_le_bytes(*len) as usize),
             );
-            frame::from_postcard(&body.ok()?).ok().filter(Self::has_known_types)
+            let definition = match language {
+                Language::V1 => frame::from_postcard(&body.ok()?),
+                Language::V2 => frame::from_postcard(&body.ok()?)
+                    .map(|(rest, plan)| Self { plan: Some(plan), ..rest }),
+            };
+            definition.ok().filter(Self::has_known_types)
         };
         read().ok_or_else(|| "the view's definition is damaged".to_owned())
+    }
+
+    pub(super) fn language_of(bytes: &[u8]) -> Result<Language, String> {
+        let version = bytes.first().map_or(1, |version| u32::from(*version));
+        Language::numbered(version).ok_or_else(|| format!("the view's definition has version {version}, which this release can't read: use one release for all"))
+    }
+
+    pub(super) fn language(&self) -> Language {
+        if self.plan.is_some() { Language::V2 } else { Language::V1 }
     }
 
     fn has_known_types(&self) -> bool {
         let mut columns =
             self.columns.iter().chain(self.tables.iter().flat_map(|table| &table.columns));
-        columns.all(|column| column.ty.scale() <= Some(MAX_SCALE))
+        columns.all(|column| column.ty.shown_scale() <= Some(MAX_SCALE))
     }
 
     /// What its query can name.
     pub(super) fn catalog(&self) -> Catalog {
         let stream = StreamTable::unplaced(&self.stream, self.columns.clone(), self.time.clone());
         let stored = |Frozen { name, columns, .. }: &Frozen| {
-            let column = |Field { name, ty }| StoredColumn { name, ty, range: None };
+            let column = |Field { name, ty }| StoredColumn::new(name, ty);
             let columns = columns.iter().cloned().map(column).collect();
             (
                 name.clone(),
@@ -94,6 +111,7 @@ impl Definition {
         Catalog {
             streams: [(self.stream.clone(), stream)].into(),
             stored: self.tables.iter().map(stored).collect(),
+            language: self.language(),
             ..Catalog::default()
         }
     }

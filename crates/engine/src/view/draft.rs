@@ -1,26 +1,32 @@
 //! Makes the definition of a view.
 
+use std::collections::BTreeSet;
 use std::io::BufRead;
 
 use bytes::Bytes;
 use cortado_exec::chunk::Builder;
-use cortado_expr::fuel::Budget;
-use cortado_formats::csv::ResultRows;
+use cortado_expr::fuel::{self, Budget};
+
 use cortado_logical::Table;
 use cortado_protocol::view::DEFINITION_BYTES;
 use cortado_sql::{Catalog, Query, SqlError, Unprepared};
-use cortado_types::{Value, ValueReader};
+use cortado_types::Language;
 
+use super::bound::{BoundView, refusal};
 use super::compiled::View;
 use super::definition::{BODY_BYTES, Definition, Frozen};
 use super::page::Encoded;
 use super::planner::ViewPlan;
 use super::rules::TABLE_ROWS;
 use crate::receipt::thousands;
+use crate::result_chunks::ResultChunks;
 
 /// A query that a view can maintain. Its definition still lacks the rows of the tables that it joins.
 #[derive(Debug)]
-pub struct Draft(Definition);
+pub struct Draft {
+    definition: Definition,
+    warnings: BTreeSet<String>,
+}
 
 impl Draft {
     /// Checks the query of a view.
@@ -32,33 +38,51 @@ impl Draft {
         let mut catalog = Catalog { files: Default::default(), ..catalog.clone() };
         catalog.stored.iter_mut().for_each(|(name, table)| table.name.clone_from(name));
         catalog.streams.iter_mut().for_each(|(name, stream)| stream.name.clone_from(name));
-        let ViewPlan { stream, tables, .. } = ViewPlan::new(query, &catalog, Budget::NEW)?;
+        let plan = || {
+            let bound = BoundView::new(query, &catalog)?;
+            let stored = (catalog.language >= Language::V2).then(|| bound.to_json());
+            let warnings = bound.scalars.program.remarks.warnings.clone();
+            Ok::<_, Unprepared>((
+                ViewPlan::new(bound, &catalog).map_err(|why| refusal(why, query))?,
+                stored,
+                warnings,
+            ))
+        };
+        let (ViewPlan { stream, tables, .. }, plan, warnings) =
+            fuel::run(Budget::NEW, plan).map_err(|why| refusal(why, query))??;
         let frozen = |(table, kept): (Table, _)| Frozen {
             name: table.name().to_owned(),
             columns: table.fields(),
             kept,
             rows: Encoded::default(),
         };
-        Ok(Self(Definition {
+        let definition = Definition {
             query: query.text.clone(),
             stream: stream.name,
             columns: stream.columns,
             time: stream.time,
             tables: tables.into_iter().map(frozen).collect(),
-        }))
+            plan,
+        };
+        Ok(Self { definition, warnings })
+    }
+
+    /// What its author may mean otherwise than it is read.
+    pub fn warnings(&self) -> impl Iterator<Item = &str> {
+        self.warnings.iter().map(String::as_str)
     }
 
     /// Lets the view tell later whether its tables are still as in this catalog; see [`View::freshness`].
     #[must_use]
     pub fn with_fingerprints(mut self, catalog: &Catalog) -> Self {
-        self.0.add_fingerprints(catalog);
+        self.definition.add_fingerprints(catalog);
         self
     }
 
     /// The key of its stream in the catalog.
     #[must_use]
     pub fn stream(&self) -> &str {
-        &self.0.stream
+        &self.definition.stream
     }
 
     /// For each stored table, the query that fetches what the view needs of it.
@@ -73,7 +97,7 @@ impl Draft {
                 place: None,
             }
         };
-        self.0.copies().map(query).collect()
+        self.definition.copies().map(query).collect()
     }
 
     /// The definition, given the result file of each of the [`Draft::queries`].
@@ -85,16 +109,16 @@ impl Draft {
     }
 
     fn encode(mut self, results: Vec<impl BufRead>) -> Result<Bytes, String> {
-        let tables = self.0.copies().count();
+        let tables = self.definition.copies().count();
         if results.len() != tables {
             return Err(format!("the view needs the rows of {tables} tables"));
         }
-        for (table, result) in self.0.tables.iter_mut().zip(results) {
+        for (table, result) in self.definition.tables.iter_mut().zip(results) {
             table.rows = freeze(table, result)
                 .map_err(|why| format!("the table '{}': {why}", table.name))?;
         }
         let bytes = self
-            .0
+            .definition
             .encode()
             .filter(|bytes| bytes.len() <= DEFINITION_BYTES)
             .ok_or_else(too_large)?;
@@ -102,19 +126,12 @@ impl Draft {
     }
 }
 
-fn freeze(table: &Frozen, mut result: impl BufRead) -> Result<Encoded, String> {
-    let (mut rows, mut lines) = (Builder::new(&table.kept), ResultRows::default());
-    let _header = lines.read(&mut result).map_err(|error| error.to_string())?;
-    while let Some(line) = lines.read(&mut result).map_err(|error| error.to_string())? {
-        let cells = table.kept.iter().enumerate().map(|(at, column)| {
-            let value = line
-                .get(at)
-                .map_or(Some(Value::Null), |text| ValueReader::of_results(column.ty).read(text));
-            value
-                .map(Value::cell)
-                .ok_or_else(|| format!("a value of '{}' is no {}", column.name, column.ty))
-        });
-        rows.push(cells.collect::<Result<Vec<_>, _>>()?);
+fn freeze(table: &Frozen, result: impl BufRead) -> Result<Encoded, String> {
+    let mut rows = Builder::new(&table.kept);
+    for chunk in ResultChunks::new(result, table.kept.iter().map(|column| column.ty))
+        .map_err(|error| error.to_string())?
+    {
+        rows.append(&chunk.map_err(|error| error.to_string())?);
         if rows.rows() > TABLE_ROWS || rows.bytes() > BODY_BYTES {
             return Err(too_large());
         }

@@ -41,11 +41,11 @@ impl Histogram {
     /// Adds what [`Histogram::encode`] wrote.
     pub(super) fn merge(
         &mut self,
-        is_text: bool,
+        is_bytes: bool,
         reader: &mut Reader<'_>,
     ) -> Result<(), DeltaError> {
         for _ in 0..reader.uint()? {
-            let (value, count) = (reader.cell(is_text)?, reader.uint()?);
+            let (value, count) = (reader.cell(is_bytes)?, reader.uint()?);
             self.total.checked_add(count).ok_or(TOO_MANY)?;
             self.add(value, count);
         }

@@ -25,7 +25,7 @@ pub fn is_text_in_json(ty: Type, value: &[u8]) -> bool {
         value.iter().filter(|byte| byte.is_ascii_digit()).skip_while(|byte| **byte == b'0').count()
     };
     match ty {
-        Type::Int | Type::Decimal(_) => value.len() > SAFE_DIGITS && digits() > SAFE_DIGITS,
+        _ if ty.shown_scale().is_some() => value.len() > SAFE_DIGITS && digits() > SAFE_DIGITS,
         _ => !matches!(ty, Type::Float | Type::Bool),
     }
 }
@@ -151,7 +151,9 @@ impl Writer<'_> {
             self.line.push_str("null");
         } else if !is_text_in_json(*ty, &self.value) {
             self.line.push_str(value);
-        } else if ty.is_text() && value.bytes().any(|byte| matches!(byte, ..b' ' | b'"' | b'\\')) {
+        } else if *ty == Type::Text
+            && value.bytes().any(|byte| matches!(byte, ..b' ' | b'"' | b'\\'))
+        {
             self.line.push_str(&json!(value).to_string());
         } else {
             self.line.extend(["\"", value, "\""]);

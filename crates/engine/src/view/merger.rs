@@ -37,7 +37,7 @@ impl<'v> Merger<'v> {
         let mut reader = Reader(state);
         self.states.iter_mut().try_for_each(|state| state.merge(0, &mut reader))?;
         for (histogram, (_, ty)) in self.histograms.iter_mut().zip(&self.plan.histograms) {
-            histogram.merge(ty.is_text(), &mut reader)?;
+            histogram.merge(ty.is_bytes(), &mut reader)?;
         }
         if reader.is_empty() { Ok(()) } else { Err(DeltaError::Malformed("trailing bytes")) }
     }

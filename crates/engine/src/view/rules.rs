@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cortado_logical::{JoinKind, Relation, StreamTable, Table};
 use cortado_sql::{Place, Query, SqlError, syntax};
-use cortado_types::Field;
+use cortado_types::{Field, Language};
 use sqlparser::tokenizer::Token;
 
 /// Most rows of a table that a view joins.
@@ -23,15 +23,15 @@ const TWICE: &str = "a view takes each event by itself, so it can name one strea
     events; make a view for each part, and combine them in a query";
 
 /// Checks what only the text tells.
-pub(super) fn check_text(query: &Query) -> Result<(), SqlError> {
-    let tokens = syntax::tokens(&query.text)?;
+pub(super) fn check_text(query: &Query, language: Language) -> Result<(), SqlError> {
+    let tokens = syntax::tokens(&query.text, language)?;
     if let Some(found) = tokens.iter().find(|of| matches!(of.token, Token::Placeholder(_))) {
         return Err(SqlError::new(
             "a view has no parameters; write the value",
             Place::of(found.span.start),
         ));
     }
-    match syntax::query(tokens)?.order_by {
+    match syntax::query(tokens, language)?.order_by {
         Some(_) => Err(SqlError::new(ORDER, Some(Place::START))),
         None => Ok(()),
     }

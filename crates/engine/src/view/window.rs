@@ -35,6 +35,8 @@ struct Step {
     /// Its values for one input. A sliding window has several.
     values: Expressions,
     zone: Option<TimeZone>,
+    /// Whether its input is a time of that zone.
+    is_local: bool,
 }
 
 /// The times on one side of a bound, with the bound.
@@ -113,7 +115,8 @@ impl Step {
                 );
             }
         }
-        Some(Self { values: Expressions::new(scalars, &calls, &[input])?, zone })
+        let is_local = matches!(scalars.op(call), Op::Call(Function::FromZone, _));
+        Some(Self { values: Expressions::new(scalars, &calls, &[input])?, zone, is_local })
     }
 
     /// The least value from a bound on, or the greatest one up to it.
@@ -139,8 +142,10 @@ impl Step {
     fn changes(&self, bound: i64, times: Times) -> Option<Vec<i64>> {
         let (zone, (day, _)) = (self.zone.as_ref()?, instant::parts(bound));
         let midnight = Timestamp::from_second(day * 86_400).ok()?;
-        let changes =
-            zone.following(midnight.checked_sub(CHANGE).ok()?).map(|change| change.timestamp());
+        let changes = zone.following(midnight.checked_sub(CHANGE).ok()?).filter_map(|change| {
+            let offset = if self.is_local { change.offset().seconds() } else { 0 };
+            change.timestamp().checked_add(SignedDuration::from_secs(offset.into())).ok()
+        });
         let changes = changes.take_while(|at| at.duration_since(midnight) <= 2 * CHANGE);
         let changes = changes.filter_map(|at| instant::from_nanos(at.as_nanosecond()));
         Some(match times {
@@ -154,7 +159,10 @@ impl Step {
 fn width_of(op: &Op) -> Option<i128> {
     let usual = |nanos: i128| (nanos % 1_000 == 0 && nanos.abs() <= 36_600 * DAY).then_some(nanos);
     Some(match *op {
-        Op::Call(Function::Midnight | Function::InZone, _) => 0,
+        Op::Call(
+            Function::Midnight | Function::InZone | Function::FromZone | Function::Relabel,
+            _,
+        ) => 0,
         // Months are not monotone: several days become the last of February.
         Op::Call(Function::Shift(by), _) if by.months == 0 => {
             usual(i128::from(by.days) * DAY + by.nanos).map(|_| 0)?

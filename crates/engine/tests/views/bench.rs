@@ -42,7 +42,7 @@ pub(super) fn catalog() -> Catalog {
     let stream = |name: &str| {
         (name.to_owned(), StreamTable::unplaced(name, columns(), Some("time".to_owned())))
     };
-    let column = |(name, ty): (&str, _)| StoredColumn { name: name.to_owned(), ty, range: None };
+    let column = |(name, ty): (&str, _)| StoredColumn::new(name, ty);
     let columns =
         RATES[0].into_iter().zip([Type::Text, Type::Text, Type::Int]).map(column).collect();
     let rates =

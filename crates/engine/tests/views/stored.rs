@@ -51,7 +51,7 @@ fn damaged_bytes_are_errors() {
         bytes[at] ^= 3;
         View::open(&bytes.into())
     };
-    assert!(changed(0).unwrap_err().contains("version 2"));
+    assert!(View::open(&Bytes::from_static(&[3])).unwrap_err().contains("version 3"));
     // Some changes give another valid view.
     assert!(
         (0..DEFINITION.len()).filter(|at| changed(*at).is_err()).count() > DEFINITION.len() / 2

@@ -15,7 +15,7 @@ pub const ERROR: u8 = 2;
 pub type Span = (u32, u32);
 
 /// The values of a column.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Values {
     Numbers(Vec<i64>),
     /// Decimals of which one or more need 128 bits.
@@ -46,7 +46,7 @@ impl Values {
 }
 
 /// A column of a batch.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Column {
     pub values: Values,
     /// A state per row, or nothing if every row has a value.
@@ -57,8 +57,16 @@ impl Column {
     /// A column without rows.
     pub fn new(ty: ColumnType) -> Self {
         let values =
-            if ty.ty.is_text() { Values::Texts(Vec::new()) } else { Values::Numbers(Vec::new()) };
+            if ty.ty.is_bytes() { Values::Texts(Vec::new()) } else { Values::Numbers(Vec::new()) };
         Self { values, states: Vec::new() }
+    }
+
+    pub fn rows(&self) -> usize {
+        match &self.values {
+            Values::Numbers(values) => values.len(),
+            Values::Wide(values) => values.len(),
+            Values::Texts(spans) => spans.len(),
+        }
     }
 
     #[inline]

@@ -1,14 +1,12 @@
-//! Types of values. While rows are processed, every value except a text is a number of 64 bits (a
-//! decimal of 128 if it needs them, and whatever is summed): a decimal is its mantissa, a date is
-//! days since 1970-01-01, a timestamp is a number that [`crate::instant`] describes, and a float is one
-//! that [`crate::float`] describes.
+//! The types of values. Each has its [definition](crate::definition).
 
 use std::fmt;
 
 use crate::decimal::MAX_DIGITS;
-use crate::{bool_uuid, calendar, float, instant, number};
+use crate::definition::NAMED;
+use crate::wire::Cell;
 
-/// The type of a value.
+/// The type of a value. Views store it, so variants are only appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Type {
@@ -34,13 +32,20 @@ pub enum Type {
     Bool,
     /// 128 bits, written as 32 digits with hyphens.
     Uuid,
+    /// Exact [number whose point floats](crate::Numeric). It is written with all its digits, and at least so many
+    /// fractional ones.
+    Numeric(u8),
+    /// A numeric that a division has rounded to 38 significant digits. It is written with so many fractional digits.
+    Quotient(u8),
+    /// What the clocks of some place show. It has the numbers of a timestamp.
+    LocalTimestamp,
 }
 
 /// Most fractional digits of a decimal.
 pub const MAX_SCALE: u8 = MAX_DIGITS;
 
 /// A type, and whether values may be null.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub struct ColumnType {
     /// The type.
     pub ty: Type,
@@ -60,22 +65,16 @@ pub struct Field {
 /// `{}` is the name in TOML plans and stored formats. `{:#}` is the name in SQL, as `DESCRIBE` shows it.
 impl fmt::Display for Type {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Int if f.alternate() => f.write_str("bigint"),
-            Self::Decimal(scale) if f.alternate() => write!(f, "decimal({MAX_DIGITS}, {scale})"),
-            Self::Float if f.alternate() => f.write_str("double"),
-            Self::Bool if f.alternate() => f.write_str("boolean"),
-            Self::Int => f.write_str("int"),
-            Self::Decimal(scale) => write!(f, "decimal({scale})"),
-            Self::Float => f.write_str("float64"),
-            Self::Text => f.write_str("text"),
-            Self::Date => f.write_str("date"),
-            Self::Timestamp => f.write_str("timestamp"),
-            Self::Time => f.write_str("time"),
-            Self::YearMonth => f.write_str("year_month"),
-            Self::YearHalf => f.write_str("year_half"),
-            Self::Bool => f.write_str("bool"),
-            Self::Uuid => f.write_str("uuid"),
+        let definition = self.definition();
+        match (self, f.alternate()) {
+            (Self::Decimal(scale) | Self::Quotient(scale), true) => {
+                write!(f, "decimal({MAX_DIGITS}, {scale})")
+            }
+            (_, true) => f.write_str(definition.shown),
+            (Self::Decimal(scale) | Self::Quotient(scale) | Self::Numeric(scale @ 1..), false) => {
+                write!(f, "{}({scale})", definition.name)
+            }
+            (_, false) => f.write_str(definition.name),
         }
     }
 }
@@ -94,41 +93,52 @@ impl ColumnType {
             Some(name) => (name, true),
             None => (text, false),
         };
-        let mut digits = None;
-        let ty = match name {
-            "int" => Type::Int,
-            "decimal" => Type::Decimal(2),
-            "float64" | "float" | "double" => Type::Float,
-            "bool" | "boolean" => Type::Bool,
-            "uuid" => Type::Uuid,
-            "text" => Type::Text,
-            "date" => Type::Date,
-            "timestamp" => Type::Timestamp,
-            _ => {
-                let inner = name.strip_prefix("decimal(")?.strip_suffix(')')?;
-                let mut scale = inner;
-                if let Some((whole, fraction)) = inner.split_once(',') {
-                    digits = Some(whole.trim().parse().ok()?);
-                    scale = fraction;
-                }
-                let (most, scale) = (digits.unwrap_or(MAX_DIGITS), scale.trim().parse().ok()?);
-                if most == 0 || most > MAX_DIGITS || scale > most {
-                    return None;
-                }
-                Type::Decimal(scale)
-            }
+        let typed = |ty, digits| Some((Self { ty, nullable }, digits));
+        let Some((name, inner)) = name.strip_suffix(')').and_then(|name| name.split_once('('))
+        else {
+            return typed(
+                NAMED.into_iter().find(|ty| ty.definition().in_plans.contains(&name))?,
+                None,
+            );
         };
-        Some((Self { ty, nullable }, digits))
+        let (digits, scale) = match inner.split_once(',') {
+            Some((digits, scale)) => (Some(digits.trim().parse().ok()?), scale),
+            None => (None, inner),
+        };
+        let (most, scale) = (digits.unwrap_or(MAX_DIGITS), scale.trim().parse().ok()?);
+        match (name, digits) {
+            _ if most == 0 || most > MAX_DIGITS || scale > most => None,
+            ("decimal", _) => typed(Type::Decimal(scale), digits),
+            ("numeric", None) => typed(Type::Numeric(scale), None),
+            ("quotient", None) => typed(Type::Quotient(scale), None),
+            _ => None,
+        }
     }
 }
 
 impl Type {
-    /// Whether it can be calculated with.
-    pub const fn is_number(self) -> bool {
-        matches!(self, Self::Int | Self::Decimal(_) | Self::Float)
+    /// The type with this name in SQL, which is in lower case and has no digits.
+    pub fn named(name: &str) -> Option<Self> {
+        NAMED.into_iter().find(|ty| ty.definition().in_sql.contains(&name))
     }
 
-    /// Fractional digits, for exact numbers.
+    /// Whether it can be calculated with.
+    pub const fn is_number(self) -> bool {
+        matches!(self, Self::Float) || self.shown_scale().is_some()
+    }
+
+    /// Whether its values are [numerics](crate::Numeric).
+    #[inline]
+    pub const fn is_numeric(self) -> bool {
+        matches!(self, Self::Numeric(_) | Self::Quotient(_))
+    }
+
+    /// Whether it has a day and a time of day.
+    pub const fn is_timestamp(self) -> bool {
+        matches!(self, Self::Timestamp | Self::LocalTimestamp)
+    }
+
+    /// The fractional digits of numbers with a fixed point.
     #[inline]
     pub const fn scale(self) -> Option<u8> {
         match self {
@@ -138,58 +148,46 @@ impl Type {
         }
     }
 
-    /// Whether values are stored as texts, not as numbers.
-    pub const fn is_text(self) -> bool {
-        matches!(self, Self::Text)
+    /// The fractional digits that results show at least, for all numbers but floats.
+    #[inline]
+    pub const fn shown_scale(self) -> Option<u8> {
+        match self {
+            Self::Numeric(scale) | Self::Quotient(scale) => Some(scale),
+            _ => self.scale(),
+        }
     }
 
-    /// Whether a number is a value of this type, in which expressions calculate with it.
+    /// The type that has the same values, and writes all their digits.
+    pub const fn unrounded(self) -> Self {
+        if let Self::Quotient(scale) = self { Self::Numeric(scale) } else { self }
+    }
+
+    /// Whether its values are bytes, not numbers.
+    #[inline]
+    pub const fn is_bytes(self) -> bool {
+        self.definition().numbers.is_none()
+    }
+
+    /// Whether a number is a value of this type.
     #[inline]
     pub fn has(self, number: i128) -> bool {
-        let Ok(small) = i64::try_from(number) else {
-            return matches!(self, Self::Decimal(_) | Self::Uuid);
-        };
-        match self {
-            Self::Date => instant::is_day(small),
-            Self::Timestamp => instant::is_day(instant::parts(small).0),
-            Self::Time => (0..calendar::NANOS_PER_DAY).contains(&small),
-            Self::Bool => matches!(small, 0 | 1),
-            _ => true,
-        }
+        self.definition().numbers.as_ref().is_some_and(|numbers| numbers.contains(&number))
     }
 
-    /// A text literal as a value of this type, and an example of one; `None` if texts are not compared
-    /// with this type.
+    /// A text literal as a value of this type, and an example of one; `None` for texts and numbers.
     pub fn literal(self, text: &[u8]) -> Option<(Option<i128>, &'static str)> {
-        let (value, example) = match self {
-            Self::Date => (calendar::parse_date(text), "2024-01-31"),
-            Self::Timestamp => (instant::parse(text), "2024-01-31 10:06:50"),
-            Self::Time => (calendar::parse_time(text), "06:00:00"),
-            Self::YearMonth => (calendar::parse_year_month(text), "2024-01"),
-            Self::YearHalf => (calendar::parse_year_half(text), "2024-H1"),
-            Self::Bool => (bool_uuid::parse_bool(text).map(i64::from), "true"),
-            Self::Uuid => {
-                return Some((bool_uuid::parse_uuid(text), "f81d4fae-7dec-11d0-a765-00a0c91e6bf6"));
-            }
-            Self::Int | Self::Decimal(_) | Self::Float | Self::Text => return None,
-        };
-        Some((value.map(i128::from), example))
+        self.definition().literal.map(|(read, example)| (read(text), example))
     }
 
-    /// Appends a value that is not a text in the format of results.
+    /// Appends a value that is a number in the format of results.
+    #[inline]
     pub fn write(self, value: i128, out: &mut Vec<u8>) {
-        let small = i64::try_from(value).unwrap_or(i64::MAX);
-        match self {
-            Self::Int | Self::Text => number::write_decimal(value, 0, out),
-            Self::Decimal(scale) => number::write_decimal(value, scale, out),
-            Self::Float => float::write(small, out),
-            Self::Date => calendar::write_date(small, out),
-            Self::Timestamp => instant::write(small, out),
-            Self::Time => calendar::write_time(small, out),
-            Self::YearMonth => calendar::write_year_month(small, out),
-            Self::YearHalf => calendar::write_year_half(small, out),
-            Self::Bool => bool_uuid::write_bool(value != 0, out),
-            Self::Uuid => bool_uuid::write_uuid(value, out),
-        }
+        self.write_cell(Cell::Number(value), out);
+    }
+
+    /// Appends any value in the format of results.
+    #[inline]
+    pub fn write_cell(self, value: Cell<'_>, out: &mut Vec<u8>) {
+        (self.definition().write)(value, self.shown_scale().unwrap_or(0), out);
     }
 }

@@ -141,7 +141,7 @@ pub(crate) fn plain_spelling(field: &[u8], spelling: Spelling) -> Result<Vec<u8>
 }
 
 /// Reads the digits after the `e`, at least one. An exponent beyond all numbers is still a number.
-fn parse_exponent(text: &[u8]) -> Result<i64, NumberError> {
+pub(crate) fn parse_exponent(text: &[u8]) -> Result<i64, NumberError> {
     let (negative, digits) = match text {
         [b'-', rest @ ..] => (true, rest),
         [b'+', rest @ ..] => (false, rest),

@@ -14,8 +14,8 @@ use crate::calendar::{self, NANOS_PER_DAY, NANOS_PER_SECOND, days_from_civil};
 const FINE_FROM: i64 = days_from_civil(1700, 1, 1);
 /// The day after the last of these years.
 const FINE_TO: i64 = days_from_civil(2200, 1, 1);
-const FIRST_DAY: i64 = days_from_civil(0, 1, 1);
-const LAST_DAY: i64 = days_from_civil(9999, 12, 31);
+pub(crate) const FIRST_DAY: i64 = days_from_civil(0, 1, 1);
+pub(crate) const LAST_DAY: i64 = days_from_civil(9999, 12, 31);
 const MICROS_PER_DAY: i64 = NANOS_PER_DAY / 1_000;
 
 /// The first number of the years with nanoseconds.
@@ -147,6 +147,15 @@ fn offset_of(zone: &TimeZone, day: i64, second: i64) -> Option<i64> {
 /// like it). A time without an offset is taken as UTC.
 pub fn parse(field: &[u8]) -> Option<i64> {
     Days::default().parse(field, None)
+}
+
+/// Like [`parse`], but it takes the day and the time of day as they are written, whatever offset follows them.
+pub fn parse_local(field: &[u8]) -> Option<i64> {
+    let instant = parse(field)?;
+    let offset = field.get(11..).and_then(parse_clock).and_then(|clock| clock.offset).unwrap_or(0);
+    let (day, nanos) = parts(instant);
+    let nanos = nanos + offset * NANOS_PER_SECOND;
+    from_parts(day + nanos.div_euclid(NANOS_PER_DAY), nanos.rem_euclid(NANOS_PER_DAY))
 }
 
 /// Reads timestamps one after the other. Neighbouring rows mostly have the same day, so it keeps the

@@ -1,7 +1,7 @@
 //! The types of values, and columns of them: how each type is read, printed, ordered and encoded.
 //!
-//! While rows are processed, every value except a text is a number in the order of its type. So operators compare, hash
-//! and store all types alike.
+//! While rows are processed, a value is a number or some bytes, in the order of its type. So operators compare, hash and
+//! store all types alike.
 
 #![expect(missing_docs, reason = "inside the engine, an item whose name says it all has none")]
 
@@ -11,10 +11,14 @@ pub mod budget;
 pub mod calendar;
 mod column_type;
 pub mod decimal;
+mod definition;
 pub mod float;
 pub mod instant;
+mod language;
 pub mod number;
+pub mod numeric;
 pub mod packed;
+mod sql_state;
 mod tally;
 pub mod time_format;
 mod time_reader;
@@ -22,8 +26,12 @@ pub mod unit;
 mod value;
 mod value_reader;
 pub mod wire;
+pub mod zones;
 
 pub use column_type::{ColumnType, Field, MAX_SCALE, Type};
+pub use language::Language;
+pub use numeric::Numeric;
+pub use sql_state::SqlState;
 pub use tally::Tally;
 pub use time_reader::TimeReader;
 pub use value::Value;

@@ -1,6 +1,35 @@
 //! Exact numbers: reads, writes and divides them.
 
+use std::cmp::Ordering;
+
 use ethnum::I256;
+
+/// How a number is rounded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
+pub enum Rounding {
+    Floor,
+    Ceiling,
+    /// To the nearest, halves away from zero.
+    Nearest,
+    /// To the nearest, halves to the even one.
+    Even,
+    TowardZero,
+}
+
+impl Rounding {
+    /// Whether a number between two whole ones becomes the greater. `fraction` compares its distance from the lesser
+    /// one with a half; the other arguments describe that lesser one.
+    #[inline]
+    pub fn goes_up(self, fraction: Ordering, is_negative: bool, is_odd: bool) -> bool {
+        match self {
+            Self::Floor => false,
+            Self::Ceiling => true,
+            Self::TowardZero => is_negative,
+            Self::Nearest => fraction.is_gt() || (fraction.is_eq() && !is_negative),
+            Self::Even => fraction.is_gt() || (fraction.is_eq() && is_odd),
+        }
+    }
+}
 
 /// Why a field is not a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -19,6 +19,8 @@ pub enum TimeFormat {
     },
     /// A pattern.
     Pattern(Vec<Item>),
+    /// The first of these formats that reads a value.
+    Any(Vec<Self>),
 }
 
 /// A part of a pattern.
@@ -116,6 +118,7 @@ impl TimeFormat {
     pub fn timestamp(&self, field: &[u8], days: &mut Days, zone: Option<&TimeZone>) -> Option<i64> {
         match self {
             Self::Iso => days.parse(field, zone),
+            Self::Any(all) => all.iter().find_map(|format| format.timestamp(field, days, zone)),
             Self::Unix { scale } => instant::from_nanos(unix(field, *scale)?),
             Self::Pattern(items) => {
                 let (day, clock) = Parts::read(items, field)?;
@@ -129,6 +132,7 @@ impl TimeFormat {
     pub fn date(&self, field: &[u8]) -> Option<i64> {
         match self {
             Self::Iso => calendar::parse_date(field),
+            Self::Any(all) => all.iter().find_map(|format| format.date(field)),
             Self::Unix { scale } => {
                 let instant = instant::from_nanos(unix(field, *scale)?)?;
                 Some(instant::parts(instant).0)

@@ -5,6 +5,7 @@ use jiff::tz::TimeZone;
 use crate::column_type::{ColumnType, MAX_SCALE, Type};
 use crate::instant::Days;
 use crate::number::Spelling;
+use crate::numeric::Numeric;
 use crate::time_format::{ONLY_LOCAL_TIMES, TimeFormat};
 use crate::value::Value;
 use crate::wire::check_text;
@@ -26,10 +27,12 @@ impl ValueReader {
     /// # Errors
     /// A sentence that says what is wrong with them.
     pub fn new(spelling: &str, format: Option<&str>, zone: Option<&str>) -> Result<Self, String> {
-        let Some((ColumnType { ty, nullable: false }, digits)) = ColumnType::parse(spelling) else {
+        let Some((ColumnType { ty, nullable: false }, digits)) = ColumnType::parse(spelling)
+            .filter(|(of, _)| !of.ty.is_numeric() || spelling == "numeric")
+        else {
             return Err(format!(
-                "'{spelling}' is no type of a stream's column; expected int, decimal(DIGITS, SCALE), double, boolean, \
-                 uuid, text, date or timestamp"
+                "'{spelling}' is no type of a stream's column; expected int, numeric, decimal(DIGITS, SCALE), double, \
+                 boolean, uuid, text, date or timestamp"
             ));
         };
         let format = match (format, ty) {
@@ -78,6 +81,9 @@ impl ValueReader {
         let exact = |scale| decimal::parse(text, scale, self.digits, Spelling::PLAIN).ok();
         Some(Value::Number(match self.ty {
             Type::Text => return check_text(text).ok().map(|()| Value::Text(text)),
+            Type::Numeric(_) | Type::Quotient(_) => {
+                return Numeric::parse(text).ok().map(|_| Value::Numeric(text));
+            }
             Type::Int => exact(0).filter(|number| Type::Int.has(*number))?,
             Type::Decimal(scale) => exact(scale)?,
             Type::Float => float::parse(text, Spelling::PLAIN).ok()?.into(),

@@ -2,6 +2,7 @@
 //! values whose length follows from their type. Readers check every length and count.
 
 use crate::column_type::ColumnType;
+use crate::sql_state::SqlState;
 
 /// Why bytes of a ledger or of another node can't be used. Nothing was counted from them. The
 /// caller treats this as damage, since the bytes have checksums of their own.
@@ -19,7 +20,8 @@ pub enum DeltaError {
     /// The result of an aggregate has too many digits.
     #[error(
         "a sum or average has more than 38 digits, or a result is beyond the range of float64: group by \
-         more columns, or let the column have fewer fractional digits"
+         more columns, or let the column have fewer fractional digits{}",
+        SqlState::OUT_OF_RANGE.tag("")
     )]
     TooLarge,
     /// Not used: `FinalError::Query` shows the group.
@@ -205,6 +207,9 @@ impl<'a> Reader<'a> {
 
     #[inline(never)]
     fn any_uint(&mut self) -> Result<u64, DeltaError> {
+        if self.0.starts_with(&TOO_LARGE) {
+            return Err(DeltaError::TooLarge);
+        }
         let mut value = 0u64;
         for shift in (0..64).step_by(7) {
             let byte = self.byte()?;
@@ -279,8 +284,8 @@ impl<'a> Reader<'a> {
 
     /// A value that is not null.
     #[inline]
-    pub fn cell(&mut self, is_text: bool) -> Result<Cell<'a>, DeltaError> {
-        if !is_text {
+    pub fn cell(&mut self, is_bytes: bool) -> Result<Cell<'a>, DeltaError> {
+        if !is_bytes {
             return Ok(Cell::Number(self.int()?));
         }
         let text = self.bytes()?;
@@ -312,7 +317,7 @@ impl<'a> Reader<'a> {
             if column.nullable && !self.present()? {
                 continue;
             }
-            if column.ty.is_text() {
+            if column.ty.is_bytes() {
                 check(self.bytes()?)?;
             } else {
                 self.int()?;

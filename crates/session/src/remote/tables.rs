@@ -9,7 +9,7 @@ use cortado_protocol::table::{self, TableState};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use crate::Error;
-use crate::job::stored_table;
+use crate::job::loaded;
 use crate::requests::{self, Requests};
 
 /// Requests under way at the same time.
@@ -35,7 +35,7 @@ impl Descriptions {
     ) -> Result<Option<StoredTable>, Error> {
         let unknown = state.loads.iter().filter(|load| !self.0.contains_key(load));
         let asked = stream::iter(unknown.copied().collect::<Vec<_>>()).map(|load| async move {
-            Ok::<_, Error>((load, stored_table(&requests::chunk(cluster, load, 0).await?)?))
+            Ok::<_, Error>((load, loaded(&requests::chunk(cluster, load, 0).await?)?.table))
         });
         match asked.buffer_unordered(AT_ONCE).try_collect::<Vec<_>>().await {
             Err(Error::NotFound(_)) => return Ok(None),

@@ -3,13 +3,17 @@
 //! A load reads one pattern of files. Any other query runs first, and its result is loaded from a temporary file.
 
 use cortado_engine::Type;
-use cortado_engine::sql::{self, Catalog, Prepared, Query, SqlError, Target, Unprepared, Work};
+use cortado_engine::sql::{
+    self, Catalog, Language, Loaded, Misfit, Prepared, Query, SqlError, SqlState, StoredColumn,
+    Target, Unprepared, Work,
+};
 
-use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned, work_of};
+use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned};
 use crate::Error;
 use crate::answer::Answer;
 use crate::job::{Job, Purpose};
 use crate::kind::Kind;
+use crate::listener::Event;
 use crate::staging::{self, Staging, key};
 
 /// Most loads of a table. Each query names all of them.
@@ -49,7 +53,7 @@ impl Session {
                 Some(Kind::View) => {
                     format!("'{name}' is a view; only the events of its stream change its rows")
                 }
-                _ => self.missing(Kind::Table, name).await?,
+                _ => SqlState::UNDEFINED_TABLE.tag(self.missing(Kind::Table, name).await?),
             }));
         };
         if table.loads.len() >= LOADS {
@@ -58,7 +62,9 @@ impl Session {
                  {name} puts its rows into one"
             )));
         }
-        let target = Target { name: table.name, columns: table.columns, given: given.to_vec() };
+        let began_empty = table.loads[0].rows == 0;
+        let target =
+            Target { name: table.name, columns: table.columns, given: given.to_vec(), began_empty };
         self.load(turn, target, query, (Purpose::Insert(head), table.owner)).await
     }
 
@@ -88,11 +94,21 @@ impl Session {
             None => self.pass(turn, &target, query).await?,
         };
         let job = Job { owner, ..job };
+        turn.warn(job.prepared.plan.warnings());
+        if self.options.detach && job.prepared.plan.checks_values() {
+            turn.listener.tell(Event::Warning("values that do not fit their columns are not reported here; the job's result lists such columns"));
+        }
         if self.options.detach {
             return self.backend.detach(&job, purpose, turn.listener).await.map(Answer::Detached);
         }
         let done = self.backend.run(job, purpose, turn.listener).await?;
-        let (table, rows) = (target.name, done.table()?.rows());
+        let Loaded { table, misfits } = done.loaded()?;
+        for (column, misfit) in
+            misfits.iter().filter_map(|(at, misfit)| Some((table.columns.get(*at)?, *misfit)))
+        {
+            turn.listener.tell(Event::Warning(&warning(&table.name, column, misfit)));
+        }
+        let (table, rows) = (target.name, table.rows());
         Ok(match purpose {
             Purpose::Insert(_) => Answer::Inserted { table, rows },
             Purpose::Create | Purpose::Query => Answer::Created { table, rows },
@@ -101,15 +117,21 @@ impl Session {
 
     /// Runs a query, and writes its rows into a temporary folder. Returns the job that loads them.
     async fn pass(&mut self, turn: Turn<'_>, target: &Target, query: &Query) -> Result<Job, Error> {
-        let ready = self.ready(turn, PLAN, work_of(query)).await?;
+        let ready = self.ready(turn, PLAN, Work::Rows(target.clone(), query.clone())).await?;
+        let language = Language::of(self.backend.rules().await?);
+        let mut target = target.clone();
+        if target.columns.is_empty() {
+            target.columns = ready.prepared.plan.target_columns().iter().map(storable).collect();
+        }
         let columns = columns_of(&ready.prepared);
         // Mistakes show before the query runs.
-        let prepared = load_of(target, &columns).map_err(|unprepared| match unprepared {
-            Unprepared::Wrong(error) => {
-                turn.script.mistake(&SqlError { place: query.place, ..error })
-            }
-            _ => not_planned(),
-        })?;
+        let prepared =
+            load_of(&target, &columns, language).map_err(|unprepared| match unprepared {
+                Unprepared::Wrong(error) => {
+                    turn.script.mistake(&SqlError { place: query.place, ..error })
+                }
+                _ => not_planned(),
+            })?;
         let rows = self.rows(turn, ready).await?;
         let staging = Staging::new(&self.options.temporary)?;
         staging.write(PASSAGE, rows, self.backend.port()).await?;
@@ -117,8 +139,36 @@ impl Session {
     }
 }
 
+fn warning(table: &str, column: &StoredColumn, misfit: Misfit) -> String {
+    let (name, ty) = (&column.name, column.type_name());
+    let what = match misfit {
+        Misfit::Widened(_) => {
+            "has no declared scale, and now keeps the further digits of the new values".to_owned()
+        }
+        Misfit::Rounded => {
+            format!("is {ty}, so some values were rounded; a cast in the query ends this warning")
+        }
+        Misfit::TooLong => format!("is {ty}, and has got longer texts; they are stored whole"),
+        Misfit::LostTime => {
+            "has dates, so the times of day were left out; a cast in the query ends this warning"
+                .to_owned()
+        }
+    };
+    format!("the column '{name}' of the table '{table}' {what}")
+}
+
+/// Months and halves of years become texts in a [`PASSAGE`].
+fn storable(column: &StoredColumn) -> StoredColumn {
+    let is_period = matches!(column.ty, Type::YearMonth | Type::YearHalf);
+    StoredColumn { ty: if is_period { Type::Text } else { column.ty }, ..column.clone() }
+}
+
 /// Plans the load of a [`PASSAGE`] with these columns.
-fn load_of(target: &Target, columns: &[(String, Type)]) -> Result<Prepared, Unprepared> {
+fn load_of(
+    target: &Target,
+    columns: &[(String, Type)],
+    language: Language,
+) -> Result<Prepared, Unprepared> {
     let (file, mut values) = (staging::table(PASSAGE, columns), Vec::new());
     for (at, (name, ty)) in columns.iter().enumerate() {
         let value = if *ty == Type::Time { format!("CAST({} AS time)", key(at)) } else { key(at) };
@@ -126,6 +176,7 @@ fn load_of(target: &Target, columns: &[(String, Type)]) -> Result<Prepared, Unpr
     }
     let query =
         Query { text: format!("SELECT {} FROM '{PASSAGE}'", values.join(", ")), place: None };
-    let catalog = Catalog { files: [(PASSAGE.to_owned(), file)].into(), ..Catalog::default() };
+    let catalog =
+        Catalog { files: [(PASSAGE.to_owned(), file)].into(), language, ..Catalog::default() };
     sql::prepare(&target.name, &Work::Load(target.clone(), query), &catalog)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use cortado_engine::Plan;
-use cortado_engine::sql::{Catalog, Query, StreamTable};
+use cortado_engine::sql::{Catalog, Language, Query, StreamTable};
 use cortado_engine::view::EventColumn;
 use cortado_protocol::Edge;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -79,8 +79,12 @@ impl Session {
         let time = table.columns.iter().filter(|column| Some(&column.name) == table.time.as_ref());
         let table =
             StreamTable { columns: time.cloned().chain(markers).collect(), ..table.clone() };
-        let catalog =
-            Catalog { streams: [(table.name.clone(), table)].into(), ..Catalog::default() };
+        let language = Language::of(self.backend.rules().await?);
+        let catalog = Catalog {
+            streams: [(table.name.clone(), table)].into(),
+            language,
+            ..Catalog::default()
+        };
         let prepared = prepare_again(turn, PLAN, &work, &catalog)?;
         let result = columns_of(&prepared);
         let job = Job::new(prepared, self.options.data.clone(), &*self.finder).await?;

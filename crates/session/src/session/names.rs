@@ -1,6 +1,6 @@
 //! Checks the names of tables, streams and views, and words what is wrong with them.
 
-use cortado_engine::sql::nearest;
+use cortado_engine::sql::{SqlState, nearest};
 
 use super::{Session, Turn};
 use crate::Error;
@@ -38,10 +38,10 @@ impl Session {
             Kind::Stream => format!("change its columns with ALTER STREAM {name}"),
             Kind::View => "choose another name".to_owned(),
         };
-        Err(Error::Conflict(format!(
-            "{exists}; {advice}, or DROP {} {name} first",
-            found.keywords()
-        )))
+        Err(Error::Conflict(
+            SqlState::DUPLICATE_TABLE
+                .tag(format!("{exists}; {advice}, or DROP {} {name} first", found.keywords())),
+        ))
     }
 
     /// The outcome of a `DROP` that has found nothing of its kind.
@@ -57,7 +57,9 @@ impl Session {
             return Err(Error::BadInput(message));
         }
         if !if_exists {
-            return Err(Error::BadInput(self.missing(kind, name).await?));
+            return Err(Error::BadInput(
+                SqlState::UNDEFINED_TABLE.tag(self.missing(kind, name).await?),
+            ));
         }
         turn.listener.tell(Event::Note(&format!("there is no {kind} '{name}'")));
         Ok(Answer::Unchanged)

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use cortado_engine::sql::{Catalog, SqlError, StreamCut, StreamTable, Unprepared};
+use cortado_dataset::{Depth, Survey};
+use cortado_engine::sql::{
+    Catalog, Language, SqlError, Statement, StreamCut, StreamTable, Unprepared,
+};
 
 use super::{Lookup, Session, Turn};
 use crate::Error;
@@ -26,9 +29,16 @@ impl Session {
         let catalog = Catalog { parameters: options.parameters.clone(), ..Catalog::default() };
         let mut sources = Sources { catalog, ..Sources::default() };
         let mut files = Files::new(&options, &*finder);
+        let is_query = !options.detach
+            && matches!(turn.script.statements().get(turn.at), Some(Statement::Query(_)));
         let planned = loop {
             match prepare(&sources.catalog) {
-                Ok(planned) => break Ok(planned),
+                // This process computes it, so the nodes need not know its language.
+                Ok(planned) if is_query && sources.has_only_views() => break Ok(planned),
+                Ok(planned) => match Language::of(self.backend.rules().await?) {
+                    language if language == sources.catalog.language => break Ok(planned),
+                    older => sources.catalog.language = older,
+                },
                 Err(Unprepared::Indirect) => return Ok(None),
                 // Another view may have the name by now.
                 Err(Unprepared::Wrong(_)) if sources.is_cached => {
@@ -38,7 +48,13 @@ impl Session {
                 }
                 Err(Unprepared::Wrong(error)) => break Err(turn.script.mistake(&error)),
                 Err(Unprepared::NeedsFiles(pattern)) => {
-                    files.add(pattern, &mut sources.catalog).await?
+                    let survey = Survey { depth: turn.depth, rules: self.backend.rules().await? };
+                    files.add(pattern, survey, &mut self.pipes, &mut sources.catalog).await?;
+                }
+                Err(Unprepared::NeedsAllRows(pattern)) => {
+                    let survey =
+                        Survey { depth: Depth::AllRows, rules: self.backend.rules().await? };
+                    files.add(pattern, survey, &mut self.pipes, &mut sources.catalog).await?;
                 }
                 Err(Unprepared::NeedsTable(name, error)) => {
                     if !self.look_up(&name, lookup, &mut sources).await? {

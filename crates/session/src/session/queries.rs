@@ -7,7 +7,8 @@ use std::sync::Arc;
 use cortado_engine::sql::{self, Catalog, FileTable, Prepared, Query, Unprepared, Work};
 use cortado_protocol::rights::Right;
 
-use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned, work_of};
+use super::views::outdated;
+use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned, unrounded, work_of};
 use crate::answer::Answer;
 use crate::job::{Done, Job, Purpose};
 use crate::rows::Rows;
@@ -59,6 +60,9 @@ impl Session {
             let lookup = if attempt == 0 { Lookup::Cached } else { Lookup::Fresh };
             let planned = self.plan(turn, lookup, |catalog| sql::prepare(name, &work, catalog));
             let (prepared, mut sources) = planned.await?.ok_or_else(not_planned)?;
+            if attempt == 0 {
+                turn.warn(prepared.plan.warnings());
+            }
             let Some(port) = self.backend.port().filter(|_| !sources.all_streams().is_empty())
             else {
                 return Ok(Ready { prepared, work, sources, pages: BTreeMap::new() });
@@ -73,6 +77,9 @@ impl Session {
             let read = sources.read(&*port, &prepared.plan, &self.options.temporary, turn.listener);
             if let Some(pages) = read.await? {
                 let prepared = prepare_again(turn, name, &work, &sources.catalog)?;
+                for (name, open) in &sources.views {
+                    turn.warn(outdated(name, &open.view).as_deref().into_iter());
+                }
                 self.warn_of_stale_joins(turn, &sources).await?;
                 self.warn_of_misfits(turn, &sources, &prepared.plan).await?;
                 return Ok(Ready { prepared, work, sources, pages });
@@ -119,7 +126,7 @@ impl Session {
         for (number, (view, pages)) in pages.into_iter().enumerate() {
             let all =
                 Query { text: format!("FROM \"{}\"", view.replace('"', "\"\"")), place: None };
-            let all = prepare_again(turn, PLAN, &work_of(&all), &catalog)?;
+            let all = prepare_again(turn, PLAN, &unrounded(all), &catalog)?;
             let (columns, pages) = (columns_of(&all), [(view.clone(), pages)].into());
             let rows = local::over_pages(Arc::clone(&port), all, pages, &self.options)
                 .await?

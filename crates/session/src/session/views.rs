@@ -11,7 +11,7 @@ use cortado_protocol::rights::Right;
 use cortado_protocol::view::{ViewRequest, ViewSpec};
 use cortado_stream::time_text;
 
-use super::{Lookup, PLAN, Session, Turn, not_planned, work_of};
+use super::{Lookup, PLAN, Session, Turn, not_planned, unrounded};
 use crate::Error;
 use crate::answer::Answer;
 use crate::kind::Kind;
@@ -22,7 +22,7 @@ use crate::views::directory::NamedView;
 use crate::views::{options, requests};
 
 /// The columns of `SHOW VIEWS`.
-const COLUMNS: [(&str, Type); 11] = [
+const COLUMNS: [(&str, Type); 12] = [
     ("name", Type::Text),
     ("stream", Type::Text),
     ("window", Type::Text),
@@ -34,6 +34,7 @@ const COLUMNS: [(&str, Type); 11] = [
     ("error", Type::Text),
     ("complete_from", Type::Text),
     ("query", Type::Text),
+    ("warning", Type::Text),
 ];
 
 impl Session {
@@ -60,6 +61,7 @@ impl Session {
                            as the stream keeps the window's events";
             turn.listener.tell(Event::Warning(warning));
         }
+        turn.warn(draft.warnings());
         let draft = draft.with_fingerprints(&sources.catalog);
         let spec = ViewSpec { definition: self.define(turn, draft).await?, ..spec };
         requests::record(&*port, stream.job(), ViewRequest::Create(spec)).await?;
@@ -76,7 +78,7 @@ impl Session {
     async fn define(&mut self, turn: Turn<'_>, draft: Draft) -> Result<Bytes, Error> {
         let mut results = Vec::new();
         for query in draft.queries() {
-            let ready = self.ready(turn, PLAN, work_of(&query)).await?;
+            let ready = self.ready(turn, PLAN, unrounded(query)).await?;
             let rows = self.rows(turn, ready).await?;
             let file =
                 File::open(rows.path()).map_err(|source| Error::io("read", rows.path(), source))?;
@@ -118,6 +120,14 @@ impl Session {
     }
 }
 
+/// The warning for a view whose query has a wrong meaning in the version of SQL that it was created with.
+pub(super) fn outdated(name: &str, view: &View) -> Option<String> {
+    view.faults().map(|faults| format!(
+            "the view '{name}' keeps the meaning of release 0.1, which {faults}; a view that is created once all \
+             nodes are upgraded does not"
+))
+}
+
 /// The values of [`COLUMNS`].
 fn row_of(named: NamedView, view: &View) -> Vec<Option<String>> {
     let (mut window, mut keys, mut values) = (None, Vec::new(), Vec::new());
@@ -134,7 +144,7 @@ fn row_of(named: NamedView, view: &View) -> Vec<Option<String>> {
     let (name, NamedView { stream, status }) = (named.name(), named);
     let expired_ms = status.expired_ms.filter(|_| window.is_some());
     vec![
-        Some(name),
+        Some(name.clone()),
         Some(stream.name),
         window,
         Some(serde_json::Value::from(keys).to_string()),
@@ -145,5 +155,6 @@ fn row_of(named: NamedView, view: &View) -> Vec<Option<String>> {
         status.error,
         status.from_ms.max(expired_ms).map(time_text),
         Some(view.query().to_owned()),
+        outdated(&name, view),
     ]
 }

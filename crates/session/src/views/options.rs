@@ -46,7 +46,7 @@ pub(crate) fn spec_of(new: &NewView) -> Result<ViewSpec, SqlError> {
     webhook.insert("headers".to_owned(), headers.into());
     let webhook = webhook.to_string();
     // A place would make the error quote the line, with its secrets.
-    Webhook::of_view(&new.name, &webhook).map_err(|message| SqlError { message, place: None })?;
+    Webhook::of_view(&new.name, &webhook).map_err(|message| SqlError::new(message, None))?;
     Ok(ViewSpec { webhook: Some(webhook), ..spec })
 }
 
@@ -78,5 +78,5 @@ fn unknown(setting: &Setting) -> SqlError {
 }
 
 fn mistake(setting: &Setting, what: &str) -> SqlError {
-    SqlError { message: format!("{}: {what}", setting.key), place: setting.place }
+    SqlError::new(format!("{}: {what}", setting.key), setting.place)
 }

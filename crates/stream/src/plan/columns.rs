@@ -121,7 +121,7 @@ impl Column {
     /// Whether another column reads all the values that this one does.
     fn widens_to(&self, new: &Self) -> bool {
         match (self.digits(), new.ty(), new.digits()) {
-            (_, Type::Text, _) | (Some(_), Type::Float, _) => true,
+            (_, Type::Text, _) | (Some(_), Type::Float | Type::Numeric(_), _) => true,
             (Some(old), Type::Decimal(_), Some(new)) => old.0 <= new.0 && old.1 <= new.1,
             (_, ty, _) => {
                 let (old, new) = (&self.table, &new.table);
@@ -193,6 +193,12 @@ impl Columns {
         ColumnsFile { time: self.time().map(str::to_owned), quota_bytes: self.quota_bytes, columns }
     }
 
+    /// Checks that all nodes with these rules know the types.
+    pub(crate) fn check_rules(&self, rules: Rules) -> Result<(), String> {
+        let is_known = rules >= Rules::V3 || !self.iter().any(|column| column.ty().is_numeric());
+        if is_known { Ok(()) } else { Err(Rules::V3.needed_by("numeric without digits")) }
+    }
+
     /// The columns, in order.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &Column> {
         self.all.iter()
@@ -241,7 +247,7 @@ impl Columns {
             }
             if !old.widens_to(new) {
                 let wider = old.digits().map(|(whole, scale)| {
-                    format!("a decimal with at least {whole} digits before the point and {scale} behind it, double or ")
+                    format!("a decimal with at least {whole} digits before the point and {scale} behind it, numeric, double or ")
                 });
                 let format =
                     if old.ty() == new.ty() && wider.is_none() { " of another format" } else { "" };

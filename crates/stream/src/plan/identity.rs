@@ -47,7 +47,10 @@ impl EventId {
             let name = name.as_str().filter(|name| !name.is_empty()).ok_or_else(expected)?;
             match named(columns, name).map(|at| &columns[at]) {
                 Some(column)
-                    if matches!(column.ty(), Type::Float | Type::Bool | Type::Decimal(1..)) =>
+                    if matches!(
+                        column.ty(),
+                        Type::Float | Type::Bool | Type::Decimal(1..) | Type::Numeric(_)
+                    ) =>
                 {
                     Err(format!(
                         "the column '{name}' can't be part of an id: ids are texts or integers"

@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use cortado_dataset::Discovered;
+use cortado_dataset::{Discovered, Survey};
 use cortado_engine::sql::Prepared;
 use cortado_protocol::JobId;
 use cortado_protocol::job::TableFiles;
@@ -117,8 +117,15 @@ impl Finder for Queried {
         pattern: String,
         options: toml::Table,
         types: Vec<(String, String)>,
+        survey: Survey,
     ) -> Reply<'_, Discovered> {
-        self.find(Question::Columns { folder, pattern, options: options.to_string(), types })
+        self.find(Question::Columns {
+            folder,
+            pattern,
+            options: options.to_string(),
+            types,
+            survey,
+        })
     }
 
     fn scan(&self, folder: PathBuf, prepared: Prepared) -> Reply<'_, Vec<TableFiles>> {

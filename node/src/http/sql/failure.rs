@@ -17,6 +17,9 @@ pub(in super::super) struct SqlProblem {
     status: StatusCode,
     /// What happened and what to do, as a sentence.
     error: String,
+    /// The SQLSTATE of a statement that has failed, such as `42P01`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    code: Option<String>,
     /// The line of the mistake, from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     line: Option<usize>,
@@ -45,6 +48,12 @@ impl From<Refused> for SqlProblem {
 
 impl From<Error> for SqlProblem {
     fn from(error: Error) -> Self {
+        Self { code: Some(error.code().to_string()), ..Self::without_code(error) }
+    }
+}
+
+impl SqlProblem {
+    fn without_code(error: Error) -> Self {
         let status = match error {
             Error::Mistake { error, .. } => {
                 let (line, column) = error.place.map(|at| (at.line, at.column)).unzip();

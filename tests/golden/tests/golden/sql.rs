@@ -1,8 +1,8 @@
 //! What SQL leaves on disks: the text of a plan, the batches of a load, and the description of its table.
 //!
-//! Each node plans that text again, so the stages of a text belong to the rules, too.
+//! The nodes of one job must plan its text alike, so the stages are recorded for each version of the language.
 
-use cortado_engine::sql::{self, Catalog, FileTable, Query, StoredTable, Target, Work};
+use cortado_engine::sql::{self, Catalog, FileTable, Language, Query, StoredTable, Target, Work};
 use cortado_engine::{Durability, LocalTables, Outcome, Plan, Recompute};
 use cortado_protocol::job::{FileSpec, JobSpec, TableFiles};
 use golden::{Format, Golden};
@@ -51,17 +51,25 @@ fn run(
 
 #[test]
 fn plans_and_stored_tables_have_their_released_bytes() {
-    let mut golden = Golden::of_version(Format::Rules, 2, "sql");
+    check(2, Language::V1, "FROM 'rows.csv'");
+    check(
+        3,
+        Language::V2,
+        "SELECT k, t::varchar(9) AS t, round(d::text::numeric, 2) AS d, f, b, day, at AT TIME ZONE 'UTC' AS at FROM 'rows.csv'",
+    );
+}
+
+fn check(rules: u32, language: Language, query: &str) {
+    let mut golden = Golden::of_version(Format::Rules, rules, "sql");
     let columns = COLUMNS.map(|(name, ty)| (name.to_owned(), ty.into())).to_vec();
     let file =
         FileTable { pattern: "rows.csv".to_owned(), columns, rows: 8, ..FileTable::default() };
-    let (mut catalog, mut stored) = (Catalog::default(), LocalTables::default());
+    let (mut catalog, mut stored) =
+        (Catalog { language, ..Catalog::default() }, LocalTables::default());
     catalog.files.insert(file.pattern.clone(), file);
 
-    let load = Work::Load(
-        Target { name: "kept".to_owned(), ..Target::default() },
-        Query::new("FROM 'rows.csv'"),
-    );
+    let load =
+        Work::Load(Target { name: "kept".to_owned(), ..Target::default() }, Query::new(query));
     let Outcome { reports, loaded, .. } = run(&mut golden, "kept", &load, (&catalog, &stored));
     let table = reports[0].load().unwrap().bytes;
     golden.text("kept: table", table.escape_ascii());

@@ -94,7 +94,7 @@ impl Statement {
                     .map(|of| (of.columns.clone(), of.owner.clone()))
                     .unwrap_or_default();
                 let query = Query::new(format!("SELECT k, v FROM '{}'", file.name));
-                let filled = Target { name: (*table).to_owned(), columns, given: Vec::new() };
+                let filled = Target { name: (*table).to_owned(), columns, ..Target::default() };
                 (*table, Work::Load(filled, query), vec![file], owner)
             }
             Self::Query(shape, inputs) => {

@@ -168,7 +168,7 @@ impl Session {
             Step::Run(client) => {
                 let under_rules = |(to, sent)| match sent {
                     Sent::Request(ClientRequest::Submit(spec)) => {
-                        (to, Sent::Request(ClientRequest::SubmitUnder(Rules::V2, spec)))
+                        (to, Sent::Request(ClientRequest::SubmitUnder(Rules::NEWEST, spec)))
                     }
                     sent => (to, sent),
                 };

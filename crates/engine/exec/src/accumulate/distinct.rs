@@ -88,12 +88,12 @@ impl Distinct {
         &mut self,
         group: usize,
         count: u64,
-        is_text: bool,
+        is_bytes: bool,
         reader: &mut Reader<'_>,
     ) -> Result<u64, DeltaError> {
         let mut new = 0;
         for _ in 0..count {
-            new += u64::from(self.insert(group, reader.cell(is_text)?));
+            new += u64::from(self.insert(group, reader.cell(is_bytes)?));
         }
         Ok(new)
     }

@@ -5,7 +5,7 @@ use cortado_types::wire::Cell;
 
 /// A number or a text for each group.
 pub(super) struct Kept {
-    is_text: bool,
+    is_bytes: bool,
     pub(super) numbers: Vec<i128>,
     texts: Vec<Box<[u8]>>,
     /// Bytes of all texts.
@@ -14,11 +14,11 @@ pub(super) struct Kept {
 
 impl Kept {
     pub(super) fn new(ty: ColumnType) -> Self {
-        Self { is_text: ty.ty.is_text(), numbers: Vec::new(), texts: Vec::new(), text_bytes: 0 }
+        Self { is_bytes: ty.ty.is_bytes(), numbers: Vec::new(), texts: Vec::new(), text_bytes: 0 }
     }
 
-    pub(super) fn is_text(&self) -> bool {
-        self.is_text
+    pub(super) fn is_bytes(&self) -> bool {
+        self.is_bytes
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -28,7 +28,7 @@ impl Kept {
     }
 
     pub(super) fn resize(&mut self, groups: usize) {
-        if self.is_text {
+        if self.is_bytes {
             self.texts.resize(groups, Box::default());
         } else {
             self.numbers.resize(groups, 0);
@@ -36,7 +36,7 @@ impl Kept {
     }
 
     pub(super) fn get(&self, group: usize) -> Cell<'_> {
-        if self.is_text {
+        if self.is_bytes {
             Cell::Text(&self.texts[group])
         } else {
             Cell::Number(self.numbers[group])

@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use cortado_types::batch::{Column, NULL, VALUE, Values};
-use cortado_types::wire::{Cell, DeltaError, Reader, check_text};
-use cortado_types::{ColumnType, Field, Type};
+use cortado_types::wire::{Cell, DeltaError, Reader};
+use cortado_types::{ColumnType, Field, Type, Value};
 
 use super::{CHUNK_ROWS, Chunk, Emit, Vector};
 use crate::error::FinalError;
@@ -73,6 +73,15 @@ impl Builder {
         self.rows += 1;
     }
 
+    /// Appends a row of values that were read from texts.
+    pub fn push_values<'v>(&mut self, values: impl IntoIterator<Item = Value<'v>>) {
+        let mut buffer = Vec::new();
+        for (to, value) in self.columns.iter_mut().zip(values) {
+            to.push(self.rows, value.cell(&mut buffer));
+        }
+        self.rows += 1;
+    }
+
     /// Appends a row in the encoding of deltas. After an error the builder can't be used any more.
     #[inline]
     pub fn push_encoded(
@@ -83,9 +92,7 @@ impl Builder {
         for (to, ty) in self.columns.iter_mut().zip(types) {
             let cell = match ty.ty {
                 _ if ty.nullable && !reader.present()? => None,
-                Type::Text => Some(Cell::Text(
-                    reader.bytes().and_then(|text| check_text(text).map(|()| text))?,
-                )),
+                ty if ty.is_bytes() => Some(reader.cell(true)?),
                 _ => Some(Cell::Number(reader.int().and_then(|number| checked(ty.ty, number))?)),
             };
             to.push(self.rows, cell);
@@ -97,7 +104,7 @@ impl Builder {
     /// Appends a row that [`Chunk::put_row`] wrote.
     pub(crate) fn push_row(&mut self, reader: &mut Reader<'_>) -> Result<(), DeltaError> {
         for to in &mut self.columns {
-            let cell = reader.present()?.then(|| reader.cell(to.ty.is_text())).transpose()?;
+            let cell = reader.present()?.then(|| reader.cell(to.ty.is_bytes())).transpose()?;
             to.push(self.rows, cell);
         }
         self.rows += 1;
@@ -120,7 +127,7 @@ impl Builder {
 
     /// Whether its rows fill a chunk.
     #[inline]
-    pub(crate) fn is_full(&self) -> bool {
+    pub fn is_full(&self) -> bool {
         self.rows >= CHUNK_ROWS || self.bytes() >= CHUNK_BYTES
     }
 

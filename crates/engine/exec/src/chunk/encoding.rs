@@ -84,6 +84,11 @@ impl Vector {
         None
     }
 
+    /// Whether the bytes of a vector hold numbers.
+    pub(crate) fn has_numbers(bytes: &[u8]) -> bool {
+        bytes.first().is_some_and(|form| matches!(form & !HAS_NULLS, NUMBERS | WIDE))
+    }
+
     /// Reads so many rows. The texts stay in `bytes`.
     pub(crate) fn decode(bytes: &Bytes, ty: Type, rows: usize) -> Result<Self, DeltaError> {
         let mut reader = Reader(bytes);
@@ -93,11 +98,11 @@ impl Vector {
             states.extend((0..rows).map(|row| bits[row / 8] >> (row % 8) & 1));
         }
         let (values, texts) = match (form & !HAS_NULLS, ty) {
-            (TEXTS, Type::Text) => {
+            (TEXTS, _) if ty.is_bytes() => {
                 let (spans, texts) = texts(&mut reader, rows)?;
                 (Values::Texts(spans), texts)
             }
-            (DICTIONARY, Type::Text) => {
+            (DICTIONARY, _) if ty.is_bytes() => {
                 let count = reader.uint()?.min(rows as u64) as usize;
                 let (entries, texts) = texts(&mut reader, count)?;
                 let codes = numbers(&mut reader, rows)?;
@@ -106,9 +111,9 @@ impl Vector {
                 }
                 (Values::Texts(codes.iter().map(|code| entries[*code as usize]).collect()), texts)
             }
-            (_, Type::Text) => return Err(DAMAGED),
+            _ if ty.is_bytes() => return Err(DAMAGED),
             (NUMBERS, _) => (Values::Numbers(within(ty, numbers(&mut reader, rows)?)?), &[][..]),
-            (WIDE, Type::Int | Type::Decimal(_) | Type::Uuid) => {
+            (WIDE, _) if ty == Type::Int || ty.has(i128::MAX) => {
                 let values = reader.take(16 * rows as u64)?.as_chunks().0;
                 (Values::Wide(values.iter().copied().map(i128::from_le_bytes).collect()), &[][..])
             }

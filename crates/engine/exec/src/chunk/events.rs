@@ -27,7 +27,7 @@ impl EventRows {
 
     /// Appends an event; missing values are null. The pane is any number: events of different panes share no state.
     pub fn push<'t>(&mut self, pane: i64, values: impl IntoIterator<Item = Value<'t>>) {
-        self.rows.push(values.into_iter().map(Value::cell).chain(std::iter::repeat(None)));
+        self.rows.push_values(values.into_iter().chain(std::iter::repeat(Value::Null)));
         self.panes.push(pane);
     }
 

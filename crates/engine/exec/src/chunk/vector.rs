@@ -23,7 +23,7 @@ impl Vector {
     }
 
     pub(crate) fn nulls(ty: Type, rows: usize) -> Self {
-        let values = if ty.is_text() {
+        let values = if ty.is_bytes() {
             Values::Texts(vec![(0, 0); rows])
         } else {
             Values::repeated(0, rows)
@@ -74,10 +74,8 @@ impl Vector {
 
     /// Appends the value of a row in the format of results, without quotes; nothing for null.
     pub fn write(&self, row: usize, ty: Type, out: &mut Vec<u8>) {
-        match self.cell(row) {
-            None => {}
-            Some(Cell::Text(text)) => out.extend_from_slice(text),
-            Some(Cell::Number(number)) => ty.write(number, out),
+        if let Some(value) = self.cell(row) {
+            ty.write_cell(value, out);
         }
     }
 }

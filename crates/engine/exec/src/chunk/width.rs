@@ -1,6 +1,7 @@
 //! The limit of a row's bytes. Columns can share a text, so a row that takes little memory in a chunk may take
 //! gigabytes as a line or a sort key.
 
+use cortado_types::SqlState;
 use cortado_types::budget::mebi;
 use cortado_types::wire::Cell;
 
@@ -33,8 +34,8 @@ pub(crate) fn check_encoded(what: &str, bytes: &[u8]) -> Result<(), FinalError> 
 
 #[cold]
 pub fn too_wide(what: &str) -> FinalError {
-    FinalError::Query(format!(
+    FinalError::Query(SqlState::LIMIT.tag(format!(
         "a {what} is too long: its texts have a limit of {}; use fewer columns, or shorten them with left(x, n)",
         mebi(ROW_BYTES)
-    ))
+    )))
 }

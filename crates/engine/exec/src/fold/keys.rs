@@ -91,7 +91,7 @@ impl Keys {
     /// Only a new key has to be checked: all others are equal to one that was.
     #[inline(never)]
     fn add_group(&mut self, key: &[u8], print: Print) -> Result<u32, DeltaError> {
-        if !key.is_ascii() && self.types.iter().any(|column| column.ty.is_text()) {
+        if !key.is_ascii() && self.types.iter().any(|column| column.ty.is_bytes()) {
             Reader(key).values(&self.types)?;
         }
         let group = self.len() as u32;

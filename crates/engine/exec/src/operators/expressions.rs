@@ -78,10 +78,10 @@ impl Expressions {
 
     /// Whether a function in it gives a text.
     pub(crate) fn makes_texts(&self) -> bool {
-        self.program
-            .nodes
-            .iter()
-            .any(|node| node.ty.ty.is_text() && matches!(node.op, Op::Call(..) | Op::Coalesce(..)))
+        self.program.nodes.iter().any(|node| {
+            node.ty.ty.is_bytes()
+                && matches!(node.op, Op::Call(..) | Op::Coalesce(..) | Op::Arithmetic(..))
+        })
     }
 
     pub fn shown(&self, node: NodeId) -> String {
@@ -165,13 +165,13 @@ impl Expressions {
         let column = |node: NodeId| {
             if let Op::Column(at) = self.program.nodes[node].op { Some(at) } else { None }
         };
+        let code = of.evaluation.fault(node, row);
         let row =
             self.example(of.chunk, row, self.program.below([node]).into_iter().filter_map(column));
-        Err(FinalError::Query(format!(
+        Err(FinalError::Query(code.tag(format!(
             "{} can't be computed{row}: it divides by zero, converts what can't be converted, or makes a value that is \
              too large; let 'where', 'case', 'nullif' or 'try_cast' leave such rows out",
-            self.shown(node)
-        )))
+            self.shown(node)))))
     }
 
     fn example(&self, chunk: &Chunk, row: usize, columns: impl Iterator<Item = usize>) -> String {

@@ -7,6 +7,7 @@ use std::rc::Rc;
 
 use cortado_logical::{JoinKind, Side};
 use cortado_types::Field;
+use cortado_types::SqlState;
 
 use self::table::{ROW_BYTES, Table, Then};
 use super::expressions::{Expressions, example};
@@ -126,10 +127,10 @@ impl HashJoin {
         if self.kind == JoinKind::Single
             && let Some(row) = matches.iter().position(|matches| *matches > 1)
         {
-            return Err(FinalError::Query(format!(
+            return Err(FinalError::Query(SqlState::CARDINALITY.tag(format!(
                 "a subquery that stands for one value has several rows{}: aggregate them, or give it a limit of 1",
                 example(fields.iter().zip(&chunk.vectors), row)
-            )));
+            ))));
         }
         let mut chunk = chunk.pick(kept);
         if let JoinKind::Mark(_) = self.kind {

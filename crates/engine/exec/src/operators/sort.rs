@@ -2,8 +2,8 @@
 //! them.
 
 use cortado_logical::SortKey;
-use cortado_types::Field;
 use cortado_types::wire::Cell;
+use cortado_types::{Field, Type};
 
 use crate::chunk::{Chunk, Feed};
 use crate::error::FinalError;
@@ -70,8 +70,8 @@ impl Lines {
             line.extend((at > 0).then_some(b','));
             match chunk.vectors[*column].cell(row) {
                 None => {}
-                Some(Cell::Number(number)) => field.ty.write(number, line),
-                Some(Cell::Text(text)) => self.write_text(text, line),
+                Some(Cell::Text(text)) if field.ty == Type::Text => self.write_text(text, line),
+                Some(value) => field.ty.write_cell(value, line),
             }
         }
         self.end_line(line);

@@ -38,6 +38,10 @@ impl Compiler<'_> {
         let (left, right) = (self.as_day_beside(left, right), self.as_day_beside(right, left));
         match (self.ty(left).scale(), self.ty(right).scale()) {
             (Some(l), Some(r)) => Ok((self.align(left, r)?, self.align(right, l)?)),
+            // Numerics differ only in how they are written, so the left side can stay a plain column.
+            _ if self.ty(left).is_numeric() && self.ty(right).shown_scale().is_some() => {
+                Ok((left, self.convert(right, self.ty(left))?))
+            }
             _ => self.unify(left, right, "compared"),
         }
     }

@@ -2,8 +2,8 @@
 //!
 //! A bare null is a null of type text, as in PostgreSQL. Like a text literal, it can become a value of another type.
 
-use cortado_types::Type;
 use cortado_types::wire::Cell;
+use cortado_types::{SqlState, Type};
 use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
@@ -25,6 +25,7 @@ impl Compiler<'_> {
             return self.null(wanted);
         }
         if wanted.is_number()
+            && self.ty(node) == Type::Text
             && let Some(Cell::Text(text)) = self.program.literal(node)
         {
             let text = String::from_utf8_lossy(text).into_owned();
@@ -57,10 +58,16 @@ impl Compiler<'_> {
         node: NodeId,
         wanted: Type,
     ) -> Result<Option<NodeId>, String> {
-        let Op::Text(start, end) = self.program.nodes[node].op else { return Ok(None) };
+        let (&Op::Text(start, end), Type::Text) = (&self.program.nodes[node].op, self.ty(node))
+        else {
+            return Ok(None);
+        };
         let text = self.program.literals[start as usize..end as usize].to_vec();
         let Some((value, example)) = wanted.literal(&text) else { return Ok(None) };
         let value = value.ok_or_else(|| {
+            let is_time = !matches!(wanted, Type::Bool | Type::Uuid);
+            self.program.remarks.code =
+                Some(if is_time { SqlState::INVALID_TIME } else { SqlState::INVALID_TEXT });
             let text = String::from_utf8_lossy(&text);
             format!("'{text}' is not a {wanted:#}; expected for example '{example}'")
         })?;
@@ -80,7 +87,7 @@ impl Compiler<'_> {
             return Ok(Some(text.to_owned()));
         }
         match self.known(expr)? {
-            Some((Constant::Text(text), _)) => Ok(Some(text)),
+            Some((Constant::Text(text), Type::Text)) => Ok(Some(text)),
             Some((Constant::Null, _)) => Ok(None),
             _ => Err(format!(
                 "'{expr}' is no {what}; expected a 'text' that is the same for all rows"

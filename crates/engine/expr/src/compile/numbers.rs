@@ -1,10 +1,10 @@
 //! Compiles functions of numbers.
 
-use cortado_types::{Type, number};
+use cortado_types::{MAX_SCALE, Type, number};
 use sqlparser::ast::{CeilFloorKind, DateTimeField, Expr};
 
 use super::{Compiled, Compiler};
-use crate::call::{exactly, optional};
+use crate::call::optional;
 use crate::function::{FloatFunction, Function, Rounding};
 use crate::program::{Arithmetic, NodeId, Op};
 
@@ -18,11 +18,6 @@ impl Compiler<'_> {
         }
     }
 
-    fn float_argument(&mut self, name: &str, arg: &Expr) -> Compiled {
-        let node = self.numeric(name, arg)?;
-        self.float(node)
-    }
-
     pub(crate) fn absolute(&mut self, [arg]: [&Expr; 1]) -> Compiled {
         let node = self.numeric("abs", arg)?;
         Ok(self.call(Function::Absolute, self.ty(node), &[node], true))
@@ -33,30 +28,15 @@ impl Compiler<'_> {
         Ok(self.call(Function::Sign, Type::Int, &[node], false))
     }
 
-    /// Compiles `sqrt(x)` and the like.
-    pub(crate) fn float_call(
-        &mut self,
-        name: &str,
-        function: FloatFunction,
-        args: &[&Expr],
-    ) -> Compiled {
-        let [arg] = exactly(name, args)?;
-        let node = self.float_argument(name, arg)?;
-        Ok(self.call(Function::Float(function), Type::Float, &[node], true))
-    }
-
     /// Compiles `log(x)`, whose base is 10, and `log(base, x)`.
     pub(crate) fn logarithm(&mut self, args: &[&Expr]) -> Compiled {
         let ([first], [second]) = optional("log", args)?;
-        let first = self.float_call("log", FloatFunction::Logarithm10, &[first])?;
-        let Some(second) = second else { return Ok(first) };
-        let second = self.float_call("log", FloatFunction::Logarithm10, &[second])?;
+        let mut log = |arg| {
+            self.typed_argument("log", arg, Type::Float).map(|node| self.kernel("log10", &[node]))
+        };
+        let first = log(first)?;
+        let Some(second) = second.map(log).transpose()? else { return Ok(first) };
         self.arithmetic(Arithmetic::Divide, second, first)
-    }
-
-    pub(crate) fn power(&mut self, name: &str, [base, exponent]: [&Expr; 2]) -> Compiled {
-        let operands = [self.float_argument(name, base)?, self.float_argument(name, exponent)?];
-        Ok(self.call(Function::Power, Type::Float, &operands, true))
     }
 
     /// Compiles `a // b`, the quotient without its fraction.
@@ -100,10 +80,34 @@ impl Compiler<'_> {
         self.rounded(rounding, node, 0)
     }
 
+    fn rounded_numeric(&mut self, rounding: Rounding, node: NodeId, digits: i16) -> Compiled {
+        let (function, scale) =
+            (Function::RoundNumeric(rounding, digits), digits.clamp(0, MAX_SCALE.into()) as u8);
+        let shown = self
+            .ty(node)
+            .shown_scale()
+            .filter(|shown| *shown > 0)
+            .map_or(scale, |shown| shown.min(scale));
+        let rounded = self.call(function, Type::Numeric(shown), &[node], true);
+        match self.ty(node) {
+            Type::Quotient(own) if digits <= own.into() => {
+                self.convert(rounded, Type::Decimal(scale))
+            }
+            _ => Ok(rounded),
+        }
+    }
+
     /// A number with at most this many fractional digits; with less than none, the last whole digits
     /// are zeros.
-    pub(crate) fn rounded(&mut self, rounding: Rounding, node: NodeId, digits: i64) -> Compiled {
+    pub fn rounded(&mut self, rounding: Rounding, node: NodeId, digits: i64) -> Compiled {
         let beyond = || format!("numbers can't be rounded to {digits} digits");
+        if self.ty(node).is_numeric() {
+            return self.rounded_numeric(
+                rounding,
+                node,
+                i16::try_from(digits).map_err(|_| beyond())?,
+            );
+        }
         let Some(scale) = self.ty(node).scale() else {
             let function = match i8::try_from(digits).map_err(|_| beyond())? {
                 0 => FloatFunction::Round(rounding),

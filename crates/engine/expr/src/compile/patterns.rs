@@ -83,7 +83,7 @@ impl Compiler<'_> {
     }
 
     fn lower_if(&mut self, lower: bool, text: NodeId) -> NodeId {
-        if lower { self.call(Function::Lower, Type::Text, &[text], false) } else { text }
+        if lower { self.kernel("lower", &[text]) } else { text }
     }
 
     /// Compiles `~`, `~*`, `!~` and `!~*`.

@@ -1,10 +1,13 @@
 //! Compiles what SQL writes with words of its own, such as `is`, `in`, `case`, `cast`, `like` and `extract`.
 
+use cortado_types::SqlState;
 use sqlparser::ast::{CastKind, Expr};
 
 use super::texts::side;
 use super::{Compiled, Compiler};
-use crate::function::{Function, Rounding};
+use crate::call::text_literal;
+use crate::function::Rounding;
+use crate::remarks::Correction;
 
 impl Compiler<'_> {
     /// Compiles an expression that is neither a column, literal, operator nor plain call.
@@ -20,12 +23,20 @@ impl Compiler<'_> {
             Expr::TypedString(literal) => self.typed_literal(literal),
             Expr::Position { expr, r#in } => {
                 self.newer("position");
-                self.text_call("position", Function::Position, &[r#in, expr])
+                let operands = [self.text("position", r#in)?, self.text("position", expr)?];
+                Ok(self.kernel("strpos", &operands))
             }
             Expr::Extract { field, expr, .. } => self.extract(&field.to_string(), expr),
             Expr::AtTimeZone { timestamp, time_zone } => self.in_zone(timestamp, time_zone),
             Expr::Floor { expr, field } => self.floor_or_ceil(Rounding::Floor, expr, field),
             Expr::Ceil { expr, field } => self.floor_or_ceil(Rounding::Ceiling, expr, field),
+            Expr::Substring { substring_from: Some(from), special: false, .. }
+                if text_literal(from).is_some() && self.program.corrects(Correction::Pattern) =>
+            {
+                Err(format!(
+                    "substring with the pattern {from} is not supported; write regexp_extract(x, {from})"
+                ))
+            }
             Expr::Substring { expr, substring_from, substring_for, .. } => {
                 self.substring(expr, substring_from.as_deref(), substring_for.as_deref())
             }
@@ -68,7 +79,10 @@ impl Compiler<'_> {
             Expr::ILike { negated, any: false, expr, pattern, escape_char } => {
                 (*negated, self.like(expr, pattern, escape_char.as_deref(), true)?)
             }
-            other => return Err(unsupported(other)),
+            other => {
+                self.program.remarks.code = Some(SqlState::UNSUPPORTED);
+                return Err(unsupported(other));
+            }
         };
         Ok(self.negate_if(negated, node))
     }

@@ -4,7 +4,7 @@ use cortado_types::{ColumnType, Type};
 use sqlparser::ast::{BinaryOperator, Expr, TrimWhereField};
 
 use super::{Compiled, Compiler};
-use crate::call::{counted, text_literal};
+use crate::call::{optional, text_literal};
 use crate::function::{Function, Side};
 use crate::program::{Arithmetic, NodeId, Op};
 
@@ -30,7 +30,7 @@ impl Compiler<'_> {
         match self.ty(node) {
             Type::Int => Ok(node),
             // Such as a sum of whole numbers.
-            Type::Decimal(0) => {
+            Type::Decimal(0) | Type::Numeric(0) => {
                 self.newer("a decimal in the place of an int");
                 self.convert(node, Type::Int)
             }
@@ -38,32 +38,9 @@ impl Compiler<'_> {
         }
     }
 
-    /// Compiles a function of texts and whole numbers.
-    pub(crate) fn text_call(&mut self, name: &str, function: Function, args: &[&Expr]) -> Compiled {
-        use Type::{Bool, Int, Text};
-        let (types, result): (&[Type], _) = match function {
-            Function::Length => (&[Text], Int),
-            Function::Replace => (&[Text, Text, Text], Text),
-            Function::Left | Function::Right | Function::Repeat => (&[Text, Int], Text),
-            Function::Has(_) => (&[Text, Text], Bool),
-            Function::Position => (&[Text, Text], Int),
-            Function::SplitPart => (&[Text, Text, Int], Text),
-            Function::Pad(_) => (&[Text, Int, Text], Text),
-            _ => (&[Text], Text),
-        };
-        let is_pad = matches!(function, Function::Pad(_));
-        counted(name, args, types.len() - usize::from(is_pad), types.len())?;
-        let mut nodes = Vec::new();
-        for (arg, ty) in args.iter().zip(types) {
-            nodes.push(if *ty == Text { self.text(name, arg)? } else { self.whole(name, arg)? });
-        }
-        if nodes.len() < types.len() {
-            nodes.push(self.text_literal(" "));
-        }
-        // There is no part 0.
-        let fails = function == Function::SplitPart
-            && !matches!(self.program.nodes[nodes[2]].op, Op::Number(part) if part != 0);
-        Ok(self.call(function, result, &nodes, fails))
+    pub(crate) fn trim_call(&mut self, name: &str, side: Side, args: &[&Expr]) -> Compiled {
+        let ([text], [characters]) = optional(name, args)?;
+        self.trim(name, side, text, characters)
     }
 
     pub(crate) fn substring(
@@ -135,7 +112,7 @@ impl Compiler<'_> {
             nodes.push(self.or_empty(both));
         }
         let all = self.one_text(&nodes);
-        let length = self.call(Function::Length, Type::Int, &[separator], false);
+        let length = self.kernel("length", &[separator]);
         let one = self.program.apply(Op::Number(1), Type::Int);
         let from = self.node(
             Op::Arithmetic(Arithmetic::Add, length, one),

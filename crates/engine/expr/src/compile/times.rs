@@ -1,6 +1,6 @@
 //! Compiles functions of dates and times, and their arithmetic.
 
-use cortado_types::Type;
+use cortado_types::Type::{self, Date, LocalTimestamp, Timestamp};
 use cortado_types::calendar::{self, NANOS_PER_DAY};
 use cortado_types::time_format::TimeFormat;
 use sqlparser::ast::{
@@ -12,6 +12,7 @@ use crate::call::{exactly, optional};
 use crate::constant::Constant;
 use crate::function::{ClockPart, Function, Interval, Unit};
 use crate::program::{Arithmetic, DatePart, NodeId, Op};
+use crate::remarks::Correction;
 use crate::time_pattern;
 use crate::unit::{self, PARTS, Part, UNITS};
 
@@ -25,14 +26,16 @@ impl Compiler<'_> {
     pub(crate) fn extract(&mut self, name: &str, from: &Expr) -> Compiled {
         let part = unit::part(name)
             .ok_or_else(|| format!("there is no part '{name}' of a time; expected {PARTS}"))?;
-        let node = self.argument(from, Type::Timestamp)?;
+        let node = self.argument(from, Timestamp)?;
         let wrong = |ty| Err(format!("'{name}' can't be applied to {ty:#}; expected a timestamp"));
         match (part, self.ty(node)) {
-            (Part::Date(part), Type::Date | Type::Timestamp) => {
+            (Part::Date(part), Date | Timestamp | LocalTimestamp) => {
                 Ok(self.date_part(part, Type::Int, node))
             }
-            (Part::Clock(part), Type::Timestamp | Type::Time) => Ok(self.clock_part(part, node)),
-            (Part::Epoch, Type::Date | Type::Timestamp) => {
+            (Part::Clock(part), Timestamp | LocalTimestamp | Type::Time) => {
+                Ok(self.clock_part(part, node))
+            }
+            (Part::Epoch, Date | Timestamp | LocalTimestamp) => {
                 let node = self.as_timestamp(node);
                 let op = Op::Call(Function::Epoch, [node].into());
                 Ok(self.node(op, Type::Decimal(EPOCH_SCALE), &[node], false))
@@ -41,10 +44,42 @@ impl Compiler<'_> {
         }
     }
 
+    /// Compiles `date_part('part', x)`.
+    pub(crate) fn named_part(&mut self, [part, value]: [&Expr; 2]) -> Compiled {
+        match self.known_text(part, "part of a time")? {
+            Some(part) => self.extract(&part, value),
+            None => Ok(self.null(Type::Int)),
+        }
+    }
+
+    /// Compiles `year_month(x)`, `year_half(x)`, `date(x)` and `time(x)`.
+    pub(crate) fn part(&mut self, name: &str, [arg]: [&Expr; 1]) -> Compiled {
+        let node = self.argument(arg, Timestamp)?;
+        match (name, self.ty(node)) {
+            ("year_month", Date | Timestamp | LocalTimestamp) => {
+                Ok(self.date_part(DatePart::YearMonth, Type::YearMonth, node))
+            }
+            ("year_half", Date | Timestamp | LocalTimestamp) => {
+                Ok(self.date_part(DatePart::YearHalf, Type::YearHalf, node))
+            }
+            ("date", Timestamp | LocalTimestamp) => {
+                Ok(self.node(Op::DateOf(node), Date, &[node], false))
+            }
+            ("date", Date | Type::Text) => {
+                self.newer("date of a date or a text");
+                self.convert(node, Date)
+            }
+            ("time", Timestamp | LocalTimestamp) => {
+                Ok(self.node(Op::TimeOf(node), Type::Time, &[node], false))
+            }
+            (_, ty) => Err(format!("'{name}' can't be applied to {ty:#}; expected a timestamp")),
+        }
+    }
+
     /// A part of the day of a date or timestamp.
     pub(crate) fn date_part(&mut self, part: DatePart, ty: Type, node: NodeId) -> NodeId {
         let date = match self.ty(node) {
-            Type::Timestamp => self.node(Op::DateOf(node), Type::Date, &[node], false),
+            Timestamp | LocalTimestamp => self.node(Op::DateOf(node), Date, &[node], false),
             _ => node,
         };
         self.node(Op::DatePart(part, date), ty, &[date], false)
@@ -52,7 +87,7 @@ impl Compiler<'_> {
 
     fn clock_part(&mut self, part: ClockPart, node: NodeId) -> NodeId {
         let time = match self.ty(node) {
-            Type::Timestamp => self.node(Op::TimeOf(node), Type::Time, &[node], false),
+            Timestamp | LocalTimestamp => self.node(Op::TimeOf(node), Type::Time, &[node], false),
             _ => node,
         };
         self.node(Op::Call(Function::Clock(part), [time].into()), Type::Int, &[time], false)
@@ -61,9 +96,9 @@ impl Compiler<'_> {
     /// A date as the timestamp of its start.
     pub(crate) fn as_timestamp(&mut self, node: NodeId) -> NodeId {
         match self.ty(node) {
-            Type::Date => {
+            Date => {
                 let op = Op::Call(Function::Midnight, [node].into());
-                self.node(op, Type::Timestamp, &[node], false)
+                self.node(op, Timestamp, &[node], false)
             }
             _ => node,
         }
@@ -71,9 +106,9 @@ impl Compiler<'_> {
 
     /// Compiles an argument that must be a date or a timestamp, as a timestamp.
     fn moment(&mut self, name: &str, expr: &Expr) -> Compiled {
-        let node = self.argument(expr, Type::Timestamp)?;
+        let node = self.argument(expr, Timestamp)?;
         match self.ty(node) {
-            Type::Date | Type::Timestamp => Ok(self.as_timestamp(node)),
+            Date | Timestamp | LocalTimestamp => Ok(self.as_timestamp(node)),
             ty => Err(format!("'{name}' can't be applied to {ty:#}; expected a date or timestamp")),
         }
     }
@@ -81,12 +116,12 @@ impl Compiler<'_> {
     /// Compiles `date_trunc('unit', x)` and `date_trunc('unit', x, 'zone')`.
     pub(crate) fn truncate(&mut self, args: &[&Expr]) -> Compiled {
         let ([name, value], [zone]) = optional("date_trunc", args)?;
-        let Some(unit) = self.known_unit(name)? else { return Ok(self.null(Type::Timestamp)) };
+        let Some(unit) = self.known_unit(name)? else { return Ok(self.null(Timestamp)) };
         let node = self.moment("date_trunc", value)?;
         if let Some(zone) = zone {
             self.newer("date_trunc with a time zone");
             let Some(name) = self.known_text(zone, "time zone")? else {
-                return Ok(self.null(Type::Timestamp));
+                return Ok(self.null(Timestamp));
             };
             TimeFormat::Iso.zone(&name)?;
             if matches!(self.program.nodes[node].op, Op::Call(Function::InZone, _)) {
@@ -95,35 +130,11 @@ impl Compiler<'_> {
                 );
             }
             let operands = [node, self.text_literal(&name)];
-            return Ok(self.call(Function::TruncateIn(unit), Type::Timestamp, &operands, true));
+            return Ok(self.call(Function::TruncateIn(unit), Timestamp, &operands, true));
         }
         let op = Op::Call(Function::Truncate(unit), [node].into());
         // A week can begin before the first year.
-        Ok(self.node(op, Type::Timestamp, &[node], unit == Unit::Week))
-    }
-
-    /// Compiles `x at time zone 'Europe/Madrid'`.
-    pub(crate) fn in_zone(&mut self, time: &Expr, zone: &Expr) -> Compiled {
-        self.newer("at time zone");
-        let Some(name) = self.known_text(zone, "time zone")? else {
-            return Ok(self.null(Type::Timestamp));
-        };
-        TimeFormat::Iso.zone(&name)?;
-        let (time, zone) = (self.argument(time, Type::Timestamp)?, self.text_literal(&name));
-        if self.ty(time) != Type::Timestamp {
-            return Err(format!(
-                "'at time zone' can't be applied to {:#}; expected a timestamp",
-                self.ty(time)
-            ));
-        }
-        if matches!(self.program.nodes[time].op, Op::Call(Function::InZone, _)) {
-            return Err("'at time zone' takes a time in UTC, and this is a local one; say it once, and give \
-                        the column a `zone` if its times are local"
-                .to_owned());
-        }
-        // It is not computed now, so that a second `at time zone` finds it.
-        let ty = self.program.ty(time);
-        Ok(self.program.add(Op::Call(Function::InZone, [time, zone].into()), ty, true))
+        Ok(self.node(op, self.ty(node), &[node], unit == Unit::Week))
     }
 
     /// Compiles `date_diff('unit', start, end)`.
@@ -155,26 +166,30 @@ impl Compiler<'_> {
             }
             _ => return Ok(None),
         };
-        let Some(interval) = interval else { return Ok(Some(self.null(Type::Timestamp))) };
+        let Some(interval) = interval else { return Ok(Some(self.null(Timestamp))) };
         let node = self.moment("interval", time)?;
         let op = Op::Call(Function::Shift(interval), [node].into());
-        Ok(Some(self.node(op, Type::Timestamp, &[node], true)))
+        Ok(Some(self.node(op, self.ty(node), &[node], true)))
     }
 
     /// Compiles sums and differences with dates: a date and days, or two dates.
     pub(crate) fn date_arithmetic(&mut self, op: Arithmetic, l: NodeId, r: NodeId) -> Compiled {
         let (day, days) = match (op, self.ty(l), self.ty(r)) {
-            (Arithmetic::Subtract, Type::Date, Type::Date) => {
+            (Arithmetic::Subtract, Date, Date) => {
                 return Ok(self.node(Op::Arithmetic(op, l, r), Type::Int, &[l, r], false));
             }
-            (Arithmetic::Add, Type::Date, Type::Int) => (l, r),
-            (Arithmetic::Add, Type::Int, Type::Date) => (r, l),
-            (Arithmetic::Subtract, Type::Date, Type::Int) => {
+            (Arithmetic::Add, Date, Type::Int) => (l, r),
+            (Arithmetic::Add, Type::Int, Date) => (r, l),
+            (Arithmetic::Subtract, Date, Type::Int) => {
                 let zero = self.node(Op::Number(0), Type::Int, &[], false);
                 let negated = Op::Arithmetic(Arithmetic::Subtract, zero, r);
                 (l, self.node(negated, Type::Int, &[r], true))
             }
-            (Arithmetic::Subtract, Type::Timestamp | Type::Date, Type::Timestamp | Type::Date) => {
+            (
+                Arithmetic::Subtract,
+                Date | Timestamp | LocalTimestamp,
+                Date | Timestamp | LocalTimestamp,
+            ) => {
                 return Err(
                     "the difference of timestamps needs a unit, as in date_diff('second', \
                             start, end)"
@@ -186,19 +201,19 @@ impl Compiler<'_> {
             }
         };
         let op = Op::Call(Function::AddDays, [day, days].into());
-        Ok(self.node(op, Type::Date, &[day, days], true))
+        Ok(self.node(op, Date, &[day, days], true))
     }
 
     /// Compiles `date_bin(width, x, origin)`. Without an origin, weeks begin on Monday.
     pub(crate) fn bin(&mut self, name: &str, args: &[&Expr]) -> Compiled {
         let ([width, time], [origin]) = optional(name, args)?;
-        let Some(nanos) = self.width(name, width)? else { return Ok(self.null(Type::Timestamp)) };
+        let Some(nanos) = self.width(name, width)? else { return Ok(self.null(Timestamp)) };
         let time = self.moment(name, time)?;
         let origin = match origin {
             Some(origin) => self.moment(name, origin)?,
-            None => self.program.apply(Op::Number(BIN_ORIGIN), Type::Timestamp),
+            None => self.program.apply(Op::Number(BIN_ORIGIN), Timestamp),
         };
-        Ok(self.call(Function::Bin(nanos), Type::Timestamp, &[time, origin], true))
+        Ok(self.call(Function::Bin(nanos), self.ty(time), &[time, origin], true))
     }
 
     /// The nanoseconds of the width of a bin; `None` for a null.
@@ -216,22 +231,16 @@ impl Compiler<'_> {
     /// The start and the end of the bin of so many nanoseconds in which a time or a date lies.
     pub fn bin_ends(&mut self, nanos: i128, time: NodeId, origin: NodeId) -> [NodeId; 2] {
         let operands = [self.as_timestamp(time), origin];
-        let start = self.call(Function::Bin(nanos), Type::Timestamp, &operands, true);
+        let start = self.call(Function::Bin(nanos), self.ty(operands[0]), &operands, true);
         let shift = Function::Shift(Interval { nanos, ..Interval::default() });
-        [start, self.call(shift, Type::Timestamp, &[start], true)]
-    }
-
-    pub(crate) fn make_date(&mut self, parts: [&Expr; 3]) -> Compiled {
-        let parts: Result<Vec<_>, _> =
-            parts.iter().map(|part| self.whole("make_date", part)).collect();
-        Ok(self.call(Function::MakeDate, Type::Date, &parts?, true))
+        [start, self.call(shift, self.ty(start), &[start], true)]
     }
 
     /// Compiles `to_timestamp(seconds)`.
     pub(crate) fn seconds_to_timestamp(&mut self, [seconds]: [&Expr; 1]) -> Compiled {
         let seconds = self.numeric("to_timestamp", seconds)?;
         let nanos = self.convert(seconds, Type::Decimal(EPOCH_SCALE))?;
-        Ok(self.call(Function::FromEpoch, Type::Timestamp, &[nanos], true))
+        Ok(self.call(Function::FromEpoch, Timestamp, &[nanos], true))
     }
 
     /// Compiles `strftime(x, pattern)` and `to_char(x, pattern)`.
@@ -240,6 +249,13 @@ impl Compiler<'_> {
         let Some(pattern) = self.known_text(pattern, "pattern")? else {
             return Ok(self.null(Type::Text));
         };
+        if let Some(field) = time_pattern::misread_field(&pattern).filter(|_| name == "to_char")
+            && self.program.corrects(Correction::Pattern)
+        {
+            return Err(format!(
+                "the field {field} of to_char is not supported; compute it with extract"
+            ));
+        }
         let translate =
             if name == "to_char" { time_pattern::of_to_char } else { time_pattern::of_strftime };
         self.written(name, time, &translate(&pattern)?)
@@ -254,11 +270,11 @@ impl Compiler<'_> {
     /// Compiles `strptime(text, pattern)`.
     pub(crate) fn text_to_time(&mut self, [text, pattern]: [&Expr; 2]) -> Compiled {
         let Some(pattern) = self.known_text(pattern, "pattern")? else {
-            return Ok(self.null(Type::Timestamp));
+            return Ok(self.null(Timestamp));
         };
         TimeFormat::parse(&pattern, false)?;
         let operands = [self.text("strptime", text)?, self.text_literal(&pattern)];
-        Ok(self.call(Function::ReadTime, Type::Timestamp, &operands, true))
+        Ok(self.call(Function::ReadTime, Timestamp, &operands, true))
     }
 
     /// `None` for a null.
@@ -302,7 +318,7 @@ impl Compiler<'_> {
         } else {
             match self.known(value)? {
                 Some((Constant::Null, _)) => return Ok(None),
-                Some((Constant::Text(text), _)) => text,
+                Some((Constant::Text(text), Type::Text)) => text,
                 Some((Constant::Number(number), Type::Int)) => number.to_string(),
                 _ => return Err(wrong()),
             }

@@ -1,8 +1,9 @@
 //! Converts values to other types.
 
 use cortado_types::batch::{Column, ERROR, NULL, Texts, VALUE, Values};
-use cortado_types::number::{Spelling, power_of_ten};
-use cortado_types::{Type, decimal, float, instant};
+use cortado_types::number::{Rounding, Spelling, power_of_ten};
+use cortado_types::wire::Cell;
+use cortado_types::{Numeric, Type, decimal, float, instant};
 
 use super::{Operand, checked};
 use crate::arena::{Full, StringArena};
@@ -18,7 +19,10 @@ pub(crate) fn to_text(
     for (row, span) in spans.iter_mut().enumerate() {
         if operand.state(row) == VALUE {
             text.clear();
-            from.write(operand.number(row), &mut text);
+            match from.is_bytes() {
+                true => from.write_cell(Cell::Text(arena.get(operand.span(row))), &mut text),
+                false => from.write(operand.number(row), &mut text),
+            }
             arena.push(&text)?;
             *span = arena.close();
         }
@@ -26,21 +30,28 @@ pub(crate) fn to_text(
     Ok(Column { values: Values::Texts(spans), states: operand.states().to_vec() })
 }
 
-/// Converts texts and numbers to a type other than text. A decimal gets at most so many digits.
+/// Converts texts and numbers to a type whose values are numbers. A decimal gets at most so many digits.
 pub(crate) fn convert(
     operand: Operand<'_>,
     (from, to): (Type, Type),
-    (digits, lenient): (u8, bool),
+    digits: u8,
     rows: usize,
     texts: Texts<'_>,
 ) -> Column {
     let scale = to.scale().unwrap_or(0);
     let factor = power_of_ten(scale - from.scale().unwrap_or(0).min(scale));
     let limit = power_of_ten(digits).unwrap_or(i128::MAX);
-    let mut column = checked(operand.states().to_vec(), rows, to, |row| {
+    checked(operand.states().to_vec(), rows, to, |row| {
         let value = match from {
             Type::Text if to == Type::Uuid => return read(texts.get(operand.span(row)), to),
             Type::Text => read(texts.get(operand.span(row)), to)?,
+            Type::Numeric(_) | Type::Quotient(_) => {
+                let value = Numeric::decode(texts.get(operand.span(row)))?;
+                match to {
+                    Type::Float => float::pack(value.to_float())?.into(),
+                    _ => value.rounded(Rounding::Nearest, scale.into())?.to_decimal(scale)?,
+                }
+            }
             Type::Float if to == Type::Int => {
                 let value = float::unpack(operand.narrow(row)).round_ties_even();
                 // What is beyond 64 bits stays so.
@@ -54,12 +65,14 @@ pub(crate) fn convert(
             _ => operand.number(row).checked_mul(factor?)?,
         };
         (value.checked_abs()? < limit).then_some(value)
-    });
-    if lenient {
-        for (row, state) in column.states.iter_mut().enumerate() {
-            if *state == ERROR && operand.state(row) != ERROR {
-                *state = NULL;
-            }
+    })
+}
+
+/// Turns the errors of a cast into nulls. Those of its operand stay.
+pub(crate) fn excuse(mut column: Column, operand: Operand<'_>) -> Column {
+    for (row, state) in column.states.iter_mut().enumerate() {
+        if *state == ERROR && operand.state(row) != ERROR {
+            *state = NULL;
         }
     }
     column

@@ -25,21 +25,13 @@ pub(crate) fn power([base, exponent]: [Operand<'_>; 2], rows: usize) -> Column {
     zip(base, exponent, rows, libm::pow)
 }
 
-/// Logarithms and the like come from one portable implementation, since those of operating systems differ
-/// in the last bit.
 pub(crate) fn float(function: FloatFunction, operand: Operand<'_>, rows: usize) -> Column {
-    let f: fn(f64) -> f64 = match function {
-        FloatFunction::Round(rounding) => whole(rounding),
-        FloatFunction::Digits(rounding, digits) => {
-            return to_digits(rounding, digits, operand, rows);
+    match function {
+        FloatFunction::Round(rounding) => {
+            zip(operand, operand, rows, |value, _| whole(rounding)(value))
         }
-        FloatFunction::SquareRoot => libm::sqrt,
-        FloatFunction::Logarithm => libm::log,
-        FloatFunction::Logarithm10 => libm::log10,
-        FloatFunction::Logarithm2 => libm::log2,
-        FloatFunction::Exponential => libm::exp,
-    };
-    zip(operand, operand, rows, |value, _| f(value))
+        FloatFunction::Digits(rounding, digits) => to_digits(rounding, digits, operand, rows),
+    }
 }
 
 fn whole(rounding: Rounding) -> fn(f64) -> f64 {
@@ -47,6 +39,7 @@ fn whole(rounding: Rounding) -> fn(f64) -> f64 {
         Rounding::Floor => f64::floor,
         Rounding::Ceiling => f64::ceil,
         Rounding::Nearest => f64::round,
+        Rounding::Even => f64::round_ties_even,
         Rounding::TowardZero => f64::trunc,
     }
 }
@@ -74,18 +67,10 @@ pub(crate) fn round(
     })
 }
 
-/// The rounded quotient; the divisor is 1 or even.
+/// The rounded quotient; the divisor is positive.
 fn round_one(rounding: Rounding, value: i128, by: i128) -> i128 {
     let floor = value.div_euclid(by);
     let rest = value.rem_euclid(by);
-    let up = match rounding {
-        Rounding::Floor => false,
-        Rounding::Ceiling => rest > 0,
-        Rounding::TowardZero => rest > 0 && value < 0,
-        Rounding::Nearest => {
-            let half = by / 2;
-            rest > half || (rest == half && half > 0 && value > 0)
-        }
-    };
+    let up = rest != 0 && rounding.goes_up(rest.cmp(&(by - rest)), floor < 0, floor % 2 != 0);
     floor + i128::from(up)
 }

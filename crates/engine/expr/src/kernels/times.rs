@@ -6,7 +6,7 @@ use cortado_types::calendar::{self, NANOS_PER_DAY, NANOS_PER_SECOND};
 use cortado_types::instant::{self, Clock, Days};
 use cortado_types::time_format::TimeFormat;
 use jiff::fmt::strtime::BrokenDownTime;
-use jiff::tz::TimeZone;
+use jiff::tz::{AmbiguousOffset, TimeZone};
 use jiff::{SignedDuration, Timestamp, civil};
 
 use super::dates::day_from_monday;
@@ -14,6 +14,7 @@ use super::{Operand, characters, checked, combine, map, spans};
 use crate::arena::{Full, StringArena};
 use crate::function::{ClockPart, Interval, Unit};
 
+const START: civil::DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
 const MINUTE: i64 = 60 * NANOS_PER_SECOND;
 const HOUR: i64 = 60 * MINUTE;
 
@@ -129,6 +130,20 @@ pub(crate) fn in_zone([time, zone]: [Operand<'_>; 2], rows: usize, texts: Texts<
     })
 }
 
+/// The instants of local times. As in PostgreSQL, a time that the clocks show twice is the second of both, and one
+/// that they skip has the offset from before the change.
+pub(crate) fn from_zone([time, zone]: [Operand<'_>; 2], rows: usize, texts: Texts<'_>) -> Column {
+    let zone = zone_of(zone, rows, texts);
+    moved(time, rows, |day, nanos| {
+        let seconds = SignedDuration::from_secs(day * 86_400 + nanos / NANOS_PER_SECOND);
+        let local = zone.as_ref()?.to_ambiguous_timestamp(START.checked_add(seconds).ok()?);
+        let (AmbiguousOffset::Unambiguous { offset }
+        | AmbiguousOffset::Gap { before: offset, .. }
+        | AmbiguousOffset::Fold { after: offset, .. }) = local.offset();
+        Some(carried(day, nanos - i64::from(offset.seconds()) * NANOS_PER_SECOND))
+    })
+}
+
 fn zone_of(name: Operand<'_>, rows: usize, texts: Texts<'_>) -> Option<TimeZone> {
     let name = (rows > 0).then(|| texts.get(name.span(0)))?;
     TimeZone::get(str::from_utf8(name).ok()?).ok()
@@ -181,7 +196,6 @@ pub(crate) fn write(
     rows: usize,
     arena: &mut StringArena<'_>,
 ) -> Result<Column, Full> {
-    const START: civil::DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
     let (mut text, mut failed) = (String::new(), Vec::new());
     let mut column = spans(&[time], rows, |row| {
         let pattern = arena.get(pattern.span(row));

@@ -3,6 +3,9 @@
 use std::borrow::Cow;
 
 use cortado_protocol::limits::RECORD_BYTES;
+use cortado_types::batch::{self, Column, NULL, Texts, VALUE};
+use cortado_types::wire::Cell;
+use cortado_types::{ColumnType, Type};
 
 use super::kind::Kind;
 use crate::csv::{REJECT_ROW_BYTES, Row};
@@ -11,34 +14,51 @@ use crate::csv::{REJECT_ROW_BYTES, Row};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Values<'t> {
     pub(crate) kind: Kind,
-    /// For each row its number, or the length of its text.
-    pub(crate) numbers: Vec<i64>,
-    /// The rows without a value, in order.
-    pub(crate) nulls: Vec<u32>,
-    /// The texts, one after the other.
+    /// Its states end at its last null.
+    pub(crate) column: Column,
+    /// What the spans refer to: the texts, one after the other.
     pub(crate) texts: Cow<'t, [u8]>,
 }
 
 impl Values<'_> {
+    fn new(kind: Kind) -> Self {
+        let ty = if kind == Kind::Text { Type::Text } else { Type::Int };
+        Self { kind, column: Column::new(ColumnType { ty, nullable: true }), texts: Cow::default() }
+    }
+
     /// Appends a null.
     pub fn push_null(&mut self) {
-        self.nulls.push(self.numbers.len() as u32);
-        self.numbers.push(0);
+        self.column.states.resize(self.column.rows(), VALUE);
+        self.column.states.push(NULL);
+        match self.kind {
+            Kind::Text => self.push_text(|_| ()),
+            _ => self.push_numbers([0].into_iter()),
+        }
     }
 
     /// Appends values to a column that is not of [`Kind::Text`].
     #[inline]
     pub fn push_numbers(&mut self, numbers: impl Iterator<Item = i64>) {
-        self.numbers.extend(numbers);
+        let batch::Values::Numbers(all) = &mut self.column.values else {
+            unreachable!("a column of texts")
+        };
+        all.extend(numbers);
     }
 
     /// Appends what `write` appends, as a value of a column of [`Kind::Text`].
     #[inline]
     pub fn push_text(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
-        let texts = self.texts.to_mut();
-        let before = texts.len();
-        write(texts);
-        self.numbers.push((texts.len() - before) as i64);
+        let batch::Values::Texts(spans) = &mut self.column.values else {
+            unreachable!("a column of numbers")
+        };
+        let start = self.texts.len() as u32;
+        write(self.texts.to_mut());
+        spans.push((start, self.texts.len() as u32));
+    }
+
+    /// The rows without a value, in order.
+    pub(crate) fn nulls(&self) -> impl Iterator<Item = usize> {
+        memchr::memchr_iter(NULL, &self.column.states)
     }
 
     /// Appends a text or a null.
@@ -75,10 +95,8 @@ pub struct Columns<'t> {
 impl Columns<'_> {
     /// No lines.
     pub fn new(kinds: impl IntoIterator<Item = Kind>) -> Self {
-        let column =
-            |kind| Values { kind, numbers: Vec::new(), nulls: Vec::new(), texts: Cow::default() };
         Self {
-            values: kinds.into_iter().map(column).collect(),
+            values: kinds.into_iter().map(Values::new).collect(),
             lines: 0,
             gaps: Vec::new(),
             weight: 0,
@@ -131,8 +149,7 @@ impl Columns<'_> {
 
     pub(super) fn clear(&mut self) {
         for column in &mut self.values {
-            column.numbers.clear();
-            column.nulls.clear();
+            column.column.retain(&[]);
             column.texts.to_mut().clear();
         }
         self.gaps.clear();
@@ -142,8 +159,6 @@ impl Columns<'_> {
     /// Visits the wanted lines with their numbers, as text.
     pub fn spell(&self, is_wanted: impl Fn(u32) -> bool, mut visit: impl FnMut(u32, &[u8])) {
         let (mut gaps, mut row, mut text) = (self.gaps.iter().peekable(), 0, Vec::new());
-        // For each column, the start of its next text and the place of its next null.
-        let mut next = vec![(0, 0); self.values.len()];
         for line in 0..self.lines {
             let (is_wanted, mut out) = (is_wanted(line), Row(&mut text));
             match gaps.next_if(|(at, _)| *at == line) {
@@ -151,17 +166,12 @@ impl Columns<'_> {
                 Some((_, Gap::TooLong(start))) => text.extend_from_slice(start),
                 Some((_, Gap::Blank)) => out.end(),
                 None => {
-                    for (column, (start, null)) in self.values.iter().zip(&mut next) {
-                        let (number, is_null) =
-                            (column.numbers[row], column.nulls.get(*null) == Some(&(row as u32)));
-                        let len = if column.kind == Kind::Text { number as usize } else { 0 };
-                        match column.kind {
-                            _ if !is_wanted => {}
-                            _ if is_null => out.null(),
-                            Kind::Text => out.value(&column.texts[*start..][..len]),
-                            kind => out.plain(|out| kind.spell(number, out)),
+                    for Values { kind, column, texts } in self.values.iter().filter(|_| is_wanted) {
+                        match column.cell(row, Texts { payload: texts, side: &[] }) {
+                            _ if column.state(row) == NULL => out.null(),
+                            Cell::Text(text) => out.value(text),
+                            Cell::Number(number) => out.plain(|out| kind.spell(number as i64, out)),
                         }
-                        (*start, *null) = (*start + len, *null + usize::from(is_null));
                     }
                     out.end();
                     row += 1;

@@ -7,6 +7,7 @@ use std::borrow::Cow;
 
 use cortado_protocol::frame;
 use cortado_protocol::limits::RECORD_BYTES;
+use cortado_types::batch::{self, Column, NULL, VALUE};
 use cortado_types::packed::{numbers, put_numbers};
 use cortado_types::wire::{DeltaError, Reader, put_bytes, put_uint};
 
@@ -51,21 +52,7 @@ impl<'t> Columns<'t> {
             out.push(code);
             put_bytes(&mut out, start);
         }
-        for Values { kind, numbers, nulls, texts } in &mut self.values {
-            put_bytes(&mut out, &frame::to_postcard(kind));
-            put_uint(&mut out, nulls.len() as u64);
-            let steps = nulls
-                .iter()
-                .scan(0, |last, row| Some(i64::from(row - std::mem::replace(last, *row))));
-            put_numbers(&mut out, &steps.collect::<Vec<_>>());
-            // A null must not widen the other numbers.
-            let first = (0..).zip(&*nulls).take_while(|(row, null)| row == *null).count();
-            if let Some(&other) = numbers.get(first).filter(|_| *kind != Kind::Text) {
-                nulls.iter().for_each(|row| numbers[*row as usize] = other);
-            }
-            put_numbers(&mut out, numbers);
-            put_bytes(&mut out, texts);
-        }
+        self.values.iter_mut().for_each(|values| put_column(values, &mut out));
         out
     }
 
@@ -103,6 +90,30 @@ impl<'t> Columns<'t> {
     }
 }
 
+fn put_column(values: &mut Values<'_>, out: &mut Vec<u8>) {
+    let nulls: Vec<_> = values.nulls().collect();
+    put_bytes(out, &frame::to_postcard(&values.kind));
+    put_uint(out, nulls.len() as u64);
+    let steps =
+        nulls.iter().scan(0, |last, row| Some((row - std::mem::replace(last, *row)) as i64));
+    put_numbers(out, &steps.collect::<Vec<_>>());
+    match &mut values.column.values {
+        batch::Values::Numbers(numbers) => {
+            // A null must not widen the other numbers.
+            let first = (0..).zip(&nulls).take_while(|(row, null)| row == *null).count();
+            let other = numbers.get(first).copied().unwrap_or(0);
+            nulls.iter().for_each(|row| numbers[*row] = other);
+            put_numbers(out, numbers);
+        }
+        batch::Values::Texts(spans) => put_numbers(
+            out,
+            &Vec::from_iter(spans.iter().map(|(start, end)| i64::from(end - start))),
+        ),
+        batch::Values::Wide(_) => unreachable!("long numbers are sent as texts"),
+    }
+    put_bytes(out, &values.texts);
+}
+
 fn column<'t>(reader: &mut Reader<'t>, rows: usize) -> Result<Values<'t>, DeltaError> {
     let kind = frame::from_postcard(reader.bytes()?)
         .ok()
@@ -110,20 +121,29 @@ fn column<'t>(reader: &mut Reader<'t>, rows: usize) -> Result<Values<'t>, DeltaE
         .ok_or(DAMAGED)?;
     let count =
         usize::try_from(reader.uint()?).ok().filter(|count| *count <= rows).ok_or(DAMAGED)?;
-    let (mut nulls, mut row) = (Vec::with_capacity(count), 0_i64);
+    let (mut states, mut row) = (Vec::new(), 0_i64);
     for step in numbers(reader, count)? {
         row = row.saturating_add(step);
-        if step < i64::from(!nulls.is_empty()) || row >= rows as i64 {
+        if step < i64::from(!states.is_empty()) || row >= rows as i64 {
             return Err(DAMAGED);
         }
-        nulls.push(row as u32);
+        states.resize(row as usize, VALUE);
+        states.push(NULL);
     }
     let (numbers, texts) = (numbers(reader, rows)?, reader.bytes()?);
     let mut lengths = numbers.iter().filter(|_| kind == Kind::Text);
     let all = lengths.try_fold(0_usize, |all, len| all.checked_add(usize::try_from(*len).ok()?));
-    if all == Some(texts.len()) {
-        Ok(Values { kind, numbers, nulls, texts: Cow::Borrowed(texts) })
-    } else {
-        Err(DAMAGED)
+    if all != Some(texts.len()) {
+        return Err(DAMAGED);
     }
+    let mut end = 0;
+    let span = |len: &i64| {
+        end += *len as u32;
+        (end - *len as u32, end)
+    };
+    let values = match kind {
+        Kind::Text => batch::Values::Texts(numbers.iter().map(span).collect()),
+        _ => batch::Values::Numbers(numbers),
+    };
+    Ok(Values { kind, column: Column { values, states }, texts: Cow::Borrowed(texts) })
 }

@@ -110,7 +110,7 @@ impl Dialect {
     }
 
     /// A text without blanks at its ends, if the dialect trims.
-    pub(crate) fn trimmed<'t>(&self, mut text: &'t [u8]) -> &'t [u8] {
+    pub fn trimmed<'t>(&self, mut text: &'t [u8]) -> &'t [u8] {
         if !self.trim {
             return text;
         }

@@ -29,6 +29,12 @@ impl<'t> Records<'t> {
     pub fn new(dialect: Dialect, text: &'t [u8], whole: bool) -> Self {
         Self { dialect, text, at: 0, whole, scanner: Scanner::default() }
     }
+
+    /// The bytes of the text that were read.
+    #[must_use]
+    pub fn position(&self) -> usize {
+        self.at
+    }
 }
 
 impl<'t> Iterator for Records<'t> {

@@ -125,7 +125,9 @@ impl ColumnReader<'_> {
         let time = &self.column.time;
         let malformed = || Other::Problem(ValueProblem::Malformed);
         match ty.ty {
-            Type::Text => read_texts(ty.nullable, spans, texts, valid_utf8, is_null, on_problem),
+            own if own.is_bytes() => {
+                read_texts(ty.nullable, spans, texts, valid_utf8, is_null, on_problem)
+            }
             Type::Timestamp => {
                 let mut days = Days::default();
                 let zone = self.column.zone.as_ref();

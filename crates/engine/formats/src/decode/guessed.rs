@@ -66,7 +66,7 @@ fn changes(ty: Type, text: &[u8], spelling: Spelling) -> bool {
             Some(scale) => {
                 decimal::parse_exact(text, scale, spelling) == Err(NumberError::TooPrecise)
             }
-            None => exceeds_floats(text, spelling.decimal),
+            None => ty == Type::Float && exceeds_floats(text, spelling.decimal),
         },
     }
 }

@@ -2,7 +2,7 @@
 
 use cortado_protocol::Rules;
 use cortado_protocol::limits::RECORD_BYTES;
-use cortado_types::Type;
+use cortado_types::{SqlState, Type};
 use serde::{Deserialize, Serialize};
 
 use super::value::ValueProblem;
@@ -31,6 +31,8 @@ pub enum Problem {
     Header,
     /// The record has only delimiters.
     NoValues,
+    /// Why the expression can't be computed with which a job of SQL fails. In a load, it may be that for a column.
+    Fault { code: SqlState, column: Option<usize> },
 }
 
 impl Problem {
@@ -63,7 +65,8 @@ impl Problem {
             Self::AfterQuote => {
                 r#"text follows a closing quote (if nothing quotes fields, say quote = ""; if \" is a quote, say escape = '\')"#.to_owned()
             }
-            Self::Header => "the header again".to_owned(),
+            Self::Fault { code, .. } => code.tag("a value can't be computed"),
+Self::Header => "the header again".to_owned(),
             Self::NoValues => "delimiters only".to_owned(),
             Self::Unclosed => "a quote is never closed".to_owned(),
             Self::TooLong => format!("longer than {RECORD_BYTES} bytes"),

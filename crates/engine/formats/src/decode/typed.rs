@@ -18,7 +18,7 @@ pub(super) fn direct(
     if files.null.is_some() || files.unit_of(&column.name).is_some() || column.has_format() {
         return None;
     }
-    let numbers = &mut values.numbers;
+    let batch::Values::Numbers(numbers) = &mut values.column.values else { return None };
     let rows = numbers.len();
     let converted = match (values.kind, column.ty.ty) {
         (Kind::Decimal(from), Type::Int | Type::Decimal(_)) => {
@@ -47,7 +47,7 @@ pub(super) fn direct(
         _ => return None,
     };
     let (mut nulls, mut converted): (_, Vec<i64>) = (Nulls::new(column.ty.nullable), converted);
-    for row in values.nulls.iter().map(|row| *row as usize) {
+    for row in values.nulls() {
         converted[row] = 0;
         nulls.add(row).unwrap_or_else(|problem| on_problem(row, problem));
     }
@@ -56,22 +56,22 @@ pub(super) fn direct(
 
 /// The spans of the values' spellings: of texts in the payload, and of numbers in the side buffer.
 pub(super) fn spans(values: &Values<'_>, payload: &[u8], side: &mut Vec<u8>) -> Vec<Span> {
-    let mut spans: Vec<Span> = if values.kind == Kind::Text {
-        // The texts are a part of the payload.
-        let mut end = (values.texts.as_ptr().addr() - payload.as_ptr().addr()) as u32;
-        let span = |len: &i64| {
-            end += *len as u32;
-            (end - *len as u32, end)
-        };
-        values.numbers.iter().map(span).collect()
-    } else {
-        let span = |number: &i64| {
-            let start = payload.len() + side.len();
-            values.kind.spell(*number, side);
-            (start as u32, (payload.len() + side.len()) as u32)
-        };
-        values.numbers.iter().map(span).collect()
+    let mut spans: Vec<Span> = match &values.column.values {
+        batch::Values::Texts(spans) => {
+            // The texts are a part of the payload.
+            let base = (values.texts.as_ptr().addr() - payload.as_ptr().addr()) as u32;
+            spans.iter().map(|(start, end)| (base + start, base + end)).collect()
+        }
+        batch::Values::Numbers(numbers) => {
+            let span = |number: &i64| {
+                let start = payload.len() + side.len();
+                values.kind.spell(*number, side);
+                (start as u32, (payload.len() + side.len()) as u32)
+            };
+            numbers.iter().map(span).collect()
+        }
+        batch::Values::Wide(_) => unreachable!("long numbers are sent as texts"),
     };
-    values.nulls.iter().for_each(|row| spans[*row as usize] = NULL_SPAN);
+    values.nulls().for_each(|row| spans[row] = NULL_SPAN);
     spans
 }

@@ -16,6 +16,8 @@ pub struct FileTable {
     pub options: toml::Table,
     /// All columns in the order of the files. The value is a type such as `"decimal(2)?"`, or a table with `type`,
     /// `format`, `zone` and `guessed`. A value that a guessed type would change, such as `007`, does not fit.
+    /// A guessed text had no value in the sample. Rules 3 add `null` for the words of one column, `empty` for a column
+    /// without any value, and a list of formats, which stand beside ISO 8601.
     pub columns: Vec<(String, toml::Value)>,
     /// About how many rows they have. It only guides the order of joins.
     pub rows: u64,
@@ -47,7 +49,7 @@ impl FileTable {
                 self.columns.get(*at).ok_or_else(|| format!("{name} has no column {at}"))?;
             let entry = toml::Table::from_iter([("type".to_owned(), ty.clone())]);
             let parsed = read(&entry, "the column", |entry| {
-                let keys = ["type", "format", "zone", "guessed"];
+                let keys = ["type", "format", "zone", "guessed", "null", "empty"];
                 tables::column(column.clone(), &entry.required("type")?, &keys)
             });
             columns.push(parsed.map_err(|why| format!("{name}: column '{column}': {why}"))?);

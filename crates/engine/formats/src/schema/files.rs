@@ -406,7 +406,7 @@ fn unit(value: &Value<'_>) -> Result<String, PlanError> {
     Ok(text)
 }
 
-fn null_words(value: &Value<'_>) -> Result<Vec<String>, PlanError> {
+pub(super) fn null_words(value: &Value<'_>) -> Result<Vec<String>, PlanError> {
     let words: Vec<_> = value.texts()?.into_iter().map(|word| word.text).collect();
     if words.len() > NULL_WORDS {
         return Err(value.error(format!("a table has at most {NULL_WORDS} words for null")));

@@ -45,6 +45,8 @@ pub struct ColumnSchema {
     pub(crate) zone: Option<TimeZone>,
     /// Whether the type was guessed from values. Then a value that the type would change does not fit.
     pub is_guessed: bool,
+    /// The words that mean null in this column only, which has no texts.
+    pub(crate) nulls: Vec<String>,
 }
 
 impl ColumnSchema {
@@ -228,24 +230,39 @@ pub(super) fn column(
     value: &Value<'_>,
     keys: &[&str],
 ) -> Result<ColumnSchema, PlanError> {
-    let mut is_guessed = false;
+    let (mut is_guessed, mut nulls) = (false, Vec::new());
     let (ty_value, format, zone) = if value.is_table() {
         let table = value.table()?;
         table.only(keys)?;
         is_guessed = table.optional("guessed").map_or(Ok(false), |guessed| guessed.truth())?;
+        nulls = table.optional("null").as_ref().map_or(Ok(nulls), files::null_words)?;
         (table.required("type")?, table.optional("format"), table.optional("zone"))
     } else {
         (value.clone(), None, None)
     };
     let text = ty_value.text()?.text;
+    let is_of_sql = keys.contains(&"guessed");
     let (ty, digits) = ColumnType::parse(&text)
+        .filter(|(of, _)| is_of_sql || !of.ty.is_numeric())
         .ok_or_else(|| ty_value.error(format!("'{text}' is no type; expected {TYPES}")))?;
     let time = match format {
         None => TimeFormat::Iso,
         Some(format) if matches!(ty.ty, Type::Timestamp | Type::Date) => {
-            let text = format.text()?.text;
-            TimeFormat::parse(&text, ty.ty == Type::Date)
-                .map_err(|message| format.error(message))?
+            let parse = |text: &str| {
+                TimeFormat::parse(text, ty.ty == Type::Date)
+                    .map_err(|message| format.error(message))
+            };
+            match format.text() {
+                Err(_) if is_of_sql => {
+                    let all = format.texts()?.into_iter().map(|of| parse(&of.text));
+                    TimeFormat::Any(
+                        std::iter::once(Ok(TimeFormat::Iso))
+                            .chain(all)
+                            .collect::<Result<_, _>>()?,
+                    )
+                }
+                one => parse(&one?.text)?,
+            }
         }
         Some(format) => {
             return Err(format.error(format!("a column of type {} has no format", ty.ty)));
@@ -256,7 +273,15 @@ pub(super) fn column(
         Some(zone) if ty.ty != Type::Timestamp => return Err(zone.error(ONLY_LOCAL_TIMES)),
         Some(zone) => Some(time.zone(&zone.text()?.text).map_err(|message| zone.error(message))?),
     };
-    Ok(ColumnSchema { name, ty, digits: digits.unwrap_or(MAX_DIGITS), time, zone, is_guessed })
+    Ok(ColumnSchema {
+        name,
+        ty,
+        digits: digits.unwrap_or(MAX_DIGITS),
+        time,
+        zone,
+        is_guessed,
+        nulls,
+    })
 }
 
 #[cfg(test)]

@@ -1,13 +1,13 @@
 //! Binds aggregates, over groups or over windows. `DISTINCT` numbers the rows with a window function first, so it
 //! spills like a sort. A view never has all rows at once, and selects the values from a histogram instead.
 
-use cortado_expr::{AggregateKind, Comparison, NodeId, Op, RowOrder, Selection};
+use cortado_expr::{AggregateKind, Comparison, NodeId, Op, RowOrder, Selection, State};
 use cortado_logical::{Bound, Frame, SortKey, WindowFunction};
-use cortado_types::{ColumnType, Type};
+use cortado_types::{ColumnType, SqlState, Type};
 use sqlparser::ast::Expr;
 
 use super::call::Call;
-use super::error::{Binding, refuse, wrong};
+use super::error::{Binding, coded, refuse, wrong};
 use super::expression::Block;
 use super::query::keys_of;
 use super::windowing::Over;
@@ -104,6 +104,14 @@ impl Block<'_, '_> {
             }
         };
         let mut value = self.filtered(value, filter, call, kind.rule().numbers_only)?;
+        let kind = if kind == AggregateKind::Average && self.binder.is_corrected() {
+            AggregateKind::Quotient
+        } else {
+            kind
+        };
+        if kind.rule().state == State::Moments && self.binder.ty(value).is_numeric() {
+            value = self.binder.converted(value, Type::Float).map_err(|why| wrong(why, call.at))?;
+        }
         match kind {
             AggregateKind::Min | AggregateKind::Max => {}
             AggregateKind::Count if call.is_distinct && over.is_none() => {
@@ -130,7 +138,7 @@ impl Block<'_, '_> {
         let (name, ty) = (call.name, self.binder.ty(value));
         if is_number && !ty.is_number() {
             let message = format!("'{name}' can't be applied to {ty:#}; expected a number");
-            return Err(wrong(message, call.at));
+            return Err(coded(SqlState::UNDEFINED_FUNCTION, message, call.at));
         }
         Ok(filter.map_or(value, |filter| self.binder.plan.scalars.only_if(filter, value)))
     }

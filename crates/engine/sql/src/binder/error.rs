@@ -3,6 +3,8 @@
 use std::fmt::Display;
 
 use cortado_expr::suggestion::nearest;
+use cortado_types::SqlState;
+use sqlparser::ast::Expr;
 use sqlparser::tokenizer::Span;
 
 use crate::{Place, SqlError, Unprepared};
@@ -13,11 +15,31 @@ const LISTED: usize = 20;
 pub(super) type Binding<T> = Result<T, Unprepared>;
 
 pub(super) fn wrong(message: impl Into<String>, at: Span) -> Unprepared {
-    SqlError::new(message, Place::of(at.start)).into()
+    coded(SqlState::INVALID_STATEMENT, message, at)
+}
+
+pub(super) fn coded(code: SqlState, message: impl Into<String>, at: Span) -> Unprepared {
+    SqlError::new(message, Place::of(at.start)).coded(code).into()
+}
+
+/// Values have types that do not fit each other, or their place.
+pub(super) fn mismatch(message: impl Into<String>, at: Span) -> Unprepared {
+    coded(SqlState::TYPE_MISMATCH, message, at)
+}
+
+/// The code for an expression that can't be compiled, although all its parts can.
+pub(super) fn code_of(expr: &Expr) -> SqlState {
+    match expr {
+        Expr::Value(_) => SqlState::OUT_OF_RANGE,
+        Expr::Cast { .. } | Expr::TypedString(_) => SqlState::CANNOT_CAST,
+        Expr::Case { .. } => SqlState::TYPE_MISMATCH,
+        // PostgreSQL also says this of operators, and of arguments with other types.
+        _ => SqlState::UNDEFINED_FUNCTION,
+    }
 }
 
 pub(super) fn unsupported(construct: impl Display, at: Span) -> Unprepared {
-    wrong(format!("{construct} is not supported"), at)
+    coded(SqlState::UNSUPPORTED, format!("{construct} is not supported"), at)
 }
 
 /// Fails for the first of these constructs that is present.
@@ -36,5 +58,10 @@ pub(super) fn unknown(kind: &str, name: &str, known: &[&str], at: Span) -> Unpre
         None if known.len() > LISTED => format!("; expected {}, …", known[..LISTED].join(", ")),
         None => format!("; expected {}", known.join(", ")),
     };
-    wrong(format!("unknown {kind} '{name}'{hint}"), at)
+    let code = match kind {
+        "column" => SqlState::UNDEFINED_COLUMN,
+        "table" => SqlState::UNDEFINED_TABLE,
+        _ => SqlState::UNDEFINED_OBJECT,
+    };
+    coded(code, format!("unknown {kind} '{name}'{hint}"), at)
 }

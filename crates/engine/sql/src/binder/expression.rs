@@ -6,11 +6,11 @@ use std::mem;
 
 use cortado_expr::{Compiler, Names, NodeId, Op, Program};
 use cortado_logical::ColumnId;
-use cortado_types::Type;
+use cortado_types::{SqlState, Type};
 use sqlparser::ast::{Expr, Ident, NamedWindowDefinition, Spanned};
 
 use super::Binder;
-use super::error::{Binding, unsupported, wrong};
+use super::error::{Binding, code_of, mismatch, unsupported, wrong};
 use super::grouping::{Grouping, Joined};
 use super::scope::{Env, Read, Scope, matching};
 use super::windowing::Windows;
@@ -65,6 +65,7 @@ pub(super) struct Block<'b, 'c> {
     /// What went wrong below the compiler, whose errors are only texts.
     failure: Option<Unprepared>,
     failed_at: Option<Place>,
+    failed_as: Option<SqlState>,
 }
 
 impl<'b, 'c> Block<'b, 'c> {
@@ -90,6 +91,7 @@ impl<'b, 'c> Block<'b, 'c> {
             bare: Vec::new(),
             failure: None,
             failed_at: None,
+            failed_as: None,
         }
     }
 
@@ -100,7 +102,17 @@ impl<'b, 'c> Block<'b, 'c> {
             Compiler { table: "", columns: &[], program: &mut program, names }.expression(expr);
         self.binder.plan.scalars.program = program;
         let (failure, place) = (self.failure.take(), self.failed_at.take());
-        node.map_err(|message| failure.unwrap_or_else(|| SqlError::new(message, place).into()))
+        let code = self
+            .binder
+            .plan
+            .scalars
+            .program
+            .remarks
+            .code
+            .take()
+            .or(self.failed_as.take())
+            .unwrap_or(SqlState::LIMIT);
+        node.map_err(|message| failure.unwrap_or_else(|| SqlError { message, place, code }.into()))
     }
 
     pub(super) fn condition(&mut self, expr: &Expr) -> Binding<NodeId> {
@@ -108,7 +120,7 @@ impl<'b, 'c> Block<'b, 'c> {
         let node = self.binder.typed(node, Type::Bool);
         match self.binder.ty(node) {
             Type::Bool => Ok(node),
-            ty => Err(wrong(format!("'{expr}' is {ty:#}; expected a condition"), expr.span())),
+            ty => Err(mismatch(format!("'{expr}' is {ty:#}; expected a condition"), expr.span())),
         }
     }
 
@@ -157,6 +169,13 @@ impl<'b, 'c> Block<'b, 'c> {
     /// A column of this query, or else one of a query around it, or else an alias.
     fn column(&mut self, table: Option<&Ident>, name: &Ident) -> Binding<NodeId> {
         let env = Env::Tables(self.scope, self.outer);
+        let entries = || env.scopes().flat_map(|scope| &scope.0);
+        let table =
+            table.map(|table| self.binder.folded(table, entries().map(|entry| &entry.table)));
+        let table = table.as_ref();
+        let named = entries()
+            .filter(|entry| table.is_none_or(|of| of.value.eq_ignore_ascii_case(&entry.table)));
+        let name = &self.binder.folded(name, named.map(|entry| &entry.name));
         let (found, all) = (env.find(table, name), self.aliases);
         let is_lost = |column: &ColumnId| {
             self.clause.has_aggregates
@@ -179,16 +198,28 @@ impl<'b, 'c> Block<'b, 'c> {
         Ok(self.read(Read { column, at: table.unwrap_or(name).span }))
     }
 
+    /// `table.column`, or else a column with dots in its name, as the members of nested objects have.
+    fn path(&mut self, parts: &[Ident]) -> Binding<NodeId> {
+        let joined = |parts: &[Ident]| {
+            let names: Vec<_> = parts.iter().map(|part| part.value.as_str()).collect();
+            Ident { value: names.join("."), ..parts[0].clone() }
+        };
+        let of_table = self.column(Some(&parts[0]), &joined(&parts[1..]));
+        match of_table {
+            Err(error) if self.binder.is_corrected() => {
+                self.column(None, &joined(parts)).map_err(|_| error)
+            }
+            found => found,
+        }
+    }
+
     /// The node of an expression that the compiler can't make.
     fn own(&mut self, expr: &Expr) -> Binding<Option<NodeId>> {
         self.binder.used.terms += 1;
         self.binder.check_limits(sqlparser::tokenizer::Span::empty())?;
         let construct = match expr {
             Expr::Identifier(name) => return self.column(None, name).map(Some),
-            Expr::CompoundIdentifier(parts) => match &parts[..] {
-                [table, name] => return self.column(Some(table), name).map(Some),
-                _ => "a name with more than two parts",
-            },
+            Expr::CompoundIdentifier(parts) => return self.path(parts).map(Some),
             Expr::Function(function) => return self.call(function),
             Expr::GroupingSets(_) => "GROUPING SETS",
             Expr::Cube(_) => "CUBE",
@@ -213,6 +244,7 @@ impl Names for Block<'_, '_> {
 
     fn failed(&mut self, expr: &Expr) {
         if self.failure.is_none() && self.failed_at.is_none() {
+            self.failed_as.get_or_insert(code_of(expr));
             self.failed_at = Place::of(expr.span().start);
         }
     }

@@ -1,7 +1,8 @@
 //! Binds an `OVER` clause: named windows, partitions, orders and frames.
 
-use cortado_expr::Op;
 use cortado_logical::{Bound, Frame, FrameUnit, SortKey};
+use cortado_types::Numeric;
+use cortado_types::wire::Cell;
 use sqlparser::ast::{
     BinaryOperator, Expr, Ident, NamedWindowDefinition, NamedWindowExpr, OrderByExpr, Spanned,
     WindowFrame, WindowFrameBound, WindowFrameUnits, WindowSpec, WindowType,
@@ -112,7 +113,13 @@ impl Block<'_, '_> {
             !interval.value.to_string().contains('-')
         } else {
             let node = self.value(distance)?;
-            matches!(self.binder.plan.scalars.op(node), Op::Number(0..))
+            match self.binder.plan.scalars.program.literal(node) {
+                Some(Cell::Text(bytes)) => {
+                    self.binder.ty(node).is_numeric()
+                        && Numeric::decode(bytes).is_some_and(|of| of.sign() >= 0)
+                }
+                other => matches!(other, Some(Cell::Number(0..))),
+            }
         };
         if !is_distance {
             let message = format!("'{distance}' is no distance; expected a constant of at least 0");

@@ -1,17 +1,17 @@
 //! Binds a `FROM` clause: files, tables, subqueries and joins.
 
 use cortado_expr::{Comparison, NodeId, Op, fuel};
-use cortado_logical::{ColumnId, Files, JoinKind, Relation, Table, ViewTable};
+use cortado_logical::{ColumnId, Files, JoinKind, Relation, SortKey, Table, ViewTable};
 use cortado_types::{ColumnType, Type};
 use sqlparser::ast::{
-    Expr, Ident, Join, JoinConstraint, JoinOperator, Spanned, TableAlias, TableFactor,
+    Expr, Ident, Join, JoinConstraint, JoinOperator, Query, Spanned, TableAlias, TableFactor,
     TableWithJoins,
 };
 use sqlparser::tokenizer::Span;
 
 use super::Binder;
 use super::call::simple_name;
-use super::error::{Binding, refuse, unknown, unsupported, wrong};
+use super::error::{Binding, mismatch, refuse, unknown, unsupported, wrong};
 use super::expression::Block;
 use super::grouping::Joined;
 use super::hop::Hop;
@@ -23,11 +23,18 @@ use crate::{Catalog, Unprepared};
 pub(super) struct Source {
     pub(super) relation: Relation,
     pub(super) scope: Scope,
+    /// The order of a subquery that stands alone.
+    pub(super) order: Vec<SortKey>,
 }
 
 impl Source {
+    fn new(relation: Relation, scope: Scope) -> Self {
+        Self { relation, scope, order: Vec::new() }
+    }
+
     fn of(rows: Rows) -> Self {
-        Self { scope: Scope::of_columns(&rows.columns), relation: rows.cut().relation }
+        let Rows { relation, columns, order, .. } = rows.cut();
+        Self { relation, scope: Scope::of_columns(&columns), order }
     }
 
     fn named(mut self, table: &str) -> Self {
@@ -59,7 +66,7 @@ impl Source {
 impl Binder<'_> {
     pub(super) fn sources(&mut self, list: &[TableWithJoins], env: &Env<'_>) -> Binding<Source> {
         let Some((first, others)) = list.split_first() else {
-            return Ok(Source { relation: Relation::unit(), scope: Scope::default() });
+            return Ok(Source::new(Relation::unit(), Scope::default()));
         };
         let mut all = self.joins(first, env, env)?;
         for tables in others {
@@ -69,6 +76,7 @@ impl Binder<'_> {
             let joined = Joined::new(JoinKind::Inner, next.relation, reads);
             all.relation = joined.onto(all.relation);
             all.scope.0.extend(next.scope.0);
+            all.order.clear();
         }
         Ok(all)
     }
@@ -125,13 +133,14 @@ impl Binder<'_> {
                 if self.parameters.contains(&hop.table.span) {
                     return Err(wrong("a parameter can't name the files of hop", hop.table.span));
                 }
-                let Source { relation, mut scope } = self.table(&hop.table, env)?;
-                return Source { relation: self.hop(&hop, relation, &mut scope)?, scope }
+                let Source { relation, mut scope, .. } = self.table(&hop.table, env)?;
+                return Source::new(self.hop(&hop, relation, &mut scope)?, scope)
                     .aliased(alias.as_ref());
             }
             TableFactor::Derived { lateral, subquery, alias, sample: None } => {
-                let rows = self.query(subquery, if *lateral { beside } else { env })?;
-                return Source::of(rows).aliased(alias.as_ref());
+                return self
+                    .derived(subquery, if *lateral { beside } else { env })?
+                    .aliased(alias.as_ref());
             }
             TableFactor::NestedJoin { table_with_joins, alias } => {
                 return self.joins(table_with_joins, env, beside)?.aliased(alias.as_ref());
@@ -156,12 +165,23 @@ impl Binder<'_> {
         Err(unsupported(construct, factor.span()))
     }
 
+    fn derived(&mut self, query: &Query, env: &Env<'_>) -> Binding<Source> {
+        let rows = self.query(query, env)?;
+        if !self.nulls.is_empty() {
+            let is_null = |node| *self.plan.scalars.op(node) == Op::Null;
+            self.nulls.extend(
+                rows.columns.iter().filter(|of| of.literal.is_some_and(is_null)).map(|of| of.id),
+            );
+        }
+        Ok(Source::of(rows))
+    }
+
     fn table(&mut self, name: &Ident, env: &Env<'_>) -> Binding<Source> {
         let is_pattern = name.quote_style == Some('\'');
         let key = name.value.to_lowercase();
         let named = env.queries().find(|(query, _)| query.alias.name.value.to_lowercase() == key);
         if let Some((query, env)) = named.filter(|_| !is_pattern) {
-            return Source::of(self.query(&query.query, &env)?).aliased(Some(&query.alias));
+            return self.derived(&query.query, &env)?.aliased(Some(&query.alias));
         }
         self.used.scans += 1;
         self.check_limits(name.span)?;
@@ -196,12 +216,12 @@ impl Binder<'_> {
                 .named(&name.value));
         }
         let (scope, columns) = self.scan(found.fields().iter().map(|of| (&of.name, of.ty)));
-        Ok(Source { relation: Relation::Stored { table, columns }, scope }.named(&name.value))
+        Ok(Source::new(Relation::Stored { table, columns }, scope).named(&name.value))
     }
 
     /// The rows of a file, with the names and types of a view's columns.
     fn view_in_file(&mut self, view: &ViewTable, file: &Ident) -> Binding<Source> {
-        let (Source { relation, scope }, mut values) = (self.files(file)?, Vec::new());
+        let (Source { relation, scope, .. }, mut values) = (self.files(file)?, Vec::new());
         for (entry, column) in scope.0.iter().zip(&view.columns) {
             let node = self.read(entry.id);
             values.push((
@@ -229,10 +249,12 @@ impl Binder<'_> {
             tables.len() - 1
         });
         let (scope, columns) = self.scan(typed.into_iter());
+        let empty = columns.iter().filter(|(_, at)| files.columns[*at].1.get("empty").is_some());
+        self.nulls.extend(empty.map(|(id, _)| *id));
         // `stores.csv` and `stores/*.csv` are both called `stores`.
         let mut stems = name.rsplit('/').filter_map(|part| part.split('.').next());
         let stem = stems.find(|stem| !stem.contains(['*', '?', '[', '{'])).unwrap_or_default();
-        Ok(Source { relation: Relation::Files { table, columns }, scope }.named(stem))
+        Ok(Source::new(Relation::Files { table, columns }, scope).named(stem))
     }
 
     fn scan<'n>(
@@ -258,13 +280,15 @@ impl Binder<'_> {
         let (kind, is_swapped, constraint) = kind_of(join)?;
         let is_lateral = (is_swapped || kind == JoinKind::Full) && depends(&reads, &left.relation);
         refuse(&[(is_lateral, "LATERAL in a right or full join")], at)?;
+        self.found.has_wildcard |= *constraint == JoinConstraint::Natural;
         let shared = shared_columns(constraint, &left.scope, &right.scope, at)?;
         let mut scope = Scope([&left.scope.0[..], &right.scope.0].concat());
         let (mut conditions, mut above) = (Vec::new(), None);
         for (name, [l, r]) in &shared {
             let (l, r) = (self.read(*l), self.read(*r));
             let equal = self.compiler().compare(Comparison::Equal, l, r);
-            conditions.push(equal.map_err(|why| wrong(format!("column '{name}': {why}"), at()))?);
+            conditions
+                .push(equal.map_err(|why| mismatch(format!("column '{name}': {why}"), at()))?);
         }
         if let JoinConstraint::On(on) = constraint {
             let mut block = Block::new(self, &scope, env, "ON");
@@ -289,7 +313,7 @@ impl Binder<'_> {
         if let Some(above) = above {
             relation = above.apply(relation);
         }
-        let mut source = Source { relation, scope };
+        let mut source = Source::new(relation, scope);
         if kind.has_pairs() {
             let side = (kind != JoinKind::Full).then_some(usize::from(is_swapped));
             self.merge(&mut source, &shared, side).map_err(|why| wrong(why, at()))?;

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use cortado_expr::{Aggregate, AggregateKind, Comparison, NodeId, Op, RowOrder, Selection, fuel};
 use cortado_logical::{ColumnId, Join, JoinKind, Relation, Scalars};
-use cortado_types::{ColumnType, Type};
+use cortado_types::{ColumnType, SqlState, Type};
 use sqlparser::tokenizer::Span;
 
-use super::error::{Binding, wrong};
+use super::error::{Binding, coded, wrong};
 use super::scope::{Read, depends};
 use super::windowing::{Windows, result_type};
 
@@ -201,6 +201,10 @@ impl Groups<'_> {
         }
         let at = reads.iter().find(|read| read.column == column).map_or(Span::empty(), |of| of.at);
         let name = self.scalars.name(column);
-        Err(wrong(format!("column '{name}' must be in GROUP BY, or inside an aggregate"), at))
+        Err(coded(
+            SqlState::GROUPING,
+            format!("column '{name}' must be in GROUP BY, or inside an aggregate"),
+            at,
+        ))
     }
 }

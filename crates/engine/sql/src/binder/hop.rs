@@ -61,7 +61,9 @@ impl Binder<'_> {
     ) -> Binding<Relation> {
         let mut block = Block::new(self, scope, &Env::Root, "hop");
         let (time, is_plain) = (block.value(hop.time)?, block.joins.is_empty());
-        if !is_plain || !matches!(self.ty(time), Type::Date | Type::Timestamp) {
+        if !is_plain
+            || !matches!(self.ty(time), Type::Date | Type::Timestamp | Type::LocalTimestamp)
+        {
             return Err(wrong(
                 format!("'{}' is no timestamp or date of the table", hop.time),
                 hop.time.span(),
@@ -98,7 +100,7 @@ impl Binder<'_> {
                 ));
             }
             let table = scope.0.first().map(|entry| entry.table.clone()).unwrap_or_default();
-            let id = self.plan.scalars.declare(name, Type::Timestamp);
+            let id = self.plan.scalars.declare(name, self.ty(node));
             scope.0.push(Entry { table, ..Entry::new(name, id) });
             columns.push((id, node));
         }

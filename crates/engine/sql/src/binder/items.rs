@@ -14,6 +14,7 @@ use super::grouping::Joined;
 use super::scope::{Env, Read, matching};
 
 /// An expression that is selected, or that orders the result.
+#[derive(Default)]
 pub(super) struct Item<'q> {
     pub(super) name: String,
     /// `None` for a column of `*`.
@@ -22,11 +23,13 @@ pub(super) struct Item<'q> {
     pub(super) joins: Vec<Joined>,
     /// Whether it has an aggregate or a window function.
     pub(super) has_calls: bool,
+    /// Whether it names a column without values. Then it is a constant, and still a key of `GROUP BY ALL`.
+    pub(super) has_nulls: bool,
 }
 
 impl<'b> Block<'b, '_> {
     pub(super) fn item(&mut self, expr: &'b Expr, alias: Option<&Ident>) -> Binding<Item<'b>> {
-        let calls = self.calls;
+        let (calls, reads) = (self.calls, self.binder.reads.len());
         let (node, joins) = self.within(Clause::results("SELECT"), |block| block.value(expr))?;
         let name = match (alias, expr) {
             (Some(alias), _) => alias.value.clone(),
@@ -37,7 +40,9 @@ impl<'b> Block<'b, '_> {
             _ => expr.to_string(),
         };
         fuel::spend(name.len());
-        Ok(Item { name, expr: Some(expr), node, joins, has_calls: self.calls > calls })
+        let has_nulls =
+            self.binder.reads[reads..].iter().any(|read| self.binder.nulls.contains(&read.column));
+        Ok(Item { name, has_nulls, expr: Some(expr), node, joins, has_calls: self.calls > calls })
     }
 
     /// The name of a column as its table spells it.
@@ -97,6 +102,7 @@ impl<'b> Block<'b, '_> {
             opt_alias,
         } = options;
         let at = wildcard_token.0.span;
+        self.binder.found.has_wildcard = true;
         let extras = [
             (opt_ilike.is_some(), "* ILIKE"),
             (opt_except.is_some(), "* EXCEPT (write * EXCLUDE)"),
@@ -137,21 +143,30 @@ impl<'b> Block<'b, '_> {
         let items = entries.into_iter().map(|entry| {
             self.bare.push(Read { column: entry.id, at });
             let (name, node) = (entry.name.clone(), self.binder.read(entry.id));
-            Item { name, expr: None, node, joins: Vec::new(), has_calls: false }
+            Item {
+                name,
+                expr: None,
+                node,
+                joins: Vec::new(),
+                has_calls: false,
+                has_nulls: self.binder.nulls.contains(&entry.id),
+            }
         });
         Ok(items.collect())
     }
 
     /// The selected item that an expression names by its number or its name, or that it repeats.
-    pub(super) fn selected(&self, items: &[Item<'_>], expr: &Expr) -> Binding<Option<usize>> {
+    pub(super) fn selected(&mut self, items: &[Item<'_>], expr: &Expr) -> Binding<Option<usize>> {
         fuel::spend(1 + items.len() / 8);
         self.binder.check_limits(Span::empty())?;
+        let expr = self.binder.bare_key(expr);
         if let Some(at) = self.binder.ordinal(expr, items.len())? {
             return Ok(Some(at));
         }
         let Expr::Identifier(name) = expr else {
             return Ok(items.iter().position(|item| item.expr == Some(expr)));
         };
+        let name = &self.binder.folded(name, items.iter().map(|item| &item.name));
         let found = matching(name, items.iter().enumerate(), |(_, item)| &item.name);
         if found.iter().any(|(_, item)| item.node != found[0].1.node) {
             let message = format!("two columns are named '{}'; write a number", name.value);

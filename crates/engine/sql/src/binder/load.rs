@@ -2,32 +2,81 @@
 
 use std::collections::BTreeSet;
 
-use cortado_types::Type;
-use sqlparser::ast::Ident;
+use cortado_expr::Declared;
+use cortado_logical::StoredColumn;
+use cortado_types::{SqlState, Type};
+use sqlparser::ast::{Expr, Ident, Query, SelectItem, SetExpr};
 use sqlparser::tokenizer::Span;
 
 use super::Binder;
-use super::error::{Binding, unknown, wrong};
-use super::scope::{Rows, matching};
+use super::assignment::{carrier, is_assignable};
+use super::error::{Binding, coded, mismatch, unknown, wrong};
+use super::scope::{Column, Env, Rows, matching};
 use crate::Target;
 
 impl Binder<'_> {
-    pub(super) fn load(&mut self, target: &Target, rows: Rows) -> Binding<Rows> {
-        let fail = |message| wrong(message, Span::empty());
-        if target.columns.is_empty() {
-            let mut names = BTreeSet::new();
-            if let Some(twice) = rows.columns.iter().find(|column| !names.insert(&column.name)) {
-                let name = &twice.name;
-                return Err(fail(format!("two columns are named '{name}'; rename one with AS")));
+    /// Binds a query whose rows a table is going to get, and finds the columns of that table.
+    pub(super) fn rows_for(&mut self, target: &Target, query: &Query) -> Binding<Rows> {
+        let given: Vec<_> =
+            places(target)?.into_iter().map(|place| &target.columns[place]).collect();
+        if self.is_corrected() && matches!(*query.body, SetExpr::Values(_)) {
+            self.inserted = given.iter().map(|column| carrier(column)).collect();
+        }
+        let rows = self.query(query, &Env::Root)?;
+        let new = |Column { name, id, .. }: &Column| {
+            let ty = self.plan.scalars.column_type(*id);
+            StoredColumn {
+                declared: self.is_corrected().then(|| declared(query, name, ty)),
+                ..StoredColumn::new(name, ty)
             }
+        };
+        let known = |column: &StoredColumn| StoredColumn {
+            range: None,
+            declared: column.declared.filter(|_| self.is_corrected()),
+            ..column.clone()
+        };
+        self.found.columns = match target.columns.is_empty() {
+            true => rows.columns.iter().map(new).collect(),
+            false => target.columns.iter().map(known).collect(),
+        };
+        if self.found.has_wildcard && target.given.is_empty() {
+            self.plan.scalars.program.remarks.warnings.extend(misplaced(target, &rows));
+        }
+        if self.is_corrected() {
+            rows.columns
+                .iter()
+                .zip(given)
+                .for_each(|(from, to)| self.prefer_declared(&rows, from.id, to));
+        }
+        Ok(rows)
+    }
+
+    /// The rows with the columns of the table, and then with [the checks](super::Findings::checks).
+    pub(super) fn load(&mut self, target: &Target, query: &Query) -> Binding<Rows> {
+        let (rows, at) = (self.rows_for(target, query)?, Span::empty());
+        let mut names = BTreeSet::new();
+        if let Some(StoredColumn { name, .. }) =
+            self.found.columns.iter().find(|column| !names.insert(&column.name))
+        {
+            return Err(coded(
+                SqlState::DUPLICATE_COLUMN,
+                format!("two columns are named '{name}'; rename one with AS"),
+                at,
+            ));
+        }
+        if target.columns.is_empty() {
             return Ok(Rows { order: Vec::new(), ..rows.cut() });
         }
         let places = places(target)?;
         if places.len() != rows.columns.len() {
             let (table, wanted, found) = (&target.name, places.len(), rows.columns.len());
-            return Err(fail(format!("INSERT INTO {table} needs {wanted} columns, found {found}")));
+            return Err(coded(
+                SqlState::SYNTAX,
+                format!("INSERT INTO {table} needs {wanted} columns, found {found}"),
+                at,
+            ));
         }
-        let mut values = Vec::new();
+        let (mut values, mut checks) = (Vec::new(), Vec::new());
         for (place, column) in target.columns.iter().enumerate() {
             let (name, to) = (&column.name, column.ty);
             let node = match places.iter().position(|given| *given == place) {
@@ -36,16 +85,50 @@ impl Binder<'_> {
             };
             let from = self.ty(node);
             if !is_assignable(from, to) {
-                return Err(fail(format!(
-                    "column '{name}' is {to:#}, but the query gives {from:#}"
-                )));
+                return Err(mismatch(
+                    format!("column '{name}' is {to:#}, but the query gives {from:#}"),
+                    at,
+                ));
             }
-            let node = self.converted(node, to);
-            values
-                .push((name.clone(), node.map_err(|why| fail(format!("column '{name}': {why}")))?));
+            let assigned = self.assign(node, column, target.began_empty);
+            let (node, check) =
+                assigned.map_err(|why| mismatch(format!("column '{name}': {why}"), at))?;
+            values.push((name.clone(), node));
+            if let Some((misfit, holds)) = check {
+                self.found.checks.push((place, misfit));
+                checks.push((name.clone(), holds));
+            }
         }
-        Ok(self.projected(rows, values))
+        Ok(self.projected(rows, [values, checks].concat()))
     }
+}
+
+/// What a cast in the list of a query says about its column.
+fn declared(query: &Query, name: &str, ty: Type) -> Declared {
+    let mut items = query.body.as_select().into_iter().flat_map(|select| &select.projection);
+    let cast = items.find_map(|item| match item {
+        SelectItem::ExprWithAlias { expr: Expr::Cast { data_type, .. }, alias }
+            if alias.value == name =>
+        {
+            Declared::of(data_type)
+        }
+        _ => None,
+    });
+    cast.filter(|(named, _)| *named == ty).map_or(Declared::Nothing, |(_, declared)| declared)
+}
+
+/// A warning, if a column of the query has the name of one column of the table, and goes into another.
+fn misplaced(target: &Target, rows: &Rows) -> Option<String> {
+    let is_named = |from: &Column, to: &StoredColumn| from.name.eq_ignore_ascii_case(&to.name);
+    let mut pairs = rows.columns.iter().zip(&target.columns);
+    let (from, to) = pairs.find(|(from, to)| {
+        !is_named(from, to) && target.columns.iter().any(|other| is_named(from, other))
+    })?;
+    Some(format!(
+        "INSERT takes columns by their order, so '{}' goes into the column '{}' of the table '{}'; name the columns \
+         in place of *",
+        from.name, to.name, target.name
+    ))
 }
 
 /// For each column that the query gives, its place in the table.
@@ -63,13 +146,4 @@ fn places(target: &Target) -> Binding<Vec<usize>> {
         }
     }
     Ok(places)
-}
-
-/// Whether a value is converted without a cast.
-fn is_assignable(from: Type, to: Type) -> bool {
-    match (from, to) {
-        (Type::Text, _) | (_, Type::Text) => true,
-        (Type::Date, Type::Timestamp) | (Type::Timestamp, Type::Date | Type::Time) => true,
-        _ => from == to || (from.is_number() && to.is_number()),
-    }
 }

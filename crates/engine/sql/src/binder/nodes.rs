@@ -17,7 +17,11 @@ impl Binder<'_> {
         self.plan.scalars.ty(node)
     }
 
+    /// A column without any value is a bare `NULL`, which takes the type of what it meets.
     pub(super) fn read(&mut self, column: ColumnId) -> NodeId {
+        if self.nulls.contains(&column) {
+            return self.compiler().null(Type::Text);
+        }
         self.plan.scalars.read(column)
     }
 

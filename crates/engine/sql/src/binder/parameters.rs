@@ -1,24 +1,27 @@
 //! Parses a query with the values of its parameters.
 
 use cortado_expr::fuel;
+use cortado_types::SqlState;
 use sqlparser::ast::Query;
 use sqlparser::tokenizer::Token;
 
 use super::Binder;
-use super::error::{Binding, wrong};
+use super::error::{Binding, coded};
 use crate::{Parameter, syntax};
 
 impl Binder<'_> {
     /// Each parameter becomes one literal token. The query is parsed without the values first, so a parameter can't
     /// stand for a name.
     pub(super) fn parse(&mut self, text: &str) -> Binding<Box<Query>> {
-        let mut tokens = syntax::tokens(text)?;
-        let query = syntax::query(tokens.clone())?;
+        let language = self.catalog.language;
+        let mut tokens = syntax::tokens(text, language)?;
+        let query = syntax::query(tokens.clone(), language)?;
         self.parameters.clear();
         for token in &mut tokens {
             if let Token::Placeholder(name) = &token.token {
                 let literal = literal(name, &self.catalog.parameters);
-                token.token = literal.map_err(|message| wrong(message, token.span))?;
+                token.token = literal
+                    .map_err(|message| coded(SqlState::UNDEFINED_PARAMETER, message, token.span))?;
                 if let Token::SingleQuotedString(text) | Token::Number(text, _) = &token.token {
                     fuel::spend(text.len() / 2);
                 }
@@ -26,7 +29,7 @@ impl Binder<'_> {
                 self.parameters.push(token.span);
             }
         }
-        if self.parameters.is_empty() { Ok(query) } else { Ok(syntax::query(tokens)?) }
+        if self.parameters.is_empty() { Ok(query) } else { Ok(syntax::query(tokens, language)?) }
     }
 }
 

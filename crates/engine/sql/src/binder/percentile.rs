@@ -4,7 +4,7 @@ use cortado_expr::Arithmetic::{self, Add, Multiply, Remainder, Subtract};
 use cortado_expr::{AggregateKind, Comparison, Compiled, Nearest, NodeId, Op, Rank, Selection};
 use cortado_logical::{SortKey, WindowFunction};
 use cortado_types::Type;
-use cortado_types::number::power_of_ten;
+use cortado_types::number::{Rounding, power_of_ten};
 use sqlparser::ast::{Expr, Spanned};
 
 use super::aggregate::{Form, only_key};
@@ -64,7 +64,15 @@ impl Block<'_, '_> {
     }
 
     fn fraction(&mut self, expr: &Expr) -> Binding<(NodeId, (u128, u128))> {
-        let node = self.value(expr)?;
+        let mut node = self.value(expr)?;
+        // Such as `2 / 3`. It is rounded down, so that two of three values reach it.
+        if let Type::Quotient(scale) = self.binder.ty(node) {
+            node = self
+                .binder
+                .compiler()
+                .rounded(Rounding::Floor, node, scale.into())
+                .map_err(|why| wrong(why, expr.span()))?;
+        }
         let one = self.binder.ty(node).scale().and_then(power_of_ten);
         match (self.binder.plan.scalars.op(node), one) {
             (Op::Number(value), Some(one)) if (0..=one).contains(value) => {

@@ -1,5 +1,6 @@
 //! Binds a query: `WITH`, its body, `ORDER BY` and `LIMIT`.
 
+use cortado_expr::Correction;
 use cortado_logical::{ColumnId, SortKey};
 use sqlparser::ast::{
     Cte, Expr, Fetch, Ident, LimitClause, OrderBy, OrderByExpr, OrderByKind, OrderByOptions,
@@ -119,7 +120,8 @@ impl Binder<'_> {
     }
 
     /// The column of a set operation that `ORDER BY` names.
-    fn result(&self, rows: &Rows, expr: &Expr) -> Binding<ColumnId> {
+    fn result(&mut self, rows: &Rows, expr: &Expr) -> Binding<ColumnId> {
+        let expr = self.bare_key(expr);
         if let Some(at) = self.ordinal(expr, rows.columns.len())? {
             return Ok(rows.columns[at].id);
         }
@@ -128,7 +130,18 @@ impl Binder<'_> {
                            write SELECT * FROM (…) ORDER BY …";
             return Err(wrong(message, expr.span()));
         };
-        Scope::of_columns(&rows.columns).get(None, name)
+        Scope::of_columns(&rows.columns)
+            .get(None, &self.folded(name, rows.columns.iter().map(|column| &column.name)))
+    }
+
+    /// The number or the name of a column, without the parentheses around it.
+    pub(super) fn bare_key<'q>(&mut self, key: &'q Expr) -> &'q Expr {
+        let Expr::Nested(inner) = key else { return key };
+        match self.bare_key(inner) {
+            number @ Expr::Value(_) if self.corrects(Correction::Order) => number,
+            name @ Expr::Identifier(_) if self.is_corrected() => name,
+            _ => key,
+        }
     }
 
     /// The place among so many columns, if the expression is a number.

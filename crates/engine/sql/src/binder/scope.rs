@@ -1,11 +1,13 @@
 //! What names stand for, and what a bound query is.
 
-use cortado_expr::{NodeId, fuel};
+use cortado_expr::{Correction, NodeId, fuel};
 use cortado_logical::{ColumnId, Relation, SortKey, Top};
+use cortado_types::SqlState;
 use sqlparser::ast::{Cte, Ident};
 use sqlparser::tokenizer::Span;
 
-use super::error::{Binding, unknown, wrong};
+use super::Binder;
+use super::error::{Binding, coded, unknown, wrong};
 use crate::Unprepared;
 
 /// The greatest `LIMIT` or `OFFSET`. Their sum can't overflow.
@@ -102,6 +104,28 @@ pub(super) fn matching<T>(
     if exact.is_empty() && name.quote_style.is_none() { alike } else { exact }
 }
 
+impl Binder<'_> {
+    /// A name without quotes in lower case, if the candidates have it both so and in another case.
+    pub(super) fn folded<'n>(
+        &mut self,
+        name: &Ident,
+        candidates: impl Iterator<Item = &'n String>,
+    ) -> Ident {
+        let value = name.value.to_lowercase();
+        if name.quote_style.is_some() || value == name.value {
+            return name.clone();
+        }
+        let alike = candidates
+            .inspect(|_| fuel::spend(1))
+            .filter(|of| of.eq_ignore_ascii_case(&name.value) || **of == value);
+        let (lower, others): (Vec<_>, Vec<_>) = alike.partition(|of| **of == value);
+        match !lower.is_empty() && !others.is_empty() && self.corrects(Correction::Case) {
+            true => Ident { value, ..name.clone() },
+            false => name.clone(),
+        }
+    }
+}
+
 /// The columns of a `FROM` clause, or of a part of one.
 #[derive(Clone, Default)]
 pub(super) struct Scope(pub(super) Vec<Entry>);
@@ -147,7 +171,11 @@ impl Scope {
                     true => "give the columns or their tables different names with AS".to_owned(),
                     false => format!("write its table, as in {}.{name}", first.table),
                 };
-                Err(wrong(format!("column '{}' is ambiguous; {hint}", name.value), name.span))
+                Err(coded(
+                    SqlState::AMBIGUOUS_COLUMN,
+                    format!("column '{}' is ambiguous; {hint}", name.value),
+                    name.span,
+                ))
             }
         }
     }

@@ -3,7 +3,7 @@
 
 use std::mem;
 
-use cortado_expr::NodeId;
+use cortado_expr::{Correction, NodeId};
 use cortado_logical::{Relation, SortKey, Top};
 use sqlparser::ast::{
     Distinct, Expr, GroupByExpr, Select, SelectFlavor, SelectItem, Spanned,
@@ -38,7 +38,7 @@ impl Binder<'_> {
         refuse_extras(select)?;
         self.used.selects += 1;
         self.check_limits(at)?;
-        let Source { relation, scope } = self.sources(&select.from, env)?;
+        let Source { relation, scope, order: inner } = self.sources(&select.from, env)?;
         let aliases = select.projection.iter().filter_map(|item| match item {
             SelectItem::ExprWithAlias { expr, alias } => Some((alias, expr)),
             _ => None,
@@ -66,7 +66,13 @@ impl Binder<'_> {
         let qualify = block.conditions(select.qualify.as_ref())?;
 
         // Until the items have columns, their places stand for them.
-        let order = order.keys(0..width, |expr| block.place(&mut items, width, expr))?;
+        let mut order = order.keys(0..width, |expr| block.place(&mut items, width, expr))?;
+        let keeps_rows = keys.is_none()
+            && block.grouping.aggregates.is_empty()
+            && select.distinct != Some(Distinct::Distinct);
+        if keeps_rows && !inner.is_empty() && block.binder.corrects(Correction::Order) {
+            block.inherit(&inner, &mut items, &mut order);
+        }
         let per = match &select.distinct {
             Some(Distinct::On(keys)) => &keys[..],
             Some(Distinct::Distinct) if items.len() > width => {
@@ -93,6 +99,26 @@ impl Binder<'_> {
 }
 
 impl<'b> Block<'b, '_> {
+    /// Gives the order of a subquery to the rows and to the window functions that have none of their own.
+    fn inherit(&mut self, inner: &[SortKey], items: &mut Vec<Item<'b>>, order: &mut Vec<SortKey>) {
+        let keys: Vec<_> = inner
+            .iter()
+            .map(|key| SortKey { column: self.binder.read(key.column), ..*key })
+            .collect();
+        self.windows.order_by_default(&keys);
+        if !order.is_empty() {
+            return;
+        }
+        for key in keys {
+            let column =
+                items.iter().position(|item| item.node == key.column).unwrap_or(items.len());
+            if column == items.len() {
+                items.push(Item { name: "order".to_owned(), node: key.column, ..Item::default() });
+            }
+            order.push(SortKey { column, ..key });
+        }
+    }
+
     /// The keys of `GROUP BY`, if there is one.
     fn keys(
         &mut self,
@@ -106,7 +132,7 @@ impl<'b> Block<'b, '_> {
         let mut keys = Vec::new();
         let GroupByExpr::Expressions(list, _) = clause else {
             for item in items.iter_mut().filter(|item| !item.has_calls) {
-                if !self.binder.plan.scalars.columns_of([item.node]).is_empty() {
+                if item.has_nulls || !self.binder.plan.scalars.columns_of([item.node]).is_empty() {
                     self.grouping.joins.append(&mut item.joins);
                     keys.push(item.node);
                 }
@@ -118,7 +144,7 @@ impl<'b> Block<'b, '_> {
             one => std::slice::from_ref(one),
         });
         for expr in flat {
-            let at = match expr {
+            let at = match self.binder.bare_key(expr) {
                 Expr::Identifier(name) if self.scope.find(None, name)?.is_some() => None,
                 _ => self.selected(items, expr)?,
             };

@@ -5,7 +5,8 @@ use cortado_logical::{ColumnId, Frame, Relation, Window, WindowCall, WindowFunct
 use cortado_types::Type;
 use sqlparser::ast::{SetExpr, SetOperator, SetQuantifier, Spanned, Values};
 
-use super::error::{Binding, unsupported, wrong};
+use super::assignment::is_assignable;
+use super::error::{Binding, mismatch, unsupported, wrong};
 use super::expression::Block;
 use super::grouping::{Grouping, distinct};
 use super::query::Order;
@@ -35,6 +36,7 @@ impl Binder<'_> {
 
     fn values(&mut self, values: &Values, env: &Env<'_>) -> Binding<Rows> {
         self.used.selects += 1;
+        let inserted = std::mem::take(&mut self.inserted);
         let (scope, mut rows) = (Scope::default(), Vec::<Vec<NodeId>>::new());
         let width = values.rows.first().map_or(0, |row| row.content.len());
         let mut block = Block::new(self, &scope, env, "VALUES");
@@ -49,8 +51,24 @@ impl Binder<'_> {
                 return Err(wrong("a subquery in VALUES is not supported; write SELECT", at));
             }
         }
+        for (at, ty) in inserted.into_iter().enumerate().take(width) {
+            let types: Vec<_> = rows
+                .iter()
+                .filter(|row| *self.plan.scalars.op(row[at]) != Op::Null)
+                .map(|row| self.ty(row[at]))
+                .collect();
+            if types.iter().any(|own| *own != types[0])
+                && types.iter().all(|own| is_assignable(*own, ty))
+            {
+                for row in &mut rows {
+                    row[at] =
+                        self.converted(row[at], ty).map_err(|why| mismatch(why, values.span()))?;
+                }
+            }
+        }
         let columns = (1..=width).map(|number| format!("column{number}"));
-        let columns = self.unified(columns, &mut rows).map_err(|why| wrong(why, values.span()))?;
+        let columns =
+            self.unified(columns, &mut rows).map_err(|why| mismatch(why, values.span()))?;
         let ids = columns.iter().map(|column| column.id).collect();
         Ok(Rows::new(Relation::Values { columns: ids, rows }, columns))
     }
@@ -110,7 +128,7 @@ impl Binder<'_> {
         let values = |side: &Rows| side.columns.iter().map(|of| self.value_of(of)).collect();
         let mut values: Vec<Vec<_>> = sides.iter().map(values).collect();
         let names = sides[0].columns.iter().map(|column| column.name.clone());
-        let columns = self.unified(names, &mut values).map_err(|why| wrong(why, last.span()))?;
+        let columns = self.unified(names, &mut values).map_err(|why| mismatch(why, last.span()))?;
         let mut inputs = Vec::new();
         for (side, values) in sides.into_iter().zip(values) {
             let names = columns.iter().map(|column| column.name.clone());

@@ -5,7 +5,7 @@ use cortado_logical::JoinKind;
 use cortado_types::Type;
 use sqlparser::ast::{BinaryOperator, Expr, Query, Spanned, UnaryOperator};
 
-use super::error::{Binding, unsupported, wrong};
+use super::error::{Binding, mismatch, unsupported, wrong};
 use super::expression::Block;
 use super::grouping::{Conditions, Grouping, Joined};
 use super::scope::{Column, Env};
@@ -167,7 +167,7 @@ impl Block<'_, '_> {
         let left = self.binder.typed(left, self.binder.ty(right));
         let right = self.binder.typed(right, self.binder.ty(left));
         let compared = self.binder.compiler().compare(test.op, left, right);
-        compared.map_err(|why| wrong(why, test.query.span()))
+        compared.map_err(|why| mismatch(why, test.query.span()))
     }
 
     /// The outcome of a test, from aggregates of the subquery. For equality it holds for a row without a match: null

@@ -2,11 +2,12 @@
 
 use cortado_expr::NodeId;
 use cortado_logical::WindowFunction;
+use cortado_types::SqlState;
 use sqlparser::ast::Function;
 
 use super::aggregate::{AGGREGATES, Form};
 use super::call::{Call, simple_name};
-use super::error::{Binding, refuse, unknown, unsupported, wrong};
+use super::error::{Binding, coded, refuse, unknown, unsupported, wrong};
 use super::expression::{Block, Clause};
 
 /// The functions that need `OVER`.
@@ -40,8 +41,13 @@ impl Block<'_, '_> {
         }
         let form = AGGREGATES.iter().find(|(known, _)| *known == name).map(|(_, form)| *form);
         let (call, clause) = (Call::of(&name, function)?, self.clause);
-        let misplaced =
-            |kind| wrong(format!("the {kind} '{name}' can't stand in {}", clause.name), at);
+        let misplaced = |kind| {
+            coded(
+                SqlState::GROUPING,
+                format!("the {kind} '{name}' can't stand in {}", clause.name),
+                at,
+            )
+        };
         self.calls += 1;
         match (&function.over, form) {
             (None, None) => Err(wrong(format!("'{name}' needs OVER (…)"), at)),

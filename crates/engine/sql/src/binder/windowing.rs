@@ -2,7 +2,7 @@
 
 use cortado_expr::{Aggregate, AggregateKind, NodeId, fuel};
 use cortado_logical::{
-    ColumnId, Frame, Relation, Scalars, SortKey, Window, WindowCall, WindowFunction,
+    ColumnId, Frame, FrameUnit, Relation, Scalars, SortKey, Window, WindowCall, WindowFunction,
 };
 use cortado_types::{ColumnType, Type};
 
@@ -71,6 +71,25 @@ impl Windows {
 
     pub(super) fn nodes(&mut self) -> impl Iterator<Item = &mut NodeId> {
         self.0.iter_mut().flat_map(Pending::nodes)
+    }
+
+    /// Gives an order to the calls that have none, and depend on the places of rows.
+    pub(super) fn order_by_default(&mut self, keys: &[SortKey]) {
+        for Pending { function, over, .. } in
+            self.0.iter_mut().filter(|call| call.over.order.is_empty())
+        {
+            let has_places = match function {
+                WindowFunction::Rank
+                | WindowFunction::DenseRank
+                | WindowFunction::PercentRank
+                | WindowFunction::CumeDist => false,
+                WindowFunction::Aggregate(..) => over.frame != Frame::WHOLE,
+                _ => true,
+            };
+            if has_places && over.frame.unit == FrameUnit::Rows {
+                over.order = keys.to_vec();
+            }
+        }
     }
 
     /// Computes the calls. Each is also partitioned by `keys`.

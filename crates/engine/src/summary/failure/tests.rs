@@ -27,7 +27,10 @@ fn read(table: &TableSchema, rows: &str, others: &[(u32, Problem)]) -> (usize, O
         stream: None,
     };
     let problems = [&decoded.problems, others].concat();
-    let failure = Failure::first((table, &layout), (&header, rows.as_bytes()), &problems);
+    let failure =
+        Failure::first((table, &layout), (&header, rows.as_bytes()), &problems, |_, problem| {
+            problem
+        });
     (decoded.batch.rows, failure.map(|failure| failure.sentence(table, "a.csv")))
 }
 

@@ -172,8 +172,8 @@ impl Partition<'_> {
                 state.update(&frame, &vec![0; frame.len()], &vector.column, None, vector.texts());
                 state.finish(0, ColumnType { nullable: true, ..aggregate.output }, &mut bytes);
                 let mut reader = Reader(&bytes);
-                let is_text = aggregate.output.ty.is_text();
-                Value::of(reader.present().unwrap().then(|| reader.cell(is_text).unwrap()))
+                let is_bytes = aggregate.output.ty.is_bytes();
+                Value::of(reader.present().unwrap().then(|| reader.cell(is_bytes).unwrap()))
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Answers the requests of clients about views.
 
 use bytes::Bytes;
-use cortado_engine::view::EventColumn;
+use cortado_engine::view::{EventColumn, View};
 use cortado_engine::{Budget, mebi};
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
@@ -11,7 +11,7 @@ use cortado_protocol::stream::{SchemaFile, StreamResponse};
 use cortado_protocol::view::{
     DEFINITION_BYTES, PageRequest, VIEWS, ViewRequest, ViewResponse, ViewSpec,
 };
-use cortado_protocol::{Coverage, Edge, JobId};
+use cortado_protocol::{Coverage, Edge, JobId, Rules};
 use cortado_stream::views::{Manifest, Pinned, next_view_id};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 
@@ -198,6 +198,8 @@ fn create(
         None => {}
     }
     check(facts, log, &spec).map_err(bad_input)?;
+    let rules = if facts.has_protocol_24() { Rules::V3 } else { Rules::V2 };
+    View::check_rules(&spec.definition, rules).map_err(bad_input)?;
     let inputs = facts.plans.view_inputs(out, job, &spec.definition, Budget::NEW)?;
     let columns = log.stream().columns(&stream.plan);
     columns.and_then(|columns| check_inputs(&inputs, &spec.name, columns)).map_err(bad_input)?;

@@ -2,13 +2,13 @@
 
 use cortado_types::decimal::{self, MAX_DIGITS};
 use cortado_types::number::Spelling;
-use cortado_types::{MAX_SCALE, Type, float};
+use cortado_types::{MAX_SCALE, Numeric, Type, float};
 
-use crate::compile::{Compiled, Compiler};
+use super::{Compiled, Compiler};
 use crate::program::{NodeId, Op};
 
 impl Compiler<'_> {
-    /// Compiles a literal. It is exact; only one with an exponent and more than 38 digits is a float.
+    /// Compiles a literal. It is exact. One with an exponent and more than 38 digits is a float, if a float has its digits.
     pub(super) fn number(&mut self, text: &str) -> Compiled {
         let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, ""));
         let digits = mantissa.split_once('.').map_or(0, |(_, fraction)| fraction.len() as i64);
@@ -21,6 +21,15 @@ impl Compiler<'_> {
             }
             _ => Err(format!("{text} has more than {MAX_SCALE} fractional digits")),
         };
+        if exact.is_err()
+            && self.program.is_corrected()
+            && let Ok(number) = Numeric::parse(text.as_bytes())
+            && (exponent.is_empty() || Numeric::of_float(number.to_float()) != Some(number))
+        {
+            let mut bytes = Vec::new();
+            number.encode(&mut bytes);
+            return Ok(self.program.bytes(&bytes, Type::Numeric(0)));
+        }
         let (number, ty) = match exact {
             Ok((number, 0)) if i64::try_from(number).is_ok() => (number, Type::Int),
             Ok((number, scale)) => (number, Type::Decimal(scale)),
@@ -37,6 +46,9 @@ impl Compiler<'_> {
     /// A number as the nearest float.
     pub(super) fn float(&mut self, node: NodeId) -> Compiled {
         let ty = self.ty(node);
+        if ty.is_numeric() {
+            return self.convert(node, Type::Float);
+        }
         let Some(scale) = ty.scale() else {
             let message = format!("{ty:#} can't be turned into double; expected a number");
             return if ty == Type::Float { Ok(node) } else { Err(message) };

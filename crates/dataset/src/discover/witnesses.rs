@@ -1,0 +1,88 @@
+//! The few values of a column that decide its type. A guess from them is the guess from all values, so files of any size
+//! take little memory.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use super::times;
+
+/// A column with more shapes is no column of numbers.
+pub(super) const MOST_SHAPES: usize = 4_096;
+/// No number and no time is longer.
+const VALUE_BYTES: usize = 128;
+/// The tests of [`passes`].
+const TESTS: u32 = 2 + times::SPELLING_COUNT as u32;
+
+/// Of each [`shape`]: the first value, the greatest one, and the first one that fails each test.
+#[derive(Default)]
+pub(super) struct Witnesses {
+    values: Vec<Vec<u8>>,
+    /// Beyond [`MOST_SHAPES`], all new shapes count as one.
+    shapes: BTreeMap<u64, Shape>,
+}
+
+struct Shape {
+    /// The place of its greatest value.
+    greatest: usize,
+    /// A bit for each test that all its values pass.
+    passed: u128,
+}
+
+impl Witnesses {
+    pub(super) fn add(&mut self, value: &[u8]) {
+        let value = if value.len() > VALUE_BYTES { b"a long text" } else { value };
+        let key = Some(shape(value))
+            .filter(|key| self.shapes.len() <= MOST_SHAPES || self.shapes.contains_key(key));
+        let shape = self.shapes.entry(key.unwrap_or(0)).or_insert_with(|| {
+            self.values.push(value.to_vec());
+            Shape { greatest: self.values.len() - 1, passed: (1 << TESTS) - 1 }
+        });
+        if value > &self.values[shape.greatest][..] {
+            value.clone_into(&mut self.values[shape.greatest]);
+        }
+        let (before, mut open) = (shape.passed, shape.passed);
+        while open != 0 {
+            let test = open.trailing_zeros();
+            shape.passed &= !(u128::from(!passes(test, value)) << test);
+            open &= open - 1;
+        }
+        if shape.passed != before {
+            self.values.push(value.to_vec());
+        }
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &[u8]> + Clone {
+        self.values.iter().map(Vec::as_slice)
+    }
+}
+
+/// The tests whose outcome the shape of a value does not tell.
+fn passes(test: u32, value: &[u8]) -> bool {
+    match test {
+        0 => is_address(value),
+        1 => is_uuid(value),
+        spelling => times::has_spelling(value, spelling as usize - 2),
+    }
+}
+
+/// Whether it is a UUID as results write it. Other spellings would come out changed.
+pub(super) fn is_uuid(value: &[u8]) -> bool {
+    let is_usual = value.len() == 36 && !value.iter().any(u8::is_ascii_uppercase);
+    is_usual && uuid::Uuid::try_parse_ascii(value).is_ok()
+}
+
+pub(super) fn is_address(value: &[u8]) -> bool {
+    str::from_utf8(value).is_ok_and(|text| text.trim().parse::<Ipv4Addr>().is_ok())
+}
+
+/// A hash of a value in which all digits are alike, except for a zero in front and the digits of an exponent.
+pub(super) fn shape(value: &[u8]) -> u64 {
+    let (mut is_first, mut is_exponent) = (true, false);
+    value.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+        let is_digit = byte.is_ascii_digit();
+        let counts = !is_digit || is_exponent || (is_first && *byte == b'0');
+        is_first &= !is_digit;
+        is_exponent |= matches!(byte, b'e' | b'E');
+        (hash ^ u64::from(if counts { *byte } else { b'1' })).wrapping_mul(0x0100_0000_01b3)
+    })
+}

@@ -1,0 +1,113 @@
+//! Compiles calls by the entries of the registry.
+
+use cortado_types::{SqlState, Type};
+use sqlparser::ast::{Expr, Function as Call};
+
+use super::{Compiled, Compiler};
+use crate::aggregate::AggregateKind;
+use crate::call::{counted, exactly, plain_arguments};
+use crate::function::Function;
+use crate::program::NodeId;
+use crate::registry::{Form, Scalar, function_names};
+use crate::suggestion::nearest;
+use crate::unit;
+
+/// The functions that rules 1 know, beside the parts of times.
+const OF_RULES_1: &str = "abs coalesce concat date date_diff date_part date_trunc exp greatest least left length ln \
+                          lower ltrim nullif replace right round rtrim sqrt time upper year_half year_month";
+/// Functions whose result would differ between nodes and between attempts.
+const VOLATILE: &str = "now today current_date current_time current_timestamp localtime localtimestamp random uuid \
+    gen_random_uuid";
+
+/// Aggregates of other databases. They are no slips of the pen, so they get no suggestion.
+const UNSUPPORTED: &str =
+    "array_agg corr covar_pop covar_samp group_concat json_agg list mode string_agg";
+
+impl Compiler<'_> {
+    pub(super) fn function(&mut self, call: &Call) -> Compiled {
+        let name = &*call.name.to_string().to_ascii_lowercase();
+        if VOLATILE.split(' ').any(|volatile| volatile == name) {
+            self.program.remarks.code = Some(SqlState::UNSUPPORTED);
+            return Err(format!(
+                "'{name}' is not supported, because a result must be the same whenever it is computed; write the \
+                 value, or pass it as a parameter"
+            ));
+        }
+        let is_known = || !self.is_query() || Scalar::named(name).is_some();
+        let args = plain_arguments(call)
+            .map_err(|why| if is_known() { why } else { self.unknown(name) })?;
+        if unit::part(name).is_none() && !OF_RULES_1.split(' ').any(|known| known == name) {
+            self.newer(name);
+        }
+        match Scalar::named(name) {
+            Some(scalar) => self.scalar(scalar, name, &args),
+            // Parts also have plurals and short names.
+            None if unit::part(name).is_some() => self.extract(name, exactly::<1>(name, &args)?[0]),
+            None if AggregateKind::named(name).is_some() => {
+                Err(format!("'{name}' belongs into 'aggregates'"))
+            }
+            None => Err(self.unknown(name)),
+        }
+    }
+
+    fn scalar(&mut self, scalar: Scalar, name: &str, args: &[&Expr]) -> Compiled {
+        let entry = scalar.entry();
+        let takes = match entry.form {
+            Form::Kernel { takes, .. } => takes,
+            Form::Bound(bind) => return bind(self, name, args),
+            Form::Syntax => {
+                return Err(format!(
+                    "'{name}' has a syntax of its own; see docs/reference/functions.md"
+                ));
+            }
+        };
+        counted(name, args, takes.len() - usize::from(entry.default.is_some()), takes.len())?;
+        let typed = args.iter().zip(takes).map(|(arg, ty)| self.typed_argument(name, arg, *ty));
+        let mut nodes = typed.collect::<Result<Vec<_>, _>>()?;
+        nodes.extend(
+            entry.default.filter(|_| args.len() < takes.len()).map(|text| self.text_literal(text)),
+        );
+        Ok(self.kernel(scalar.name(), &nodes))
+    }
+
+    /// Compiles an argument that must have this type.
+    pub(super) fn typed_argument(&mut self, name: &str, arg: &Expr, wanted: Type) -> Compiled {
+        let node = match wanted {
+            Type::Text => self.text(name, arg)?,
+            Type::Int => self.whole(name, arg)?,
+            Type::Float => self.numeric(name, arg).and_then(|node| self.float(node))?,
+            _ => self.argument(arg, wanted)?,
+        };
+        match self.ty(node) {
+            ty if ty == wanted => Ok(node),
+            ty => Err(format!("'{name}' can't be applied to {ty:#}; expected {wanted:#}")),
+        }
+    }
+
+    /// Calls a kernel of the registry with operands of the types that it takes.
+    pub fn kernel(&mut self, name: &str, operands: &[NodeId]) -> NodeId {
+        let scalar = Scalar::named(name).expect("the registry has it");
+        let Form::Kernel { gives, .. } = scalar.entry().form else {
+            unreachable!("'{name}' is no kernel")
+        };
+        let is_total = operands
+            .last()
+            .is_none_or(|last| (scalar.entry().is_total)(&self.program.nodes[*last].op));
+        self.call(Function::Scalar(scalar), gives, operands, !is_total)
+    }
+
+    fn unknown(&self, name: &str) -> String {
+        if UNSUPPORTED.split(' ').any(|known| known == name) {
+            return format!(
+                "the aggregate '{name}' is not supported; docs/reference/functions.md lists all aggregates"
+            );
+        }
+        let more = self.names.as_ref().map(|names| names.functions()).unwrap_or_default();
+        match nearest(name, function_names().chain(more)) {
+            Some(near) => format!("unknown function '{name}'; did you mean '{near}'?"),
+            None => format!(
+                "unknown function '{name}'; docs/reference/functions.md lists all functions"
+            ),
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! The types that casts and columns name.
+
+use cortado_types::Type;
+use cortado_types::decimal::MAX_DIGITS;
+use serde::{Deserialize, Serialize};
+use sqlparser::ast::{CharacterLength, DataType, ExactNumberInfo};
+
+/// The names that rules 1 know, beside decimals with their digits and their scale.
+const OF_RULES_1: &str = "int,integer,bigint,int8,int64,text,varchar,string,float64,float8,double,double precision,\
+                          bool,boolean,date,timestamp,datetime,time";
+
+/// What the user has said about the type of a table's column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Declared {
+    /// The type is that of the first rows.
+    Nothing,
+    /// The type itself.
+    Type,
+    /// A decimal with at most so many digits.
+    Digits(u8),
+    /// A text with at most so many characters.
+    Length(u32),
+}
+
+impl Declared {
+    /// The type that SQL names, and what else the name says. Whole numbers and floats have 64 bits under any name.
+    pub fn of(name: &DataType) -> Option<(Type, Self)> {
+        let decimal = |digits: u64, scale: i64| {
+            let digits =
+                u8::try_from(digits).ok().filter(|digits| (1..=MAX_DIGITS).contains(digits))?;
+            let scale = u8::try_from(scale).ok().filter(|scale| *scale <= digits)?;
+            Some((Type::Decimal(scale), Self::Digits(digits)))
+        };
+        match name {
+            DataType::Decimal(size) | DataType::Numeric(size) => match *size {
+                ExactNumberInfo::None => Some((Type::Numeric(0), Self::Type)),
+                ExactNumberInfo::Precision(digits) => decimal(digits, 0),
+                ExactNumberInfo::PrecisionAndScale(digits, scale) => decimal(digits, scale),
+            },
+            DataType::Varchar(Some(length)) | DataType::CharacterVarying(Some(length)) => {
+                let CharacterLength::IntegerLength { length, unit: None } = *length else {
+                    return None;
+                };
+                Some((Type::Text, Self::Length(length.try_into().ok()?)))
+            }
+            DataType::HugeInt => decimal(MAX_DIGITS.into(), 0),
+            DataType::Float(_) => Some((Type::Float, Self::Type)),
+            other => Some((Type::named(&other.to_string().to_lowercase())?, Self::Type)),
+        }
+    }
+
+    /// Most digits of a decimal.
+    pub fn digits(self) -> u8 {
+        if let Self::Digits(digits) = self { digits } else { MAX_DIGITS }
+    }
+
+    /// The name of a type, as it was declared.
+    pub fn name(self, ty: Type) -> String {
+        match (self, ty) {
+            (Self::Digits(digits), Type::Decimal(scale)) => format!("decimal({digits}, {scale})"),
+            (Self::Length(length), _) => format!("varchar({length})"),
+            _ => format!("{ty:#}"),
+        }
+    }
+}
+
+/// Whether rules 1 know a name, which is in lower case.
+pub(super) fn is_of_rules_1(name: &str) -> bool {
+    name.contains(',') || OF_RULES_1.split(',').any(|known| known == name)
+}
+
+/// The type of a stream's column, as plans spell it. The times of events are instants.
+pub fn spelling_of(name: &DataType) -> Result<String, String> {
+    match Declared::of(name) {
+        Some((_, Declared::Length(_))) => {
+            Err(format!("the length in {name} is not supported; write text"))
+        }
+        Some((ty, digits @ Declared::Digits(_))) => Ok(digits.name(ty)),
+        Some((Type::LocalTimestamp, _)) => Ok(Type::Timestamp.to_string()),
+        Some((ty, _)) => Ok(ty.to_string()),
+        None => Ok(name.to_string().to_lowercase()),
+    }
+}

@@ -1,0 +1,102 @@
+//! Compiles `at time zone`, which makes a local time of an instant, and an instant of a local time.
+
+use cortado_types::Type;
+use cortado_types::time_format::TimeFormat;
+use cortado_types::wire::Cell;
+use sqlparser::ast::{DataType, Expr, TimezoneInfo, TypedString};
+
+use super::{Compiled, Compiler};
+use crate::function::Function;
+use crate::program::{NodeId, Op};
+use crate::remarks::Correction;
+
+impl Compiler<'_> {
+    pub(super) fn in_zone(&mut self, written: &Expr, zone: &Expr) -> Compiled {
+        self.newer("at time zone");
+        let Some(name) = self.known_text(zone, "time zone")? else {
+            return Ok(self.null(Type::Timestamp));
+        };
+        TimeFormat::Iso.zone(&name)?;
+        let (time, zone) = (self.argument(written, Type::Timestamp)?, self.text_literal(&name));
+        let (function, ty) = match self.ty(time) {
+            Type::LocalTimestamp if self.program.corrects(Correction::LocalTime) => {
+                (Function::FromZone, Type::Timestamp)
+            }
+            Type::Timestamp if self.program.is_corrected() => {
+                (Function::InZone, Type::LocalTimestamp)
+            }
+            Type::Timestamp => return self.in_zone_once(time, zone),
+            ty => {
+                return Err(format!(
+                    "'at time zone' can't be applied to {ty:#}; expected a timestamp"
+                ));
+            }
+        };
+        let warning = self.doubt(written, time, &name);
+        self.program.remarks.warnings.extend(warning);
+        Ok(self.call(function, ty, &[time, zone], true))
+    }
+
+    /// For the language without local times.
+    fn in_zone_once(&mut self, time: NodeId, zone: NodeId) -> Compiled {
+        if matches!(self.program.nodes[time].op, Op::Call(Function::InZone, _)) {
+            return Err("'at time zone' takes a time in UTC, and this is a local one; say it once, and give \
+                        the column a `zone` if its times are local"
+                .to_owned());
+        }
+        // It is not computed now, so that a second `at time zone` finds it.
+        Ok(self.program.add(
+            Op::Call(Function::InZone, [time, zone].into()),
+            self.program.ty(time),
+            true,
+        ))
+    }
+
+    /// A warning, if PostgreSQL's `timestamp` would convert in the other direction.
+    fn doubt(&self, written: &Expr, time: NodeId, zone: &str) -> Option<String> {
+        let is_utc = |name: &[u8]| name.eq_ignore_ascii_case(b"utc");
+        if is_utc(zone.as_bytes()) {
+            return None;
+        }
+        if let Op::Call(Function::InZone, operands) = &self.program.nodes[time].op
+            && matches!(self.program.literal(operands[1]), Some(Cell::Text(name)) if is_utc(name))
+        {
+            return Some(format!(
+                "{written} is a local time, which is now taken for one of '{zone}'; for what the clocks there show, \
+                 leave out AT TIME ZONE 'UTC'"
+            ));
+        }
+        (self.ty(time) == Type::Timestamp && self.lacks_zone(time) && !says_zone(written)).then(|| format!(
+                "{written} is a time in UTC, and AT TIME ZONE gives what the clocks of '{zone}' show then; for the \
+                 instant at which they show this time, cast it to timestamp without time zone (timestamptz ends this \
+                 warning)"
+))
+    }
+
+    /// Whether a timestamp is made of a literal, a text or a date.
+    fn lacks_zone(&self, time: NodeId) -> bool {
+        match &self.program.nodes[time].op {
+            Op::Call(Function::Shift(_) | Function::Truncate(_), operands) => {
+                self.lacks_zone(operands[0])
+            }
+            Op::Number(_)
+            | Op::Call(Function::Midnight | Function::Cast { .. } | Function::ReadTime, _) => true,
+            _ => false,
+        }
+    }
+}
+
+/// Whether the expression says that it is an instant.
+fn says_zone(expr: &Expr) -> bool {
+    match expr {
+        Expr::Nested(inner) | Expr::BinaryOp { left: inner, .. } => says_zone(inner),
+        Expr::Cast { data_type, .. } | Expr::TypedString(TypedString { data_type, .. }) => {
+            matches!(
+                data_type,
+                DataType::Timestamp(_, TimezoneInfo::Tz | TimezoneInfo::WithTimeZone)
+            )
+        }
+        Expr::Function(call) => call.name.to_string().eq_ignore_ascii_case("to_timestamp"),
+        other => matches!(other, Expr::AtTimeZone { .. }),
+    }
+}

@@ -1,0 +1,142 @@
+//! The functions of one row. The compiler, its suggestions and the completion of the prompt read this table, and a
+//! test compares it with `docs/reference/functions.md`.
+
+mod entry;
+
+use cortado_types::Type::{Bool, Date, Float, Int, Text};
+
+pub(crate) use self::entry::Form;
+use self::entry::{Entry, bound, kernel, syntax};
+use crate::call::exactly;
+use crate::function::Side::{Both, End, Start};
+use crate::function::{Function, Rounding};
+use crate::kernels::{dates, numbers, searches, texts};
+use crate::program::{Arithmetic, Op};
+
+/// Each entry begins with the names of its function. A view stores the first one.
+static ENTRIES: &[Entry] = &[
+    // Choices.
+    bound("coalesce", |c, _, args| c.coalesce(args)),
+    bound("ifnull", |c, name, args| c.coalesce(&exactly::<2>(name, args)?)),
+    bound("nullif", |c, name, args| c.null_if(exactly(name, args)?)),
+    bound("if", |c, name, args| c.either(exactly(name, args)?)),
+    bound("greatest", |c, _, args| c.extreme(Function::Greatest, args)),
+    bound("least", |c, _, args| c.extreme(Function::Least, args)),
+    // Numbers.
+    syntax("ceil floor"),
+    bound("abs", |c, name, args| c.absolute(exactly(name, args)?)),
+    bound("sign", |c, name, args| c.sign(exactly(name, args)?)),
+    bound("round", |c, name, args| c.round(name, Rounding::Nearest, args)),
+    bound("trunc", |c, name, args| c.round(name, Rounding::TowardZero, args)),
+    bound("ceiling", |c, name, args| c.round(name, Rounding::Ceiling, &exactly::<1>(name, args)?)),
+    bound("mod", |c, name, args| {
+        exactly(name, args).and_then(|[l, r]| c.calculation(Arithmetic::Remainder, l, r))
+    }),
+    bound("div", |c, name, args| c.quotient(name, exactly(name, args)?)),
+    bound("log", |c, _, args| c.logarithm(args)),
+    kernel("power pow", &[Float, Float], Float, |a, _| Ok(numbers::power(a.take(), a.rows)))
+        .fallible(),
+    kernel("sqrt", &[Float], Float, |a, _| Ok(a.floats(libm::sqrt))).fallible(),
+    kernel("exp", &[Float], Float, |a, _| Ok(a.floats(libm::exp))).fallible(),
+    kernel("ln", &[Float], Float, |a, _| Ok(a.floats(libm::log))).fallible(),
+    kernel("log10", &[Float], Float, |a, _| Ok(a.floats(libm::log10))).fallible(),
+    kernel("log2", &[Float], Float, |a, _| Ok(a.floats(libm::log2))).fallible(),
+    // Texts.
+    syntax("position substr substring trim"),
+    bound("ltrim", |c, name, args| c.trim_call(name, Start, args)),
+    bound("rtrim", |c, name, args| c.trim_call(name, End, args)),
+    bound("btrim", |c, name, args| c.trim_call(name, Both, args)),
+    bound("concat", |c, _, args| c.concat(args)),
+    bound("concat_ws", |c, _, args| c.separated(args)),
+    kernel("upper", &[Text], Text, |a, out| texts::change_case(true, a.one(), a.rows, out)),
+    kernel("lower", &[Text], Text, |a, out| texts::change_case(false, a.one(), a.rows, out)),
+    kernel("length char_length character_length", &[Text], Int, |a, _| {
+        Ok(texts::length(a.one(), a.rows, a.texts))
+    }),
+    kernel("replace", &[Text, Text, Text], Text, |a, out| texts::replace(a.take(), a.rows, out)),
+    kernel("repeat", &[Text, Int], Text, |a, out| texts::repeat(a.take(), a.rows, out)),
+    kernel("reverse", &[Text], Text, |a, out| texts::reverse(a.one(), a.rows, out)),
+    kernel("left", &[Text, Int], Text, |a, _| texts::end_of_text(Start, a.take(), a.rows, a.texts)),
+    kernel("right", &[Text, Int], Text, |a, _| texts::end_of_text(End, a.take(), a.rows, a.texts)),
+    kernel("lpad", &[Text, Int, Text], Text, |a, out| texts::pad(Start, a.take(), a.rows, out))
+        .last_defaults_to(" "),
+    kernel("rpad", &[Text, Int, Text], Text, |a, out| texts::pad(End, a.take(), a.rows, out))
+        .last_defaults_to(" "),
+    // Searches.
+    kernel("strpos instr", &[Text, Text], Int, |a, _| {
+        Ok(searches::position(a.take(), a.rows, a.texts))
+    }),
+    kernel("starts_with", &[Text, Text], Bool, |a, _| {
+        Ok(searches::has(Start, a.take(), a.rows, a.texts))
+    }),
+    kernel("ends_with", &[Text, Text], Bool, |a, _| {
+        Ok(searches::has(End, a.take(), a.rows, a.texts))
+    }),
+    kernel("contains", &[Text, Text], Bool, |a, _| {
+        Ok(searches::has(Both, a.take(), a.rows, a.texts))
+    }),
+    kernel("split_part", &[Text, Text, Int], Text, |a, _| {
+        searches::split_part(a.take(), a.rows, a.texts)
+    })
+    .fallible_unless(|last| matches!(last, Op::Number(part) if *part != 0)),
+    bound("regexp_matches regexp_like", |c, name, args| c.regex_matches(name, args, false)),
+    bound("regexp_full_match", |c, name, args| c.regex_matches(name, args, true)),
+    bound("regexp_extract", |c, name, args| c.regex_extract(name, args)),
+    bound("regexp_replace", |c, name, args| c.regex_replace(name, args)),
+    // Times.
+    syntax("extract"),
+    bound(PARTS, |c, name, args| c.extract(name, exactly::<1>(name, args)?[0])),
+    bound("year_month year_half date time", |c, name, args| c.part(name, exactly(name, args)?)),
+    bound("date_part", |c, name, args| c.named_part(exactly(name, args)?)),
+    bound("date_trunc", |c, _, args| c.truncate(args)),
+    bound("date_diff datediff", |c, name, args| c.difference(exactly(name, args)?)),
+    bound("date_bin time_bucket", |c, name, args| c.bin(name, args)),
+    bound("to_timestamp", |c, name, args| c.seconds_to_timestamp(exactly(name, args)?)),
+    bound("strftime to_char", |c, name, args| c.time_to_text(name, args)),
+    bound("strptime", |c, name, args| c.text_to_time(exactly(name, args)?)),
+    bound("dayname", |c, name, args| c.written(name, exactly::<1>(name, args)?[0], "%A")),
+    bound("monthname", |c, name, args| c.written(name, exactly::<1>(name, args)?[0], "%B")),
+    kernel("make_date", &[Int, Int, Int], Date, |a, _| Ok(dates::make(a.take(), a.rows)))
+        .fallible(),
+];
+
+const PARTS: &str = "year isoyear half quarter month week day dayofweek isodow dayofyear hour minute second \
+                     millisecond microsecond epoch";
+
+/// The names of all functions of one row.
+pub fn function_names() -> impl Iterator<Item = &'static str> {
+    ENTRIES.iter().flat_map(Entry::names)
+}
+
+/// An entry of the registry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Scalar(usize);
+
+impl Scalar {
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        ENTRIES.iter().position(|entry| entry.names().any(|known| known == name)).map(Self)
+    }
+
+    pub(crate) fn name(self) -> &'static str {
+        self.entry().names().next().unwrap_or_default()
+    }
+
+    pub(crate) fn entry(self) -> &'static Entry {
+        &ENTRIES[self.0]
+    }
+}
+
+impl From<Scalar> for String {
+    fn from(scalar: Scalar) -> Self {
+        scalar.name().to_owned()
+    }
+}
+
+impl TryFrom<String> for Scalar {
+    type Error = String;
+
+    fn try_from(name: String) -> Result<Self, String> {
+        Self::named(&name).ok_or_else(|| format!("this release has no function '{name}'"))
+    }
+}

@@ -1,0 +1,68 @@
+//! What the registry says about a function.
+
+use cortado_types::Type;
+use cortado_types::batch::Column;
+use sqlparser::ast::Expr;
+
+use crate::apply::Arguments;
+use crate::arena::{Full, StringArena};
+use crate::compile::{Compiled, Compiler};
+use crate::program::Op;
+
+type Compute = for<'a> fn(&Arguments<'a>, &mut StringArena<'a>) -> Result<Column, Full>;
+/// It gets the name that the call has, and its arguments.
+type Bind = fn(&mut Compiler<'_>, &str, &[&Expr]) -> Compiled;
+
+pub(crate) struct Entry {
+    /// With blanks between them.
+    names: &'static str,
+    pub(crate) form: Form,
+    /// The text that stands for a kernel's last argument, if a call may lack it.
+    pub(crate) default: Option<&'static str>,
+    /// Whether a kernel with this last argument has a value for every row.
+    pub(crate) is_total: fn(&Op) -> bool,
+}
+
+pub(crate) enum Form {
+    /// The types are fixed, and a null argument gives null.
+    Kernel { takes: &'static [Type], gives: Type, compute: Compute },
+    /// The types of the arguments or their constants choose the operations.
+    Bound(Bind),
+    /// The parser has a rule for it, and `compile/syntax.rs` compiles that.
+    Syntax,
+}
+
+pub(super) const fn kernel(
+    names: &'static str,
+    takes: &'static [Type],
+    gives: Type,
+    compute: Compute,
+) -> Entry {
+    Entry { form: Form::Kernel { takes, gives, compute }, ..syntax(names) }
+}
+
+pub(super) const fn bound(names: &'static str, bind: Bind) -> Entry {
+    Entry { form: Form::Bound(bind), ..syntax(names) }
+}
+
+pub(super) const fn syntax(names: &'static str) -> Entry {
+    Entry { names, form: Form::Syntax, default: None, is_total: |_| true }
+}
+
+impl Entry {
+    pub(super) fn names(&self) -> impl Iterator<Item = &'static str> {
+        self.names.split(' ')
+    }
+
+    pub(super) const fn fallible(self) -> Self {
+        self.fallible_unless(|_| false)
+    }
+
+    pub(super) const fn fallible_unless(self, is_total: fn(&Op) -> bool) -> Self {
+        Self { is_total, ..self }
+    }
+
+    pub(super) const fn last_defaults_to(self, text: &'static str) -> Self {
+        Self { default: Some(text), ..self }
+    }
+}

@@ -1,0 +1,48 @@
+//! What the compiler and the binder note about a query, beside its plan.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use cortado_types::SqlState;
+
+#[derive(Clone, Debug, Default)]
+pub struct Remarks {
+    /// What the user may mean otherwise than it is read.
+    pub warnings: BTreeSet<String>,
+    pub corrections: BTreeSet<Correction>,
+    /// The code of the last error, if the kind of its expression does not tell it.
+    pub code: Option<SqlState>,
+}
+
+/// A construct for which [`Language::V1`](cortado_types::Language::V1) can give a wrong result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Correction {
+    Syntax,
+    Quotient,
+    NumericCast,
+    DateCast,
+    LocalTime,
+    Pattern,
+    Order,
+    Case,
+    Assignment,
+}
+
+/// What that language does with the construct.
+impl fmt::Display for Correction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Syntax => {
+                "reads a literal, a comment or the order of operators unlike PostgreSQL"
+            }
+            Self::Quotient => "rounds each quotient to the digits that it shows",
+            Self::NumericCast => "rounds a cast to numeric to 9 fractional digits",
+            Self::DateCast => "takes the date of a text with an offset in UTC",
+            Self::LocalTime => "takes a local time for one in UTC",
+            Self::Pattern => "misreads a pattern of substring or to_char",
+            Self::Order => "ignores a key in parentheses, or the order of a subquery",
+            Self::Case => "prefers a name in capitals to the same name in lower case",
+            Self::Assignment => "rounds inserted numbers to the scale of their columns",
+        })
+    }
+}

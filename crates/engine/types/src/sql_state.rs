@@ -1,0 +1,70 @@
+//! The codes by which programs tell errors apart.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// What stands before the code at the end of a message.
+const TAG: &str = " (SQLSTATE ";
+
+/// A SQLSTATE. The five characters mean what they mean in PostgreSQL.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SqlState([u8; 5]);
+
+impl SqlState {
+    pub const UNSUPPORTED: Self = Self(*b"0A000");
+    pub const UNREACHABLE: Self = Self(*b"08006");
+    pub const CARDINALITY: Self = Self(*b"21000");
+    pub const OUT_OF_RANGE: Self = Self(*b"22003");
+    pub const INVALID_TIME: Self = Self(*b"22007");
+    pub const TIME_OVERFLOW: Self = Self(*b"22008");
+    pub const DIVISION_BY_ZERO: Self = Self(*b"22012");
+    pub const INVALID_ARGUMENT: Self = Self(*b"22023");
+    pub const INVALID_TEXT: Self = Self(*b"22P02");
+    /// A value of a file contradicts the type that was guessed for its column.
+    pub const WRONG_GUESS: Self = Self(*b"22P04");
+    pub const INVALID_STATEMENT: Self = Self(*b"42000");
+    pub const FORBIDDEN: Self = Self(*b"42501");
+    pub const SYNTAX: Self = Self(*b"42601");
+    pub const DUPLICATE_COLUMN: Self = Self(*b"42701");
+    pub const AMBIGUOUS_COLUMN: Self = Self(*b"42702");
+    pub const UNDEFINED_COLUMN: Self = Self(*b"42703");
+    pub const UNDEFINED_OBJECT: Self = Self(*b"42704");
+    pub const GROUPING: Self = Self(*b"42803");
+    pub const TYPE_MISMATCH: Self = Self(*b"42804");
+    pub const CANNOT_CAST: Self = Self(*b"42846");
+    pub const UNDEFINED_FUNCTION: Self = Self(*b"42883");
+    pub const UNDEFINED_TABLE: Self = Self(*b"42P01");
+    pub const UNDEFINED_PARAMETER: Self = Self(*b"42P02");
+    pub const DUPLICATE_TABLE: Self = Self(*b"42P07");
+    pub const DISK_FULL: Self = Self(*b"53100");
+    pub const LIMIT: Self = Self(*b"54000");
+    pub const WRONG_STATE: Self = Self(*b"55000");
+    pub const CANCELLED: Self = Self(*b"57014");
+    pub const JOB_FAILED: Self = Self(*b"58000");
+    pub const IO: Self = Self(*b"58030");
+    pub const DAMAGED: Self = Self(*b"XX001");
+
+    /// A message that ends with this code. A failed job keeps only its message.
+    pub fn tag(self, message: impl fmt::Display) -> String {
+        format!("{message}{TAG}{self})")
+    }
+
+    /// The code that [`SqlState::tag`] gave a message.
+    pub fn of_message(message: &str) -> Option<Self> {
+        let (_, code) = message.strip_suffix(')')?.rsplit_once(TAG)?;
+        code.as_bytes().try_into().ok().map(Self)
+    }
+}
+
+impl fmt::Display for SqlState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.escape_ascii().fmt(f)
+    }
+}
+
+impl fmt::Debug for SqlState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
+    }
+}

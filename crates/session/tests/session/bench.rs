@@ -1,0 +1,73 @@
+//! Runs statements over files that a test writes.
+
+use std::sync::Mutex;
+
+use cortado_session::{
+    Answer, Error, Event, Listener, Observer, Options, Progress, Rows, Script, Session,
+};
+use tempfile::TempDir;
+use tokio::runtime::Runtime;
+
+pub(crate) async fn run(
+    session: &mut Session,
+    sql: &str,
+    listener: &dyn Listener,
+) -> Result<Answer, Error> {
+    let (script, mut answer) = (Script::parse(sql)?, Answer::Unchanged);
+    for at in 0..script.statements().len() {
+        answer = session.execute(&script, at, listener).await?;
+    }
+    Ok(answer)
+}
+
+pub(crate) struct Bench {
+    pub(crate) folder: TempDir,
+    warnings: Mutex<String>,
+}
+
+impl Bench {
+    pub(crate) fn with(files: &[(&str, &str)]) -> Self {
+        let folder = TempDir::new().unwrap();
+        files
+            .iter()
+            .for_each(|(name, text)| std::fs::write(folder.path().join(name), text).unwrap());
+        Self { folder, warnings: Mutex::default() }
+    }
+
+    pub(crate) fn answer(&self, sql: &str) -> Result<Answer, Error> {
+        let mut session =
+            Session::in_process(Options { data: self.folder.path().into(), ..Options::default() });
+        Runtime::new().unwrap().block_on(run(&mut session, sql, self))
+    }
+
+    pub(crate) fn rows(&self, sql: &str) -> Rows {
+        match self.answer(sql) {
+            Ok(Answer::Rows(rows)) => rows,
+            other => panic!("{sql}: {other:?}"),
+        }
+    }
+
+    /// Checks the rows of the last statement, with blanks between them, and a part of the warnings or that there is none.
+    #[track_caller]
+    pub(crate) fn expect(&self, sql: &str, rows: &str, warning: Option<&str>) {
+        assert_eq!(
+            Vec::from_iter(self.rows(sql).csv().unwrap().lines().skip(1)).join(" "),
+            rows,
+            "{sql}"
+        );
+        let said = std::mem::take(&mut *self.warnings.lock().unwrap());
+        assert!(warning.map_or(said.is_empty(), |part| said.contains(part)), "{sql}: {said}");
+    }
+}
+
+impl Observer for Bench {
+    fn note(&self, _: Progress<'_>) {}
+}
+
+impl Listener for Bench {
+    fn tell(&self, event: Event<'_>) {
+        if let Event::Warning(warning) = event {
+            self.warnings.lock().unwrap().push_str(warning);
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! The types of files change no value, whatever the sample has.
+
+use std::process::Command;
+
+use crate::bench::Bench;
+
+/// A file that is too large to be read whole, with one unusual line that no sample has.
+fn large(name: &str, [header, usual, rare]: [&str; 3]) -> Bench {
+    let line = |text: &str| text.replace('…', &"x".repeat(1_000)) + "\n";
+    Bench::with(&[(
+        name,
+        &[header, &line(usual).repeat(90), &line(rare), &line(usual).repeat(4_500)].concat(),
+    )])
+}
+
+#[test]
+fn a_value_outside_of_the_sample_widens_its_column() {
+    for (usual, rare, rows) in [
+        ("3", "2.5", "2.5,3.0"),
+        ("3", "\"1,200.50\"", "3.00,1200.50"),
+        ("3", "007", "007,3"),
+        ("3", "\\N", "3,3"),
+        ("2024-01-31", "2/28/2024", "2024-01-31,2024-02-28"),
+        ("01/02/2024", "13/01/2024", "2024-01-13,2024-02-01"),
+        ("0.30000000000000004", "1", "0.30000000000000004,1.00000000000000000"),
+    ] {
+        let bench = large("a.csv", ["v,note\n", &format!("{usual},…"), &format!("{rare},…")]);
+        bench.expect(
+            "CREATE TABLE t AS SELECT v FROM 'a.csv'; SELECT min(v), max(v) FROM t",
+            rows,
+            None,
+        );
+    }
+}
+
+#[test]
+fn a_column_that_is_empty_in_the_sample_has_the_type_of_its_values() {
+    let bench = large("a.csv", ["v,note\n", ",…", "9.50,…\n120.00,…"]);
+    bench.expect("SELECT max(v) FROM 'a.csv'", "120.00", None);
+    bench.expect("SELECT sum(v) FROM 'a.csv'", "129.50", None);
+}
+
+#[test]
+fn a_key_outside_of_the_sample_is_a_column() {
+    let bench = large("a.ndjson", ["", r#"{"id":1,"note":"…"}"#, r#"{"id":2,"refund":{"sum":5}}"#]);
+    bench.expect("SELECT * FROM 'a.ndjson' WHERE id = 2", "2,,5", None);
+    bench.expect("SELECT sum(refund.sum), sum(a.refund.sum) FROM 'a.ndjson'", "5,5", None);
+}
+
+#[test]
+fn a_column_without_values_takes_any_type() {
+    let bench = Bench::with(&[
+        ("a.csv", "price,off\n3,\n2,\n"),
+        ("b.csv", "price,off\n"),
+        ("c.ndjson", r#"{"t":""}"#),
+    ]);
+    bench.expect(
+        "SELECT sum(price - coalesce(off, 0)), max(upper(off)) FROM (FROM 'a.csv')",
+        "5,",
+        None,
+    );
+    bench.expect("SELECT off, sum(price) FROM 'a.csv' GROUP BY ALL", ",5", None);
+    bench.expect("SELECT off, sum(price) FROM 'b.csv' GROUP BY ALL", "", None);
+    bench.expect("SELECT count(t) FROM 'c.ndjson'", "1", None);
+}
+
+#[test]
+fn a_table_keeps_the_values_of_later_files() {
+    let bench = Bench::with(&[
+        ("a.csv", "k,v\na,1.5\n"),
+        ("b.csv", "k,v\nb,3.10\nc,0.04\nd,4\n"),
+        ("c.csv", "v,k\nx,y\n"),
+    ]);
+    bench.expect(
+        "CREATE TABLE t AS FROM 'a.csv'; INSERT INTO t FROM 'b.csv'; SELECT sum(v) FROM t",
+        "8.64",
+        Some("scale"),
+    );
+    let insert =
+        |query| format!("CREATE TABLE t (k text, v text); INSERT INTO t {query}; SELECT v FROM t");
+    bench.expect(&insert("FROM 'b.csv'"), "0.04 3.10 4", None);
+    bench.expect(&insert("SELECT DISTINCT k, v FROM 'b.csv'"), "0.04 3.10 4", None);
+    bench.expect(&insert("SELECT * FROM 'b.csv' WHERE v > 3.5"), "4.00", Some("--types 'v=text'"));
+    bench.expect(&insert("FROM 'c.csv'"), "y", Some("'v' goes into the column 'k'"));
+}
+
+#[test]
+fn small_files_are_read_as_they_are_meant() {
+    for (text, list, rows, warning) in [
+        ("k,v\ra,1\rb,2\n", "sum(v)", "3", None),
+        ("[\n {\"v\": 2},\n {\"v\":\n 4}\n]\n", "sum(v)", "6", None),
+        ("k,v\nNULL,9.50\nb,NULL\n", "count(k), count(v), sum(v)", "2,1,9.50", None),
+        ("v\nw\n\nx\n", "count(*)", "2", Some("blank lines")),
+        (
+            "a,b\n0.30000000000000004,0.010000000000000002\n120.5,40\n",
+            "round(sum(a * b), 3)",
+            "4820.003",
+            None,
+        ),
+        ("k,v\na,13/01/2024\nb,01/14/2024\n", "min(v)", "01/14/2024", Some("several spellings")),
+    ] {
+        Bench::with(&[("a", text)]).expect(&format!("SELECT {list} FROM 'a'"), rows, warning);
+    }
+}
+
+#[test]
+fn the_types_of_workbooks_and_of_parquet_count() {
+    let (bench, data) =
+        (Bench::with(&[]), concat!(env!("CARGO_MANIFEST_DIR"), "/../dataset/tests/data"));
+    bench.expect(
+        &format!("SELECT section FROM '{data}/sections.xlsx'"),
+        "1.1 1.10",
+        Some("as the workbook says"),
+    );
+    bench.expect(
+        &format!("SELECT sum(done) FROM '{data}/sections.xlsx'"),
+        "57",
+        Some("7% is read as 7"),
+    );
+    bench.expect(
+        &format!("SELECT count(*), sum(v) FROM '{data}/nan.parquet'"),
+        "2,1.5",
+        Some("NaN"),
+    );
+}
+
+#[test]
+fn all_statements_of_a_session_can_read_a_pipe() {
+    let bench = Bench::with(&[]);
+    let pipe = bench.folder.path().join("rows");
+    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    let writer = std::thread::spawn(|| std::fs::write(pipe, "k,v\na,1\nb,2\n").unwrap());
+    bench.expect("DESCRIBE 'rows'; SELECT sum(v) FROM 'rows'", "3", None);
+    writer.join().unwrap();
+}
