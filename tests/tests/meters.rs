@@ -11,4 +11,5 @@ mod outputs;
 mod queries;
 mod replays;
 mod retention;
+mod values;
 mod warnings;

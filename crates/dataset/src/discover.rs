@@ -4,6 +4,7 @@
 //! Invariant: a guessed type holds every value that was seen, unchanged. In doubt a column is text.
 
 mod columns;
+mod depth;
 mod excerpt;
 mod given;
 mod guess;
@@ -23,6 +24,7 @@ use cortado_protocol::job::FileSpec;
 use serde::{Deserialize, Serialize};
 
 use self::columns::{Columns, Contents};
+pub use self::depth::Depth;
 use self::given::Given;
 use self::guess::Guess;
 use crate::Error;
@@ -44,18 +46,6 @@ pub struct Discovered {
     /// Whether some rows were not seen. These may have other keys, or values that contradict a type.
     #[serde(default)]
     pub is_sample: bool,
-}
-
-/// How much of the files is read for their types.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Depth {
-    /// Pieces of large files, unless they leave a doubt.
-    #[default]
-    Sample,
-    /// Every row.
-    AllRows,
-    /// Every row, after a job has failed with a value. Then NaN in Parquet is null.
-    AfterMisfit,
 }
 
 /// How files are looked at.
@@ -128,6 +118,10 @@ fn complete(
         Err(error) if contents.is_whole => return Err(error),
         _ => return complete(root, described, types, Survey { depth: Depth::AllRows, ..survey }),
     }
+    let local = types.iter().filter(|(_, ty)| ty.to_lowercase().contains("without"));
+    found.warnings.extend(local.map(|(name, ty)| {
+        format!("'{name}' is read as instants in UTC; for local times, cast it to {ty}")
+    }));
     described.rows = contents.rows;
     // What was found includes what was said about the same key.
     described.options.extend(found.keys.drain(..).map(|(key, value)| (key.to_owned(), value)));

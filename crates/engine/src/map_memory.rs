@@ -2,7 +2,7 @@
 
 use cortado_expr::{Aggregate, State};
 use cortado_types::Type;
-use cortado_types::numeric::Sum;
+use cortado_types::numeric::sum::Sum;
 
 use crate::plan::{Plan, Shape};
 

@@ -12,10 +12,11 @@ pub use cortado_formats::schema::FileTable;
 pub use cortado_logical::{
     Load, Loaded, Misfit, StoredColumn, StoredTable, StreamCut, StreamTable, ViewTable,
 };
-pub use cortado_sql::binder::function_names;
+
 pub use cortado_sql::{
     Catalog, NewStream, NewView, Parameter, Place, Query, RESULT_FILE, Setting, SqlError,
-    Statement, StreamChange, StreamColumn, TABLE_FILE, Target, Unprepared, Work, parse,
+    Statement, StreamChange, StreamColumn, TABLE_FILE, Target, Unprepared, Work, function_names,
+    parse,
 };
 pub use cortado_types::{Language, SqlState};
 

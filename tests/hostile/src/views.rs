@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use bytes::Bytes;
-use cortado_engine::sql::{Catalog, Query, StreamTable};
+use cortado_engine::sql::{Catalog, Language, Query, StreamTable};
 use cortado_engine::view::{Draft, View};
 use cortado_engine::{Budget, MemoryScratch};
 use cortado_protocol::frame::{from_postcard, to_postcard};
@@ -120,7 +120,8 @@ pub(crate) fn stream() -> (String, StreamTable) {
 }
 
 fn definition() -> Bytes {
-    let catalog = Catalog { streams: [stream()].into(), ..Catalog::default() };
+    let catalog =
+        Catalog { streams: [stream()].into(), language: Language::V1, ..Catalog::default() };
     Draft::new(&Query::new(QUERY), &catalog).unwrap().define(Vec::<&[u8]>::new()).unwrap()
 }
 

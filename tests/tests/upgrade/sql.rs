@@ -68,13 +68,18 @@ pub(super) fn loads_and_a_query_go_on_and_tables_change(cluster: &Released) {
         "INSERT INTO no_rows VALUES (4); CREATE TABLE dropped AS SELECT 2 AS n; DROP TABLE kinds;
          DROP TABLE again; CREATE TABLE again AS SELECT 3 AS n",
     );
+    cluster
+        .cortado(&["sql", "INSERT INTO prices VALUES ('tiny', 0.0000004)"])
+        .run()
+        .exits(0, &["were rounded"]);
+    alice("INSERT INTO offers VALUES ('finer', 0.005)").exits(0, &["keeps the further digits"]);
     also_after_a_restart(cluster, || {
         assert_answers(cluster, "resumed");
         let all =
             "SELECT n FROM dropped UNION ALL SELECT n FROM again UNION ALL SELECT n FROM no_rows";
         assert_eq!(csv(cluster, all), "n\n2\n3\n4\n");
         cluster.cortado(&["sql", "SELECT * FROM kinds"]).run().exits(2, &["kinds"]);
-        assert_eq!(alice("SELECT sum(price) AS sum FROM offers").ok().stdout, "sum\n9.00\n");
+        assert_eq!(alice("SELECT sum(price) AS sum FROM offers").ok().stdout, "sum\n9.005\n");
         alice("SELECT * FROM sales").exits(2, &["sales"]);
     });
 }

@@ -167,7 +167,8 @@ mod tests {
         for (text, start, expected) in [
             ("sel", 0, &["seller", "select"][..]),
             ("SELECT t.ne", 9, &["\"Net Amount\""]),
-            ("SELECT 1 QU", 9, &["QUALIFY"]),
+            ("SELECT 1 QUAL", 9, &["QUALIFY"]),
+            ("SELECT split", 7, &["split_part"]),
             ("FROM 'sal", 6, &["sales/", "salt.csv'"]),
             ("FROM 'sales/", 12, &["may.csv'"]),
             ("FROM ", 5, &[]),

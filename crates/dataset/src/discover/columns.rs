@@ -9,7 +9,7 @@ use percent_encoding::percent_decode_str;
 use super::witnesses::Witnesses;
 
 /// What databases export for null. Among values that are no texts, these have no other meaning.
-const MARKERS: [&str; 4] = ["NULL", "Null", "null", "\\N"];
+pub(super) const MARKERS: [&str; 4] = ["NULL", "Null", "null", "\\N"];
 /// What Hive and Spark write in the name of a folder for null.
 const NULL_FOLDER: &str = "__HIVE_DEFAULT_PARTITION__";
 

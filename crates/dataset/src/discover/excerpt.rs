@@ -7,7 +7,7 @@ use std::path::Path;
 use cortado_engine::TableSchema;
 use cortado_protocol::limits::RECORD_BYTES;
 
-use super::Depth;
+use super::depth::Depth;
 use crate::Error;
 use crate::ndjson::LINE_BYTES;
 use crate::source::{SAMPLE_BYTES, Source};

@@ -54,8 +54,8 @@ pub(super) fn types(
     }
     let is_said = has_separators(table);
     let spelling = spelling(table, &reader, &numbers, found);
-    if !is_said && spelling.is_some_and(|(_, thousands)| thousands == Some('.')) {
-        found.warnings.extend(doubtful_thousands(columns, &numbers));
+    if let Some(spelling) = spelling.filter(|_| !is_said) {
+        found.warnings.extend(borrowed_separators((table, spelling), columns, &numbers));
     }
     let said = std::mem::take(&mut table.files.units);
     let mut chooser = Chooser {
@@ -109,19 +109,27 @@ fn has_separators(table: &TableSchema) -> bool {
     table.files.decimal_separator.is_some() || table.files.thousands_separator.is_some()
 }
 
-/// The warning if points are taken for thousands without any decimal comma. A column of versions can cause that.
-fn doubtful_thousands(columns: &[Column], numbers: &[Option<Numbers<'_>>]) -> Option<String> {
-    if numbers.iter().flatten().any(|of| of.examples.concat().contains(&b',')) {
-        return None;
-    }
-    let (name, value) = columns
-        .iter()
-        .zip(numbers)
-        .find_map(|(column, of)| Some((&column.name, of.as_ref()?.in_doubt()?)))?;
+/// The warning if other columns give a column separators that are unusual beside the delimiter. Versions and lists can
+/// cause that.
+fn borrowed_separators(
+    (table, (point, _)): (&TableSchema, Spelling),
+    columns: &[Column],
+    numbers: &[Option<Numbers<'_>>],
+) -> Option<String> {
+    let has_semicolons = table.files.dialect().delimiter == b';';
+    let has_commas = numbers.iter().flatten().any(|of| of.examples.concat().contains(&b','));
+    let is_unusual = |value: &&[u8]| match point {
+        b',' => !(has_semicolons && has_commas),
+        _ => has_semicolons && value.contains(&b','),
+    };
+    let (name, value) = columns.iter().zip(numbers).find_map(|(column, of)| {
+        Some((&column.name, of.as_ref()?.in_doubt().filter(is_unusual)?))
+    })?;
     Some(format!(
-        "column '{name}' has {}, whose point is read as thousands; say --read \
+        "column '{name}' has {}, which is read with {} because of other columns; say --read \
          decimal_separator=. or --read decimal_separator=,",
-        String::from_utf8_lossy(value)
+        String::from_utf8_lossy(value),
+        if value.contains(&point) { "decimals" } else { "thousands" }
     ))
 }
 
@@ -291,9 +299,6 @@ impl Chooser<'_> {
 
     /// Fails with the reason why the column stays text, if the user may not expect that.
     fn of_others(&mut self, column: &Column) -> Result<Choice, String> {
-        let is_bool = |value: &[u8]| {
-            value.eq_ignore_ascii_case(b"true") || value.eq_ignore_ascii_case(b"false")
-        };
         if column.values().next().is_none() {
             Ok(Type::Text.into())
         } else if column.values().all(is_bool) && !column.is_quoted {
@@ -344,6 +349,9 @@ impl Chooser<'_> {
             }
         }
         words.remove("");
+        if words.iter().any(|word| is_bool(word.as_bytes())) {
+            return None;
+        }
         let others = column.values().filter(is_value).map(<[u8]>::trim_ascii);
         others.clone().next()?;
         let what = match Numbers::of(others.clone(), self.reader, (None, &spelling)) {
@@ -396,6 +404,10 @@ impl Chooser<'_> {
             }
         })
     }
+}
+
+fn is_bool(value: &[u8]) -> bool {
+    value.eq_ignore_ascii_case(b"true") || value.eq_ignore_ascii_case(b"false")
 }
 
 /// Says how some words become null. Empty fields stay null with it.

@@ -11,8 +11,8 @@ use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::Depth;
 use super::columns::{Column, Columns, Contents};
+use super::depth::Depth;
 use super::excerpt::{self, Counted, Piece};
 use crate::Error;
 use crate::sniff::sample::Findings;

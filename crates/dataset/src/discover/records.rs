@@ -9,8 +9,8 @@ use cortado_engine::csv::{ROW_END, Records};
 use cortado_engine::{TableSchema, unit};
 use cortado_protocol::job::FileSpec;
 
-use super::Depth;
-use super::columns::{Columns, Contents};
+use super::columns::{Columns, Contents, MARKERS};
+use super::depth::Depth;
 use super::excerpt::{self, Counted, Piece};
 use super::times;
 use crate::sniff::Look;
@@ -201,8 +201,11 @@ fn begins_with_data(table: &TableSchema, sample: &Sample) -> Option<bool> {
         let own = Looks::of(value)?;
         let below: Vec<_> = others.iter().filter_map(|record| Looks::of(&record[field])).collect();
         match own {
+            _ if is_mailbox(value) && others.iter().any(|of| is_mailbox(&of[field])) => Some(true),
             _ if below.contains(&Looks::Word) => None,
-            Looks::Word => (!below.is_empty()).then_some(false),
+            Looks::Word => {
+                (!below.is_empty()).then(|| MARKERS.iter().any(|null| null.as_bytes() == &**value))
+            }
             Looks::Period if !below.contains(&own) => None,
             Looks::Amount => (!below.is_empty()).then(|| below.contains(&own)),
             Looks::Number if below.contains(&Looks::Amount) && !below.contains(&own) => None,
@@ -211,4 +214,9 @@ fn begins_with_data(table: &TableSchema, sample: &Sample) -> Option<bool> {
         }
     });
     verdicts.reduce(|one, other| one && other)
+}
+
+fn is_mailbox(value: &[u8]) -> bool {
+    let parts = Vec::from_iter(value.trim_ascii().split(|byte| *byte == b'@'));
+    matches!(parts[..], [[_, ..], domain] if domain.contains(&b'.') && !domain.contains(&b' '))
 }

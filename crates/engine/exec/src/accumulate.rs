@@ -364,7 +364,7 @@ impl Accumulator {
                 States::NumericSums(all) if matches!(self.output, Type::Quotient(_)) => {
                     numeric(all.sums[group].mean(1), buffer)
                 }
-                States::NumericSums(all) => numeric(all.sums[group].exact(), buffer),
+                States::NumericSums(all) => numeric(all.sums[group].total(), buffer),
                 States::Nothing | States::Moments(_) | States::Distinct(_) => None,
             },
             Outcome::Mean => match &self.states {

@@ -1,41 +1,16 @@
 //! Computes a function over whole columns.
 
 use cortado_types::Type;
-use cortado_types::batch::{Column, Texts};
+use cortado_types::batch::Column;
 
 use crate::arena::{Full, StringArena};
-use crate::floats;
+use crate::arguments::Arguments;
 use crate::function::{Function, RegexUse};
 use crate::kernels::{
-    Operand, casts, choices, conditions, dates, numbers, numerics, searches, texts, times,
+    casts, choices, conditions, dates, numbers, numerics, searches, texts, times,
 };
-use crate::matcher::Matcher;
-use crate::registry::Form;
-
-/// The operands of a function, and their types.
-pub(super) struct Arguments<'a> {
-    pub(super) operands: Vec<Operand<'a>>,
-    pub(super) types: Vec<Type>,
-    pub(super) rows: usize,
-    pub(super) texts: Texts<'a>,
-    pub(super) matcher: Option<&'a Matcher>,
-}
 
 impl<'a> Arguments<'a> {
-    /// The first operands; the compiler gives each function as many as it takes.
-    pub(super) fn take<const N: usize>(&self) -> [Operand<'a>; N] {
-        *self.operands.first_chunk().expect("the compiler has counted them")
-    }
-
-    pub(super) fn one(&self) -> Operand<'a> {
-        self.take::<1>()[0]
-    }
-
-    /// Applies a function to floats. Take it from `libm`: those of operating systems differ in the last bit.
-    pub(super) fn floats(&self, f: fn(f64) -> f64) -> Column {
-        floats::zip(self.one(), self.one(), self.rows, |value, _| f(value))
-    }
-
     /// A column of values of type `ty`.
     pub(super) fn apply(
         &self,
@@ -47,10 +22,7 @@ impl<'a> Arguments<'a> {
 
         let has_numerics = ty.is_numeric() || self.types[0].is_numeric();
         Ok(match function {
-            Function::Scalar(scalar) => match scalar.entry().form {
-                Form::Kernel { compute, .. } => compute(self, arena)?,
-                Form::Bound(_) | Form::Syntax => unreachable!("only kernels are called"),
-            },
+            Function::Scalar(scalar) => scalar.compute()(self, arena)?,
             Function::Relabel => self.one().to_column(rows),
             Function::Sign if has_numerics => numerics::sign(self),
             Function::Absolute if has_numerics => numerics::absolute(self, arena)?,

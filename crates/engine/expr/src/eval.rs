@@ -3,8 +3,8 @@
 use cortado_types::batch::{Batch, Column, NULL, Span, Texts, Values};
 use cortado_types::{Type, instant};
 
-use crate::apply::Arguments;
 use crate::arena::{Full, StringArena};
+use crate::arguments::Arguments;
 use crate::floats;
 
 use crate::kernels::{self, Operand, arithmetic, choices, conditions, dates, numerics};

@@ -4,7 +4,10 @@
 pub(crate) use cortado_types::number::Rounding;
 use serde::{Deserialize, Serialize};
 
-use crate::registry::Scalar;
+/// An entry of the registry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Scalar(pub(crate) usize);
 
 /// A function of its operands, which the compiler has given the types that it takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -10,6 +10,7 @@
 mod aggregate;
 mod apply;
 mod arena;
+mod arguments;
 mod call;
 mod case;
 mod compile;

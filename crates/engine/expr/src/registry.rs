@@ -6,10 +6,10 @@ mod entry;
 use cortado_types::Type::{Bool, Date, Float, Int, Text};
 
 pub(crate) use self::entry::Form;
-use self::entry::{Entry, bound, kernel, syntax};
+use self::entry::{Compute, Entry, bound, kernel, syntax};
 use crate::call::exactly;
 use crate::function::Side::{Both, End, Start};
-use crate::function::{Function, Rounding};
+use crate::function::{Function, Rounding, Scalar};
 use crate::kernels::{dates, numbers, searches, texts};
 use crate::program::{Arithmetic, Op};
 
@@ -108,11 +108,6 @@ pub fn function_names() -> impl Iterator<Item = &'static str> {
     ENTRIES.iter().flat_map(Entry::names)
 }
 
-/// An entry of the registry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct Scalar(usize);
-
 impl Scalar {
     pub(crate) fn named(name: &str) -> Option<Self> {
         ENTRIES.iter().position(|entry| entry.names().any(|known| known == name)).map(Self)
@@ -124,6 +119,13 @@ impl Scalar {
 
     pub(crate) fn entry(self) -> &'static Entry {
         &ENTRIES[self.0]
+    }
+
+    pub(crate) fn compute(self) -> Compute {
+        let Form::Kernel { compute, .. } = self.entry().form else {
+            unreachable!("only kernels are called")
+        };
+        compute
     }
 }
 

@@ -1,6 +1,6 @@
 //! What the compiler and the binder note about a query, beside its plan.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use cortado_types::SqlState;
@@ -12,6 +12,8 @@ pub struct Remarks {
     pub corrections: BTreeSet<Correction>,
     /// The code of the last error, if the kind of its expression does not tell it.
     pub code: Option<SqlState>,
+    /// By column, the node that computes its timestamps.
+    pub times: BTreeMap<usize, usize>,
 }
 
 /// A construct for which [`Language::V1`](cortado_types::Language::V1) can give a wrong result.

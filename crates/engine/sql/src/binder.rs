@@ -8,6 +8,7 @@ mod assignment;
 mod call;
 mod error;
 mod expression;
+mod findings;
 mod frame;
 mod from;
 mod grouping;
@@ -23,18 +24,18 @@ mod scope;
 mod select;
 mod sets;
 mod subquery;
-mod window;
+pub(crate) mod window;
 mod windowing;
 
 use std::collections::BTreeSet;
 
 use cortado_expr::{Correction, fuel};
-use cortado_logical::{ColumnId, Logical, Misfit, Output, StoredColumn};
+use cortado_logical::{ColumnId, Logical, Output};
 use cortado_types::{Language, SqlState, Type};
 use sqlparser::tokenizer::Span;
 
 use self::error::{Binding, coded, wrong};
-pub use self::origins::Retyped;
+pub use self::findings::{Findings, Retyped};
 use self::scope::{Env, Read, Rows};
 use crate::{Catalog, Query, Unprepared, Work, syntax};
 
@@ -50,19 +51,6 @@ const SELECTS: usize = 1_024;
 const DEPTH: usize = 64;
 /// Most columns of a query.
 const COLUMNS: usize = 1_024;
-
-/// What the binder finds beside the plan.
-#[derive(Debug, Default)]
-pub struct Findings {
-    /// Whether a query takes all columns of something, whichever those are.
-    pub has_wildcard: bool,
-    /// The columns of the table that gets the rows.
-    pub columns: Vec<StoredColumn>,
-    /// Behind these columns, a load has a truth value for each of these: whether the row does not fit that column.
-    pub checks: Vec<(usize, Misfit)>,
-    /// The columns of files that are better read with the types of that table.
-    pub retyped: Vec<Retyped>,
-}
 
 /// Makes the logical plan of a job. Call it within [`cortado_expr::fuel::run`].
 pub fn bind(work: &Work, catalog: &Catalog) -> Result<(Logical, Findings), Unprepared> {
@@ -92,11 +80,6 @@ pub fn corrections(work: &Work, catalog: &Catalog) -> BTreeSet<Correction> {
     let mut all = binder.plan.scalars.program.remarks.corrections;
     all.extend(differs.then_some(Correction::Syntax));
     all
-}
-
-/// The names of all functions, with aggregates and window functions.
-pub fn function_names() -> impl Iterator<Item = &'static str> {
-    cortado_expr::function_names().chain(expression::Block::function_names())
 }
 
 /// What all queries of a job share.

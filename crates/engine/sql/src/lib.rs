@@ -14,6 +14,7 @@ mod statement;
 pub mod syntax;
 mod tokens;
 
+pub use self::binder::window::function_names;
 pub use self::catalog::{Catalog, Parameter, RESULT_FILE, TABLE_FILE};
 pub use self::definitions::{NewStream, NewView, Setting, StreamChange, StreamColumn};
 pub use self::error::{Place, SqlError, Unprepared};

@@ -41,6 +41,9 @@ pub(crate) struct Compiled {
     pub(super) dataflow: Dataflow,
 }
 
+/// A compiled plan, and the tables whose files it reads.
+pub(super) type Planned = (Compiled, Vec<TableSchema>);
+
 /// A result file of a plan.
 #[derive(Debug)]
 pub(crate) struct ResultFile {

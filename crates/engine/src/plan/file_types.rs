@@ -6,58 +6,97 @@ use cortado_sql::binder::Retyped;
 use cortado_sql::{Catalog, Unprepared};
 use cortado_types::{SqlState, Type};
 
-use super::sql::Planned;
+use super::compiled::Planned;
 
 type Outcome = Result<(Planned, Catalog), Unprepared>;
 
-pub(super) fn settle(catalog: &Catalog, plan: impl Fn(&Catalog) -> Outcome) -> Outcome {
+pub(super) fn settle(catalog: &Catalog, plan: &impl Fn(&Catalog) -> Outcome) -> Outcome {
     let outcome = plan(catalog);
     let mut sampled =
         catalog.files.iter().filter(|(pattern, _)| catalog.sampled.contains(*pattern));
     if let Some((pattern, _)) = sampled.find(|(_, files)| needs_all_rows(files, &outcome)) {
         return Err(Unprepared::NeedsAllRows(pattern.clone()));
     }
+    if let Err(Unprepared::Wrong(_)) = outcome
+        && let Some(as_texts) = with_irregular_texts(catalog)
+    {
+        return match settle(&as_texts, plan) {
+            Err(Unprepared::Wrong(_)) => outcome,
+            other => other,
+        };
+    }
     let (mut planned, mut named) = outcome?;
     let retyped = std::mem::take(&mut planned.0.found.retyped).into_iter();
-    let (mut kept, free): (Vec<_>, Vec<_>) = retyped
-        .filter(|of| !has_format(&catalog.files[&of.pattern], Format::Parquet))
-        .partition(|of| of.is_used);
+    let (mut kept, free): (Vec<_>, Vec<_>) =
+        retyped.filter(|of| can_retype(&catalog.files[&of.pattern], of)).partition(|of| of.is_used);
     if !free.is_empty() {
         match plan(&with_types(catalog, &free)) {
             Ok(better) => (planned, named) = better,
             Err(_) => kept.extend(free),
         }
     }
-    planned.0.warnings.extend(kept.iter().map(|Retyped { pattern, column, ty, .. }| {
-let name = &catalog.files[pattern].columns[*column].0;
-format!(
-            "'{pattern}': the query needs the guessed type of the column '{name}', so the table may get other \
-             characters than the files have; say --types '{name}={ty}', and cast where the query calculates"
-)}));
+    planned.0.warnings.extend(kept.iter().map(|of| warning(catalog, of)));
     Ok((planned, named))
+}
+
+fn warning(catalog: &Catalog, Retyped { pattern, column, ty, .. }: &Retyped) -> String {
+    let name = &catalog.files[pattern].columns[*column].0;
+    let (effect, ty) = match ty {
+        Type::LocalTimestamp => ("gets any time with an offset as in UTC", Type::Text),
+        _ => ("may get other characters than the files have", *ty),
+    };
+    format!(
+        "'{pattern}': the query needs the guessed type of the column '{name}', so the table {effect}; say --types \
+         '{name}={ty}', and cast where the query calculates"
+    )
+}
+
+/// Parquet has no characters, and a cast reads only the times of ISO 8601.
+fn can_retype(files: &FileTable, of: &Retyped) -> bool {
+    let has = |key| files.columns[of.column].1.get(key).is_some();
+    !has_format(files, Format::Parquet)
+        && !(of.ty == Type::LocalTimestamp && (has("format") || has("zone")))
+}
+
+/// The catalog for a query that deals with words for null, or with several spellings of times, by itself.
+fn with_irregular_texts(catalog: &Catalog) -> Option<Catalog> {
+    let is_irregular = |ty: &toml::Value| {
+        ty.get("null").is_some() || ty.get("format").is_some_and(toml::Value::is_array)
+    };
+    let mut texts = Vec::new();
+    for (pattern, files) in &catalog.files {
+        let columns = (0..files.columns.len()).filter(|at| is_irregular(&files.columns[*at].1));
+        let as_text =
+            |column| Retyped { pattern: pattern.clone(), column, ty: Type::Text, is_used: false };
+        texts.extend(columns.map(as_text).filter(|of| can_retype(files, of)));
+    }
+    (!texts.is_empty()).then(|| with_types(catalog, &texts))
 }
 
 /// Whether the outcome may be due to what the sample lacks: a key of JSON, or any value of a column.
 fn needs_all_rows(files: &FileTable, outcome: &Outcome) -> bool {
     let may_have_more = has_format(files, Format::Ndjson);
-    let is_unseen = |ty: &toml::Value| {
-        ty.get("guessed").is_some() && ty.get("type").and_then(toml::Value::as_str) == Some("text?")
-    };
     match outcome {
         Ok(((compiled, tables), _)) => {
             let mut needed = tables
                 .iter()
                 .filter(|table| table.pattern == files.pattern)
                 .flat_map(|table| &table.columns);
-            (may_have_more && compiled.found.has_wildcard)
+            let found = &compiled.found;
+            (may_have_more && (found.has_wildcard || found.has_open_name))
+                || found.retyped.iter().any(|of| of.ty == Type::LocalTimestamp)
                 || needed.any(|column| column.is_guessed && column.ty.ty == Type::Text)
         }
         Err(Unprepared::Wrong(error)) => match error.code {
             SqlState::UNDEFINED_COLUMN | SqlState::UNDEFINED_TABLE | SqlState::SYNTAX => {
                 may_have_more
             }
-            SqlState::UNDEFINED_FUNCTION | SqlState::TYPE_MISMATCH => {
-                files.columns.iter().any(|(_, ty)| is_unseen(ty))
+            SqlState::UNDEFINED_FUNCTION
+            | SqlState::TYPE_MISMATCH
+            | SqlState::CANNOT_CAST
+            | SqlState::INVALID_TEXT
+            | SqlState::INVALID_TIME => {
+                files.columns.iter().any(|(_, ty)| ty.get("guessed").is_some())
             }
             _ => false,
         },
@@ -74,7 +113,9 @@ fn with_types(catalog: &Catalog, retyped: &[Retyped]) -> Catalog {
     for Retyped { pattern, column, ty, .. } in retyped {
         let Some(files) = catalog.files.get_mut(pattern) else { continue };
         let described = &mut files.columns[*column].1;
-        let mut keys = described.as_table().filter(|_| ty.is_number()).cloned().unwrap_or_default();
+        let mut keys =
+            described.as_table().filter(|_| *ty != Type::Text).cloned().unwrap_or_default();
+        let ty = if ty.is_number() { *ty } else { Type::Text };
         keys.insert("type".to_owned(), format!("{ty}?").into());
         *described = keys.into();
     }

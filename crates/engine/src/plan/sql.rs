@@ -2,7 +2,7 @@
 
 use cortado_expr::fuel::{self, Budget};
 use cortado_expr::{Aggregate, AggregateKind};
-use cortado_formats::schema::TableSchema;
+
 use cortado_logical::{Logical, Output, Relation, SortKey, Table, Upload};
 use cortado_sql::binder::{bind, corrections};
 use cortado_sql::optimizer::optimize;
@@ -10,7 +10,7 @@ use cortado_sql::{Catalog, RESULT_FILE, SqlError, Unprepared, Work};
 use cortado_types::{Language, Type};
 use serde::{Deserialize, Serialize};
 
-use super::compiled::{Compiled, check_output};
+use super::compiled::{Compiled, Planned, check_output};
 use super::file_types;
 use super::push_into_upload::{Chain, Uploads};
 use super::types::{LIST_LIMIT, Shape};
@@ -29,8 +29,6 @@ struct Text {
     catalog: Catalog,
 }
 
-pub(super) type Planned = (Compiled, Vec<TableSchema>);
-
 /// Plans some work, and writes its text.
 pub(crate) fn write(
     name: &str,
@@ -45,7 +43,7 @@ pub(crate) fn write(
     };
     let plan_new = || {
         let (mut planned, named) =
-            file_types::settle(catalog, |catalog| plan(name, &work, catalog))?;
+            file_types::settle(catalog, &|catalog: &Catalog| plan(name, &work, catalog))?;
         if catalog.language == Language::V1 {
             let until = |fault| {
                 format!("until all nodes are upgraded, this cluster {fault}; see `cortado nodes`")

@@ -18,6 +18,10 @@ fn windows_follow_the_clocks_of_their_zone() {
         ("date_trunc('hour', time AT TIME ZONE 'Europe/Madrid')", "25 00,1 25 02,2 26 00,1"),
         ("date_trunc('hour', time, 'Europe/Madrid')", "24 22,1 25 00,1 25 01,1 25 23,1"),
         ("date_trunc('day', time, 'Europe/Madrid')", "24 22,3 25 23,1"),
+        (
+            "date_trunc('day', time AT TIME ZONE 'Europe/Madrid') AT TIME ZONE 'Europe/Madrid'",
+            "24 22,3 25 23,1",
+        ),
         ("date_trunc('month', time, 'America/New_York')", "01 04,4"),
     ] {
         let found =
@@ -71,13 +75,14 @@ fn the_bounds_of_open_and_whole_windows_are_exact() {
         "year_month(time AT TIME ZONE '@')",
         "date_trunc('hour', time, '@')",
         "date_trunc('day', time - INTERVAL '1 hour', '@')",
+        "date_bin('30 minutes', time::timestamp without time zone AT TIME ZONE '@')",
         "window_start",
         "window_end",
     ];
     for (zone, change) in changes {
         let change =
             TimeReader::new(None, None).unwrap().unix_ms(change.as_bytes()).unwrap() / 1_000;
-        let seconds: Vec<_> = (-20..20).map(|step| change + step * 900).collect();
+        let seconds: Vec<_> = (-64..64).map(|step| change + step * 900).collect();
         for key in keys.map(|key| key.replace('@', zone)) {
             let view = View::open(&define(&by(&key))).unwrap();
             let windows = windows_at(&view, &seconds);

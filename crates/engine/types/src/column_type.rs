@@ -1,10 +1,8 @@
-//! The types of values. Each has its [definition](crate::definition).
+//! The types of values. Each has its entry in `definition.rs`.
 
 use std::fmt;
 
 use crate::decimal::MAX_DIGITS;
-use crate::definition::NAMED;
-use crate::wire::Cell;
 
 /// The type of a value. Views store it, so variants are only appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
@@ -96,10 +94,7 @@ impl ColumnType {
         let typed = |ty, digits| Some((Self { ty, nullable }, digits));
         let Some((name, inner)) = name.strip_suffix(')').and_then(|name| name.split_once('('))
         else {
-            return typed(
-                NAMED.into_iter().find(|ty| ty.definition().in_plans.contains(&name))?,
-                None,
-            );
+            return typed(Type::in_plans(name)?, None);
         };
         let (digits, scale) = match inner.split_once(',') {
             Some((digits, scale)) => (Some(digits.trim().parse().ok()?), scale),
@@ -117,11 +112,6 @@ impl ColumnType {
 }
 
 impl Type {
-    /// The type with this name in SQL, which is in lower case and has no digits.
-    pub fn named(name: &str) -> Option<Self> {
-        NAMED.into_iter().find(|ty| ty.definition().in_sql.contains(&name))
-    }
-
     /// Whether it can be calculated with.
     pub const fn is_number(self) -> bool {
         matches!(self, Self::Float) || self.shown_scale().is_some()
@@ -160,34 +150,5 @@ impl Type {
     /// The type that has the same values, and writes all their digits.
     pub const fn unrounded(self) -> Self {
         if let Self::Quotient(scale) = self { Self::Numeric(scale) } else { self }
-    }
-
-    /// Whether its values are bytes, not numbers.
-    #[inline]
-    pub const fn is_bytes(self) -> bool {
-        self.definition().numbers.is_none()
-    }
-
-    /// Whether a number is a value of this type.
-    #[inline]
-    pub fn has(self, number: i128) -> bool {
-        self.definition().numbers.as_ref().is_some_and(|numbers| numbers.contains(&number))
-    }
-
-    /// A text literal as a value of this type, and an example of one; `None` for texts and numbers.
-    pub fn literal(self, text: &[u8]) -> Option<(Option<i128>, &'static str)> {
-        self.definition().literal.map(|(read, example)| (read(text), example))
-    }
-
-    /// Appends a value that is a number in the format of results.
-    #[inline]
-    pub fn write(self, value: i128, out: &mut Vec<u8>) {
-        self.write_cell(Cell::Number(value), out);
-    }
-
-    /// Appends any value in the format of results.
-    #[inline]
-    pub fn write_cell(self, value: Cell<'_>, out: &mut Vec<u8>) {
-        (self.definition().write)(value, self.shown_scale().unwrap_or(0), out);
     }
 }

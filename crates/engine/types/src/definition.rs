@@ -20,19 +20,19 @@ pub(crate) struct Definition {
     /// Its name in `DESCRIBE` and in JSON.
     pub(crate) shown: &'static str,
     /// Its names for the columns of files and streams.
-    pub(crate) in_plans: &'static [&'static str],
+    in_plans: &'static [&'static str],
     /// Its names in casts and for the columns of tables.
-    pub(crate) in_sql: &'static [&'static str],
+    in_sql: &'static [&'static str],
     /// The numbers that stand for its values; `None` if bytes do.
-    pub(crate) numbers: Numbers,
+    numbers: Numbers,
     /// Reads a text, and an example of one. The reader of a number depends on its spelling and its rounding.
-    pub(crate) literal: Option<(Read, &'static str)>,
+    literal: Option<(Read, &'static str)>,
     /// Appends a value, given the scale of the type.
-    pub(crate) write: fn(Cell<'_>, u8, &mut Vec<u8>),
+    write: fn(Cell<'_>, u8, &mut Vec<u8>),
 }
 
 /// The types that a name without digits can stand for.
-pub(crate) const NAMED: [Type; 11] = [
+const NAMED: [Type; 11] = [
     Type::Int,
     Type::Decimal(2),
     Type::Numeric(0),
@@ -65,6 +65,44 @@ impl Type {
             Self::Bool => &BOOL,
             Self::Uuid => &UUID,
         }
+    }
+
+    pub(crate) fn in_plans(name: &str) -> Option<Self> {
+        NAMED.into_iter().find(|ty| ty.definition().in_plans.contains(&name))
+    }
+
+    /// The type with this name in SQL, which is in lower case and has no digits.
+    pub fn named(name: &str) -> Option<Self> {
+        NAMED.into_iter().find(|ty| ty.definition().in_sql.contains(&name))
+    }
+
+    /// Whether its values are bytes, not numbers.
+    #[inline]
+    pub const fn is_bytes(self) -> bool {
+        self.definition().numbers.is_none()
+    }
+
+    /// Whether a number is a value of this type.
+    #[inline]
+    pub fn has(self, number: i128) -> bool {
+        self.definition().numbers.as_ref().is_some_and(|numbers| numbers.contains(&number))
+    }
+
+    /// A text literal as a value of this type, and an example of one; `None` for texts and numbers.
+    pub fn literal(self, text: &[u8]) -> Option<(Option<i128>, &'static str)> {
+        self.definition().literal.map(|(read, example)| (read(text), example))
+    }
+
+    /// Appends a value that is a number in the format of results.
+    #[inline]
+    pub fn write(self, value: i128, out: &mut Vec<u8>) {
+        self.write_cell(Cell::Number(value), out);
+    }
+
+    /// Appends any value in the format of results.
+    #[inline]
+    pub fn write_cell(self, value: Cell<'_>, out: &mut Vec<u8>) {
+        (self.definition().write)(value, self.shown_scale().unwrap_or(0), out);
     }
 }
 

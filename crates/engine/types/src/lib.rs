@@ -26,7 +26,8 @@ pub mod unit;
 mod value;
 mod value_reader;
 pub mod wire;
-pub mod zones;
+#[cfg(test)]
+mod zones;
 
 pub use column_type::{ColumnType, Field, MAX_SCALE, Type};
 pub use language::Language;

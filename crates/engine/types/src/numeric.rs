@@ -2,14 +2,13 @@
 //!
 //! A column holds them as bytes that compare as the numbers do. So operators sort, hash and store them like texts.
 
-mod sum;
+pub mod sum;
 mod text;
 
 use std::sync::LazyLock;
 
 use ethnum::I256;
 
-pub use self::sum::Sum;
 use crate::decimal::MAX_DIGITS;
 use crate::number::Rounding;
 
@@ -17,6 +16,12 @@ use crate::number::Rounding;
 const DIGITS: i32 = 76;
 /// The significant digits of a quotient, and of what is calculated from one.
 const QUOTIENT_DIGITS: i32 = 38;
+/// Of these, so many are beyond the reach of a few roundings.
+const SAFE_DIGITS: i32 = 35;
+/// No quotient comes that close to a number of so few digits by chance.
+const SHORT_DIGITS: i32 = 24;
+/// With at most so many whole digits, the digits of a quotient include 20 fractional ones.
+const MODERATE: i32 = 18;
 /// The first digit is at most so many places from the point. That includes all floats.
 const RANGE: i32 = 400;
 
@@ -82,12 +87,16 @@ impl Numeric {
         Self::new(left + right, exponent)
     }
 
-    /// The exact product.
+    /// The exact product. If only its fraction is too long, it has the digits of a quotient.
     pub fn times(self, other: Self) -> Option<Self> {
         let product = |l: Self, r: Self| {
             Self::new(l.mantissa.checked_mul(r.mantissa)?, l.exponent + r.exponent)
         };
-        product(self, other).or_else(|| product(self.trimmed(), other.trimmed()))
+        product(self, other).or_else(|| product(self.trimmed(), other.trimmed())).or_else(|| {
+            product(self.approximated()?, other.approximated()?)?
+                .approximated()
+                .filter(Self::is_moderate)
+        })
     }
 
     /// The quotient without its fraction, and the remainder.
@@ -106,6 +115,7 @@ impl Numeric {
             (divisor, shift) = (divisor * 10, shift - 1);
         }
         Self::new(divide(dividend, divisor, Rounding::Even), self.exponent - other.exponent - shift)
+            .map(Self::settled)
     }
 
     /// The sum with the digits of a quotient.
@@ -114,12 +124,12 @@ impl Numeric {
             let scale = DIGITS - 2 - self.magnitude().max(other.magnitude());
             self.rounded(Rounding::Even, scale)?.plus(other.rounded(Rounding::Even, scale)?)
         };
-        self.plus(other).or_else(far_apart)?.approximated()
+        self.plus(other).or_else(far_apart)?.approximated().map(Self::settled)
     }
 
     /// The product with the digits of a quotient.
     pub fn times_approximately(self, other: Self) -> Option<Self> {
-        self.approximated()?.times(other.approximated()?)?.approximated()
+        self.approximated()?.times(other.approximated()?)?.approximated().map(Self::settled)
     }
 
     /// The number with at most so many fractional digits. With less than none, its last whole digits are zeros.
@@ -136,6 +146,21 @@ impl Numeric {
         let rounded = self.rounded(Rounding::Even, QUOTIENT_DIGITS - self.magnitude())?;
         // Rounding up may give a power of ten, which has one more digit.
         Some(if rounded.digits() > QUOTIENT_DIGITS { rounded.trimmed() } else { rounded })
+    }
+
+    /// The short number from which only rounding errors keep it, or else itself. So a third times three is one, and a
+    /// prorated half cent rounds up.
+    fn settled(self) -> Self {
+        if self.digits() <= SAFE_DIGITS || !self.is_moderate() {
+            return self;
+        }
+        let near = self.rounded(Rounding::Even, SAFE_DIGITS - self.magnitude());
+        near.filter(|near| near.mantissa % POWERS[(SAFE_DIGITS - SHORT_DIGITS) as usize] == 0)
+            .unwrap_or(self)
+    }
+
+    fn is_moderate(&self) -> bool {
+        self.magnitude() <= MODERATE
     }
 
     fn digits(self) -> i32 {

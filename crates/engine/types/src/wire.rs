@@ -19,7 +19,7 @@ pub enum DeltaError {
     Twice(u64),
     /// The result of an aggregate has too many digits.
     #[error(
-        "a sum or average has more than 38 digits, or a result is beyond the range of float64: group by \
+        "a sum or average has more than 38 digits (76 for a numeric), or a result is beyond the range of float64: group by \
          more columns, or let the column have fewer fractional digits{}",
         SqlState::OUT_OF_RANGE.tag("")
     )]

@@ -143,7 +143,8 @@ fn warning(table: &str, column: &StoredColumn, misfit: Misfit) -> String {
     let (name, ty) = (&column.name, column.type_name());
     let what = match misfit {
         Misfit::Widened(_) => {
-            "has no declared scale, and now keeps the further digits of the new values".to_owned()
+            "records no declared scale, and now keeps the further digits of the new values"
+                .to_owned()
         }
         Misfit::Rounded => {
             format!("is {ty}, so some values were rounded; a cast in the query ends this warning")

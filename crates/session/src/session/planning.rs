@@ -46,7 +46,13 @@ impl Session {
                     sources.catalog.views.clear();
                     (sources.is_cached, lookup) = (false, Lookup::Fresh);
                 }
-                Err(Unprepared::Wrong(error)) => break Err(turn.script.mistake(&error)),
+                Err(Unprepared::Wrong(error)) => match self.backend.rules().await.map(Language::of)
+                {
+                    Ok(older) if older != sources.catalog.language => {
+                        sources.catalog.language = older
+                    }
+                    _ => break Err(turn.script.mistake(&error)),
+                },
                 Err(Unprepared::NeedsFiles(pattern)) => {
                     let survey = Survey { depth: turn.depth, rules: self.backend.rules().await? };
                     files.add(pattern, survey, &mut self.pipes, &mut sources.catalog).await?;

@@ -15,12 +15,15 @@ pub(crate) async fn ask(
     stream: JobId,
     request: ViewRequest,
 ) -> Result<Option<(ViewResponse, Bytes)>, Error> {
+    // A page also fails for a row that can't be computed.
+    let is_page = matches!(request, ViewRequest::Page(_));
     match cluster.ask(ClientRequest::Stream(stream, StreamRequest::View(request))).await {
         Ok((ClientResponse::Stream(StreamResponse::View(answer)), tail)) => {
             Ok(Some((answer, tail)))
         }
         Ok(_) => Err(Error::unexpected()),
-        Err(Error::NotFound(_) | Error::Ended(_)) => Ok(None),
+        Err(Error::NotFound(_)) => Ok(None),
+        Err(Error::Ended(_)) if !is_page => Ok(None),
         Err(error) => Err(error),
     }
 }

@@ -28,7 +28,7 @@ fn errors_have_the_codes_of_postgresql() {
         ("SELECT if(n > 0, 1 / n, t::int) FROM 'a.csv'", "22P02"),
         ("SELECT date 'x'", "22007"),
         ("SELECT 9223372036854775807 + 1", "22003"),
-        ("SELECT (VALUES (1), (2))", "21000"),
+        ("SELECT (SELECT 1 UNION SELECT 2)", "21000"),
         ("SELECT 'a' SIMILAR TO 'b'", "0A000"),
         ("CREATE TABLE t (a int); CREATE TABLE t (a int)", "42P07"),
         ("CREATE TABLE t (a numeric(4, 2)); INSERT INTO t VALUES (123.456)", "22003"),

@@ -90,6 +90,11 @@ fn small_files_are_read_as_they_are_meant() {
         ("k,v\ra,1\rb,2\n", "sum(v)", "3", None),
         ("[\n {\"v\": 2},\n {\"v\":\n 4}\n]\n", "sum(v)", "6", None),
         ("k,v\nNULL,9.50\nb,NULL\n", "count(k), count(v), sum(v)", "2,1,9.50", None),
+        ("kg,sizes\n1.250,\"38,40\"\n", "count(kg)", "1", Some("because of other columns")),
+        ("ann,NULL\nbob,3\n", "count(*)", "2", Some("looks like data")),
+        ("a@example.com\nb@example.com\n", "count(*)", "2", Some("looks like data")),
+        ("k,v\na,9.50\nb,NULL\n", "sum(nullif(v, 'NULL')::decimal(9, 2))", "9.50", None),
+        ("k,v\na,2024-01-31\nb,2/28/2024\n", "count_if(v LIKE '%/%')", "1", None),
         ("v\nw\n\nx\n", "count(*)", "2", Some("blank lines")),
         (
             "a,b\n0.30000000000000004,0.010000000000000002\n120.5,40\n",
@@ -132,4 +137,55 @@ fn all_statements_of_a_session_can_read_a_pipe() {
     let writer = std::thread::spawn(|| std::fs::write(pipe, "k,v\na,1\nb,2\n").unwrap());
     bench.expect("DESCRIBE 'rows'; SELECT sum(v) FROM 'rows'", "3", None);
     writer.join().unwrap();
+}
+
+#[test]
+fn the_sample_decides_no_name_and_no_mistake() {
+    let bench = large("a.ndjson", ["", r#"{"a":1,"note":"…"}"#, r#"{"a":2,"n":"z"}"#]);
+    bench.expect("SELECT a + 1 AS n FROM 'a.ndjson' WHERE n IS NOT NULL", "3", None);
+    let bench = large("a.csv", ["v,d,note\n", "1,2024-01-31,…", "x,2024-01-31 10:00,…"]);
+    for condition in ["v = 'x'", "d > '2024-01-31 09:00'"] {
+        bench.expect(
+            &format!("SELECT count(*) FROM 'a.csv' WHERE {condition}"),
+            "1",
+            Some("among numbers"),
+        );
+    }
+}
+
+#[test]
+fn each_column_of_a_table_gets_what_the_file_means() {
+    let bench = Bench::with(&[("a.csv", "p;q;t\n1.234;1,5;2025-04-01T00:30:00+02:00\n")]);
+    for (table, list, rows, warning) in [
+        ("(s text, x decimal(9, 2))", "p, p", "1234,1234.00", Some("other characters")),
+        ("(s text)", "q::text", "1.5", Some("other characters")),
+        (
+            "(d date, l timestamp without time zone, i timestamp)",
+            "t, t, t",
+            "2025-04-01,2025-04-01 00:30:00,2025-03-31 22:30:00",
+            None,
+        ),
+        ("AS SELECT date '2024-01-01' d", "t", "2024-01-01 2025-04-01", Some("times of day")),
+    ] {
+        bench.expect(
+            &format!("CREATE TABLE t {table}; INSERT INTO t SELECT {list} FROM 'a.csv'; FROM t"),
+            rows,
+            warning,
+        );
+    }
+}
+
+#[test]
+fn headers_of_two_files_may_differ_in_case_only() {
+    let bench = Bench::with(&[("a.csv", "ID\n1\n2\n"), ("b.csv", "id\n1\n2\n")]);
+    bench.expect("SELECT count(*) FROM 'a.csv' JOIN 'b.csv' ON ID = id", "2", None);
+}
+
+#[test]
+fn the_conversion_of_a_midnight_warns_behind_a_subquery() {
+    Bench::with(&[("a.csv", "d\n2025-06-01\n")]).expect(
+        "SELECT e AT TIME ZONE 'CET' FROM (SELECT d + INTERVAL '1 hour' e FROM 'a.csv')",
+        "2025-06-01 03:00:00",
+        Some("is a time in UTC"),
+    );
 }

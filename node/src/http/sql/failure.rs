@@ -19,7 +19,7 @@ pub(in super::super) struct SqlProblem {
     error: String,
     /// The SQLSTATE of a statement that has failed, such as `42P01`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    code: Option<String>,
+    code: Option<Box<str>>,
     /// The line of the mistake, from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     line: Option<usize>,
@@ -48,7 +48,7 @@ impl From<Refused> for SqlProblem {
 
 impl From<Error> for SqlProblem {
     fn from(error: Error) -> Self {
-        Self { code: Some(error.code().to_string()), ..Self::without_code(error) }
+        Self { code: Some(error.code().to_string().into()), ..Self::without_code(error) }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Sums of numerics.
 
-use cortado_types::numeric::Sum;
+use cortado_types::numeric::sum::Sum;
 use cortado_types::wire::{DeltaError, put_bytes};
 
 /// A sum for each group.

@@ -6,9 +6,9 @@ use sqlparser::ast::{Expr, Function as Call};
 use super::{Compiled, Compiler};
 use crate::aggregate::AggregateKind;
 use crate::call::{counted, exactly, plain_arguments};
-use crate::function::Function;
+use crate::function::{Function, Scalar};
 use crate::program::NodeId;
-use crate::registry::{Form, Scalar, function_names};
+use crate::registry::{Form, function_names};
 use crate::suggestion::nearest;
 use crate::unit;
 

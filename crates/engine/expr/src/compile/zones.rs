@@ -58,7 +58,8 @@ impl Compiler<'_> {
         if is_utc(zone.as_bytes()) {
             return None;
         }
-        if let Op::Call(Function::InZone, operands) = &self.program.nodes[time].op
+        let source = self.source(time);
+        if let Op::Call(Function::InZone, operands) = source
             && matches!(self.program.literal(operands[1]), Some(Cell::Text(name)) if is_utc(name))
         {
             return Some(format!(
@@ -66,22 +67,27 @@ impl Compiler<'_> {
                  leave out AT TIME ZONE 'UTC'"
             ));
         }
-        (self.ty(time) == Type::Timestamp && self.lacks_zone(time) && !says_zone(written)).then(|| format!(
+        let lacks_zone = matches!(
+            source,
+            Op::Number(_)
+                | Op::Call(Function::Midnight | Function::Cast { .. } | Function::ReadTime, _)
+        );
+        (self.ty(time) == Type::Timestamp && lacks_zone && !says_zone(written)).then(|| format!(
                 "{written} is a time in UTC, and AT TIME ZONE gives what the clocks of '{zone}' show then; for the \
                  instant at which they show this time, cast it to timestamp without time zone (timestamptz ends this \
                  warning)"
 ))
     }
 
-    /// Whether a timestamp is made of a literal, a text or a date.
-    fn lacks_zone(&self, time: NodeId) -> bool {
-        match &self.program.nodes[time].op {
-            Op::Call(Function::Shift(_) | Function::Truncate(_), operands) => {
-                self.lacks_zone(operands[0])
-            }
-            Op::Number(_)
-            | Op::Call(Function::Midnight | Function::Cast { .. } | Function::ReadTime, _) => true,
-            _ => false,
+    /// What has made a timestamp, before it was moved, or passed on by a subquery.
+    fn source(&self, mut time: NodeId) -> &Op {
+        let computed = &self.program.remarks.times;
+        loop {
+            time = match &self.program.nodes[time].op {
+                Op::Call(Function::Shift(_) | Function::Truncate(_), operands) => operands[0],
+                Op::Column(column) if computed.contains_key(column) => computed[column],
+                source => return source,
+            };
         }
     }
 }

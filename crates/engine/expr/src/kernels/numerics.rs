@@ -5,8 +5,8 @@ use cortado_types::number::Rounding;
 use cortado_types::{Numeric, Type, float};
 
 use super::{checked, spans, worst};
-use crate::apply::Arguments;
 use crate::arena::{Full, StringArena};
+use crate::arguments::Arguments;
 use crate::program::Arithmetic;
 
 /// The value of an operand in a row. It may be any number, or a text.

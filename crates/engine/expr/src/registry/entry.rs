@@ -4,12 +4,12 @@ use cortado_types::Type;
 use cortado_types::batch::Column;
 use sqlparser::ast::Expr;
 
-use crate::apply::Arguments;
 use crate::arena::{Full, StringArena};
+use crate::arguments::Arguments;
 use crate::compile::{Compiled, Compiler};
 use crate::program::Op;
 
-type Compute = for<'a> fn(&Arguments<'a>, &mut StringArena<'a>) -> Result<Column, Full>;
+pub(super) type Compute = for<'a> fn(&Arguments<'a>, &mut StringArena<'a>) -> Result<Column, Full>;
 /// It gets the name that the call has, and its arguments.
 type Bind = fn(&mut Compiler<'_>, &str, &[&Expr]) -> Compiled;
 

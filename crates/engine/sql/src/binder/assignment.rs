@@ -22,6 +22,10 @@ impl Binder<'_> {
             return Ok((self.converted(node, to)?, None));
         }
         let declared = column.declared.unwrap_or(Declared::Nothing);
+        if (from, to, declared) == (Type::Text, Type::Date, Declared::Nothing) {
+            let written = self.converted(node, Type::LocalTimestamp)?;
+            return self.assign(written, column, began_empty);
+        }
         let value = self.compiler().convert_within(node, to, declared.digits(), false)?;
         Ok(match (declared, to.shown_scale()) {
             (Declared::Length(most), _) => {

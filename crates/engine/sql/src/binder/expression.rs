@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::mem;
 
-use cortado_expr::{Compiler, Names, NodeId, Op, Program};
+use cortado_expr::{Compiler, Correction, Names, NodeId, Op, Program, fuel};
 use cortado_logical::ColumnId;
 use cortado_types::{SqlState, Type};
 use sqlparser::ast::{Expr, Ident, NamedWindowDefinition, Spanned};
@@ -173,14 +173,22 @@ impl<'b, 'c> Block<'b, 'c> {
         let table =
             table.map(|table| self.binder.folded(table, entries().map(|entry| &entry.table)));
         let table = table.as_ref();
-        let named = entries()
-            .filter(|entry| table.is_none_or(|of| of.value.eq_ignore_ascii_case(&entry.table)));
-        let name = &self.binder.folded(name, named.map(|entry| &entry.name));
+        let named = || {
+            entries()
+                .filter(|entry| table.is_none_or(|of| of.value.eq_ignore_ascii_case(&entry.table)))
+        };
+        // The header `ID` of one file is not the `id` of another.
+        let exact = named().find(|entry| entry.name == name.value);
+        let rivals = named().filter(|entry| exact.is_none_or(|exact| exact.table == entry.table));
+        let name = &self.binder.folded(name, rivals.map(|entry| &entry.name));
         let (found, all) = (env.find(table, name), self.aliases);
+        let is_own = |column: ColumnId| self.scope.0.iter().any(|entry| entry.id == column);
+        self.binder.found.has_open_name |=
+            table.is_none() && !found.as_ref().is_ok_and(|found| found.is_some_and(is_own));
         let is_lost = |column: &ColumnId| {
             self.clause.has_aggregates
                 && self.grouped.as_ref().is_some_and(|grouped| !grouped.contains(column))
-                && self.scope.0.iter().any(|entry| entry.id == *column)
+                && is_own(*column)
         };
         if table.is_none() && found.as_ref().is_ok_and(|found| found.as_ref().is_none_or(is_lost)) {
             match matching(name, all.iter().enumerate(), |(_, (alias, _))| &alias.value)[..] {
@@ -227,6 +235,28 @@ impl<'b, 'c> Block<'b, 'c> {
             _ => return self.subquery(expr),
         };
         Err(unsupported(construct, expr.span()))
+    }
+}
+
+impl Binder<'_> {
+    /// A name without quotes in lower case, if the candidates have it both so and in another case.
+    pub(super) fn folded<'n>(
+        &mut self,
+        name: &Ident,
+        candidates: impl Iterator<Item = &'n String>,
+    ) -> Ident {
+        let value = name.value.to_lowercase();
+        if name.quote_style.is_some() || value == name.value {
+            return name.clone();
+        }
+        let alike = candidates
+            .inspect(|_| fuel::spend(1))
+            .filter(|of| of.eq_ignore_ascii_case(&name.value) || **of == value);
+        let (lower, others): (Vec<_>, Vec<_>) = alike.partition(|of| **of == value);
+        match !lower.is_empty() && !others.is_empty() && self.corrects(Correction::Case) {
+            true => Ident { value, ..name.clone() },
+            false => name.clone(),
+        }
     }
 }
 

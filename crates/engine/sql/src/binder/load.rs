@@ -43,12 +43,29 @@ impl Binder<'_> {
             self.plan.scalars.program.remarks.warnings.extend(misplaced(target, &rows));
         }
         if self.is_corrected() {
-            rows.columns
-                .iter()
-                .zip(given)
-                .for_each(|(from, to)| self.prefer_declared(&rows, from.id, to));
+            self.prefer_declared(&rows, &given);
         }
-        Ok(rows)
+        self.with_shown_quotients(rows, &given)
+    }
+
+    /// A column of texts gets the digits that a quotient shows.
+    fn with_shown_quotients(&mut self, rows: Rows, targets: &[&StoredColumn]) -> Binding<Rows> {
+        let is_shown = |(from, to): (&Column, &&StoredColumn)| {
+            matches!(
+                (self.plan.scalars.column_type(from.id), to.ty),
+                (Type::Quotient(_), Type::Text)
+            )
+        };
+        let shown = Vec::from_iter(rows.columns.iter().zip(targets).map(is_shown));
+        if !shown.contains(&true) {
+            return Ok(rows);
+        }
+        let mut values =
+            Vec::from_iter(rows.columns.iter().map(|of| (of.name.clone(), self.value_of(of))));
+        for ((_, node), _) in values.iter_mut().zip(shown).filter(|(_, is_shown)| *is_shown) {
+            *node = self.converted(*node, Type::Text).map_err(|why| wrong(why, Span::empty()))?;
+        }
+        Ok(self.projected(rows, values))
     }
 
     /// The rows with the columns of the table, and then with [the checks](super::Findings::checks).

@@ -69,6 +69,7 @@ impl Binder<'_> {
     pub(super) fn column(&mut self, name: String, node: NodeId) -> Column {
         let ty = self.ty(node);
         let id = self.plan.scalars.declare(&name, ty);
+        self.plan.scalars.program.remarks.times.extend(ty.is_timestamp().then_some((id, node)));
         Column { name, id, literal: self.is_literal(node).then_some(node) }
     }
 

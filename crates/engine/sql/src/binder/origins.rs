@@ -2,61 +2,101 @@
 
 use std::collections::BTreeSet;
 
-use cortado_expr::{Op, fuel};
+use cortado_expr::{Function, Op, fuel};
 use cortado_logical::{ColumnId, Relation, StoredColumn};
 use cortado_types::Type;
 
 use super::Binder;
+use super::findings::Retyped;
 use super::scope::Rows;
 
-/// A column of a file pattern, and the type that keeps its values.
-#[derive(Debug)]
-pub struct Retyped {
-    /// The key of the pattern in the catalog.
-    pub pattern: String,
-    /// The place of the column.
-    pub column: usize,
-    /// The type.
-    pub ty: Type,
-    /// Whether the query also calculates with the guessed type, or orders by it.
-    pub is_used: bool,
+/// The way of some columns from the files to the result.
+struct Lineage {
+    /// Their ids on that way.
+    same: BTreeSet<ColumnId>,
+    /// The columns that are aggregated or ordered.
+    used: BTreeSet<ColumnId>,
+    /// Their files, their places there, and their guessed types.
+    origins: Vec<(usize, usize, Type)>,
 }
 
 impl Binder<'_> {
-    pub(super) fn prefer_declared(&mut self, rows: &Rows, from: ColumnId, to: &StoredColumn) {
-        let scalars = &self.plan.scalars;
-        let ty = match (scalars.column_type(from), to.ty) {
-            (Type::Text | Type::Uuid, _) => return,
-            (_, Type::Text) => Type::Text,
-            (Type::Float, to) if to.shown_scale().is_some() => Type::Numeric(0),
-            _ => return,
-        };
-        // The ids of the column on its way, and the columns whose order or arithmetic counts.
-        let (mut same, mut used) = (BTreeSet::from([from]), BTreeSet::new());
-        used.extend(
+    pub(super) fn prefer_declared(&mut self, rows: &Rows, targets: &[&StoredColumn]) {
+        let pairs = || rows.columns.iter().zip(targets).map(|(from, to)| (from.id, to.ty));
+        let (scalars, reads_twice) =
+            (&self.plan.scalars, self.used.scans > self.plan.files.len() + self.plan.tables.len());
+        let calculations =
+            scalars.program.nodes.iter().filter(|node| !matches!(node.op, Op::IsNull(_)));
+        let mut needed = BTreeSet::from_iter(
+            calculations
+                .flat_map(|node| node.op.operands())
+                .filter_map(|node| scalars.as_column(node)),
+        );
+        needed.extend(
             rows.order
                 .iter()
                 .map(|key| key.column)
                 .filter(|_| rows.limit.is_some() || rows.offset > 0),
         );
-        let (mut open, mut origins) = (vec![&rows.relation], Vec::new());
+        for (from, to) in pairs() {
+            let ty = match (scalars.column_type(from), to) {
+                (_, Type::Text) => Type::Text,
+                (Type::Timestamp, Type::Date | Type::LocalTimestamp) => Type::LocalTimestamp,
+                (Type::Float, to) if to.shown_scale().is_some() => Type::Numeric(0),
+                _ => continue,
+            };
+            let Lineage { same, used, mut origins } = self.lineage(rows, [from].into());
+            origins.retain(|(.., guessed)| match ty {
+                Type::LocalTimestamp => *guessed == Type::Timestamp,
+                _ => !matches!(guessed, Type::Text | Type::Uuid),
+            });
+            if origins.is_empty() {
+                continue;
+            }
+            let others =
+                pairs().filter(|(_, other)| ty == Type::Text && *other != to).map(|(id, _)| id);
+            let others = self.lineage(rows, others.collect()).same;
+            let is_used = !ty.is_number()
+                && (reads_twice
+                    || [&needed, &used, &others].iter().any(|ids| !same.is_disjoint(ids)));
+            self.found.retyped.extend(origins.into_iter().map(|(files, column, _)| Retyped {
+                pattern: self.plan.files[files].name.clone(),
+                column,
+                ty,
+                is_used,
+            }));
+        }
+    }
+
+    fn lineage(&self, rows: &Rows, mut same: BTreeSet<ColumnId>) -> Lineage {
+        let scalars = &self.plan.scalars;
+        fuel::spend(scalars.program.nodes.len() / 8);
+        let column_of = |node| match scalars.op(node) {
+            Op::Call(Function::Cast { .. }, value) if scalars.ty(node) == Type::Text => {
+                scalars.as_column(value[0])
+            }
+            _ => scalars.as_column(node),
+        };
+        let (mut open, mut used, mut origins) = (vec![&rows.relation], BTreeSet::new(), Vec::new());
         while let Some(relation) = open.pop() {
             match relation {
                 Relation::Project { columns, .. } => {
                     let passed = columns.iter().filter(|(id, _)| same.contains(id));
-                    same.extend(Vec::from_iter(
-                        passed.filter_map(|(_, node)| scalars.as_column(*node)),
-                    ));
+                    same.extend(Vec::from_iter(passed.filter_map(|(_, node)| column_of(*node))));
                 }
                 Relation::Union { columns, inputs } => {
-                    let place = columns.iter().position(|id| same.contains(id));
-                    same.extend(inputs.iter().filter_map(|(_, ids)| Some(ids[place?])));
+                    let places = Vec::from_iter(
+                        (0..columns.len()).filter(|at| same.contains(&columns[*at])),
+                    );
+                    same.extend(
+                        inputs.iter().flat_map(|(_, ids)| places.iter().map(|at| ids[*at])),
+                    );
                 }
                 Relation::Files { table, columns } => origins.extend(
                     columns
                         .iter()
                         .filter(|(id, _)| same.contains(id))
-                        .map(|(_, place)| (*table, *place)),
+                        .map(|(id, place)| (*table, *place, scalars.column_type(*id))),
                 ),
                 Relation::Aggregate { aggregates, .. } => used.extend(
                     scalars.columns_of(aggregates.iter().flat_map(|(_, of)| of.arguments())),
@@ -66,23 +106,6 @@ impl Binder<'_> {
             }
             open.extend(relation.inputs());
         }
-        fuel::spend(scalars.program.nodes.len());
-        let calculations =
-            scalars.program.nodes.iter().filter(|node| !matches!(node.op, Op::IsNull(_)));
-        used.extend(
-            calculations
-                .flat_map(|node| node.op.operands())
-                .filter_map(|node| scalars.as_column(node)),
-        );
-        let reads_twice = self.used.scans > self.plan.files.len() + self.plan.tables.len();
-        let is_used = ty == Type::Text && (reads_twice || !same.is_disjoint(&used));
-        for (files, column) in origins {
-            self.found.retyped.push(Retyped {
-                pattern: self.plan.files[files].name.clone(),
-                column,
-                ty,
-                is_used,
-            });
-        }
+        Lineage { same, used, origins }
     }
 }

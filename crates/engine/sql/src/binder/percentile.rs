@@ -39,11 +39,11 @@ impl Block<'_, '_> {
                 (self.binder.constant(5, Type::Decimal(1)), (5, 10)),
             ),
             (_, [fraction]) => {
-                (only_key(call, "0.9) WITHIN GROUP (ORDER BY x)")?, self.fraction(fraction)?)
+                (only_key(call, "0.9) WITHIN GROUP (ORDER BY x)")?, self.fraction(fraction, form)?)
             }
             _ => {
                 let [value, fraction] = call.exactly()?;
-                ((value, false), self.fraction(fraction)?)
+                ((value, false), self.fraction(fraction, form)?)
             }
         };
         let value = self.value(value)?;
@@ -63,20 +63,26 @@ impl Block<'_, '_> {
         bound.map_err(|why| wrong(why, call.at))
     }
 
-    fn fraction(&mut self, expr: &Expr) -> Binding<(NodeId, (u128, u128))> {
-        let mut node = self.value(expr)?;
-        // Such as `2 / 3`. It is rounded down, so that two of three values reach it.
-        if let Type::Quotient(scale) = self.binder.ty(node) {
-            node = self
-                .binder
-                .compiler()
-                .rounded(Rounding::Floor, node, scale.into())
+    fn fraction(&mut self, expr: &Expr, form: Form) -> Binding<(NodeId, (u128, u128))> {
+        /// More digits than any count of rows has.
+        const SCALE: u8 = 18;
+        let fraction = self.value(expr)?;
+        let mut node = fraction;
+        // The ratio for `2 / 3` lies on the side that picks the same values.
+        if self.binder.ty(node).is_numeric() {
+            let rounding = match form {
+                Form::Percentile { interpolates: true } => Rounding::Ceiling,
+                _ => Rounding::Floor,
+            };
+            let rounded = self.binder.compiler().rounded(rounding, node, SCALE.into());
+            node = rounded
+                .and_then(|node| self.binder.converted(node, Type::Decimal(SCALE)))
                 .map_err(|why| wrong(why, expr.span()))?;
         }
         let one = self.binder.ty(node).scale().and_then(power_of_ten);
         match (self.binder.plan.scalars.op(node), one) {
             (Op::Number(value), Some(one)) if (0..=one).contains(value) => {
-                Ok((node, (value.unsigned_abs(), one.unsigned_abs())))
+                Ok((fraction, (value.unsigned_abs(), one.unsigned_abs())))
             }
             _ => Err(wrong(format!("'{expr}' is no constant from 0 to 1"), expr.span())),
         }

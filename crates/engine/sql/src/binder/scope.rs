@@ -1,12 +1,11 @@
 //! What names stand for, and what a bound query is.
 
-use cortado_expr::{Correction, NodeId, fuel};
+use cortado_expr::{NodeId, fuel};
 use cortado_logical::{ColumnId, Relation, SortKey, Top};
 use cortado_types::SqlState;
 use sqlparser::ast::{Cte, Ident};
 use sqlparser::tokenizer::Span;
 
-use super::Binder;
 use super::error::{Binding, coded, unknown, wrong};
 use crate::Unprepared;
 
@@ -102,28 +101,6 @@ pub(super) fn matching<T>(
     let (exact, alike): (Vec<_>, Vec<_>) =
         candidates.into_iter().filter(is_alike).partition(|of| name_of(of) == name.value);
     if exact.is_empty() && name.quote_style.is_none() { alike } else { exact }
-}
-
-impl Binder<'_> {
-    /// A name without quotes in lower case, if the candidates have it both so and in another case.
-    pub(super) fn folded<'n>(
-        &mut self,
-        name: &Ident,
-        candidates: impl Iterator<Item = &'n String>,
-    ) -> Ident {
-        let value = name.value.to_lowercase();
-        if name.quote_style.is_some() || value == name.value {
-            return name.clone();
-        }
-        let alike = candidates
-            .inspect(|_| fuel::spend(1))
-            .filter(|of| of.eq_ignore_ascii_case(&name.value) || **of == value);
-        let (lower, others): (Vec<_>, Vec<_>) = alike.partition(|of| **of == value);
-        match !lower.is_empty() && !others.is_empty() && self.corrects(Correction::Case) {
-            true => Ident { value, ..name.clone() },
-            false => name.clone(),
-        }
-    }
 }
 
 /// The columns of a `FROM` clause, or of a part of one.

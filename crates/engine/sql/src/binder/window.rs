@@ -25,6 +25,11 @@ const WINDOW_FUNCTIONS: [&str; 11] = [
     "nth_value",
 ];
 
+/// The names of all functions, with aggregates and window functions.
+pub fn function_names() -> impl Iterator<Item = &'static str> {
+    cortado_expr::function_names().chain(Block::function_names())
+}
+
 impl Block<'_, '_> {
     pub(super) fn function_names() -> impl Iterator<Item = &'static str> {
         AGGREGATES.into_iter().map(|(name, _)| name).chain(WINDOW_FUNCTIONS)

@@ -33,8 +33,13 @@ impl Sum {
         self.long.is_some()
     }
 
+    /// Its value. If only its fraction is too long, it has the digits of a quotient.
+    pub fn total(&self) -> Option<Numeric> {
+        self.exact().or_else(|| self.mean(1).filter(Numeric::is_moderate))
+    }
+
     /// Its value, if that is a numeric.
-    pub fn exact(&self) -> Option<Numeric> {
+    pub(super) fn exact(&self) -> Option<Numeric> {
         let Some(all) = self.all() else { return Some(self.short) };
         Numeric::parse(format!("{all}e-{SCALE}").as_bytes()).ok()
     }

@@ -2,6 +2,7 @@ use num_bigint::BigInt;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
+use super::sum::Sum;
 use super::*;
 
 fn number(text: &str) -> Numeric {
@@ -73,7 +74,7 @@ proptest! {
         prop_assert_eq!(big(a.times(b).unwrap()) * &one, big(a) * big(b));
         prop_assert!(a.plus(b).is_none_or(|sum| big(sum) == big(a) + big(b)));
         prop_assume!(b.sign() != 0);
-        let off = (big(a.divided(b).unwrap()) * big(b) - big(a) * &one) * BigInt::from(10).pow(37);
+        let off = (big(a.divided(b).unwrap()) * big(b) - big(a) * &one) * BigInt::from(10).pow(33);
         prop_assert!(off.magnitude() <= (big(a) * one).magnitude());
     }
 

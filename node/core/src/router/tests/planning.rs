@@ -64,7 +64,7 @@ fn a_plan_beyond_the_budget_is_refused_unless_it_was_accepted_before() {
     let [(1, ClientResponse::Error(error))] = &bench.replies[..] else { panic!("no refusal") };
     assert!(error.kind == ErrorKind::BadInput && error.message.contains("steps"), "{error}");
 
-    let entry = job_log_entry(spec.job, &JobEntry::spec(Rules::V2, spec.clone()));
+    let entry = job_log_entry(spec.job, &JobEntry::spec(Rules::V3, spec.clone()));
     bench.hear_with("b", 0, PeerMessage::Store, entry.encode());
     bench.sync();
     assert!(bench.core.facts.knows(spec.job) && bench.core.facts.plan_of(spec.job).is_none());

@@ -1,6 +1,6 @@
 //! The names of new views, and the memory of snapshots.
 
-use cortado_engine::sql::{Catalog, Query, StreamTable};
+use cortado_engine::sql::{Catalog, Language, Query, StreamTable};
 use cortado_engine::view::{Draft, View};
 use cortado_protocol::Rules;
 use cortado_protocol::view::{BatchSet, ViewId, ViewRequest, ViewSpec};
@@ -23,7 +23,7 @@ fn definition() -> Bytes {
         "s".to_owned(),
         StreamTable::unplaced("s", StreamPlan::parse(PLAN).unwrap().columns().typed(), None),
     )];
-    let catalog = Catalog { streams: streams.into(), ..Catalog::default() };
+    let catalog = Catalog { streams: streams.into(), language: Language::V1, ..Catalog::default() };
     let draft = Draft::new(&Query::new("SELECT count(*) FROM s"), &catalog).unwrap();
     draft.define(Vec::<&[u8]>::new()).unwrap()
 }

@@ -1,0 +1,33 @@
+//! What a kernel gets.
+
+use cortado_types::Type;
+use cortado_types::batch::{Column, Texts};
+
+use crate::floats;
+use crate::kernels::Operand;
+use crate::matcher::Matcher;
+
+/// The operands of a function, and their types.
+pub(super) struct Arguments<'a> {
+    pub(super) operands: Vec<Operand<'a>>,
+    pub(super) types: Vec<Type>,
+    pub(super) rows: usize,
+    pub(super) texts: Texts<'a>,
+    pub(super) matcher: Option<&'a Matcher>,
+}
+
+impl<'a> Arguments<'a> {
+    /// The first operands; the compiler gives each function as many as it takes.
+    pub(super) fn take<const N: usize>(&self) -> [Operand<'a>; N] {
+        *self.operands.first_chunk().expect("the compiler has counted them")
+    }
+
+    pub(super) fn one(&self) -> Operand<'a> {
+        self.take::<1>()[0]
+    }
+
+    /// Applies a function to floats. Take it from `libm`: those of operating systems differ in the last bit.
+    pub(super) fn floats(&self, f: fn(f64) -> f64) -> Column {
+        floats::zip(self.one(), self.one(), self.rows, |value, _| f(value))
+    }
+}

@@ -1,0 +1,32 @@
+//! What the binder finds beside the plan.
+
+use cortado_logical::{Misfit, StoredColumn};
+use cortado_types::Type;
+
+/// What the queries of a job need of its files, and give to its table.
+#[derive(Debug, Default)]
+pub struct Findings {
+    /// Whether a query takes all columns of something, whichever those are.
+    pub has_wildcard: bool,
+    /// Whether a name means an alias or an outer column, which a further column of a file would hide.
+    pub has_open_name: bool,
+    /// The columns of the table that gets the rows.
+    pub columns: Vec<StoredColumn>,
+    /// Behind these columns, a load has a truth value for each of these: whether the row does not fit that column.
+    pub checks: Vec<(usize, Misfit)>,
+    /// The columns of files that are better read with the types of that table.
+    pub retyped: Vec<Retyped>,
+}
+
+/// A column of a file pattern, and the type that keeps its values.
+#[derive(Debug)]
+pub struct Retyped {
+    /// The key of the pattern in the catalog.
+    pub pattern: String,
+    /// The place of the column.
+    pub column: usize,
+    /// The type. Local times are read as texts, whose offsets a cast leaves out.
+    pub ty: Type,
+    /// Whether the query also calculates with the guessed type, or orders by it.
+    pub is_used: bool,
+}
