@@ -250,7 +250,8 @@ fn ndjson_is_known_by_its_content_and_bad_lines_are_rejected_rows() {
     cluster.cortado(&resumed).run().ok();
 
     let case = |name: &str, bytes: &[u8]| Case::new(&cluster, name, "", bytes);
-    case("list", b"[{\"k\":\"a\",\"v\":1}]").fails(&cluster, &["t/t.csv", "jq -c '.[]'"]);
+    let list = case("list", b"[{\"k\":\"a\",\"v\":1}]");
+    assert_eq!(result(&cluster, 2, &list.plan, &list.data).0, "k,n,s\na,1,1.00\n");
     case("case", b"{\"K\":\"a\",\"v\":1}\n").fails(&cluster, &["column 'k' is missing", "K, v"]);
     let mixed = case("mixed", ndjson());
     std::fs::write(mixed.data.join("t/u.csv"), "k,v\na,1\n").unwrap();

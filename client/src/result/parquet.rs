@@ -63,7 +63,12 @@ pub(super) fn write(
             && let Some(row) = rows.read()?
         {
             for (at, column) in columns.iter_mut().enumerate() {
-                let value = report.value(row, at);
+                let value = report.value(row, at).map(|value| {
+                    match (report.columns[at].1.ty, column.store) {
+                        (Type::Quotient(_), Store::Decimal(scale)) => cut(value, scale),
+                        _ => value,
+                    }
+                });
                 let shown = || String::from_utf8_lossy(value.unwrap_or_default()).into_owned();
                 column.push(value).ok_or_else(|| match column.store {
                     Store::Timestamp { nanos: true } => Error::BadInput(format!(
@@ -116,9 +121,10 @@ fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
         Type::Text | Type::YearMonth | Type::YearHalf => Store::Text,
     };
     let mut stores: Vec<_> = report.columns.iter().map(|(_, column)| store(column.ty)).collect();
-    let mut rows = report.rows()?;
+    let (mut rows, mut wholes) = (report.rows()?, vec![0; stores.len()]);
     while let Some(row) = rows.read()? {
-        for (store, value) in stores.iter_mut().zip(row.fields().map(Option::unwrap_or_default)) {
+        let values = row.fields().map(Option::unwrap_or_default);
+        for ((store, whole), value) in stores.iter_mut().zip(&mut wholes).zip(values) {
             let fine = || {
                 value.rsplit(|byte| *byte == b'.').next().is_some_and(|f| f.len() > 6)
                     && value.contains(&b'.')
@@ -131,13 +137,26 @@ fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
                 Store::Decimal(scale) => {
                     let fraction = value.split(|byte| *byte == b'.').nth(1).unwrap_or_default();
                     *scale = (*scale).max(fraction.len().min(DIGITS as usize) as u8);
+                    *whole = (*whole).max(value.iter().take_while(|byte| **byte != b'.').count());
                 }
                 Store::Time { nanos } | Store::Timestamp { nanos } if !*nanos => *nanos = fine(),
                 _ => {}
             }
         }
     }
+    // The further digits that a tiny quotient shows give way to the whole digits of the others.
+    for ((store, whole), (_, column)) in stores.iter_mut().zip(wholes).zip(report.columns.iter()) {
+        if let (Store::Decimal(scale), Type::Quotient(least)) = (store, column.ty) {
+            *scale = (*scale).min((DIGITS as usize).saturating_sub(whole) as u8).max(least);
+        }
+    }
     Ok(stores)
+}
+
+/// A number with at most so many fractional digits.
+fn cut(number: &[u8], scale: u8) -> &[u8] {
+    let point = number.iter().position(|byte| *byte == b'.');
+    point.and_then(|at| number.get(..=at + usize::from(scale))).unwrap_or(number)
 }
 
 fn schema(report: &Report<'_>, stores: &[Store]) -> Written<Schema> {

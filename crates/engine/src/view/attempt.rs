@@ -14,6 +14,7 @@ use cortado_exec::operators::join::Prober;
 use cortado_exec::operators::project::{project, values};
 use cortado_exec::spill::Space;
 use cortado_logical::Side;
+use cortado_types::SqlState;
 
 use super::definition::Definition;
 use super::rules::{FAN_OUT, TABLE_ROWS};
@@ -66,7 +67,7 @@ impl<'v> Attempt<'v> {
 
     pub(super) fn fail(&mut self, event: usize, why: impl FnOnce() -> String) {
         self.failed[event] = true;
-        self.error.get_or_insert_with(why);
+        self.error.get_or_insert_with(|| without_code(why()));
     }
 
     /// The rows whose events have not failed.
@@ -237,4 +238,10 @@ pub(super) fn too_long() -> FinalError {
     FinalError::Query(
         "the texts that the view computes are too long; shorten them with left(x, n)".to_owned(),
     )
+}
+
+/// The reason for a failed event is part of a fold's bytes, which the rules fix.
+fn without_code(mut why: String) -> String {
+    why.truncate(why.len() - SqlState::of_message(&why).map_or(0, |code| code.tag("").len()));
+    why
 }

@@ -5,7 +5,6 @@ use std::rc::Rc;
 use cortado_expr::{Evaluation, NodeId, Op, Program, fuel};
 use cortado_logical::{ColumnId, Scalars};
 use cortado_types::Field;
-use cortado_types::SqlState;
 use cortado_types::batch::{Batch, Column, ERROR, Values};
 use cortado_types::budget::mebi;
 
@@ -169,15 +168,10 @@ impl Expressions {
         let code = of.evaluation.fault(node, row);
         let row =
             self.example(of.chunk, row, self.program.below([node]).into_iter().filter_map(column));
-        let cause = match code {
-            SqlState::DIVISION_BY_ZERO => "divides by zero",
-            SqlState::INVALID_TEXT | SqlState::INVALID_TIME => "converts what can't be converted",
-            SqlState::INVALID_ARGUMENT => "gives a function a value for which it has no result",
-            _ => "makes a value that is out of range",
-        };
         Err(FinalError::Query(code.tag(format!(
-"{} can't be computed{row}: it {cause}; let 'where', 'case', 'nullif' or 'try_cast' leave such rows out",
-self.shown(node)))))
+            "{} can't be computed{row}: it divides by zero, converts what can't be converted, or makes a value that is \
+             too large; let 'where', 'case', 'nullif' or 'try_cast' leave such rows out",
+            self.shown(node)))))
     }
 
     fn example(&self, chunk: &Chunk, row: usize, columns: impl Iterator<Item = usize>) -> String {
