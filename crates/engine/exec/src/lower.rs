@@ -21,7 +21,7 @@ use crate::dataflow::{Dataflow, Does, Kind, Operator, Sends};
 use crate::fold::Grouping;
 use crate::operators::sort::Lines;
 
-/// The dataflow of a plan that has no files and no dependent joins left. See [`Lines::marks_empty`].
+/// The dataflow of a plan that has no files and no dependent joins left. See `Lines::marks_empty`.
 pub fn lower(
     plan: &mut Logical,
     uploads: Uploads<'_>,

@@ -72,7 +72,7 @@ pub struct Scanner {
 }
 
 impl Scanner {
-    /// Like [`scan_record`]. If the text `is_whole`, a strict dialect has no [`Scan::Open`].
+    /// Like `scan_record`. If the text `is_whole`, a strict dialect has no [`Scan::Open`].
     #[inline]
     pub fn record(
         &mut self,
