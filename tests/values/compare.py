@@ -14,6 +14,8 @@ import grammar
 
 # So many expressions share a query of Cortado, and one of so many cases is an insert.
 BATCH = 25
+# A quotient is printed with fewer digits than it has. PostgreSQL's is a float behind floor() of an integer.
+CASTS = {"numeric": "float8", "double precision": "float8", "timestamp with time zone": "timestamp"}
 
 
 def query(expressions):
@@ -50,8 +52,7 @@ class Comparison:
     def agreed(self, text):
         """The expression as it is compared, and its values, if both references give the same."""
         types = self.postgres(query([f"pg_typeof({text})::text"]))
-        # A quotient is printed with fewer digits than it has.
-        cast = types and {"numeric": "float8", "timestamp with time zone": "timestamp"}.get(types[0][0])
+        cast = types and CASTS.get(types[0][0])
         text = f"CAST({text} AS {cast})" if cast else text
         values = types and column(self.postgres(query([text])))
         if values and same(values, column(self.duck(query([text])))):
