@@ -80,8 +80,10 @@ pub(super) fn write(
                     Store::Decimal(scale) => Error::BadInput(format!(
                         "{}: {} does not fit Parquet's {DIGITS} digits beside values with {scale} fractional ones: \
                          round the column, or choose another --format",
-report.columns[at].0, shown())),
-_ => report.unreadable(shown()).into(),
+                        report.columns[at].0,
+                        shown()
+                    )),
+                    _ => report.unreadable(shown()).into(),
                 })?;
             }
             count += 1;

@@ -118,10 +118,6 @@ fn complete(
         Err(error) if contents.is_whole => return Err(error),
         _ => return complete(root, described, types, Survey { depth: Depth::AllRows, ..survey }),
     }
-    let local = types.iter().filter(|(_, ty)| ty.to_lowercase().contains("without"));
-    found.warnings.extend(local.map(|(name, ty)| {
-        format!("'{name}' is read as instants in UTC; for local times, cast it to {ty}")
-    }));
     described.rows = contents.rows;
     // What was found includes what was said about the same key.
     described.options.extend(found.keys.drain(..).map(|(key, value)| (key.to_owned(), value)));

@@ -36,24 +36,19 @@ impl Wanted {
                 Self::Decimal(inner.map(|of| format!("{of}{}", if is_length { ", 0" } else { "" })))
             }
             "hugeint" | "ubigint" if inner.is_none() => Self::Decimal(Some("0".to_owned())),
-            "date" => Self::Time(Type::Date, format),
-            "timestamp"
-            | "datetime"
-            | "timestamptz"
-            | "timestamp with time zone"
-            | "timestamp without time zone" => Self::Time(Type::Timestamp, format),
-            _ if !is_length => return None,
-            "int" | "integer" | "bigint" | "smallint" | "tinyint" | "int2" | "int4" | "int8"
-            | "int32" | "int64" | "long" => Self::Plain(Type::Int),
-            "float64" | "float" | "float4" | "float8" | "real" | "double" | "double precision" => {
-                Self::Plain(Type::Float)
-            }
-            "text" | "varchar" | "char" | "character" | "character varying" | "string" => {
-                Self::Plain(Type::Text)
-            }
-            "bool" | "boolean" => Self::Plain(Type::Bool),
-            "uuid" => Self::Plain(Type::Uuid),
-            _ => return None,
+            "int32" | "long" if is_length => Self::Plain(Type::Int),
+            "char" | "character" if is_length => Self::Plain(Type::Text),
+            name => match Type::named(name)? {
+                ty @ (Type::Date | Type::Timestamp | Type::LocalTimestamp) => {
+                    Self::Time(ty, format)
+                }
+                ty @ (Type::Int | Type::Float | Type::Text | Type::Bool | Type::Uuid)
+                    if is_length =>
+                {
+                    Self::Plain(ty)
+                }
+                _ => return None,
+            },
         })
     }
 

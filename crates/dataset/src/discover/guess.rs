@@ -368,7 +368,7 @@ impl Chooser<'_> {
 
     /// Takes from the values what a given type leaves open.
     fn complete(
-        &self,
+        &mut self,
         wanted: &Wanted,
         column: &Column,
         numbers: Option<&Numbers<'_>>,
@@ -395,6 +395,14 @@ impl Chooser<'_> {
                 _ => 2,
             })
             .into(),
+            Wanted::Time(Type::LocalTimestamp, format) => {
+                self.warnings.push(format!(
+                    "'{}' is read as instants in UTC; for local times, cast it to timestamp \
+                     without time zone",
+                    column.name
+                ));
+                self.complete(&Wanted::Time(Type::Timestamp, format.clone()), column, numbers)?
+            }
             Wanted::Time(ty, format) => {
                 let format = match format {
                     Some(format) => Some(format.as_str().into()),

@@ -196,7 +196,7 @@ impl<'c> Numbers<'c> {
             of.significant <= if of.has_exponent { PRINTED_DIGITS } else { *limit }
         });
         let scale = most(|of| of.fraction);
-        let is_too_long = !self.fit_decimals(point);
+        let is_too_long = most(|of| of.whole) + scale > DECIMAL_DIGITS;
         if digits.iter().any(|of| of.has_exponent) || is_too_long {
             let is_float =
                 fit_floats && digits.iter().any(|of| of.has_exponent || of.is_computed());

@@ -35,7 +35,7 @@ use cortado_types::{Language, SqlState, Type};
 use sqlparser::tokenizer::Span;
 
 use self::error::{Binding, coded, wrong};
-pub use self::findings::{Findings, Retyped};
+pub use self::findings::{Findings, Loss, Retyped};
 use self::scope::{Env, Read, Rows};
 use crate::{Catalog, Query, Unprepared, Work, syntax};
 

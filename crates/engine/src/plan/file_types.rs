@@ -2,7 +2,7 @@
 //! wins over a guess. The text of the plan has the outcome.
 
 use cortado_formats::schema::{FileTable, Format};
-use cortado_sql::binder::Retyped;
+use cortado_sql::binder::{Loss, Retyped};
 use cortado_sql::{Catalog, Unprepared};
 use cortado_types::{SqlState, Type};
 
@@ -39,11 +39,12 @@ pub(super) fn settle(catalog: &Catalog, plan: &impl Fn(&Catalog) -> Outcome) -> 
     Ok((planned, named))
 }
 
-fn warning(catalog: &Catalog, Retyped { pattern, column, ty, .. }: &Retyped) -> String {
+fn warning(catalog: &Catalog, Retyped { pattern, column, loss, .. }: &Retyped) -> String {
     let name = &catalog.files[pattern].columns[*column].0;
-    let (effect, ty) = match ty {
-        Type::LocalTimestamp => ("gets any time with an offset as in UTC", Type::Text),
-        _ => ("may get other characters than the files have", *ty),
+    let ty = loss.remedy();
+    let effect = match loss {
+        Loss::Offsets => "gets any time with an offset as in UTC",
+        Loss::Characters | Loss::Digits => "may get other characters than the files have",
     };
     format!(
         "'{pattern}': the query needs the guessed type of the column '{name}', so the table {effect}; say --types \
@@ -55,7 +56,7 @@ fn warning(catalog: &Catalog, Retyped { pattern, column, ty, .. }: &Retyped) -> 
 fn can_retype(files: &FileTable, of: &Retyped) -> bool {
     let has = |key| files.columns[of.column].1.get(key).is_some();
     !has_format(files, Format::Parquet)
-        && !(of.ty == Type::LocalTimestamp && (has("format") || has("zone")))
+        && !(of.loss == Loss::Offsets && (has("format") || has("zone")))
 }
 
 /// The catalog for a query that deals with words for null, or with several spellings of times, by itself.
@@ -66,8 +67,12 @@ fn with_irregular_texts(catalog: &Catalog) -> Option<Catalog> {
     let mut texts = Vec::new();
     for (pattern, files) in &catalog.files {
         let columns = (0..files.columns.len()).filter(|at| is_irregular(&files.columns[*at].1));
-        let as_text =
-            |column| Retyped { pattern: pattern.clone(), column, ty: Type::Text, is_used: false };
+        let as_text = |column| Retyped {
+            pattern: pattern.clone(),
+            column,
+            loss: Loss::Characters,
+            is_used: false,
+        };
         texts.extend(columns.map(as_text).filter(|of| can_retype(files, of)));
     }
     (!texts.is_empty()).then(|| with_types(catalog, &texts))
@@ -84,7 +89,7 @@ fn needs_all_rows(files: &FileTable, outcome: &Outcome) -> bool {
                 .flat_map(|table| &table.columns);
             let found = &compiled.found;
             (may_have_more && (found.has_wildcard || found.has_open_name))
-                || found.retyped.iter().any(|of| of.ty == Type::LocalTimestamp)
+                || found.retyped.iter().any(|of| of.loss == Loss::Offsets)
                 || needed.any(|column| column.is_guessed && column.ty.ty == Type::Text)
         }
         Err(Unprepared::Wrong(error)) => match error.code {
@@ -110,12 +115,12 @@ fn has_format(files: &FileTable, format: Format) -> bool {
 
 fn with_types(catalog: &Catalog, retyped: &[Retyped]) -> Catalog {
     let mut catalog = catalog.clone();
-    for Retyped { pattern, column, ty, .. } in retyped {
+    for Retyped { pattern, column, loss, .. } in retyped {
         let Some(files) = catalog.files.get_mut(pattern) else { continue };
         let described = &mut files.columns[*column].1;
         let mut keys =
-            described.as_table().filter(|_| *ty != Type::Text).cloned().unwrap_or_default();
-        let ty = if ty.is_number() { *ty } else { Type::Text };
+            described.as_table().filter(|_| *loss != Loss::Characters).cloned().unwrap_or_default();
+        let ty = loss.remedy();
         keys.insert("type".to_owned(), format!("{ty}?").into());
         *described = keys.into();
     }

@@ -195,6 +195,11 @@ pub(crate) fn write_year_half(halves: i64, out: &mut Vec<u8>) {
     let _ = write!(out, "{:04}-H{}", halves.div_euclid(2), halves.rem_euclid(2) + 1);
 }
 
+/// The same time with a nanosecond within its day.
+pub const fn carried(day: i64, nanos: i64) -> (i64, i64) {
+    (day + nanos.div_euclid(NANOS_PER_DAY), nanos.rem_euclid(NANOS_PER_DAY))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -71,6 +71,11 @@ impl Type {
         NAMED.into_iter().find(|ty| ty.definition().in_plans.contains(&name))
     }
 
+    /// Whether every value has room for so many fractional digits: 64 bits have 19 of the 38 digits.
+    pub fn always_fits(self, scale: u8) -> bool {
+        self == Self::Int && scale <= 19
+    }
+
     /// The type with this name in SQL, which is in lower case and has no digits.
     pub fn named(name: &str) -> Option<Self> {
         NAMED.into_iter().find(|ty| ty.definition().in_sql.contains(&name))

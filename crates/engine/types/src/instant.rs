@@ -154,8 +154,8 @@ pub fn parse_local(field: &[u8]) -> Option<i64> {
     let instant = parse(field)?;
     let offset = field.get(11..).and_then(parse_clock).and_then(|clock| clock.offset).unwrap_or(0);
     let (day, nanos) = parts(instant);
-    let nanos = nanos + offset * NANOS_PER_SECOND;
-    from_parts(day + nanos.div_euclid(NANOS_PER_DAY), nanos.rem_euclid(NANOS_PER_DAY))
+    let (day, nanos) = crate::calendar::carried(day, nanos + offset * NANOS_PER_SECOND);
+    from_parts(day, nanos)
 }
 
 /// Reads timestamps one after the other. Neighbouring rows mostly have the same day, so it keeps the

@@ -53,13 +53,10 @@ impl Session {
                     }
                     _ => break Err(turn.script.mistake(&error)),
                 },
-                Err(Unprepared::NeedsFiles(pattern)) => {
-                    let survey = Survey { depth: turn.depth, rules: self.backend.rules().await? };
-                    files.add(pattern, survey, &mut self.pipes, &mut sources.catalog).await?;
-                }
-                Err(Unprepared::NeedsAllRows(pattern)) => {
-                    let survey =
-                        Survey { depth: Depth::AllRows, rules: self.backend.rules().await? };
+                Err(Unprepared::NeedsFiles(pattern) | Unprepared::NeedsAllRows(pattern)) => {
+                    let is_sampled = sources.catalog.sampled.contains(&pattern);
+                    let depth = if is_sampled { Depth::AllRows } else { turn.depth };
+                    let survey = Survey { depth, rules: self.backend.rules().await? };
                     files.add(pattern, survey, &mut self.pipes, &mut sources.catalog).await?;
                 }
                 Err(Unprepared::NeedsTable(name, error)) => {

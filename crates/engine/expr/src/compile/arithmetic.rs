@@ -48,7 +48,7 @@ impl Compiler<'_> {
             let value = value.checked_mul(factor).ok_or("literal is out of range")?;
             return Ok(self.node(Op::Number(value), Type::Decimal(scale), &[], false));
         }
-        let fails = !(self.is_query() && always_fits(ty.ty, scale));
+        let fails = !(self.is_query() && ty.ty.always_fits(scale));
         Ok(self.node(Op::Rescale(node, factor), Type::Decimal(scale), &[node], fails))
     }
 
@@ -134,9 +134,4 @@ impl Compiler<'_> {
         let are_times = types.iter().all(|ty| ty.is_timestamp() || *ty == Type::Date);
         are_times.then_some(if is_local { Type::LocalTimestamp } else { Type::Timestamp })
     }
-}
-
-/// Whether every value of a type has room for so many fractional digits: 64 bits have 19 of the 38 digits.
-pub(super) fn always_fits(ty: Type, scale: u8) -> bool {
-    ty == Type::Int && scale <= 19
 }

@@ -5,7 +5,6 @@ use cortado_types::wire::Cell;
 use cortado_types::{ColumnType, Type, calendar};
 use sqlparser::ast::{DataType, Expr, TimezoneInfo, TypedString};
 
-use super::arithmetic::always_fits;
 use super::choices::is_null;
 use super::type_names::{Declared, is_of_rules_1};
 use super::{Compiled, Compiler};
@@ -156,7 +155,7 @@ impl Compiler<'_> {
     fn converted(&mut self, node: NodeId, to: Type, digits: u8, lenient: bool) -> NodeId {
         let op = Op::Call(Function::Cast { digits, lenient }, [node].into());
         let fits = digits == MAX_DIGITS
-            && to.scale().is_some_and(|scale| always_fits(self.ty(node), scale));
+            && to.scale().is_some_and(|scale| self.ty(node).always_fits(scale));
         let fits = fits || (to.is_numeric() && self.ty(node).is_number());
         if !lenient {
             return self.node(op, to, &[node], to != Type::Text && !(fits && self.is_query()));

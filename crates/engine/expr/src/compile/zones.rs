@@ -72,11 +72,14 @@ impl Compiler<'_> {
             Op::Number(_)
                 | Op::Call(Function::Midnight | Function::Cast { .. } | Function::ReadTime, _)
         );
-        (self.ty(time) == Type::Timestamp && lacks_zone && !says_zone(written)).then(|| format!(
-                "{written} is a time in UTC, and AT TIME ZONE gives what the clocks of '{zone}' show then; for the \
-                 instant at which they show this time, cast it to timestamp without time zone (timestamptz ends this \
-                 warning)"
-))
+        let is_in_doubt = self.ty(time) == Type::Timestamp && lacks_zone && !says_zone(written);
+        is_in_doubt.then(|| {
+            format!(
+                "{written} is a time in UTC, and AT TIME ZONE gives what the clocks of '{zone}' \
+                 show then; for the instant at which they show this time, cast it to timestamp \
+                 without time zone (timestamptz ends this warning)"
+            )
+        })
     }
 
     /// What has made a timestamp, before it was moved, or passed on by a subquery.

@@ -2,7 +2,7 @@
 
 use cortado_types::Type;
 use cortado_types::batch::{Column, ERROR, Texts, VALUE, Values};
-use cortado_types::calendar::{self, NANOS_PER_DAY, NANOS_PER_SECOND};
+use cortado_types::calendar::{self, NANOS_PER_DAY, NANOS_PER_SECOND, carried};
 use cortado_types::instant::{self, Clock, Days};
 use cortado_types::time_format::TimeFormat;
 use jiff::fmt::strtime::BrokenDownTime;
@@ -157,11 +157,6 @@ fn offset_at(zone: &TimeZone, day: i64, nanos: i64) -> Option<i64> {
         i64::from(zone.to_offset(Timestamp::from_second(second).ok()?).seconds())
             * NANOS_PER_SECOND,
     )
-}
-
-/// The same time with a nanosecond within its day.
-const fn carried(day: i64, nanos: i64) -> (i64, i64) {
-    (day + nanos.div_euclid(NANOS_PER_DAY), nanos.rem_euclid(NANOS_PER_DAY))
 }
 
 /// How many starts of the unit lie between two timestamps.

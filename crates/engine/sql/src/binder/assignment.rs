@@ -77,7 +77,8 @@ impl Binder<'_> {
 /// Whether a column of numbers holds and shows every value of a type.
 fn holds(column: Type, values: Type) -> bool {
     match (column, values) {
-        (Type::Numeric(_), _) | (Type::Decimal(..=19), Type::Int) => true,
+        (Type::Numeric(_), _) => true,
+        (Type::Decimal(scale), _) if values.always_fits(scale) => true,
         (Type::Quotient(scale), Type::Quotient(own)) => own <= scale,
         _ => column == values,
     }

@@ -25,8 +25,29 @@ pub struct Retyped {
     pub pattern: String,
     /// The place of the column.
     pub column: usize,
-    /// The type. Local times are read as texts, whose offsets a cast leaves out.
-    pub ty: Type,
+    /// What the guessed type would lose.
+    pub loss: Loss,
     /// Whether the query also calculates with the guessed type, or orders by it.
     pub is_used: bool,
+}
+
+/// What a guessed type loses of the values of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Loss {
+    /// How they are written.
+    Characters,
+    /// The local times, which an instant lacks.
+    Offsets,
+    /// The digits that a float lacks.
+    Digits,
+}
+
+impl Loss {
+    /// The type that avoids it.
+    pub const fn remedy(self) -> Type {
+        match self {
+            Self::Characters | Self::Offsets => Type::Text,
+            Self::Digits => Type::Numeric(0),
+        }
+    }
 }

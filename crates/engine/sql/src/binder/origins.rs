@@ -7,7 +7,7 @@ use cortado_logical::{ColumnId, Relation, StoredColumn};
 use cortado_types::Type;
 
 use super::Binder;
-use super::findings::Retyped;
+use super::findings::{Loss, Retyped};
 use super::scope::Rows;
 
 /// The way of some columns from the files to the result.
@@ -38,31 +38,30 @@ impl Binder<'_> {
                 .map(|key| key.column)
                 .filter(|_| rows.limit.is_some() || rows.offset > 0),
         );
+        let typed = pairs().filter(|(_, to)| *to != Type::Text).map(|(id, _)| id);
+        let typed = self.lineage(rows, typed.collect()).same;
         for (from, to) in pairs() {
-            let ty = match (scalars.column_type(from), to) {
-                (_, Type::Text) => Type::Text,
-                (Type::Timestamp, Type::Date | Type::LocalTimestamp) => Type::LocalTimestamp,
-                (Type::Float, to) if to.shown_scale().is_some() => Type::Numeric(0),
+            let loss = match (scalars.column_type(from), to) {
+                (_, Type::Text) => Loss::Characters,
+                (Type::Timestamp, Type::Date | Type::LocalTimestamp) => Loss::Offsets,
+                (Type::Float, to) if to.shown_scale().is_some() => Loss::Digits,
                 _ => continue,
             };
             let Lineage { same, used, mut origins } = self.lineage(rows, [from].into());
-            origins.retain(|(.., guessed)| match ty {
-                Type::LocalTimestamp => *guessed == Type::Timestamp,
+            origins.retain(|(.., guessed)| match loss {
+                Loss::Offsets => *guessed == Type::Timestamp,
                 _ => !matches!(guessed, Type::Text | Type::Uuid),
             });
-            if origins.is_empty() {
-                continue;
-            }
-            let others =
-                pairs().filter(|(_, other)| ty == Type::Text && *other != to).map(|(id, _)| id);
-            let others = self.lineage(rows, others.collect()).same;
-            let is_used = !ty.is_number()
-                && (reads_twice
-                    || [&needed, &used, &others].iter().any(|ids| !same.is_disjoint(ids)));
+            let is_computed = reads_twice || !same.is_disjoint(&needed) || !same.is_disjoint(&used);
+            let is_used = match loss {
+                Loss::Characters => is_computed || !same.is_disjoint(&typed),
+                Loss::Offsets => is_computed,
+                Loss::Digits => false,
+            };
             self.found.retyped.extend(origins.into_iter().map(|(files, column, _)| Retyped {
                 pattern: self.plan.files[files].name.clone(),
                 column,
-                ty,
+                loss,
                 is_used,
             }));
         }

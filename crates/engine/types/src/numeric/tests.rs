@@ -74,7 +74,9 @@ proptest! {
         prop_assert_eq!(big(a.times(b).unwrap()) * &one, big(a) * big(b));
         prop_assert!(a.plus(b).is_none_or(|sum| big(sum) == big(a) + big(b)));
         prop_assume!(b.sign() != 0);
-        let off = (big(a.divided(b).unwrap()) * big(b) - big(a) * &one) * BigInt::from(10).pow(33);
+        let quotient = a.divided(b).unwrap();
+        let right_digits = if quotient.trimmed().digits() <= SHORT_DIGITS { 33 } else { 37 };
+        let off = (big(quotient) * big(b) - big(a) * &one) * BigInt::from(10).pow(right_digits);
         prop_assert!(off.magnitude() <= (big(a) * one).magnitude());
     }
 
