@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use cortado_dataset::Depth;
 use cortado_engine::Plan;
 use cortado_engine::sql::SqlState;
-use cortado_protocol::job::TableFiles;
+use cortado_protocol::job::{JobSpec, TableFiles};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::{JobId, Rules};
 use cortado_session::{Options, Planned, Script, terms};
@@ -66,8 +66,8 @@ pub(super) async fn run(
     output: Output,
 ) -> Result<(), Error> {
     // A job that is left to the cluster, or whose id is given, can't begin again.
-    let (may_begin_again, depth) =
-        (arguments.job.is_none(), if arguments.detach { Depth::AllRows } else { Depth::Sample });
+    let may_begin_again = arguments.job.is_none() && !arguments.detach;
+    let depth = if may_begin_again { Depth::Sample } else { Depth::AllRows };
     match attempt(Arc::clone(&cluster), arguments.clone(), depth, output).await {
         Err(Error::Ended(why))
             if may_begin_again && SqlState::of_message(&why) == Some(SqlState::WRONG_GUESS) =>
@@ -95,7 +95,7 @@ async fn attempt(
     let (source, tables) =
         if Path::new(&plan).extension().is_some_and(|of| of.eq_ignore_ascii_case("sql")) {
             let Planned { prepared, tables, root, staging } =
-                plan_sql(&cluster, &plan, &rest.data, (read, types), depth).await?;
+                plan_sql(&cluster, &plan, &rest.data, (read, types), (depth, job)).await?;
             (rest.data, staged) = (root, staging);
             (PlanSource { plan: prepared.plan, text: prepared.text }, Some(tables))
         } else if types.is_empty() {
@@ -127,7 +127,7 @@ async fn plan_sql(
     path: &str,
     data: &Path,
     (read, types): (Vec<ReadOption>, Vec<Types>),
-    depth: Depth,
+    (depth, job): (Depth, Option<JobId>),
 ) -> Result<Planned, Error> {
     if Spool::is_meant(data) {
         let message = "--data - is for TOML plans: for SQL, write the input into a file";
@@ -143,7 +143,25 @@ async fn plan_sql(
     let name = Path::new(path).file_stem().unwrap_or_default().to_string_lossy();
     let name = &name[..name.floor_char_boundary(NAME_BYTES)];
     let mut session = session_on(Arc::clone(cluster), options);
+    if let Some(job) = job
+        && let Some(spec) = existing(cluster, job).await?
+    {
+        // The job keeps the types with which it has begun.
+        for depth in [Depth::Sample, Depth::AllRows, Depth::AfterMisfit] {
+            let planned = session.plan_reports(name, &script, depth, &()).await?;
+            if Sniffed::is_completion(&spec.plan_toml, &planned.prepared.text) {
+                return Ok(planned);
+            }
+        }
+    }
     Ok(session.plan_reports(name, &script, depth, &SqlProgress::new()).await?)
+}
+
+async fn existing(cluster: &Cluster, job: JobId) -> Result<Option<JobSpec>, Error> {
+    match job::spec(cluster, job).await {
+        Err(Error::NotFound(_)) => Ok(None),
+        spec => spec.map(Some),
+    }
 }
 
 /// Takes in standard input, unless the user interrupts it.
@@ -188,11 +206,7 @@ async fn submit(
     // Mistakes in the files show without a cluster. A job that exists has its own rules, and has looked at them.
     let looked = job.is_none().then(|| look(&work, Rules::NEWEST, &rest.data)).transpose()?;
     let exists = match job {
-        Some(job) => match job::spec(cluster, job).await {
-            Ok(spec) => Some(spec),
-            Err(Error::NotFound(_)) => None,
-            Err(error) => return Err(error),
-        },
+        Some(job) => existing(cluster, job).await?,
         None => None,
     };
     submitted.store(exists.is_some(), Ordering::Relaxed);
@@ -286,7 +300,7 @@ pub(super) async fn resume(
 /// Uploads missing batches, waits, and fetches the result.
 async fn go_on(
     cluster: &Arc<Cluster>,
-    spec: Arc<cortado_protocol::job::JobSpec>,
+    spec: Arc<JobSpec>,
     rest: &Rest,
     output: Output,
 ) -> Result<(), Error> {

@@ -6,11 +6,13 @@
 mod columns;
 mod depth;
 mod excerpt;
+mod first_line;
 mod given;
 mod guess;
 mod numbers;
 mod objects;
 mod records;
+mod separators;
 mod times;
 mod witnesses;
 
@@ -119,6 +121,9 @@ fn complete(
         _ => return complete(root, described, types, Survey { depth: Depth::AllRows, ..survey }),
     }
     described.rows = contents.rows;
+    if !contents.is_whole && survey.rules >= Rules::V3 {
+        found.keys.push((FileTable::SAMPLED, true.into()));
+    }
     // What was found includes what was said about the same key.
     described.options.extend(found.keys.drain(..).map(|(key, value)| (key.to_owned(), value)));
     if !table.files.units.is_empty() {

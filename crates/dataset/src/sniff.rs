@@ -7,7 +7,7 @@ mod delimiter;
 mod dialect;
 mod format;
 pub(crate) mod numbers;
-mod quotes;
+pub(crate) mod quotes;
 pub(crate) mod sample;
 mod start;
 pub(crate) mod titles;

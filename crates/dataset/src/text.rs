@@ -200,6 +200,11 @@ pub(super) fn has_only_returns(
     found
 }
 
+/// Whether a text is `true` or `false`, in any case.
+pub(crate) fn is_bool(value: &[u8]) -> bool {
+    value.eq_ignore_ascii_case(b"true") || value.eq_ignore_ascii_case(b"false")
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

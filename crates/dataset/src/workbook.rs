@@ -13,6 +13,7 @@ use cortado_engine::{ColumnSchema, TableSchema};
 
 use crate::error::invalid;
 use crate::piped::piped;
+use crate::text::is_bool;
 use crate::{archive, compressed, foreign, names};
 
 /// Rows whose widest one says how many fields all have. Cells further right have no header.
@@ -40,8 +41,8 @@ pub(super) fn open(
     Ok((piped(move |out| convert(&mut workbook, &name, &table, (out, allowed)))?, sheet))
 }
 
-/// For each column of a sheet that [`open`] has accepted, some text cells that may be taken for numbers.
-pub(super) fn numbers_in_text_cells(
+/// For each column of a sheet that [`open`] has accepted, some text cells that may be taken for other values.
+pub(super) fn values_in_text_cells(
     file: File,
     table: &TableSchema,
 ) -> io::Result<BTreeMap<usize, BTreeSet<Vec<u8>>>> {
@@ -62,7 +63,8 @@ pub(super) fn numbers_in_text_cells(
             _ => continue,
         };
         let examples = found.entry(cell.get_position().1.min(COLUMNS) as usize).or_default();
-        if examples.len() < EXAMPLES && text.len() <= BYTES && text.iter().any(u8::is_ascii_digit) {
+        let is_value = text.iter().any(u8::is_ascii_digit) || is_bool(text.trim_ascii());
+        if examples.len() < EXAMPLES && text.len() <= BYTES && is_value {
             examples.insert(table.files.dialect().trimmed(text).to_vec());
         }
     }

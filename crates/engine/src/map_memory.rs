@@ -32,6 +32,7 @@ fn state_row(aggregate: &Aggregate) -> usize {
         State::Sum if aggregate.input.ty.is_numeric() => size_of::<Sum>(),
         State::Nothing | State::Sum | State::Least | State::Greatest => NUMBER,
         State::First | State::Last => 2 * NUMBER,
+        State::Moments if aggregate.input.ty.is_numeric() => 4 * EXACT,
         State::Moments => 2 * EXACT,
         // A value in the list of all, and its place in a hash table.
         State::Distinct => 4 * NUMBER,

@@ -24,11 +24,20 @@ pub(super) struct Contents {
     pub(super) is_whole: bool,
     /// Whether some are workbooks.
     pub(super) has_sheets: bool,
+    /// Whether they have one column, and blank lines.
+    pub(super) has_blank_lines: bool,
 }
 
 impl Contents {
     pub(super) const fn of(columns: Columns) -> Self {
-        Self { columns, headers: Vec::new(), rows: 0, is_whole: true, has_sheets: false }
+        Self {
+            columns,
+            headers: Vec::new(),
+            rows: 0,
+            is_whole: true,
+            has_sheets: false,
+            has_blank_lines: false,
+        }
     }
 }
 
@@ -42,7 +51,7 @@ pub(super) struct Column {
     pub(super) has_decimals: bool,
     /// Whether its values are all strings of JSON.
     pub(super) is_quoted: bool,
-    /// Whether a workbook says of a value with digits that it is a text.
+    /// Whether a workbook says of a value that may have another type that it is a text.
     pub(super) has_text_cells: bool,
     /// Whether it has an empty text that is not null.
     pub(super) has_empty_texts: bool,

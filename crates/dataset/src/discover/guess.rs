@@ -3,17 +3,19 @@
 use std::collections::BTreeSet;
 
 use cortado_engine::sql::FileTable;
-use cortado_engine::{ColumnSchema, Format, TableSchema, Type};
+use cortado_engine::{ColumnSchema, TableSchema, Type};
 use cortado_protocol::Rules;
 
 use super::columns::{Column, Contents};
 use super::given::{Given, Wanted};
 use super::numbers::Numbers;
+use super::separators::{Separators, spellings};
 use super::times;
 use super::witnesses::is_uuid;
 use crate::Error;
-use crate::sniff::numbers::{self, SPELLINGS, Spelling};
-use crate::sniff::sample::{Findings, Value};
+use crate::sniff::numbers::Spelling;
+use crate::sniff::sample::Findings;
+use crate::text::is_bool;
 
 /// Most different words among numbers or times that a warning names.
 const STRAY_WORDS: usize = 3;
@@ -44,35 +46,28 @@ pub(super) fn types(
             || !numbers.are_codes() && (!column.is_quoted || numbers.are_amounts()),
             Wanted::is_number,
         );
-        (is_number && spellings.iter().any(|of| numbers.fit(*of))).then_some(numbers)
+        (is_number && !numbers.fitting(&spellings).is_empty()).then_some(numbers)
     };
-    let mut numbers: Vec<_> = columns.iter().map(as_numbers).collect();
-    for (Column { name, has_text_cells, .. }, numbers) in columns.iter().zip(&mut numbers) {
-        if numbers.take_if(|_| *has_text_cells && given.of(name).is_none()).is_some() {
-            found.warnings.push(format!("column '{name}' is text, as the workbook says; --types '{name}=numeric' reads numbers"));
-        }
-    }
-    let is_said = has_separators(table);
-    let spelling = spelling(table, &reader, &numbers, found);
-    if let Some(spelling) = spelling.filter(|_| !is_said) {
-        found.warnings.extend(borrowed_separators((table, spelling), columns, &numbers));
-    }
+    let numbers = Vec::from_iter(columns.iter().map(as_numbers));
+    let separators = Separators::find(table, contents, &numbers, found);
     let said = std::mem::take(&mut table.files.units);
     let mut chooser = Chooser {
         reader: &reader,
-        spelling,
-        is_in_doubt: spelling.is_none(),
+        spelling: separators.usual,
+        is_in_doubt: separators.is_in_doubt,
         has_rules_3,
         warnings: &mut found.warnings,
     };
     let mut types = Vec::new();
-    for (column, numbers) in columns.iter().zip(&numbers) {
+    for ((column, numbers), own) in columns.iter().zip(&numbers).zip(separators.columns) {
         let name = &column.name;
+        let spelled =
+            numbers.as_ref().map(|numbers| own.clone().map(|(point, _)| (numbers, point)));
         let choice = match given.of(name) {
-            Some(wanted) => chooser.complete(wanted, column, numbers.as_ref()).map_err(|why| {
+            Some(wanted) => chooser.complete(wanted, column, spelled).map_err(|why| {
                 Error::BadInput(format!("table {}: column '{name}' {why}", table.name))
             })?,
-            None => chooser.guess(column, numbers.as_ref()),
+            None => chooser.guess(column, spelled),
         };
         let said = said.iter().rfind(|(of, _)| of == name).map(|(_, unit)| unit);
         let unit = said.or_else(|| numbers.as_ref()?.units.first()).filter(|_| choice.is_number);
@@ -91,6 +86,12 @@ pub(super) fn types(
         } else {
             toml::Table::new()
         };
+        if let Some((point, thousands)) =
+            own.ok().filter(|own| choice.is_number && *own != separators.usual)
+        {
+            keys.insert("point".to_owned(), char::from(point).to_string().into());
+            keys.insert("thousands".to_owned(), String::from_iter(thousands).into());
+        }
         let is_unseen = column.values().next().is_none();
         let is_empty = is_unseen && column.markers.is_empty() && !column.has_empty_texts;
         chooser.is_in_doubt |= given.of(name) == Some(&Wanted::Decimal(None));
@@ -99,38 +100,14 @@ pub(super) fn types(
         } else if is_open && is_empty && has_rules_3 {
             keys.insert("empty".to_owned(), true.into());
         }
-        types.push((name.clone(), choice.described(keys)));
+        let described =
+            match is_open && has_rules_3 && column.has_text_cells && choice.rewrites(column) {
+                true => chooser.keep_text(name, choice, keys),
+                false => choice.described(keys),
+            };
+        types.push((name.clone(), described));
     }
     Ok(Guess { columns: types, is_in_doubt: chooser.is_in_doubt })
-}
-
-/// Whether the options say how numbers are written.
-fn has_separators(table: &TableSchema) -> bool {
-    table.files.decimal_separator.is_some() || table.files.thousands_separator.is_some()
-}
-
-/// The warning if other columns give a column separators that are unusual beside the delimiter. Versions and lists can
-/// cause that.
-fn borrowed_separators(
-    (table, (point, _)): (&TableSchema, Spelling),
-    columns: &[Column],
-    numbers: &[Option<Numbers<'_>>],
-) -> Option<String> {
-    let has_semicolons = table.files.dialect().delimiter == b';';
-    let has_commas = numbers.iter().flatten().any(|of| of.examples.concat().contains(&b','));
-    let is_unusual = |value: &&[u8]| match point {
-        b',' => !(has_semicolons && has_commas),
-        _ => has_semicolons && value.contains(&b','),
-    };
-    let (name, value) = columns.iter().zip(numbers).find_map(|(column, of)| {
-        Some((&column.name, of.as_ref()?.in_doubt().filter(is_unusual)?))
-    })?;
-    Some(format!(
-        "column '{name}' has {}, which is read with {} because of other columns; say --read \
-         decimal_separator=. or --read decimal_separator=,",
-        String::from_utf8_lossy(value),
-        if value.contains(&point) { "decimals" } else { "thousands" }
-    ))
 }
 
 /// A column that reads any number.
@@ -138,42 +115,6 @@ fn any_number() -> Result<ColumnSchema, Error> {
     let columns = vec![("number".to_owned(), "float64".into())];
     let table = FileTable { pattern: "*".to_owned(), columns, ..FileTable::default() };
     Ok(table.schema(&[0]).map_err(Error::BadInput)?.columns.remove(0))
-}
-
-/// The spellings that the numbers of a table may have.
-fn spellings(table: &TableSchema) -> Vec<Spelling> {
-    let said = table.files.thousands_separator.into_iter();
-    match table.files.format.unwrap_or_default() {
-        Format::Csv => {
-            said.flat_map(|of| [(b'.', Some(of)), (b',', Some(of))]).chain(SPELLINGS).collect()
-        }
-        Format::Ndjson | Format::Parquet => vec![SPELLINGS[0]],
-    }
-}
-
-/// Gives a table the spelling of its numbers; `None` if there are two.
-fn spelling(
-    table: &mut TableSchema,
-    reader: &ColumnSchema,
-    columns: &[Option<Numbers<'_>>],
-    found: &mut Findings,
-) -> Option<Spelling> {
-    if table.files.is_converted() {
-        return Some(SPELLINGS[0]);
-    }
-    let examples = columns.iter().flatten().flat_map(|numbers| &numbers.examples);
-    let values = examples.map(|text| Value { column: reader, text: text.into(), file: "" });
-    let by_currency = || {
-        let (spelling, mut all) = ((b'.', Some(',')), columns.iter().flatten());
-        let agrees = |of: &Numbers<'_>| {
-            of.fit(spelling) && (of.in_doubt().is_none() || of.are_whole_dollars_or_pounds())
-        };
-        (!has_separators(table) && table.files.dialect().delimiter == b',' && all.all(agrees))
-            .then_some(spelling)
-    };
-    let spelling = numbers::find(table, &values.collect::<Vec<_>>()).ok().or_else(by_currency)?;
-    numbers::adopt(table, spelling, false, found);
-    Some(spelling)
 }
 
 /// The type of a column, as a plan spells it.
@@ -194,6 +135,12 @@ impl Choice {
         self.name == Type::Text.to_string()
     }
 
+    /// Whether results may write the values of a column otherwise than the files do.
+    fn rewrites(&self, column: &Column) -> bool {
+        let is_iso_date = |value: &[u8]| matches!(value, [_, _, _, _, b'-', _, _, b'-', _, _]);
+        !self.is_text() && !column.values().all(|value| is_iso_date(value) || is_uuid(value))
+    }
+
     /// As a column of a [`FileTable`], with these further keys.
     fn described(self, mut keys: toml::Table) -> toml::Value {
         let ty = toml::Value::from(format!("{}?", self.name));
@@ -206,11 +153,14 @@ impl Choice {
     }
 }
 
+/// The numbers of a column with their decimal separator, or the reason why they have none.
+type Spelled<'n> = Result<(&'n Numbers<'n>, u8), String>;
+
 struct Chooser<'c> {
     /// A column that reads any number.
     reader: &'c ColumnSchema,
-    /// That of the table's numbers; `None` if they leave it open.
-    spelling: Option<Spelling>,
+    /// The usual one of the table's numbers.
+    spelling: Spelling,
     is_in_doubt: bool,
     has_rules_3: bool,
     warnings: &'c mut Vec<String>,
@@ -231,7 +181,7 @@ impl Chooser<'_> {
         toml::Table::from_iter((!nulls.is_empty()).then(|| ("null".to_owned(), nulls.into())))
     }
 
-    fn guess(&mut self, column: &Column, numbers: Option<&Numbers<'_>>) -> Choice {
+    fn guess(&mut self, column: &Column, numbers: Option<Spelled<'_>>) -> Choice {
         let guessed = match (column.declared, numbers) {
             (Some(ty), _) => Ok(ty.into()),
             (None, Some(numbers)) => self.of_numbers(numbers).map(Choice::from),
@@ -264,36 +214,35 @@ impl Chooser<'_> {
         })
     }
 
+    /// Describes the text cells of a workbook, which look like another type.
+    fn keep_text(&mut self, name: &str, looks: Choice, keys: toml::Table) -> toml::Value {
+        let ty = &looks.name;
+        self.warnings.push(format!(
+            "column '{name}' is text, as the workbook says, unless the statement needs another \
+             type; --types '{name}={ty}' converts it"
+        ));
+        let otherwise = [("otherwise".to_owned(), looks.described(keys))];
+        Choice::from(Type::Text).described(toml::Table::from_iter(otherwise))
+    }
+
     /// Fails with the reason why the numbers stay text.
-    fn of_numbers(&mut self, numbers: &Numbers<'_>) -> Result<Type, String> {
+    fn of_numbers(&mut self, numbers: Spelled<'_>) -> Result<Type, String> {
+        let (numbers, point) = numbers?;
         if !numbers.add_up() {
             let mut units = Vec::from_iter(numbers.units.iter().map(|unit| format!("in {unit}")));
             units.extend((units.len() == 1).then(|| "without a unit".to_owned()));
             return Err(format!("has numbers {}, which do not add up", units.join(" and ")));
         }
-        let spelling = self.spelling_of(numbers)?;
-        let ty = numbers.ty(spelling.0);
-        self.is_in_doubt |= ty != Type::Float && numbers.has_computed(spelling.0);
+
+        let ty = numbers.ty(point);
+        self.is_in_doubt |= ty != Type::Float && numbers.has_computed(point);
         match ty {
             Type::Numeric(_) if self.has_rules_3 => Ok(ty),
-            Type::Text | Type::Numeric(_) if numbers.scale(spelling.0) > 0 => Err(
+            Type::Text | Type::Numeric(_) if numbers.scale(point) > 0 => Err(
                 "has numbers that need more than 38 digits together; a cast to double rounds them"
                     .to_owned(),
             ),
             ty => Ok(ty),
-        }
-    }
-
-    fn spelling_of(&self, numbers: &Numbers<'_>) -> Result<Spelling, String> {
-        const ADVICE: &str = "say --read decimal_separator=. or --read decimal_separator=,";
-        let spelling = self.spelling.unwrap_or(SPELLINGS[0]);
-        if let Some(value) = numbers.in_doubt().filter(|_| self.spelling.is_none()) {
-            let value = String::from_utf8_lossy(value);
-            return Err(format!("has {value}, which may have decimals or thousands; {ADVICE}"));
-        }
-        match numbers.fit(spelling) {
-            true => Ok(spelling),
-            false => Err(format!("has other separators than the other numbers; {ADVICE}")),
         }
     }
 
@@ -331,7 +280,7 @@ impl Chooser<'_> {
 
     /// The reason, if only a few words or blanks keep a column from having numbers or times.
     fn stray_words(&self, column: &Column) -> Option<String> {
-        let spelling = [self.spelling.unwrap_or(SPELLINGS[0])];
+        let spelling = [self.spelling];
         // Words may have digits, as `#DIV/0!` and `about 12` do.
         let is_value = |value: &&[u8]| {
             let value = value.trim_ascii();
@@ -371,9 +320,9 @@ impl Chooser<'_> {
         &mut self,
         wanted: &Wanted,
         column: &Column,
-        numbers: Option<&Numbers<'_>>,
+        numbers: Option<Spelled<'_>>,
     ) -> Result<Choice, String> {
-        let point = numbers.map(|numbers| self.spelling_of(numbers)).transpose()?.map(|of| of.0);
+        let numbers = numbers.transpose()?;
         Ok(match wanted {
             Wanted::Plain(ty) => (*ty).into(),
             Wanted::Decimal(Some(size)) => {
@@ -381,15 +330,13 @@ impl Chooser<'_> {
             }
             Wanted::Decimal(None)
                 if self.has_rules_3
-                    && numbers
-                        .zip(point)
-                        .map_or(column.declared == Some(Type::Float), |(of, point)| {
-                            !of.fit_decimals(point)
-                        }) =>
+                    && numbers.map_or(column.declared == Some(Type::Float), |(of, point)| {
+                        !of.fit_decimals(point)
+                    }) =>
             {
                 Type::Numeric(0).into()
             }
-            Wanted::Decimal(None) => Type::Decimal(match (column.declared, numbers.zip(point)) {
+            Wanted::Decimal(None) => Type::Decimal(match (column.declared, numbers) {
                 (Some(Type::Decimal(scale)), _) => scale,
                 (_, Some((numbers, point))) => numbers.scale(point),
                 _ => 2,
@@ -401,7 +348,7 @@ impl Chooser<'_> {
                      without time zone",
                     column.name
                 ));
-                self.complete(&Wanted::Time(Type::Timestamp, format.clone()), column, numbers)?
+                self.complete(&Wanted::Time(Type::Timestamp, format.clone()), column, None)?
             }
             Wanted::Time(ty, format) => {
                 let format = match format {
@@ -412,10 +359,6 @@ impl Chooser<'_> {
             }
         })
     }
-}
-
-fn is_bool(value: &[u8]) -> bool {
-    value.eq_ignore_ascii_case(b"true") || value.eq_ignore_ascii_case(b"false")
 }
 
 /// Says how some words become null. Empty fields stay null with it.

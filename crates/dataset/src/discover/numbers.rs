@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cortado_engine::{ColumnSchema, Type, unit};
 
 use super::witnesses::{MOST_SHAPES, is_address, shape};
-use crate::sniff::numbers::{SPELLINGS, Spelling};
+use crate::sniff::numbers::Spelling;
 
 /// Most digits of a decimal.
 const DECIMAL_DIGITS: usize = 38;
@@ -117,14 +117,21 @@ impl<'c> Numbers<'c> {
         self.reader.number(number, point, thousands)
     }
 
-    /// Whether a spelling reads all values.
-    pub(super) fn fit(&self, spelling: Spelling) -> bool {
-        self.examples.iter().all(|number| self.read(number, spelling).is_some())
+    /// Those of some spellings that read all values.
+    pub(super) fn fitting(&self, spellings: &[Spelling]) -> Vec<Spelling> {
+        let fits =
+            |of: &Spelling| self.examples.iter().all(|number| self.read(number, *of).is_some());
+        spellings.iter().copied().filter(fits).collect()
     }
 
-    /// A value that means one number in this spelling and another number in another one that fits, too.
-    pub(super) fn in_doubt(&self) -> Option<&[u8]> {
-        let fitting: Vec<_> = SPELLINGS.into_iter().filter(|of| self.fit(*of)).collect();
+    /// Whether a value has both.
+    pub(super) fn have_point_and_comma(&self) -> bool {
+        self.examples.iter().any(|of| of.contains(&b'.') && of.contains(&b','))
+    }
+
+    /// A value that has different meanings in two of these spellings, which both read all values.
+    pub(super) fn in_doubt(&self, spellings: &[Spelling]) -> Option<&[u8]> {
+        let fitting = self.fitting(spellings);
         let differs = |number: &&Vec<u8>| {
             fitting.windows(2).any(|pair| self.read(number, pair[0]) != self.read(number, pair[1]))
         };

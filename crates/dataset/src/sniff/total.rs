@@ -86,15 +86,14 @@ fn has_sum(
     last: &Record<'_>,
     others: &[Record<'_>],
 ) -> bool {
-    let (point, thousands) =
-        (table.files.decimal_separator.unwrap_or(b'.'), table.files.thousands_separator);
     layout.columns().iter().any(|(field, column)| {
         let column = &table.columns[*column];
+        let spelling = column.spelling(&table.files);
         let number = |record: &Record<'_>| {
             let number = column.number(
                 &without_unit(record.get(*field)?.clone(), column, table),
-                point,
-                thousands,
+                spelling.decimal,
+                spelling.thousands,
             )?;
             Some(column.approximate(number))
         };

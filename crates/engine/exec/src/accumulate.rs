@@ -4,6 +4,7 @@
 mod distinct;
 mod kept;
 mod moments;
+mod numeric_moments;
 mod numerics;
 mod ordered;
 mod sums;
@@ -18,6 +19,7 @@ use cortado_types::{ColumnType, Numeric, Type, float, number};
 use self::distinct::Distinct;
 use self::kept::Kept;
 use self::moments::Moments;
+use self::numeric_moments::NumericMoments;
 use self::numerics::NumericSums;
 use self::ordered::Ordered;
 use self::sums::Sums;
@@ -50,6 +52,7 @@ enum States {
     Extremes(Kept, Ordering),
     Ordered(Ordered),
     Moments(Moments),
+    NumericMoments(NumericMoments),
     Distinct(Distinct),
 }
 
@@ -70,6 +73,9 @@ impl States {
             State::Greatest => Self::Extremes(Kept::new(input), Ordering::Greater),
             State::First => ordered(Ordering::Less),
             State::Last => ordered(Ordering::Greater),
+            State::Moments if input.ty.is_numeric() => {
+                Self::NumericMoments(NumericMoments::default())
+            }
             State::Moments => Self::Moments(Moments::default()),
             State::Distinct => Self::Distinct(Distinct::default()),
         }
@@ -103,6 +109,7 @@ impl Accumulator {
             States::Extremes(values, _) => values.bytes(),
             States::Ordered(values) => values.bytes(),
             States::Moments(moments) => moments.bytes(),
+            States::NumericMoments(moments) => moments.bytes(),
             States::Distinct(values) => values.bytes(),
         };
         self.counts.capacity() * size_of::<u64>() + states
@@ -119,6 +126,7 @@ impl Accumulator {
             States::Extremes(values, _) => values.resize(groups),
             States::Ordered(values) => values.resize(groups),
             States::Moments(moments) => moments.resize(groups),
+            States::NumericMoments(moments) => moments.resize(groups),
             States::Distinct(values) => values.resize(groups),
         }
     }
@@ -133,6 +141,7 @@ impl Accumulator {
             States::FloatSums(sums) => sums.clear(),
             States::NumericSums(sums) => sums.clear(),
             States::Moments(moments) => moments.clear(),
+            States::NumericMoments(moments) => moments.clear(),
             States::Distinct(values) => {
                 *values = Distinct::default();
                 values.resize(self.counts.len());
@@ -173,7 +182,8 @@ impl Accumulator {
             }
             // The bytes of a column have a checksum.
             (States::NumericSums(sums), Cell::Text(bytes)) => _ = sums.add(group, bytes),
-            (States::NumericSums(_), Cell::Number(_)) => {}
+            (States::NumericMoments(moments), Cell::Text(bytes)) => moments.add(group, bytes),
+            (States::NumericSums(_) | States::NumericMoments(_), Cell::Number(_)) => {}
             // A plan that calculates with texts is refused.
             (States::Sums(_) | States::FloatSums(_) | States::Moments(_), Cell::Text(_)) => {}
             (States::Nothing, _) => {}
@@ -211,7 +221,7 @@ impl Accumulator {
             States::Sums(_) => Some(with_value),
             States::Extremes(values, _) => (!values.is_bytes()).then_some(with_value),
             States::FloatSums(_) | States::NumericSums(_) | States::Ordered(_) => None,
-            States::Moments(_) | States::Distinct(_) => None,
+            States::Moments(_) | States::NumericMoments(_) | States::Distinct(_) => None,
         }
     }
 
@@ -249,6 +259,7 @@ impl Accumulator {
             | States::NumericSums(_)
             | States::Ordered(_)
             | States::Moments(_)
+            | States::NumericMoments(_)
             | States::Distinct(_) => Err(DeltaError::Malformed("numbers for another state")),
         }?;
         Ok(own)
@@ -287,6 +298,7 @@ impl Accumulator {
             States::Extremes(values, _) => values.get(group).put(out),
             States::Ordered(values) => values.encode(group, out),
             States::Moments(moments) => moments.encode(group, out),
+            States::NumericMoments(moments) => moments.encode(group, out),
             States::Distinct(values) => {
                 values.of(group).for_each(|value| out.extend_from_slice(value))
             }
@@ -318,6 +330,7 @@ impl Accumulator {
             }
             States::Ordered(values) => values.merge(group, empty, reader)?,
             States::Moments(moments) => moments.merge(group, reader)?,
+            States::NumericMoments(moments) => moments.merge(group, reader)?,
             States::Distinct(values) => count = values.merge(group, count, is_bytes, reader)?,
         }
         let total = self.counts[group].checked_add(count);
@@ -365,7 +378,10 @@ impl Accumulator {
                     numeric(all.sums[group].mean(1), buffer)
                 }
                 States::NumericSums(all) => numeric(all.sums[group].total(), buffer),
-                States::Nothing | States::Moments(_) | States::Distinct(_) => None,
+                States::Nothing
+                | States::Moments(_)
+                | States::NumericMoments(_)
+                | States::Distinct(_) => None,
             },
             Outcome::Mean => match &self.states {
                 States::NumericSums(all) => numeric(all.sums[group].mean(count), buffer),
@@ -379,9 +395,10 @@ impl Accumulator {
                 }
                 States::FloatSums(sums) => float(mean(sums, group, count)),
                 States::Nothing | States::Extremes(..) | States::Ordered(_) => None,
-                States::Moments(_) | States::Distinct(_) => None,
+                States::Moments(_) | States::NumericMoments(_) | States::Distinct(_) => None,
             },
             Outcome::Spread(spread) => match &self.states {
+                States::NumericMoments(moments) => float(moments.spread(group, count, spread)),
                 States::Moments(moments) => {
                     let scale = self.input.ty.scale().unwrap_or(0);
                     float(moments.spread(group, count, scale, spread))

@@ -150,7 +150,7 @@ fn read(
     }
     let mut read = reader.read(spans, texts, valid_utf8, &mut on_problem);
     if column.ty.ty.is_numeric() {
-        encode_numerics(&mut read, files.spelling(), (payload, side), on_problem);
+        encode_numerics(&mut read, column.spelling(files), (payload, side), on_problem);
     }
     read
 }

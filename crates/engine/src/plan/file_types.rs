@@ -17,12 +17,11 @@ pub(super) fn settle(catalog: &Catalog, plan: &impl Fn(&Catalog) -> Outcome) -> 
     if let Some((pattern, _)) = sampled.find(|(_, files)| needs_all_rows(files, &outcome)) {
         return Err(Unprepared::NeedsAllRows(pattern.clone()));
     }
-    if let Err(Unprepared::Wrong(_)) = outcome
-        && let Some(as_texts) = with_irregular_texts(catalog)
-    {
-        return match settle(&as_texts, plan) {
-            Err(Unprepared::Wrong(_)) => outcome,
-            other => other,
+    if let Err(Unprepared::Wrong(_)) = outcome {
+        let others = with_typed_cells(catalog, plan).or_else(|| with_irregular_texts(catalog));
+        return match others.map(|others| settle(&others, plan)) {
+            None | Some(Err(Unprepared::Wrong(_))) => outcome,
+            Some(other) => other,
         };
     }
     let (mut planned, mut named) = outcome?;
@@ -57,6 +56,31 @@ fn can_retype(files: &FileTable, of: &Retyped) -> bool {
     let has = |key| files.columns[of.column].1.get(key).is_some();
     !has_format(files, Format::Parquet)
         && !(of.loss == Loss::Offsets && (has("format") || has("zone")))
+}
+
+/// The catalog for a query that calculates with the text cells of a workbook. It converts only the columns that the
+/// query can't take as texts.
+fn with_typed_cells(catalog: &Catalog, plan: &impl Fn(&Catalog) -> Outcome) -> Option<Catalog> {
+    let (mut typed, mut texts) = (catalog.clone(), Vec::new());
+    for (pattern, files) in &mut typed.files {
+        for (column, (_, ty)) in files.columns.iter_mut().enumerate() {
+            let Some(otherwise) = ty.get("otherwise") else { continue };
+            *ty = otherwise.clone();
+            texts.push(Retyped {
+                pattern: pattern.clone(),
+                column,
+                loss: Loss::Characters,
+                is_used: false,
+            });
+        }
+    }
+    if texts.is_empty() || matches!(plan(&typed), Err(Unprepared::Wrong(_))) {
+        return None;
+    }
+    Some(texts.into_iter().fold(typed, |typed, text| {
+        let kept = with_types(&typed, &[text]);
+        if matches!(plan(&kept), Err(Unprepared::Wrong(_))) { typed } else { kept }
+    }))
 }
 
 /// The catalog for a query that deals with words for null, or with several spellings of times, by itself.

@@ -36,8 +36,11 @@ impl Failure {
         explain: impl Fn(u32, Problem) -> Problem,
     ) -> Option<Self> {
         table.files.discovered.as_ref()?;
-        let fails = |problem| matches!(problem, Problem::Value { .. } | Problem::Arithmetic { .. });
-        let failing = problems.iter().filter(|(_, problem)| fails(*problem));
+        let fails = |(start, problem): &&(u32, Problem)| match problem {
+            Problem::Value { .. } | Problem::Arithmetic { .. } => true,
+            _ => is_misquoted(table, payload, (*start as usize, *problem)),
+        };
+        let failing = problems.iter().filter(fails);
         let &(start, problem) = failing.min_by_key(|(start, _)| *start)?;
         let mut spelled = Vec::new();
         let (lines, record) = if has_columns(table, payload) {
@@ -87,11 +90,19 @@ impl Failure {
                 SqlState::WRONG_GUESS
             }
             Problem::Value { column, .. }
-                if table.columns.get(column).is_some_and(|of| of.is_guessed) =>
+                if table.files.is_sampled
+                    || table.columns.get(column).is_some_and(|of| of.is_guessed) =>
             {
                 SqlState::WRONG_GUESS
             }
             Problem::Value { .. } => SqlState::INVALID_TEXT,
+            Problem::Fields { .. } | Problem::Unclosed | Problem::AfterQuote => {
+                let place = self.place(table, file);
+                return SqlState::WRONG_GUESS.tag(format!(
+                    "{place}: the row is quoted in another way than the sample; say how with \
+                     --read quote=… or --read escape=…"
+                ));
+            }
             _ => SqlState::INVALID_ARGUMENT,
         };
         code.tag(self.sentence(table, file))
@@ -158,7 +169,7 @@ impl Failure {
 
     /// A type that holds the value, and the values that fit the column now.
     fn wider(&self, table: &TableSchema, column: &ColumnSchema) -> Type {
-        let (ty, spelling) = (column.ty.ty, table.files.spelling());
+        let (ty, spelling) = (column.ty.ty, column.spelling(&table.files));
         let mut number = Vec::new();
         let text = match table.files.unit_of(&column.name) {
             Some(unit) if unit::remove(&self.text, unit, &mut number) => &number,
@@ -179,6 +190,22 @@ impl Failure {
             _ => Type::Text,
         }
     }
+}
+
+/// Whether a rejected record may show that the files quote or escape otherwise than their sample.
+fn is_misquoted(table: &TableSchema, payload: &[u8], (start, problem): (usize, Problem)) -> bool {
+    let files = &table.files;
+    files.is_sampled
+        && files.checks_csv()
+        && files.quote.is_none()
+        && files.escape.is_none()
+        && match problem {
+            Problem::Unclosed | Problem::AfterQuote => true,
+            Problem::Fields { .. } => rejected_row(table, payload, (start, problem))
+                .iter()
+                .any(|byte| b"\"\\".contains(byte)),
+            _ => false,
+        }
 }
 
 /// What the record at the start of a text has in a column.

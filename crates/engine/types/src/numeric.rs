@@ -8,6 +8,7 @@ mod text;
 use std::sync::LazyLock;
 
 use ethnum::I256;
+use num_bigint::BigInt;
 
 use crate::decimal::MAX_DIGITS;
 use crate::number::Rounding;
@@ -66,6 +67,11 @@ impl Numeric {
     pub fn to_decimal(self, scale: u8) -> Option<i128> {
         let mantissa = self.mantissa_at(-i32::from(scale))?;
         (mantissa.abs() < POWERS[usize::from(MAX_DIGITS)]).then(|| mantissa.as_i128())
+    }
+
+    /// Its mantissa, and its exponent of ten.
+    pub fn parts(self) -> (BigInt, i32) {
+        (BigInt::from_signed_bytes_le(&self.mantissa.to_le_bytes()), self.exponent)
     }
 
     /// -1, 0 or 1.

@@ -19,6 +19,9 @@ fn a_value_outside_of_the_sample_widens_its_column() {
         ("3", "2.5", "2.5,3.0"),
         ("3", "\"1,200.50\"", "3.00,1200.50"),
         ("3", "007", "007,3"),
+        ("3", "5.0", "3.0,5.0"),
+        ("2.5", "5.00", "2.50,5.00"),
+        ("a", r#""b\"c""#, r#"a,"b""c""#),
         ("3", "\\N", "3,3"),
         ("2024-01-31", "2/28/2024", "2024-01-31,2024-02-28"),
         ("01/02/2024", "13/01/2024", "2024-01-13,2024-02-01"),
@@ -90,7 +93,12 @@ fn small_files_are_read_as_they_are_meant() {
         ("k,v\ra,1\rb,2\n", "sum(v)", "3", None),
         ("[\n {\"v\": 2},\n {\"v\":\n 4}\n]\n", "sum(v)", "6", None),
         ("k,v\nNULL,9.50\nb,NULL\n", "count(k), count(v), sum(v)", "2,1,9.50", None),
-        ("kg,sizes\n1.250,\"38,40\"\n", "count(kg)", "1", Some("because of other columns")),
+        ("ann,\nbob,3\n", "count(*)", "1", Some("may be a row")),
+        ("ann,NA\nbob,3\n", "count(*)", "1", Some("may be a row")),
+        ("ann,Oslo\nbob,Oslo\n", "count(*)", "1", Some("may be a row")),
+        ("year,NA,EU\n2024,3,4\n", "sum(NA)", "3", None),
+        (",name\n0,ann\n", "count(name)", "1", None),
+        ("name,,\nann,a,b\nbob,c,d\n", "count(*)", "1", Some("left out as a title")),
         ("ann,NULL\nbob,3\n", "count(*)", "2", Some("looks like data")),
         ("a@example.com\nb@example.com\n", "count(*)", "2", Some("looks like data")),
         ("k,v\na,9.50\nb,NULL\n", "sum(nullif(v, 'NULL')::decimal(9, 2))", "9.50", None),
@@ -117,6 +125,10 @@ fn the_types_of_workbooks_and_of_parquet_count() {
         "1.1 1.10",
         Some("as the workbook says"),
     );
+    let cells = |list| format!("SELECT {list} FROM '{data}/cells.xlsx'");
+    bench.expect(&cells("*"), "TRUE,2024/01/13,1.10,true", Some("as the workbook says"));
+    bench.expect(&cells("flag, year(day), part"), "TRUE,2024,1.10", Some("as the workbook says"));
+    bench.expect(&cells("day, part * 2"), "2024/01/13,2.20", Some("as the workbook says"));
     bench.expect(
         &format!("SELECT sum(done) FROM '{data}/sections.xlsx'"),
         "57",
@@ -163,7 +175,7 @@ fn each_column_of_a_table_gets_what_the_file_means() {
             "(d date, l timestamp without time zone, i timestamp)",
             "t, t, t",
             "2025-04-01,2025-04-01 00:30:00,2025-03-31 22:30:00",
-            None,
+            Some("read with thousands"),
         ),
         ("AS SELECT date '2024-01-01' d", "t", "2024-01-01 2025-04-01", Some("times of day")),
     ] {
@@ -188,4 +200,40 @@ fn the_conversion_of_a_midnight_warns_behind_a_subquery() {
         "2025-06-01 03:00:00",
         Some("is a time in UTC"),
     );
+}
+
+#[test]
+fn each_column_has_its_own_separators() {
+    for (text, sums, warning) in [
+        (
+            "a,b\n1.250,\"38,40\"\n",
+            "1.250,38.40",
+            Some("'a' has 1.250, which is read with decimals"),
+        ),
+        ("a,b\n1.250,1.101.102\n", "1.250,1101102", Some("read with decimals")),
+        ("a;b\n1.5;2,5\n", "1.5,2.5", None),
+        ("a;b\n1,200.50;1.200,50\n", "1200.50,1200.50", None),
+        ("a,b\n\"1,250\",2.5\n", "1250,2.5", None),
+        ("a;b\n1,250;2,5\n", "1.250,2.5", None),
+        ("a;b\n1.250;2,5\n", "1250,2.5", Some("read with thousands")),
+        ("a\tb\n1.250\t1.200,50\n", "1250,1200.50", Some("read with thousands")),
+        ("a,b\n1.250,1\n\"1,5\",2\n", "1251.5,3", Some("read with thousands")),
+    ] {
+        Bench::with(&[("a.csv", text)]).expect("SELECT sum(a), sum(b) FROM 'a.csv'", sums, warning);
+    }
+}
+
+#[test]
+fn the_sample_decides_no_separator() {
+    for (usual, rare, greatest, warning) in [
+        ("1.250,1,…", "1.250,\"38,40\",…", "1.250", "read with decimals"),
+        ("1,1.101.102,…", "1.250,1,…", "1.250", "read with decimals"),
+        ("1.250,1,…", "1.250,\"1.200,50\",…", "1250", "read with thousands"),
+    ] {
+        large("a.csv", ["a,b,note\n", usual, rare]).expect(
+            "SELECT max(a) FROM 'a.csv'",
+            greatest,
+            Some(warning),
+        );
+    }
 }

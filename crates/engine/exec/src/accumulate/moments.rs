@@ -65,19 +65,27 @@ impl Moments {
         scale: u8,
         spread: Spread,
     ) -> Option<f64> {
-        let (sum, of_sum) = self.sums.get(group);
-        let (squares, of_squares) = self.squares.get(group);
-        // (n * sum(x^2) - sum(x)^2) / (n * (n - 1)), or / n^2 for the whole population.
-        let exponent = of_squares.min(2 * of_sum);
-        let squares = (squares * count) << (of_squares - exponent);
-        let numerator = squares - (sum.pow(2) << (2 * of_sum - exponent));
-        let divisor = if spread.sample { count.checked_sub(1)? } else { count };
-        let unit = BigUint::from(10u8).pow(2 * u32::from(scale));
-        let denominator = BigUint::from(count) * divisor * unit;
-        if spread.root {
-            nearest::root(numerator.magnitude(), &denominator, exponent)
-        } else {
-            nearest::quotient(&numerator, &denominator, exponent)
-        }
+        of_sums([self.sums.get(group), self.squares.get(group)], count, scale.into(), spread)
+    }
+}
+
+/// The same from the sum of the values and that of their squares, each with its exponent of two.
+pub(super) fn of_sums(
+    [(sum, of_sum), (squares, of_squares)]: [(BigInt, i64); 2],
+    count: u64,
+    scale: u32,
+    spread: Spread,
+) -> Option<f64> {
+    // (n * sum(x^2) - sum(x)^2) / (n * (n - 1)), or / n^2 for the whole population.
+    let exponent = of_squares.min(2 * of_sum);
+    let squares = (squares * count) << (of_squares - exponent);
+    let numerator = squares - (sum.pow(2) << (2 * of_sum - exponent));
+    let divisor = if spread.sample { count.checked_sub(1)? } else { count };
+    let unit = BigUint::from(10u8).pow(2 * scale);
+    let denominator = BigUint::from(count) * divisor * unit;
+    if spread.root {
+        nearest::root(numerator.magnitude(), &denominator, exponent)
+    } else {
+        nearest::quotient(&numerator, &denominator, exponent)
     }
 }

@@ -5,8 +5,8 @@ use cortado_types::instant::Days;
 use cortado_types::number::{NumberError, parse_decimal, parse_eight};
 use cortado_types::{Type, bool_uuid, decimal, float};
 
-use super::fixed;
 use super::value::ValueProblem;
+use super::{fixed, guessed};
 use crate::csv::Dialect;
 use crate::schema::{ColumnSchema, FileOptions};
 
@@ -100,7 +100,7 @@ impl ColumnReader<'_> {
 
     /// The numbers of a column of [`fixed`] form, if all fit its type.
     fn fixed(self, spans: &[Span], texts: Texts<'_>) -> Option<Vec<i64>> {
-        let (point, scale) = (self.files.spelling().decimal, self.column.ty.ty.scale()?);
+        let (point, scale) = (self.column.spelling(self.files).decimal, self.column.ty.ty.scale()?);
         let values = fixed::read(texts.payload, spans, point, scale)?;
         let limit = 10i64.checked_pow(u32::from(self.column.digits));
         limit.is_none_or(|limit| values.iter().all(|value| *value < limit)).then_some(values)
@@ -150,7 +150,7 @@ impl ColumnReader<'_> {
                     read_values(ty.nullable, &spans, is_null, read, on_problem);
                 Column { values: Values::Wide(values), states }
             }
-            _ if self.files.spelling().decimal == b',' => {
+            _ if self.column.spelling(self.files).decimal == b',' => {
                 self.numbers::<b','>(&spans, texts, is_null, on_problem)
             }
             _ => self.numbers::<b'.'>(&spans, texts, is_null, on_problem),
@@ -162,13 +162,19 @@ impl ColumnReader<'_> {
         spans: &[Span],
         texts: Texts<'_>,
         is_null: impl Fn(Span) -> bool,
-        on_problem: impl FnMut(usize, ValueProblem),
+        mut on_problem: impl FnMut(usize, ValueProblem),
     ) -> Column {
         let nullable = self.column.ty.nullable;
         let Some(scale) = self.column.ty.ty.scale() else {
             let read = |span| self.float::<POINT>(texts, span);
             return read_numbers(nullable, spans, is_null, read, on_problem).0;
         };
+        if self.column.is_guessed && self.files.is_sampled {
+            let widens =
+                |span: Span| guessed::widens(texts.get(span), POINT, scale) && !is_null(span);
+            let rows = (0..spans.len()).filter(|row| widens(spans[*row]));
+            rows.for_each(|row| on_problem(row, ValueProblem::Changed));
+        }
         let limit = 10u64.checked_pow(u32::from(self.column.digits));
         let (column, wide) = match limit {
             None => {
@@ -220,7 +226,7 @@ impl ColumnReader<'_> {
         let short = short.and_then(|(eight, len)| parse_eight::<POINT>(eight, len, EIGHT_SCALE));
         match short.and_then(|mantissa| float::pack(mantissa as f64 / EIGHT_POWER)) {
             Some(value) => Ok(value),
-            None => float::parse(texts.get(span), self.files.spelling())
+            None => float::parse(texts.get(span), self.column.spelling(self.files))
                 .map_err(|error| Other::Problem(error.into())),
         }
     }
@@ -238,7 +244,7 @@ impl ColumnReader<'_> {
 
     fn wide(self, text: &[u8]) -> Result<i128, NumberError> {
         let scale = self.column.ty.ty.scale().unwrap_or(0);
-        decimal::parse(text, scale, self.column.digits, self.files.spelling())
+        decimal::parse(text, scale, self.column.digits, self.column.spelling(self.files))
     }
 }
 

@@ -28,7 +28,7 @@ pub(super) fn check(
     if !(ty.is_number() || matches!(ty, Type::Bool | Type::Uuid)) {
         return;
     }
-    let (nulls, spelling) = (files.null.as_deref().unwrap_or_default(), files.spelling());
+    let (nulls, spelling) = (files.null.as_deref().unwrap_or_default(), column.spelling(files));
     for (row, span) in spans.iter().enumerate() {
         if ty.is_number() && is_usual(*span, texts.payload) {
             continue;
@@ -86,4 +86,19 @@ fn exceeds_floats(text: &[u8], point: u8) -> bool {
     let most = if text.contains(&point) { PRINTED_DIGITS } else { FLOAT_DIGITS };
     !text.iter().any(|byte| matches!(byte, b'e' | b'E'))
         && digits.skip_while(|byte| **byte == b'0').count() > most
+}
+
+/// Whether a number would have given its column another type than a decimal with this scale, even if it fits one.
+#[inline]
+pub(super) fn widens(text: &[u8], point: u8, scale: u8) -> bool {
+    let mut digits = 0;
+    for byte in text.iter().rev() {
+        match byte {
+            b'0'..=b'9' => digits += 1,
+            b'e' | b'E' => return true,
+            _ if *byte == point => return digits > usize::from(scale),
+            _ => {}
+        }
+    }
+    false
 }

@@ -17,7 +17,8 @@ pub struct FileTable {
     /// All columns in the order of the files. The value is a type such as `"decimal(2)?"`, or a table with `type`,
     /// `format`, `zone` and `guessed`. A value that a guessed type would change, such as `007`, does not fit.
     /// A guessed text had no value in the sample. Rules 3 add `null` for the words of one column, `empty` for a column
-    /// without any value, and a list of formats, which stand beside ISO 8601.
+    /// without any value, `point` and `thousands` for its own separators, and a list of formats, which stand beside
+    /// ISO 8601. A text may have the description that it gets `otherwise`, in a statement that can't take a text.
     pub columns: Vec<(String, toml::Value)>,
     /// About how many rows they have. It only guides the order of joins.
     pub rows: u64,
@@ -26,6 +27,8 @@ pub struct FileTable {
 impl FileTable {
     /// Most columns of a pattern.
     pub const COLUMNS: usize = 1_024;
+    /// The option of rules 3 that sets [`FileOptions::is_sampled`].
+    pub const SAMPLED: &str = "sampled";
 
     /// The table with the columns at these positions, in this order. Its name is the pattern in single quotes.
     ///
@@ -38,7 +41,9 @@ impl FileTable {
             let (count, most) = (self.columns.len(), Self::COLUMNS);
             return Err(format!("{name} has {count} columns, and a table has at most {most}"));
         }
-        let options = read(&self.options, "--read", |options| {
+        let mut options = self.options.clone();
+        let is_sampled = options.remove(Self::SAMPLED).is_some();
+        let options = read(&options, "--read", |options| {
             options.only(&files::KEYS)?;
             FileOptions::parse(options, None, None)
         });
@@ -49,7 +54,17 @@ impl FileTable {
                 self.columns.get(*at).ok_or_else(|| format!("{name} has no column {at}"))?;
             let entry = toml::Table::from_iter([("type".to_owned(), ty.clone())]);
             let parsed = read(&entry, "the column", |entry| {
-                let keys = ["type", "format", "zone", "guessed", "null", "empty"];
+                let keys = [
+                    "type",
+                    "format",
+                    "zone",
+                    "guessed",
+                    "null",
+                    "empty",
+                    "point",
+                    "thousands",
+                    "otherwise",
+                ];
                 tables::column(column.clone(), &entry.required("type")?, &keys)
             });
             columns.push(parsed.map_err(|why| format!("{name}: column '{column}': {why}"))?);
@@ -57,6 +72,7 @@ impl FileTable {
         files
             .units
             .retain(|(unit, _)| columns.iter().any(|of| of.name == *unit && of.is_numeric()));
+        files.is_sampled = is_sampled;
         files.discovered = Some(self.columns.iter().map(|(name, _)| name.clone()).collect());
         Ok(TableSchema { name, pattern: self.pattern.clone(), columns, files })
     }

@@ -157,6 +157,8 @@ pub struct FileOptions {
     pub rules: Rules,
     /// The names of all columns, needed or not, if they were found in the files and no plan lists them.
     pub discovered: Option<Arc<[String]>>,
+    /// Whether only some rows were seen for these options and the types. A row that may contradict them fails the job.
+    pub is_sampled: bool,
 }
 
 impl FileOptions {
@@ -377,7 +379,7 @@ fn skipped(value: &Value<'_>) -> Result<u64, PlanError> {
     Ok(lines)
 }
 
-fn decimal_separator(value: &Value<'_>) -> Result<u8, PlanError> {
+pub(super) fn decimal_separator(value: &Value<'_>) -> Result<u8, PlanError> {
     let text = value.text()?.text;
     match text.as_bytes() {
         [byte @ (b'.' | b',')] => Ok(*byte),
@@ -385,7 +387,7 @@ fn decimal_separator(value: &Value<'_>) -> Result<u8, PlanError> {
     }
 }
 
-fn thousands_separator(value: &Value<'_>) -> Result<Option<char>, PlanError> {
+pub(super) fn thousands_separator(value: &Value<'_>) -> Result<Option<char>, PlanError> {
     let text = value.text()?.text;
     let mut characters = text.chars();
     match (characters.next(), characters.next()) {

@@ -47,9 +47,17 @@ pub struct ColumnSchema {
     pub is_guessed: bool,
     /// The words that mean null in this column only, which has no texts.
     pub(crate) nulls: Vec<String>,
+    /// How its numbers are written, if that differs from the table.
+    spelling: Option<Spelling>,
 }
 
 impl ColumnSchema {
+    /// How its numbers are written in files with these options.
+    #[must_use]
+    pub fn spelling(&self, files: &FileOptions) -> Spelling {
+        self.spelling.unwrap_or_else(|| files.spelling())
+    }
+
     /// A number with these separators, as one that differs wherever the values do; `None` if the column
     /// is not numeric, or the text is no number of its type.
     #[must_use]
@@ -230,12 +238,17 @@ pub(super) fn column(
     value: &Value<'_>,
     keys: &[&str],
 ) -> Result<ColumnSchema, PlanError> {
-    let (mut is_guessed, mut nulls) = (false, Vec::new());
+    let (mut is_guessed, mut nulls, mut spelling) = (false, Vec::new(), None);
     let (ty_value, format, zone) = if value.is_table() {
         let table = value.table()?;
         table.only(keys)?;
         is_guessed = table.optional("guessed").map_or(Ok(false), |guessed| guessed.truth())?;
         nulls = table.optional("null").as_ref().map_or(Ok(nulls), files::null_words)?;
+        if let Some(point) = table.optional("point") {
+            let decimal = files::decimal_separator(&point)?;
+            let thousands = files::thousands_separator(&table.required("thousands")?)?;
+            spelling = Some(Spelling { decimal, thousands, is_lenient: true });
+        }
         (table.required("type")?, table.optional("format"), table.optional("zone"))
     } else {
         (value.clone(), None, None)
@@ -281,6 +294,7 @@ pub(super) fn column(
         zone,
         is_guessed,
         nulls,
+        spelling,
     })
 }
 

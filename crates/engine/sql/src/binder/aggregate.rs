@@ -1,7 +1,7 @@
 //! Binds aggregates, over groups or over windows. `DISTINCT` numbers the rows with a window function first, so it
 //! spills like a sort. A view never has all rows at once, and selects the values from a histogram instead.
 
-use cortado_expr::{AggregateKind, Comparison, NodeId, Op, RowOrder, Selection, State};
+use cortado_expr::{AggregateKind, Comparison, NodeId, Op, RowOrder, Selection};
 use cortado_logical::{Bound, Frame, SortKey, WindowFunction};
 use cortado_types::{ColumnType, SqlState, Type};
 use sqlparser::ast::Expr;
@@ -109,9 +109,6 @@ impl Block<'_, '_> {
         } else {
             kind
         };
-        if kind.rule().state == State::Moments && self.binder.ty(value).is_numeric() {
-            value = self.binder.converted(value, Type::Float).map_err(|why| wrong(why, call.at))?;
-        }
         match kind {
             AggregateKind::Min | AggregateKind::Max => {}
             AggregateKind::Count if call.is_distinct && over.is_none() => {

@@ -79,7 +79,7 @@ impl Sum {
     }
 }
 
-fn long(Numeric { mantissa, exponent }: Numeric) -> BigInt {
-    BigInt::from_signed_bytes_le(&mantissa.to_le_bytes())
-        * BigInt::from(10).pow((exponent + SCALE) as u32)
+fn long(number: Numeric) -> BigInt {
+    let (mantissa, exponent) = number.parts();
+    mantissa * BigInt::from(10).pow((exponent + SCALE) as u32)
 }

@@ -1,0 +1,154 @@
+//! Finds out whether files of CSV begin with a header, and tells the user where that is in doubt.
+
+use cortado_engine::{TableSchema, unit};
+
+use super::columns::MARKERS;
+use super::times;
+use crate::Error;
+use crate::sniff::sample::{Findings, Sample};
+use crate::sniff::titles::is_period;
+
+/// Most records with which the first one is compared.
+const COMPARED_RECORDS: usize = 50;
+/// What stands for a missing value more often than it names a column.
+const GAPS: [&str; 7] = ["NA", "N/A", "#N/A", "NaN", "None", "-", "?"];
+const IS_DATA: &str = "the first line looks like data, so the columns are called column0, column1 and so on; --read \
+                       header=true takes it for the header, and header=false ends this warning";
+const MAY_BE_DATA: &str = "the first line is taken for the header, but may be a row; --read header=false reads it as \
+                           one, and header=true ends this warning";
+const MAY_BE_NO_TITLE: &str = "the first line is left out as a title, but may be the header or a row; --read skip=0 \
+                               keeps it, and any skip ends this warning";
+
+/// What the first record is. The greatest verdict of its fields counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Verdict {
+    Unknown,
+    LikelyHeader,
+    MayBeData,
+    Data,
+    Header,
+}
+
+/// Sets `header`, unless the table says it.
+///
+/// # Errors
+/// If some files begin with data, and others with a header.
+pub(super) fn settle(
+    table: &mut TableSchema,
+    samples: &[Sample],
+    found: &mut Findings,
+) -> Result<(), Error> {
+    let verdicts =
+        Vec::from_iter(samples.iter().filter_map(|of| Some((&of.name, judge(table, of)?))));
+    let Some(verdict) = verdicts.iter().map(|(_, verdict)| *verdict).max() else { return Ok(()) };
+    let has_title = found.keys.iter().any(|(key, _)| *key == "skip");
+    if has_title && !matches!(verdict, Verdict::Header | Verdict::LikelyHeader) {
+        found.warnings.push(MAY_BE_NO_TITLE.to_owned());
+    }
+    if table.files.header.is_some() {
+        return Ok(());
+    }
+    let file = |wanted| verdicts.iter().find(|(_, of)| *of == wanted).map(|(name, _)| name);
+    if let (Some(with), Some(without)) = (file(Verdict::Header), file(Verdict::Data)) {
+        return Err(Error::BadInput(format!(
+            "table {}: {with} begins with a header, and {without} with data: give all files a \
+             header, or say which holds in the plan: header = true",
+            table.name
+        )));
+    }
+    match verdict {
+        Verdict::Data => {
+            table.files.header = Some(false);
+            found.add("header", false, "no header");
+            found.warnings.push(IS_DATA.to_owned());
+        }
+        Verdict::MayBeData => found.warnings.push(MAY_BE_DATA.to_owned()),
+        Verdict::Unknown | Verdict::LikelyHeader => {
+            found.words.push("the first line is taken for the header".to_owned())
+        }
+        Verdict::Header => {}
+    }
+    Ok(())
+}
+
+/// What a value looks like.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Looks {
+    Period,
+    Number,
+    Amount,
+    Time,
+    Word,
+}
+
+impl Looks {
+    /// `None` for an empty value.
+    fn of(value: &[u8]) -> Option<Self> {
+        let value = value.trim_ascii();
+        let is_number = |text: &[u8]| {
+            text.iter().any(u8::is_ascii_digit)
+                && text.iter().all(|byte| b"0123456789+-.,".contains(byte))
+        };
+        let is_amount = |unit| {
+            let mut number = Vec::new();
+            !value.iter().all(u8::is_ascii_alphanumeric)
+                && unit::remove(value, unit, &mut number)
+                && is_number(&number)
+        };
+        Some(match value {
+            [] => return None,
+            _ if is_period(value) => Self::Period,
+            _ if times::is_time(value) => Self::Time,
+            _ if is_number(value) => Self::Number,
+            _ if unit::find(value).is_some_and(is_amount) => Self::Amount,
+            _ => Self::Word,
+        })
+    }
+}
+
+/// Compares the first record with the next ones. Periods and days above amounts are names.
+fn judge(table: &TableSchema, sample: &Sample) -> Option<Verdict> {
+    let mut without_header = table.clone();
+    without_header.files.header = Some(false);
+    let (_, mut records) = sample.records(&without_header)?;
+    let first = records.next()?;
+    let others = records.filter(|record| record.len() == first.len() && *record != first);
+    let others = Vec::from_iter(others.take(COMPARED_RECORDS));
+    let of_field = |field: usize| {
+        judge_field(field, &first[field], &Vec::from_iter(others.iter().map(|of| &*of[field])))
+    };
+    (0..first.len()).map(of_field).max()
+}
+
+fn judge_field(field: usize, value: &[u8], others: &[&[u8]]) -> Verdict {
+    let below = Vec::from_iter(others.iter().filter_map(|other| Looks::of(other)));
+    let has_words = below.contains(&Looks::Word);
+    let data_if = |is_data| if is_data { Verdict::Data } else { Verdict::Header };
+    let Some(own) = Looks::of(value) else {
+        // Data frames write their index first, without a name.
+        let is_gap = field > 0 && !below.is_empty() && !has_words;
+        return if is_gap { Verdict::MayBeData } else { Verdict::Unknown };
+    };
+    match own {
+        _ if is_mailbox(value) && others.iter().any(|other| is_mailbox(other)) => Verdict::Data,
+        _ if has_words && others.contains(&value) => Verdict::MayBeData,
+        _ if has_words => Verdict::Unknown,
+        Looks::Word | Looks::Amount if below.is_empty() => Verdict::Unknown,
+        Looks::Word if GAPS.iter().any(|gap| gap.as_bytes().eq_ignore_ascii_case(value)) => {
+            Verdict::MayBeData
+        }
+        Looks::Word => data_if(MARKERS.iter().any(|null| null.as_bytes() == value)),
+        Looks::Period if !below.contains(&own) => Verdict::LikelyHeader,
+        Looks::Amount => data_if(below.contains(&own)),
+        Looks::Number if below.contains(&Looks::Amount) && !below.contains(&own) => {
+            Verdict::MayBeData
+        }
+        Looks::Number => data_if(!below.contains(&Looks::Time)),
+        Looks::Period | Looks::Time => data_if(below.is_empty() || below.contains(&own)),
+    }
+}
+
+fn is_mailbox(value: &[u8]) -> bool {
+    let parts = Vec::from_iter(value.trim_ascii().split(|byte| *byte == b'@'));
+    matches!(parts[..], [[_, ..], domain] if domain.contains(&b'.') && !domain.contains(&b' '))
+}
