@@ -5,6 +5,7 @@ mod access_command;
 mod args;
 mod audit_command;
 mod audit_export;
+mod catalog_command;
 mod chaos_command;
 mod cluster_commands;
 mod confirm;
@@ -181,6 +182,7 @@ async fn run_with(
         Command::Ring => cluster_commands::ring(&cluster, output).await,
         Command::Log { follow } => log_command::log(cluster, follow, output).await,
         Command::Drain { node } => cluster_commands::drain(&cluster, node, output).await,
+        Command::Recover => catalog_command::recover(&cluster, output).await,
         Command::Forget { node } => cluster_commands::forget(&cluster, node, output).await,
         Command::Events(command) => events_command::run(cluster, command, output).await,
         Command::Chaos(command) => {

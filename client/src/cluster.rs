@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::access::AccessRequest;
+use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::client::{
     ANSWER_TIMEOUT, ClientError, ClientRequest, ClientResponse, ClusterView, ErrorKind,
     MemberState, MemberView,
@@ -99,6 +100,9 @@ struct Known {
     /// The node that answered last.
     last: Option<SocketAddr>,
 }
+
+/// What one node says about its cluster.
+type Overview = (ClusterView, Versions, Option<CatalogStatus>);
 
 impl Cluster {
     /// This client's identity, from its certificate.
@@ -191,6 +195,11 @@ impl Cluster {
     /// # Errors
     /// Like [`Cluster::request`].
     pub async fn view_with_versions(&self) -> Result<(ClusterView, Versions), Error> {
+        self.overview().await.map(|(view, versions, _)| (view, versions))
+    }
+
+    /// Like [`Cluster::view_with_versions`], with the state of the catalog.
+    pub(crate) async fn overview(&self) -> Result<Overview, Error> {
         let mut seen = match self.request(&ClientRequest::Cluster).await? {
             (ClientResponse::Cluster(view), tail) => self.seen(view, &tail),
             (other, _) => return Err(unexpected(&other)),
@@ -204,10 +213,8 @@ impl Cluster {
 
     /// The view of a node that `view` shows as down, if it has more live members than `view`; later
     /// requests go to that node first.
-    async fn widest_view(
-        &self,
-        (view, versions): (ClusterView, Versions),
-    ) -> (ClusterView, Versions) {
+    async fn widest_view(&self, first: Overview) -> Overview {
+        let view = &first.0;
         let missed = view.members.iter().filter(|member| member.state == MemberState::Down);
         let asked = join_all(missed.map(|member| async {
             let addr = member.client_addr;
@@ -217,17 +224,17 @@ impl Cluster {
             }
         }));
         let answers = asked.await.into_iter().flatten();
-        match answers.max_by_key(|(_, (other, _))| alive(other).count()) {
-            Some((addr, other)) if alive(&other.0).count() > alive(&view).count() => {
+        match answers.max_by_key(|(_, (other, ..))| alive(other).count()) {
+            Some((addr, other)) if alive(&other.0).count() > alive(view).count() => {
                 self.known().last = Some(addr);
                 other
             }
-            _ => (view, versions),
+            _ => first,
         }
     }
 
     /// The view, with the addresses at which clients reach the nodes, and the versions in its tail.
-    fn seen(&self, mut view: ClusterView, tail: &[u8]) -> (ClusterView, Versions) {
+    fn seen(&self, mut view: ClusterView, tail: &[u8]) -> Overview {
         for member in &mut view.members {
             let published = self.published.get(&member.id);
             if let Some(&published) = published.filter(|addr| **addr != member.client_addr) {
@@ -235,7 +242,7 @@ impl Cluster {
                 member.client_addr = published;
             }
         }
-        (view, Versions::decode(tail))
+        (view, Versions::decode(tail), CatalogStatus::decode(tail))
     }
 
     /// The copies that the cluster makes (R), by the last [`Cluster::view`].

@@ -65,6 +65,16 @@ groups:
             It counts for no quorum, and some data may have only one copy. A refill needs all members.
             `cortado nodes` names those that it waits for: start them, or forget those that will not return.
 
+      - alert: CortadoCatalogUnavailable
+        expr: max by (cluster) (cortado_catalog_available) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The catalog of {{ $labels.cluster }} has no leader'
+          description: >-
+            Statements over tables, streams and views wait. Running publishers go on. `cortado nodes` says which
+            nodes to start.
+
       - alert: CortadoTooFewAlive
         # 2 is the default of `min_copies`. The node that sees the most members counts: one that is cut
         # off sees only itself.

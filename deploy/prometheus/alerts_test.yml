@@ -64,6 +64,19 @@ tests:
         eval_time: 17m
         exp_samples: [{labels: '{cluster="bad"}', value: 1}]
 
+  - interval: 1m
+    input_series:
+      - {series: 'cortado_catalog_available{cluster="bad", job="cortado", instance="b"}', values: '1 0+0x5'}
+      - {series: 'cortado_catalog_available{cluster="well", job="cortado", instance="w"}', values: '1+0x6'}
+      - {series: 'cortado_catalog_available{cluster="well", job="cortado", instance="x"}', values: '0+0x6'}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="CortadoCatalogUnavailable", alertstate="firing"})
+        eval_time: 1m
+        exp_samples: []
+      - expr: count by (cluster) (ALERTS{alertname="CortadoCatalogUnavailable", alertstate="firing"})
+        eval_time: 3m
+        exp_samples: [{labels: '{cluster="bad"}', value: 1}]
+
   # A node that is cut off and sees only itself is not enough.
   - interval: 30s
     input_series:

@@ -18,7 +18,7 @@ from functools import partial
 from pathlib import Path
 
 from load import METER, Inserter, Pipe, Sender, amount_of, check, check_meter, define_meter, publisher
-from programs import GIVE_UP_SECONDS, Failure, Programs, expect, wait_for
+from programs import GIVE_UP_SECONDS, Failure, Outdated, Programs, expect, wait_for
 from send import Client
 
 # The command of `cortado local` that ends each node.
@@ -82,6 +82,14 @@ def await_protocol(client: Programs, protocol: int) -> None:
     wait_for(f"protocol {protocol}", lambda: client.json("nodes")["protocol"] == protocol)
 
 
+def until_the_catalog(new: Programs, task: Task) -> None:
+    """Runs statements of the release's client, which is told to update once the catalog is in force."""
+    try:
+        task()
+    except Outdated:
+        expect(new.json("nodes")["protocol"] == new.protocol, "the release's client is refused too early")
+
+
 def roll(cluster: Path, old: Programs, new: Programs, load: Load) -> None:
     load.during(partial(await_protocol, old, old.protocol))
     meters: list[str] = []
@@ -92,7 +100,7 @@ def roll(cluster: Path, old: Programs, new: Programs, load: Load) -> None:
             load.during(partial(new.once, "local", verb, node))
             load.during(partial(start, cluster, node, programs, protocol))
         load.during(partial(await_protocol, new, protocol))
-        for client in (old, new):
+        for client in (old, new) if protocol == old.protocol else (new,):
             meters.append(f"meter_{len(meters)}")
             define_meter(client, meters[-1])
             for meter in meters:
@@ -110,7 +118,8 @@ def upgrade(cluster: Path, old: Programs, new: Programs, cleanup: ExitStack) -> 
     old_publisher, new_publisher = publisher(old), publisher(new)
     senders, inserters = [poster, old_pipe, new_pipe, old_publisher, new_publisher], [Inserter(old), Inserter(new)]
     read_old, read_new = (partial(check, client, senders, inserters) for client in (old, new))
-    of_old = Load([old_pipe.write], [old_publisher.write, inserters[0].write, read_old])
+    old_sql: list[Task] = [partial(until_the_catalog, new, task) for task in (inserters[0].write, read_old)]
+    of_old = Load([old_pipe.write], [old_publisher.write, *old_sql])
     of_new = Load([new_pipe.write, poster.write], [new_publisher.write, inserters[1].write, read_new])
 
     roll(cluster, old, new, Load(of_old.steady + of_new.steady, of_old.commands + of_new.commands))

@@ -2,6 +2,7 @@
 //! spends its time on. `cargo nextest run -p tests gray::` runs one file.
 
 mod cases;
+mod catalog;
 mod chaos;
 mod commands;
 mod containers;

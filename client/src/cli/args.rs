@@ -271,6 +271,8 @@ Examples:
         /// The node's name
         node: NodeId,
     },
+    /// Recover the catalog after most of its voters were lost for good
+    Recover,
     /// Print a completion script
     #[command(after_help = "\
 Example:

@@ -7,13 +7,15 @@ use cortado_protocol::client::{
 use cortado_protocol::version::Versions;
 use serde_json::json;
 
+use super::catalog_command;
 use super::output::{Output, grouped, table, warn};
 use crate::cluster::unexpected;
 use crate::{Cluster, Error};
 
 pub(super) async fn nodes(cluster: &Cluster, output: Output) -> Result<(), Error> {
-    let (view, versions) = cluster.view_with_versions().await?;
-    output.show(&cortado_report::Cluster::new(&view, &versions), |_| {
+    let (view, versions, status) = cluster.overview().await?;
+    let catalog = catalog_command::line(status.as_ref());
+    output.show(&cortado_report::Cluster::new(&view, &versions).with_catalog(status), |_| {
         let protocol = versions.in_force.map(|version| format!(", protocol {version}"));
         let protocol = protocol.unwrap_or_default();
         let supervisor = match &view.supervisor {
@@ -27,7 +29,7 @@ pub(super) async fn nodes(cluster: &Cluster, output: Output) -> Result<(), Error
         };
         let overdue = view.overdue.as_ref().map(overdue_text).unwrap_or_default();
         format!(
-            "{}\n{}\ncluster {}, {} slots, fsync on {} of {}{protocol}; seen by {}\nsupervisor: {supervisor}{formed}{overdue}",
+            "{}\n{}\ncluster {}, {} slots, fsync on {} of {}{protocol}; seen by {}\nsupervisor: {supervisor}\n{catalog}{formed}{overdue}",
             members_table(&view, Some(&versions)),
             reasons(&view),
             view.cluster,

@@ -8,7 +8,7 @@ use cortado_session::losses;
 
 use super::args::{Command, EventsCommand, GlobalArguments};
 use super::cluster_commands::risk_of_forgetting;
-use super::output;
+use super::{catalog_command, output};
 use crate::requests::Through;
 use crate::{Cluster, Error, job, stream};
 
@@ -17,13 +17,14 @@ pub(super) fn is_wanted(global: &GlobalArguments) -> bool {
     !global.yes && !global.json && io::stdin().is_terminal() && io::stderr().is_terminal()
 }
 
-/// Asks if a command ends or deletes a stream with views, or forgets the last copy of some data.
+/// Asks if a command ends or deletes a stream with views, or gives up the last copy of some data.
 pub(super) async fn command(cluster: &Cluster, command: &Command) -> Result<(), Error> {
     let id = match command {
         Command::Cancel { job } | Command::Delete { job } => *job,
         Command::Events(EventsCommand::Stop { stream, .. }) => {
             stream::find(cluster, &stream.stream).await?
         }
+        Command::Recover => return ask(Some(catalog_command::RISK.to_owned())).await,
         Command::Forget { node } => return ask(risk_of_forgetting(cluster, *node).await?).await,
         _ => return Ok(()),
     };

@@ -81,14 +81,17 @@ fn open(arguments: &NodeArguments, profile: Option<&Path>) -> Result<(Folder, No
 }
 
 async fn show_up(report: &UpReport, output: Output) -> Result<(), Error> {
-    let versions = match output.json {
-        true => Cluster::from_folder(&report.folder)?.view_with_versions().await?.1,
-        false => Versions::default(),
+    let (versions, catalog) = match output.json {
+        true => {
+            let (_, versions, catalog) = Cluster::from_folder(&report.folder)?.overview().await?;
+            (versions, catalog)
+        }
+        false => (Versions::default(), None),
     };
     let value = json!({
         "dir": report.folder,
         "started": report.started,
-        "cluster": cortado_report::Cluster::new(&report.view, &versions),
+        "cluster": cortado_report::Cluster::new(&report.view, &versions).with_catalog(catalog),
         "durability": report.durability,
     });
     output.show(&value, |_| {

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use cortado_protocol::catalog::CatalogRequest;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView, MemberState};
 use cortado_protocol::{NodeId, limits};
 
@@ -212,6 +213,10 @@ async fn start_all(folder: &Folder) -> Result<UpReport, Error> {
         }
     }
     let view = first.ok_or_else(|| Error::BadInput("the cluster has no nodes".into()))?;
+    // The catalog begins only while all nodes run. This waits for it, and `cortado nodes` says why if it does not come.
+    let _ = cluster
+        .ask(nodes[0].client_addr(), &ClientRequest::Catalog(CatalogRequest::Tables), ANSWER_TIME)
+        .await;
     let durability = Durability {
         nodes: nodes.len() as u16,
         replicas: view.replicas,

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::access::{AccessRequest, Token};
+use crate::catalog::{CatalogRequest, Tables};
 use crate::chaos;
 use crate::event::Event;
 use crate::job::{JobSpec, JobStatus, ListedJob};
@@ -132,6 +133,8 @@ pub enum ClientRequest {
     },
     /// Asks what the stages of a recent job have done. Answered by [`ClientResponse::Profile`].
     Profile(JobId),
+    /// Reads or changes the catalog. Answered by [`ClientResponse::Accepted`], unless the request says otherwise.
+    Catalog(CatalogRequest),
 }
 
 impl ClientRequest {
@@ -168,6 +171,7 @@ impl ClientRequest {
                 | StreamRequest::Resume
                 | StreamRequest::View(_),
             ) => 23,
+            Self::Catalog(_) => 24,
             _ => 22,
         }
     }
@@ -197,6 +201,7 @@ impl ClientRequest {
             | Self::Log { .. }
             | Self::Chaos(_)
             | Self::Forget(_)
+            | Self::Catalog(_)
             | Self::Access(_)
             | Self::Drain(_) => None,
         }
@@ -245,6 +250,8 @@ pub enum ClientResponse {
     /// To [`ClientRequest::Profile`]: the stages in their order. Empty if the job's coordinator has not computed
     /// them, or does not remember them.
     Profile(Vec<StageProfile>),
+    /// To [`CatalogRequest::Tables`]; `None` while [`ClientRequest::Loads`] lists the tables.
+    Tables(Option<Tables>),
 }
 
 /// What one stage of a job has done.

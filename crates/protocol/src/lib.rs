@@ -21,6 +21,7 @@
 //! ```
 
 pub mod access;
+pub mod catalog;
 pub mod chaos;
 pub mod client;
 mod coverage;

@@ -495,6 +495,8 @@ pub enum PeerMessage {
         /// From the request.
         round: u64,
     },
+    /// The tail is a message between the replicas of the catalog.
+    Catalog,
 }
 
 impl PeerMessage {
@@ -508,7 +510,7 @@ impl PeerMessage {
             } => 23,
             Self::Work { work: Work::Views, .. } | Self::AskHeld { .. } | Self::Held { .. } => 23,
             Self::LogInDoubt => 23,
-            Self::Standing(_) | Self::Refill(_) | Self::Refilled { .. } => 24,
+            Self::Standing(_) | Self::Refill(_) | Self::Refilled { .. } | Self::Catalog => 24,
             Self::Access(access) => access.since(),
             Self::Keep { fact, .. } => match &**fact {
                 Fact::Access(access) => access.since(),

@@ -4,6 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::catalog::CatalogRequest;
 use crate::client::{ClientError, ClientRequest, ErrorKind};
 use crate::stream::StreamRequest;
 use crate::view::ViewRequest;
@@ -130,6 +131,9 @@ impl ClientRequest {
                 Right::Change
             }
             Self::Drain(_) | Self::Forget(_) | Self::Chaos(_) | Self::Access(_) => Right::Operate,
+            Self::Catalog(CatalogRequest::Tables) => Right::Any,
+            Self::Catalog(CatalogRequest::Abort(_) | CatalogRequest::Remove(_)) => Right::Change,
+            Self::Catalog(CatalogRequest::Recover) => Right::Operate,
             Self::Stream(_, request) => match request {
                 StreamRequest::Status
                 | StreamRequest::Schemas

@@ -1,5 +1,5 @@
-//! Stored tables. A table is a list of *loads*: jobs whose batches are kept. The id of a load names its table, so
-//! the list of jobs is the only catalog.
+//! The stored tables of a cluster whose [catalog](crate::catalog) has not begun. A table is a list of *loads*: jobs whose
+//! batches are kept. The id of a load names its table. The catalog adopts these loads with their ids.
 //!
 //! The load with the number 0 is the *head*. A table exists while its head is done. A dropped head leaves a
 //! tombstone, so the next table of that name has another *generation*, and no old load belongs to it.
@@ -25,6 +25,8 @@ use crate::{JobId, content_hash};
 const FIXED: u128 = 0xffff_ffff_0000_f000 << 64;
 /// Their values. The version is 8, which RFC 9562 leaves to applications.
 const MARK: u128 = 0xffff_ffff_0000_8000 << 64;
+/// The bit in which the id of a part differs from a [`LoadId`].
+pub(crate) const RELEASED: u128 = 1 << 96;
 /// Bits of [`LoadId::table`].
 const TABLE_BITS: u32 = 44;
 
@@ -54,7 +56,7 @@ impl LoadId {
     /// The parts of an id, if it is that of a load.
     #[must_use]
     pub const fn of(job: JobId) -> Option<Self> {
-        if !job.is_load() {
+        if job.0 & FIXED != MARK {
             return None;
         }
         let (before, behind) = ((job.0 >> 80) as u64 & 0xffff, (job.0 >> 48) as u64 & 0xfff_ffff);
@@ -108,7 +110,7 @@ impl JobId {
     /// Whether it is the id of a load of a stored table.
     #[must_use]
     pub const fn is_load(self) -> bool {
-        self.0 & FIXED == MARK
+        (self.0 | RELEASED) & FIXED == MARK
     }
 }
 

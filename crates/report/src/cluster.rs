@@ -1,5 +1,6 @@
 //! The members, and the owners of the slots.
 
+use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::client::{ClusterView, MemberView, RingView};
 use cortado_protocol::version::Versions;
 use serde::Serialize;
@@ -32,6 +33,38 @@ pub struct Cluster {
     pub crash_looping: Vec<String>,
     /// Jobs that stay only because too many members are away.
     pub overdue: Option<Overdue>,
+    /// The catalog; null until it is in force.
+    pub catalog: Option<Catalog>,
+}
+
+/// The catalog as one node knows it.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct Catalog {
+    /// It grows each time that the members begin the catalog's log anew.
+    pub epoch: u64,
+    /// The version that the node has applied.
+    pub version: u64,
+    /// The leader, if the node has heard one lately.
+    pub leader: Option<String>,
+    /// The members that vote.
+    pub voters: Vec<String>,
+    /// The entries that the node knows of, and has not applied.
+    pub lag: u64,
+    /// Why statements wait, and what to do.
+    pub problem: Option<String>,
+}
+
+impl From<CatalogStatus> for Catalog {
+    fn from(CatalogStatus { epoch, version, leader, voters, lag, problem }: CatalogStatus) -> Self {
+        Self {
+            epoch,
+            version,
+            leader: leader.map(|node| node.to_string()),
+            voters: names(&voters),
+            lag,
+            problem,
+        }
+    }
 }
 
 /// A member as one node sees it.
@@ -146,7 +179,14 @@ impl Cluster {
                 .overdue
                 .as_ref()
                 .map(|overdue| Overdue { jobs: overdue.jobs, away: names(&overdue.away) }),
+            catalog: None,
         }
+    }
+
+    /// The same with the state of the catalog.
+    #[must_use]
+    pub fn with_catalog(self, catalog: Option<CatalogStatus>) -> Self {
+        Self { catalog: catalog.map(Catalog::from), ..self }
     }
 }
 

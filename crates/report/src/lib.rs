@@ -11,7 +11,7 @@ mod stream;
 mod terminal;
 mod text;
 
-pub use cluster::{Cluster, Member, Move, Overdue, Ring, Slot, Supervisor};
+pub use cluster::{Catalog, Cluster, Member, Move, Overdue, Ring, Slot, Supervisor};
 pub use event::{Event, time_of};
 pub use job::{File, Job, Rejected, Stage, Table};
 pub use metrics::{MetricFilter, latest_metrics};

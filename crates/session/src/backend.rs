@@ -82,10 +82,11 @@ impl Backend {
 
     /// The table that a name stands for in a statement.
     pub(crate) async fn table(&mut self, name: &str) -> Result<Option<StoredTable>, Error> {
-        if let Self::Remote(remote) = self
-            && remote.is_hidden(name).await?
-        {
-            return Ok(None);
+        if let Self::Remote(remote) = self {
+            if remote.is_hidden(name).await? {
+                return Ok(None);
+            }
+            remote.check_unique(name).await?;
         }
         self.listed_table(name).await
     }

@@ -1,24 +1,26 @@
 //! Runs the jobs of a session on a cluster. `docs/internals/protocol.md` describes the steps for stored tables.
 
+mod compat;
 mod fetching;
+mod loads;
 mod tables;
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use cortado_engine::sql::StoredTable;
+use cortado_protocol::catalog::{CatalogRequest, ListedTable};
 use cortado_protocol::client::{ClientRequest, ClientResponse, StageProfile};
-use cortado_protocol::job::{JobSpec, JobState, JobStatus};
-use cortado_protocol::table::{LoadId, TableState};
+use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::{JobId, Rules};
 use tokio::task::JoinHandle;
 
-use self::tables::Descriptions;
+use self::tables::{Descriptions, Listed};
 use crate::job::{Done, Job, Purpose};
 use crate::kind::Kind;
 use crate::listener::{Event, Listener};
 use crate::port::Port;
-use crate::requests::{self, status_after};
+use crate::requests::status_after;
 use crate::staging::Staging;
 use crate::views::directory::Directory;
 use crate::{Error, terms};
@@ -32,7 +34,7 @@ pub(crate) struct Remote {
     /// The slots and the rules of a new job.
     terms: Option<(u8, Rules)>,
     /// The tables. A statement lists them once, so it sees all of them at one moment.
-    states: Option<Vec<TableState>>,
+    listed: Option<Listed>,
     /// The streams, likewise.
     directory: Option<Arc<Directory>>,
     /// A submission under way. It goes on if the statement is given up, so that its job can be cancelled.
@@ -43,13 +45,13 @@ pub(crate) struct Remote {
 
 impl Remote {
     pub(crate) fn new(port: Arc<dyn Port>, temporary: PathBuf) -> Self {
-        let (descriptions, terms, states, directory, submission, running) = Default::default();
-        Self { port, temporary, descriptions, terms, states, directory, submission, running }
+        let (descriptions, terms, listed, directory, submission, running) = Default::default();
+        Self { port, temporary, descriptions, terms, listed, directory, submission, running }
     }
 
     /// Forgets what an earlier statement has seen.
     pub(crate) fn begin_statement(&mut self) {
-        (self.states, self.submission, self.running) = (None, None, None);
+        (self.listed, self.submission, self.running) = (None, None, None);
         self.terms.take_if(|(_, rules)| *rules < Rules::NEWEST);
         self.forget_streams();
     }
@@ -64,7 +66,7 @@ impl Remote {
             return Ok(Arc::clone(directory));
         }
         // The list of tables waits for a cluster that forms, and says best why nodes are missed.
-        self.states().await?;
+        self.listed().await?;
         let directory = Directory::list(Arc::<dyn Port>::clone(&self.port)).await?;
         Ok(Arc::clone(self.directory.insert(Arc::new(directory))))
     }
@@ -78,20 +80,41 @@ impl Remote {
         Ok(*self.terms.insert((view.slots, rules)))
     }
 
-    async fn states(&mut self) -> Result<&[TableState], Error> {
-        if self.states.is_none() {
-            self.terms().await?;
-            self.states = Some(tables::list(&*self.port).await?);
-        }
-        Ok(self.states.as_deref().unwrap_or_default())
+    async fn listed(&mut self) -> Result<&Listed, Error> {
+        let listed = match self.listed.take() {
+            Some(listed) => listed,
+            None => {
+                let (_, rules) = self.terms().await?;
+                Listed::now(&*self.port, rules).await?
+            }
+        };
+        Ok(self.listed.insert(listed))
     }
 
     /// The table with a name, or with `OWNER:NAME`. The caller's own comes first.
-    async fn state(&mut self, name: &str) -> Result<Option<TableState>, Error> {
+    async fn state(&mut self, name: &str) -> Result<Option<ListedTable>, Error> {
         let me = self.port.caller().name.clone();
-        let is_qualified = |of: &TableState| name.split_once(':') == Some((&of.owner, &of.name));
-        let named = self.states().await?.iter().filter(|of| of.name == name || is_qualified(of));
-        Ok(named.max_by_key(|of| (of.owner == me && of.name == name, is_qualified(of))).cloned())
+        let is_qualified = |of: &ListedTable| name.split_once(':') == Some((&of.owner, &of.name));
+        let named =
+            self.listed().await?.tables.iter().filter(|of| of.name == name || is_qualified(of));
+        Ok(named
+            .max_by_key(|of| (of.owner == me && of.name == name, is_qualified(of), of.exists()))
+            .cloned())
+    }
+
+    /// Refuses a name that several owners have given to tables, unless the caller is one of them.
+    pub(crate) async fn check_unique(&mut self, name: &str) -> Result<(), Error> {
+        if self.other_owner(name).await?.is_none() {
+            return Ok(());
+        }
+        let named = self.listed().await?.tables.iter().filter(|of| of.name == name && of.exists());
+        match &Vec::from_iter(named.map(|of| format!("\"{}:{name}\"", of.owner)))[..] {
+            [] | [_] => Ok(()),
+            several => Err(Error::BadInput(format!(
+                "several owners have a table '{name}'; write {}",
+                several.join(" or ")
+            ))),
+        }
     }
 
     /// The owner of the table with a name, unless that is the caller.
@@ -103,7 +126,7 @@ impl Remote {
     /// What a name stands for. A client can give its table the name of a stream or a view that it does not see. So a
     /// table comes first only for its owner, and last for all others.
     pub(crate) async fn kind_of(&mut self, name: &str) -> Result<Option<Kind>, Error> {
-        let table = self.state(name).await?.filter(TableState::exists);
+        let table = self.state(name).await?.filter(ListedTable::exists);
         if table.as_ref().is_some_and(|table| table.owner == self.port.caller().name) {
             return Ok(Some(Kind::Table));
         }
@@ -120,9 +143,18 @@ impl Remote {
             && self.kind_of(name).await?.is_some_and(|kind| kind != Kind::Table))
     }
 
+    /// The shortest name of each table.
     pub(crate) async fn table_names(&mut self) -> Result<Vec<String>, Error> {
-        let states = self.states().await?.iter().filter(|state| state.exists());
-        Ok(states.map(|state| state.name.clone()).collect())
+        let (me, mut names) = (self.port.caller().name.clone(), Vec::new());
+        for alike in self.listed().await?.tables.chunk_by(|a, b| a.name == b.name) {
+            names.extend(alike.iter().filter(|of| of.exists()).map(|of| {
+                match alike.len() == 1 || of.owner == me {
+                    true => of.name.clone(),
+                    false => format!("{}:{}", of.owner, of.name),
+                }
+            }));
+        }
+        Ok(names)
     }
 
     pub(crate) async fn table(&mut self, name: &str) -> Result<Option<StoredTable>, Error> {
@@ -132,8 +164,10 @@ impl Remote {
 
     /// The load that has begun to create a table, and has not ended.
     pub(crate) async fn unfinished(&mut self, name: &str) -> Result<Option<JobId>, Error> {
-        let head = self.state(name).await?.map(|state| state.head);
-        Ok(head.filter(|head| !head.state.is_final()).map(|head| head.job))
+        let Some(table) = self.state(name).await?.filter(|of| !of.exists()) else {
+            return Ok(None);
+        };
+        Ok(self.progress(table.head).await?.filter(|state| !state.is_final()).map(|_| table.head))
     }
 
     /// Deletes a table, or the beginning of one. Returns whether there was any.
@@ -146,16 +180,21 @@ impl Remote {
         if self.is_hidden(name).await? {
             return Ok(false);
         }
+        self.check_unique(name).await?;
         if state.name == name && state.owner != self.port.caller().name {
             listener.tell(Event::Note(&format!("the table '{name}' belongs to '{}'", state.owner)));
         }
-        let has_ended = state.head.state.is_final();
-        requests::delete(&*self.port, state.head.job, has_ended).await?;
-        if let Err(error) = tables::delete_rest(&*self.port, &state).await {
-            let warning = format!("some space of the table is freed only later: {error}");
-            listener.tell(Event::Warning(&warning));
+        let was_there = state.exists() || self.unfinished(name).await?.is_some();
+        match self.listed().await?.version {
+            Some(_) => {
+                _ = self
+                    .port
+                    .ask(ClientRequest::Catalog(CatalogRequest::Remove(state.head)))
+                    .await?
+            }
+            None => compat::drop_table(&*self.port, &state, listener).await?,
         }
-        Ok(state.exists() || !has_ended)
+        Ok(was_there)
     }
 
     /// Submits a job and uploads its files.
@@ -167,8 +206,8 @@ impl Remote {
     ) -> Result<Arc<JobSpec>, Error> {
         let spec = Arc::new(match purpose {
             Purpose::Query => self.submit(job, terms::new_job_id()).await?,
-            Purpose::Create => self.submit_head(job).await?,
-            Purpose::Insert(head) => self.submit(job, new_load_id(head)).await?,
+            Purpose::Create => self.submit_load(job, None).await?,
+            Purpose::Insert(head) => self.submit_load(job, Some(head)).await?,
         });
         listener.tell(Event::Submitted(spec.job));
         if !job.prepared.plan.tables().is_empty() {
@@ -189,48 +228,6 @@ impl Remote {
         submitted.map_err(|error| Error::Unreachable(error.to_string()))??;
         self.running = Some(id);
         Ok(spec)
-    }
-
-    /// Submits the load that creates a table. If the same load was begun before, this continues it.
-    async fn submit_head(&mut self, job: &Job) -> Result<JobSpec, Error> {
-        let name = job.prepared.plan.name();
-        let begun = self.states().await?.iter().find(|state| state.name == name);
-        let begun = begun.map(|state| state.head.clone());
-        if let Some(failed) = &begun
-            && matches!(failed.state, JobState::Failed { .. } | JobState::Cancelled)
-        {
-            requests::delete(&*self.port, failed.job, true).await?;
-        }
-        let first = begun.and_then(|head| LoadId::of(head.job)).map_or(0, |id| id.generation);
-        for generation in first..=u16::MAX {
-            let head = LoadId::new(name, generation, 0).job();
-            match self.submit(job, head).await {
-                // The table of this generation was dropped.
-                Err(Error::NotFound(_)) => {}
-                Err(Error::BadInput(why) | Error::Conflict(why) | Error::Forbidden(why)) => {
-                    return Err(self.why_taken(name, head, why).await);
-                }
-                submitted => return submitted,
-            }
-        }
-        let message = format!("the name '{name}' was used {} times: choose another one", u16::MAX);
-        Err(Error::BadInput(message))
-    }
-
-    /// Explains why the head of a table was refused.
-    async fn why_taken(&self, name: &str, head: JobId, refusal: String) -> Error {
-        let status = status_after(&*self.port, ClientRequest::Status { job: head, wait_ms: 0 });
-        Error::Conflict(match status.await {
-            Ok(status) if status.state == JobState::Done => format!("the table '{name}' exists"),
-            Ok(_) => format!(
-                "the job {head} has begun to create the table '{name}' from other files or with another query; \
-                 `cortado resume {head} --data DIR` continues it, and `DROP TABLE {name}` gives it up"
-            ),
-            Err(Error::BadInput(_) | Error::Forbidden(_)) => {
-                format!("another client has a table with the name '{name}': choose another name")
-            }
-            Err(_) => return Error::BadInput(refusal),
-        })
     }
 
     /// Waits for the end of a job that was started, and fetches its result.
@@ -285,11 +282,4 @@ impl Remote {
             _ => Err(Error::unexpected()),
         }
     }
-}
-
-/// The id of another load of a table.
-fn new_load_id(head: JobId) -> JobId {
-    // The last 32 bits of a new id are random.
-    let number = (terms::new_job_id().0 as u32).max(1);
-    LoadId::of(head).map_or(head, |head| LoadId { number, ..head }.job())
 }

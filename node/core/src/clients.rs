@@ -1,7 +1,6 @@
 //! The requests and batches of clients, and the responses to them.
 
 pub(crate) mod answers;
-pub(crate) mod catalog;
 pub(crate) mod forwarding;
 pub(crate) mod mapper;
 pub(crate) mod tokens;

@@ -122,11 +122,15 @@ pub enum PlantedBug {
     KeepTombstonesBack,
     /// Count a peer whose disk has gone backwards.
     TrustOldCopy,
+    /// List the tables without asking the catalog's leader.
+    StaleRead,
+    /// Let the loads of a table expire like other jobs.
+    CollectListed,
 }
 
 impl PlantedBug {
     /// All planted faults.
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 20] = [
         Self::AcknowledgeBeforeFsync,
         Self::SkipDuplicateCheck,
         Self::ForgetHandoff,
@@ -145,6 +149,8 @@ impl PlantedBug {
         Self::RefillByTime,
         Self::KeepTombstonesBack,
         Self::TrustOldCopy,
+        Self::StaleRead,
+        Self::CollectListed,
     ];
 }
 

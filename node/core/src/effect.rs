@@ -125,6 +125,10 @@ pub enum StateFile {
     Tombstones(u8),
     /// What this node agreed to, and for how long jobs have shown no sign of life.
     Expiry,
+    /// This node's replica of the catalog. It is written before the doubts, so that no crash leaves an old seat in use.
+    Catalog,
+    /// The same again, at a node without peers.
+    CatalogCopy,
     /// Which log each member had, and which members are in doubt. It is written before the roster, so that no crash
     /// leaves a member forgotten and nobody in doubt.
     Peers,
@@ -158,6 +162,8 @@ impl StateFile {
             Self::Crashes,
             Self::Protocol,
             Self::Marks,
+            Self::Catalog,
+            Self::CatalogCopy,
         ];
         (0..Self::PARTS).map(Self::Tombstones).chain(single)
     }
@@ -187,6 +193,8 @@ impl StateFile {
             Self::Crashes => "crashes",
             Self::Protocol => "protocol",
             Self::Marks => "marks",
+            Self::Catalog => "catalog",
+            Self::CatalogCopy => "catalog-copy",
         };
         name.to_owned()
     }

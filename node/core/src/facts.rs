@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cortado_catalog::{Change, Replica};
 use cortado_membership::ring;
 use cortado_protocol::access::Access;
 use cortado_protocol::client::{ClientError, ErrorKind, TableCoverage};
@@ -22,8 +23,8 @@ use crate::cluster::peers::Peers;
 use crate::cluster::placement::{Members, Placement, Placements};
 use crate::cluster::reach::Reach;
 use crate::cluster::roster::Roster;
-use crate::config::Config;
-use crate::jobs::claims::CLAIMED_FOR;
+use crate::compat::claims::CLAIMED_FOR;
+use crate::config::{Config, PlantedBug};
 use crate::jobs::log::{BoundPlan, JobLog};
 use crate::jobs::plan_cache::PlanCache;
 use crate::jobs::registry::Jobs;
@@ -55,6 +56,7 @@ pub(crate) struct Facts {
     /// Computed on demand.
     placements: RefCell<Placements>,
     pub(crate) peers: Peers,
+    pub(crate) catalog: Replica,
     pub(crate) ledger: Ledger,
     pub(crate) jobs: Jobs,
     pub(crate) plans: PlanCache,
@@ -79,6 +81,7 @@ impl Facts {
             absence: Absence::default(),
             placements: RefCell::default(),
             peers: Peers::default(),
+            catalog: Replica::new(config.node),
             ledger: Ledger::default(),
             jobs: Jobs::default(),
             plans: PlanCache::default(),
@@ -223,7 +226,10 @@ impl Facts {
     /// being written, while it is a stream that runs or has views, and while it is a part of a stored table.
     pub(crate) fn idle(&self, job: JobId, works: bool) -> Option<Duration> {
         let log = self.jobs.get(job)?;
-        let is_stored = log.is_done() && job.is_load() && self.dropped_head(job).is_none();
+        let is_stored = log.is_done()
+            && job.is_load()
+            && self.dropped_head(job).is_none()
+            && self.config.planted != Some(PlantedBug::CollectListed);
         let is_kept = is_stored || log.is_running_stream() || log.has_views();
         let is_alive = works || self.ledger.awaits(job) || is_kept;
         Some(if is_alive { Duration::ZERO } else { self.unseen(log) })
@@ -234,6 +240,23 @@ impl Facts {
         let is_only_claimed =
             job.is_load() && self.jobs.get(job).is_some_and(JobLog::is_only_claimed);
         self.config.job_ttl.min(if is_only_claimed { CLAIMED_FOR } else { Duration::MAX })
+    }
+
+    /// Whether the catalog decides if a job is a part of a table.
+    pub(crate) fn is_catalogued(&self, job: JobId) -> bool {
+        job.is_load() && (self.catalog.is_in_force() || LoadId::of(job).is_none())
+    }
+
+    /// Whether this node's copy of the catalog has the effect of a change.
+    pub(crate) fn has_applied(&self, change: &Change) -> bool {
+        self.catalog.state().is_some_and(|state| state.has(change) == Ok(true))
+    }
+
+    /// Whether a load is done, and no table has its rows as far as this node knows.
+    pub(crate) fn is_uncommitted(&self, job: JobId) -> bool {
+        self.is_catalogued(job)
+            && self.jobs.get(job).is_some_and(JobLog::is_done)
+            && !self.has_applied(&Change::Commit(job))
     }
 
     /// The head of a load's table, if it was dropped.

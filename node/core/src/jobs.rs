@@ -2,7 +2,6 @@
 
 pub(crate) mod admission;
 pub(crate) mod blame;
-pub(crate) mod claims;
 pub(crate) mod completion;
 pub(crate) mod coordination;
 pub(crate) mod crashes;

@@ -21,7 +21,9 @@
 //! | `streams::coordinator` | which windows of a stream are closed, and what is published of them |
 //! | `admission` | which jobs may run |
 //! | `forwarding` | where a client's request goes |
-//! | `catalog` | which loads the stored tables have, and whether that list is complete |
+//! | `tables::waiting` | who waits for the catalog, and for how long |
+//! | `tables::upkeep` | which loads are committed, given up or deleted without a client |
+//! | `compat::listing` | which loads the stored tables have, until the catalog begins |
 //! | `expiry` | when a job is over |
 //! | `completion` | whose coordinator is asked whether a job is done, so that its batches can be dropped |
 //! | `crashes` | which ends of this node's processes are written into jobs' logs |
@@ -39,6 +41,7 @@
 //! | fact | holds |
 //! |---|---|
 //! | `config` | the node's settings |
+//! | `catalog` | this node's replica of the catalog |
 //! | `ledger` | the entries in this node's log, and those on their way into it |
 //! | `jobs::registry` | the jobs' own entries, and this node's agreements |
 //! | `jobs::plan_cache` | the texts that tasks are planning, and the recent outcomes |
@@ -63,6 +66,7 @@
 
 mod clients;
 mod cluster;
+mod compat;
 mod config;
 mod effect;
 mod facts;
@@ -74,6 +78,7 @@ mod outbox;
 mod router;
 mod storage;
 mod streams;
+mod tables;
 #[cfg(test)]
 mod testing;
 

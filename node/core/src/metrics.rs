@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::stream::StreamStatus;
 
 /// Upper bounds of the classes of [`Durations`], in milliseconds.
@@ -26,6 +27,8 @@ pub struct Metrics {
     pub moving: u64,
     /// Members that count for no quorum until they are refilled.
     pub refilling: u64,
+    /// The catalog, if it is in force.
+    pub catalog: Option<CatalogStatus>,
     /// Bytes of memory that jobs take, by purpose, and their limits.
     pub memory: [(&'static str, usize, usize); 6],
     /// The streams that this node coordinates.

@@ -16,7 +16,6 @@ use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{JobId, LogId, NodeId};
 
 use crate::clients::answers::Answers;
-use crate::clients::catalog::Catalog;
 use crate::clients::forwarding::Forwarding;
 use crate::clients::mapper::Mapper;
 use crate::cluster::link::Links;
@@ -24,6 +23,7 @@ use crate::cluster::metadata_quorum::Keeping;
 use crate::cluster::refill::Refill;
 use crate::cluster::standing::Standings;
 use crate::cluster::state_transfer::StateTransfers;
+use crate::compat::listing::Listings;
 use crate::config::{Config, PlantedBug};
 use crate::effect::{Effect, StateFile};
 use crate::facts::Facts;
@@ -42,9 +42,12 @@ use crate::storage::replicate::Replicator;
 use crate::storage::state_files::StateFiles;
 use crate::storage::transfer::Transfers;
 use crate::streams::coordinator::Streams;
+use crate::tables::upkeep::Upkeep;
+use crate::tables::waiting::Waiters;
 
 mod access;
 mod carry_out;
+mod catalog;
 mod completing;
 mod copies;
 mod doubts;
@@ -88,7 +91,9 @@ pub struct Core {
     crashes: Crashes,
     queue: Queue,
     forwarding: Forwarding,
-    catalog: Catalog,
+    listings: Listings,
+    waiters: Waiters,
+    upkeep: Upkeep,
     expiry: Expiry,
     state_files: StateFiles,
     keeping: Keeping,
@@ -128,7 +133,9 @@ impl Core {
             crashes: Crashes::default(),
             queue: Queue::default(),
             forwarding: Forwarding::default(),
-            catalog: Catalog::default(),
+            listings: Listings::default(),
+            waiters: Waiters::default(),
+            upkeep: Upkeep::default(),
             expiry: Expiry::default(),
             state_files: StateFiles::default(),
             keeping: Keeping::default(),
@@ -215,7 +222,7 @@ impl Core {
             }
             Input::ClientLeft(ticket) => {
                 self.forwarding.client_left(ticket);
-                self.catalog.client_left(ticket);
+                self.listings.client_left(ticket);
             }
             Input::Appended(records) => self.on_appended(&records),
             Input::Moved { segment, records } => self.on_moved(segment, &records),
@@ -252,11 +259,12 @@ impl Core {
             ClientRequest::Ring => ClientResponse::Ring(self.ring_view()),
             ClientRequest::Forget(node) => return self.forget_member(ticket, node),
             ClientRequest::Access(request) => return self.on_access_request(ticket, request),
+            ClientRequest::Catalog(of) => return self.on_catalog_request(ticket, asked.caller, of),
             ClientRequest::Jobs { .. } | ClientRequest::JobStates { .. } => {
                 return self.forwarding.list(&self.facts, &mut self.out, ticket, &asked);
             }
             ClientRequest::Loads { .. } => {
-                return self.catalog.list(&self.facts, &mut self.out, ticket, asked);
+                return self.listings.list(&self.facts, &mut self.out, ticket, asked);
             }
             // The shell answers these itself.
             ClientRequest::Upload(_) | ClientRequest::Log { .. } | ClientRequest::Chaos(_) => {
@@ -276,7 +284,8 @@ impl Core {
         self.tick_replicator();
         self.mapper.tick(&self.facts, &mut self.out);
         self.forwarding.tick(&self.facts, &mut self.out);
-        self.catalog.tick(&self.facts, &mut self.out);
+        self.listings.tick(&self.facts, &mut self.out);
+        self.tick_catalog();
         self.tick_catch_up();
         self.tick_coordination();
         self.slot_tasks.tick(&self.facts, &mut self.out);

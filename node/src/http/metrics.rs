@@ -187,6 +187,17 @@ fn core_metrics(snapshot: &Snapshot, sheet: &mut Sheet) {
     sheet.one("entries_moving", "Entries still to be moved to their owners", metrics.moving);
     let help = "Members that count for no quorum until they are refilled";
     sheet.one("members_refilling", help, metrics.refilling);
+    if let Some(catalog) = &metrics.catalog {
+        sheet.one(
+            "catalog_voters",
+            "Members that vote in the catalog",
+            catalog.voters.len() as u64,
+        );
+        let help = "1 if this node can read and change the catalog";
+        sheet.one("catalog_available", help, u64::from(catalog.problem.is_none()));
+        let help = "Entries of the catalog that this node knows of, and has not applied";
+        sheet.one("catalog_lag_entries", help, catalog.lag);
+    }
     for (part, bytes, limit) in metrics.memory {
         let labels = [("part", part.to_owned())];
         let help = "Memory that jobs take";

@@ -186,7 +186,16 @@ impl Disk {
     pub fn restore_state(&self, core: &mut Core) -> anyhow::Result<()> {
         for file in StateFile::all() {
             let name = &file.name();
-            let read = self.state.0.read(name).context(
+            let read = self.state.0.read(name);
+            if let (
+                StateFile::Catalog | StateFile::CatalogCopy,
+                Err(error @ StateError::Damaged(_)),
+            ) = (file, &read)
+            {
+                tracing::warn!(%error, "this node takes the catalog from another copy");
+                continue;
+            }
+            let read = read.context(
                 "repair the disk, or delete the damaged file and start once with --restored, so that peers refill it",
             );
             if let Some(bytes) = read? {
@@ -204,6 +213,8 @@ impl Disk {
     /// If the disk fails.
     pub fn notice_copy(&self, is_restored: bool, core: &mut Core) -> anyhow::Result<()> {
         if is_restored || self.original.is_copy().context("can't read the file 'original'")? {
+            let (file, bytes) = core.went_backwards();
+            self.state.0.write(&file.name(), &bytes)?;
             self.note_loss(core)?;
             tracing::warn!(
                 "the data folder is a copy: this node counts for no quorum until it is refilled"

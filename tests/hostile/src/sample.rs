@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 use bytes::Bytes;
 use cortado_engine::{COFFEE, Plan, map_batch};
 use cortado_protocol::access::{Access, AccessRequest, Token};
+use cortado_protocol::catalog::{CatalogRequest, ListedTable, Tables};
 use cortado_protocol::chaos::Order;
 use cortado_protocol::client::{
     BatchOutcome, BatchReply, ClientError, ClientRequest, ClientResponse, ClusterView, ErrorKind,
@@ -439,6 +440,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
             has_lost: false,
         })),
         empty(PeerMessage::Refilled { round: 2 }),
+        empty(PeerMessage::Catalog),
         empty(PeerMessage::AskHeld { job, round: 2 }),
         empty(PeerMessage::Held {
             job,
@@ -483,6 +485,10 @@ pub fn requests() -> Vec<ClientRequest> {
         ClientRequest::Rules(job),
         ClientRequest::Loads { table: Some("sales".to_owned()), after: Some(job) },
         ClientRequest::Profile(job),
+        ClientRequest::Catalog(CatalogRequest::Tables),
+        ClientRequest::Catalog(CatalogRequest::Abort(job)),
+        ClientRequest::Catalog(CatalogRequest::Remove(job)),
+        ClientRequest::Catalog(CatalogRequest::Recover),
         ClientRequest::Cluster,
         ClientRequest::Spec(job),
         ClientRequest::Coverage { job, table: 1, from: 2 },
@@ -584,6 +590,16 @@ pub fn responses() -> Vec<ClientResponse> {
         ClientResponse::Ring(RingView { version: 1, slots, moves: vec![(JOB, node("b"), 3)] }),
         ClientResponse::Accepted,
         ClientResponse::Rules(Rules::V2),
+        ClientResponse::Tables(Some(Tables {
+            version: 2,
+            tables: vec![ListedTable {
+                name: "sales".to_owned(),
+                owner: "ci".to_owned(),
+                head: JOB,
+                loads: vec![JOB],
+                pending: vec![JobId(3)],
+            }],
+        })),
         ClientResponse::Profile(vec![cortado_protocol::client::StageProfile {
             name: "scan".to_owned(),
             tasks: 1,

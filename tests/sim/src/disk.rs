@@ -230,7 +230,7 @@ impl World {
     /// Whether its client has asked for the job to be deleted.
     fn is_deleted(&self, job: JobId) -> bool {
         let asks = |client: &Actor| client.job() == job && client.asked_to_delete();
-        self.clients.iter().any(asks) || self.history.borrow().is_deleted(job)
+        self.clients.iter().any(asks) || self.history.borrow().is_dropped(job)
     }
 
     /// A batch is acknowledged: from now on it must survive.
@@ -271,7 +271,18 @@ impl World {
     /// Whether this node's disk may be lost now without breaking more than is promised.
     pub(crate) fn may_lose_the_disk_of(&self, node: usize) -> bool {
         let needed = usize::from(self.config.min_copies);
-        self.may_lose_a_copy() && self.copies.may_lose_unacknowledged(node, needed)
+        self.may_lose_a_copy()
+            && self.copies.may_lose_unacknowledged(node, needed)
+            && (self.scenario.sessions == 0
+                || self.replaced.is_none_or(|last| self.is_seated(last)))
+    }
+
+    /// Whether the catalog has replaced the lost seat of a node. A second loss before that may take an operator.
+    fn is_seated(&self, node: usize) -> bool {
+        let node = &self.nodes[node];
+        let status = node.process.as_ref().and_then(|process| process.core.catalog());
+        status
+            .is_some_and(|of| of.lag == 0 && (of.voters.contains(&node.id) || of.voters.len() == 5))
     }
 
     /// Whether the node, if it runs, knows that it holds the slot of the entry.

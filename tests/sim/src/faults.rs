@@ -215,6 +215,8 @@ impl World {
         let SimNode { boot, clock_ms, protocols, .. } = self.nodes[node];
         self.nodes[node] = SimNode { boot, clock_ms, ..SimNode::new(node, protocols) };
         self.copies.remove_node(node, true);
+        self.replaced = Some(node);
+        self.lost_tombstones = self.copies.tombstones.keys().copied().collect();
     }
 
     /// One disk, all of them, or all but one.

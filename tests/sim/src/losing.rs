@@ -37,9 +37,21 @@ impl World {
                 self.lost_disks += 1;
             }
             Step::SlowFetches(time) => self.slow_fetches_until = self.now + time,
-            Step::AwaitRefill | Step::Wipe(_) | Step::PutBack { .. } => {}
+            Step::AwaitRefill => self.check_tombstones(),
+            Step::Wipe(_) | Step::PutBack { .. } => {}
         }
         self.plan(Duration::ZERO, Event::Step(number + 1));
+    }
+
+    /// A refilled node has the tombstones that the cluster had when the node lost its disk.
+    fn check_tombstones(&mut self) {
+        let Some(node) = self.replaced.map(|node| &self.nodes[node]) else { return };
+        let Some(process) = &node.process else { return };
+        if let Some(job) = self.lost_tombstones.iter().find(|job| !process.core.is_forgotten(**job))
+        {
+            self.violation =
+                Some(format!("{} is refilled, and lacks the tombstone of {job}", node.id));
+        }
     }
 
     /// The earliest end of a task.

@@ -169,6 +169,10 @@ impl SimNode {
         let (log, recovery) = opened.ok()?;
         self.log_id = Some(LogId(recovery.log_id));
         core.set_log(LogId(recovery.log_id));
+        if self.is_restored {
+            let (file, bytes) = core.went_backwards();
+            self.files.insert(file, (0, bytes));
+        }
         if std::mem::take(&mut self.is_restored) || recovery.report.has_lost_records() {
             let (file, bytes) = core.has_lost_data();
             self.files.insert(file, (0, bytes));

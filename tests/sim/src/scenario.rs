@@ -490,10 +490,11 @@ impl Scenario {
         }
     }
 
-    /// The same with sessions of SQL in place of most jobs, in every second run without a stream or an upgrade.
+    /// The same with sessions of SQL in place of most jobs, in every second run without a stream.
     fn with_sessions(mut self, seed: u64) -> Self {
         let rng = &mut StdRng::seed_from_u64(seed ^ 0x5_91);
-        if self.publishers > 0 || self.upgrade.is_some() || self.clients > 3 || rng.random() {
+        let lacks_sql = self.upgrade.is_some() && self.old.newest < 23;
+        if self.publishers > 0 || lacks_sql || self.clients > 3 || rng.random() {
             return self;
         }
         (self.sessions, self.clients) = (rng.random_range(1..=4), rng.random_range(0..=1));

@@ -50,6 +50,10 @@ pub struct World {
     pub(crate) slow_fetches_until: Duration,
     /// Disks that the steps of a loss have replaced.
     pub(crate) lost_disks: usize,
+    /// The node that has lost its disk last.
+    pub(crate) replaced: Option<usize>,
+    /// The jobs that were forgotten by then.
+    pub(crate) lost_tombstones: Vec<cortado_protocol::JobId>,
     pub(crate) net: Net,
     pub(crate) clients: Vec<Actor>,
     pub(crate) copies: Copies,
@@ -221,6 +225,8 @@ impl World {
             old_copy: None,
             slow_fetches_until: Duration::ZERO,
             lost_disks: 0,
+            replaced: None,
+            lost_tombstones: Vec::new(),
             trace: DefaultHasher::new(),
             seen: BTreeMap::new(),
             frames: 0,

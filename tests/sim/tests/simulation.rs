@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cortado_core::PlantedBug;
 use cortado_protocol::Rules;
+use cortado_protocol::version::Protocols;
 use sim::{
     Checked, Fault, Lasting, Loss, Outcome, Retention, Scenario, Statements, Strike, World,
     aimed_at,
@@ -309,10 +310,10 @@ fn sessions(nodes: usize) -> Scenario {
 #[test]
 fn sessions_that_race_for_tables_get_the_models_answers_on_a_cluster_of_any_size() {
     let mut all = Statements::default();
-    for seed in 0..20 {
+    for seed in 0..30 {
         all += run(seed, sessions(1 + seed as usize % 5)).statements;
     }
-    let Statements { loads, queries, drops, lost_races, overtaken } = all;
+    let Statements { loads, queries, drops, lost_races, overtaken, .. } = all;
     assert!(loads > 30 && queries > 30 && drops > 3 && lost_races > 10 && overtaken > 0, "{all:?}");
 }
 
@@ -353,4 +354,23 @@ fn an_old_node_that_returns_after_the_upgrade_of_the_others_is_sent_no_standing(
 #[test]
 fn a_successor_that_fills_a_view_again_deletes_the_rows_of_displaced_events() {
     run(6_009_310, Scenario::drawn(6_009_310));
+}
+
+#[test]
+fn the_catalog_adopts_tables_while_sessions_change_them_and_nodes_crash() {
+    let (ms, mut all) = (Duration::from_millis, Statements::default());
+    for seed in 0..40 {
+        let (upgrade, old) = (Some((ms(3_000), ms(200))), Protocols::up_to(23));
+        let faults = vec![(ms(3_600 + 25 * seed), Fault::Crash)];
+        let scenario = Scenario {
+            upgrade,
+            old,
+            faults,
+            begin: ms(2_000)..ms(6_000),
+            travel_us: 20_000,
+            ..sessions(1 + seed as usize % 4)
+        };
+        all += run(seed, scenario).statements;
+    }
+    assert!(all.adopted > 40 && all.drops > 3, "{all:?}");
 }

@@ -8,7 +8,10 @@ use syn::visit::{self, Visit};
 use crate::modules::Tree;
 
 /// The components, as in the documentation of the core's root.
-const COMPONENTS: [&str; 19] = [
+const COMPONENTS: [&str; 22] = [
+    "compat/listing",
+    "tables/upkeep",
+    "tables/waiting",
     "jobs/admission",
     "clients/answers",
     "jobs/completion",

@@ -1,13 +1,14 @@
-//! Lists, describes and deletes the loads of a cluster's stored tables.
+//! Lists and describes a cluster's stored tables.
 
 use std::collections::HashMap;
 
 use cortado_engine::sql::StoredTable;
-use cortado_protocol::JobId;
-use cortado_protocol::client::ClientRequest;
-use cortado_protocol::table::{self, TableState};
+use cortado_protocol::catalog::{CatalogRequest, ListedTable};
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::{JobId, Rules};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
+use super::compat;
 use crate::Error;
 use crate::job::loaded;
 use crate::requests::{self, Requests};
@@ -15,11 +16,37 @@ use crate::requests::{self, Requests};
 /// Requests under way at the same time.
 const AT_ONCE: usize = 8;
 
-/// The state of every name that this client may see, at one moment.
-pub(super) async fn list(cluster: &dyn Requests) -> Result<Vec<TableState>, Error> {
-    let loads =
-        requests::list(cluster, |after| ClientRequest::Loads { table: None, after }).await?.jobs;
-    Ok(table::states(&loads))
+/// The tables that this client may see, at one moment.
+pub(super) struct Listed {
+    /// The version of the catalog; `None` before it has begun.
+    pub(super) version: Option<u64>,
+    pub(super) tables: Vec<ListedTable>,
+}
+
+impl Listed {
+    pub(super) async fn now(cluster: &dyn Requests, rules: Rules) -> Result<Self, Error> {
+        if rules >= Rules::V3
+            && let Some(listed) = Self::of_catalog(cluster).await?
+        {
+            return Ok(listed);
+        }
+        match compat::list(cluster).await {
+            // The catalog may just have begun.
+            Err(error @ (Error::BadInput(_) | Error::Conflict(_))) => {
+                Self::of_catalog(cluster).await?.ok_or(error)
+            }
+            tables => Ok(Self { version: None, tables: tables? }),
+        }
+    }
+
+    async fn of_catalog(cluster: &dyn Requests) -> Result<Option<Self>, Error> {
+        match cluster.ask(ClientRequest::Catalog(CatalogRequest::Tables)).await?.0 {
+            ClientResponse::Tables(all) => {
+                Ok(all.map(|all| Self { version: Some(all.version), tables: all.tables }))
+            }
+            _ => Err(Error::unexpected()),
+        }
+    }
 }
 
 /// What loads say about themselves. That never changes, so each is asked once.
@@ -31,7 +58,7 @@ impl Descriptions {
     pub(super) async fn of(
         &mut self,
         cluster: &dyn Requests,
-        state: &TableState,
+        state: &ListedTable,
     ) -> Result<Option<StoredTable>, Error> {
         let unknown = state.loads.iter().filter(|load| !self.0.contains_key(load));
         let asked = stream::iter(unknown.copied().collect::<Vec<_>>()).map(|load| async move {
@@ -51,13 +78,4 @@ impl Descriptions {
             ))),
         }
     }
-}
-
-/// Deletes the loads of a table whose head is deleted.
-pub(super) async fn delete_rest(cluster: &dyn Requests, state: &TableState) -> Result<(), Error> {
-    let done = state.loads.iter().skip(1).map(|load| (*load, true));
-    let loads: Vec<_> = done.chain(state.others.iter().map(|load| (*load, false))).collect();
-    let deleted =
-        stream::iter(loads).map(|(load, has_ended)| requests::delete(cluster, load, has_ended));
-    deleted.buffer_unordered(AT_ONCE).try_collect().await
 }

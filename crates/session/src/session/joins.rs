@@ -37,7 +37,7 @@ impl Session {
     }
 }
 
-/// Whether another table had its name before.
+/// Whether another table may have had its name when a view without a fingerprint was created.
 fn has_predecessor(table: &StoredTable) -> bool {
-    table.loads.iter().filter_map(|load| LoadId::of(load.job)).any(|load| load.generation > 0)
+    table.loads.first().is_some_and(|head| LoadId::of(head.job).is_none_or(|id| id.generation > 0))
 }

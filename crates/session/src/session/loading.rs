@@ -33,7 +33,16 @@ impl Session {
             return Ok(Answer::Unchanged);
         }
         let target = Target { name: name.to_owned(), ..Target::default() };
-        self.load(turn, target, query, (Purpose::Create, String::new())).await
+        match self.load(turn, target, query, (Purpose::Create, String::new())).await {
+            // Another statement was faster.
+            Err(error) if error.code() == SqlState::DUPLICATE_TABLE => {
+                match self.may_create(turn, Kind::Table, name, if_not_exists).await? {
+                    true => Err(error),
+                    false => Ok(Answer::Unchanged),
+                }
+            }
+            created => created,
+        }
     }
 
     pub(super) async fn insert(

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cortado_catalog::Change;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobEntry, JobState};
@@ -55,7 +56,7 @@ struct Clients {
     fresh: bool,
 }
 
-/// A coordinator's [claim](crate::jobs::claims).
+/// A coordinator's [claim](crate::compat::claims).
 struct Claim {
     /// The hash of the specification.
     hash: u64,
@@ -90,6 +91,8 @@ pub(crate) enum Next {
     },
     /// Begin to coordinate the job, if this node does not do so yet: a client waits for it.
     Coordinate(JobId),
+    /// Change the catalog, and then go on with this request.
+    Catalog(Change, Origin, Box<Asked>),
     /// Delete the job: a client waits for it.
     Delete(JobId),
     /// The job was deleted before this client asked for it, perhaps because it did not receive the answer.
@@ -135,6 +138,23 @@ impl Answers {
         clients.fresh |= entry.number() == JobEntry::SPEC;
         clients.wait_for_entry(entry.number(), [origin]);
         Next::Record { job, entry: Box::new(entry) }
+    }
+
+    /// Lets a client wait for the deletion of a job that no table has.
+    pub(crate) fn delete(&mut self, facts: &Facts, origin: Origin, job: JobId) -> Next {
+        if facts.ledger.is_forgotten(job) {
+            return Next::Deleted(job, origin);
+        }
+        self.clients.entry(job).or_default().deletions.push(origin);
+        Next::Delete(job)
+    }
+
+    /// The jobs whose specifications are being written.
+    pub(crate) fn submitted(&self) -> impl Iterator<Item = JobId> {
+        self.clients
+            .iter()
+            .filter(|(_, of)| of.entries.contains_key(&JobEntry::SPEC))
+            .map(|(job, _)| *job)
     }
 
     /// Other nodes may have written entries without this one: ask them before the next answer.

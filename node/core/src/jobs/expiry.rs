@@ -28,7 +28,7 @@
 //! none refuses, because an ended job gets no new entries. The proof contains the reason. The client is
 //! answered once enough members have the proof on disk: with one disk it could be lost.
 //!
-//! A load of a stored table that is done is alive until the table's head is dropped. A node that holds only its
+//! A load of a stored table that is done is alive until it is deleted. A node that holds only its
 //! batches may not know that it is done, but each quorum has a member with its manifest, which refuses. In the
 //! same way, a member with the definition of a view keeps a stream that has ended.
 //!
@@ -111,6 +111,11 @@ impl Expiry {
     /// Jobs that enough members agreed to drop, and the proofs.
     pub(crate) fn decided(&self) -> impl Iterator<Item = (JobId, &Forgotten)> {
         self.decided.iter().map(|(job, proof)| (*job, proof))
+    }
+
+    /// The jobs whose end this node has proposed, and not carried out.
+    pub(crate) fn open(&self) -> impl Iterator<Item = JobId> {
+        self.proposals.keys().chain(self.decided.keys()).copied()
     }
 
     /// The proof is on disk: removes and returns it.

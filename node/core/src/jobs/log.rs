@@ -19,9 +19,9 @@ use cortado_protocol::{
 };
 use cortado_stream::StreamPlan;
 
+use crate::compat::claims::Claims;
 use crate::config::Config;
 use crate::jobs::blame::Blame;
-use crate::jobs::claims::Claims;
 use crate::jobs::ends::Ends;
 use crate::streams::log::StreamLog;
 
@@ -139,9 +139,10 @@ impl BoundPlan {
 fn check_stored(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
     let JobSpec { job, plan_name, .. } = spec;
     match (LoadId::of(*job), plan.target()) {
-        (None, None) => {}
-        (Some(id), Some(table)) if id.is_of(table) && table == plan_name => {}
-        (Some(_), None) => return Err(format!("{job} is the id of a load: choose another id")),
+        (_, None) if !job.is_load() => {}
+        (id, Some(table))
+            if job.is_load() && id.is_none_or(|id| id.is_of(table)) && table == plan_name => {}
+        (_, None) => return Err(format!("{job} is the id of a load: choose another id")),
         (_, Some(table)) => {
             return Err(format!("a load of '{table}' needs that name, and an id of that table"));
         }

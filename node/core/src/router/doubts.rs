@@ -31,6 +31,9 @@ impl Core {
 
     /// A peer has seen a later state of this node's disk.
     pub(super) fn on_log_lost(&mut self) {
+        if self.facts.catalog.went_backwards() {
+            self.state_files.save(StateFile::Catalog, None);
+        }
         if !self.facts.peers.lost().contains(&self.facts.config.node) {
             self.on_own_loss();
         }
@@ -127,7 +130,7 @@ impl Core {
     /// A doubt is about to end. Answers from before the refill must not count, so open quorums begin again.
     fn count_again(&mut self) {
         self.answers.count_again();
-        self.catalog.count_again(&self.facts, &mut self.out);
+        self.listings.count_again(&self.facts, &mut self.out);
         self.expiry.count_again(&self.facts, &mut self.out);
         self.streams.count_again(&self.facts);
     }

@@ -124,6 +124,7 @@ impl Core {
             }
             Then::DropRetired(job) => self.drop_retired(job),
             Then::RosterWritten(members) => self.roster_written(members),
+            Then::CatalogSaved(file) => self.catalog_saved(file),
             Then::BeginRefill => self.begin_refill(),
             Then::TellStanding => {
                 self.standings.saved();

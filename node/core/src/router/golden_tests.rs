@@ -59,8 +59,11 @@ fn state_files_have_their_released_bytes() {
     golden.bytes("expiry with an idle job", &bytes);
     let idle = restored(StateFile::Expiry, &bytes).restoring.idle_since(JOB, (6, 7));
     assert_eq!(idle, Duration::from_millis(5));
-    // The parts of the tombstones share one format.
-    for file in StateFile::all().filter(|file| !file.name().starts_with("tombstones")) {
+    // The parts of the tombstones share one format, and the catalog has its own samples.
+    let is_covered = |file: &StateFile| {
+        matches!(file, StateFile::Tombstones(_) | StateFile::Catalog | StateFile::CatalogCopy)
+    };
+    for file in StateFile::all().filter(|file| !is_covered(file)) {
         assert!(files.iter().any(|(of, _)| *of == file), "add a sample of {file:?} to this test");
     }
     let parts = StateFile::all().filter(|file| matches!(file, StateFile::Tombstones(_)));

@@ -20,7 +20,9 @@ impl Core {
     pub fn tick_interval(&self) -> Duration {
         let busy = self.replicator.is_busy()
             || self.forwarding.is_busy()
-            || self.catalog.is_busy()
+            || self.listings.is_busy()
+            || self.waiters.is_busy()
+            || self.facts.catalog.is_busy(self.facts.now)
             || self.answers.is_busy()
             || self.slot_tasks.is_busy()
             || self.handoff.is_busy()
@@ -65,7 +67,7 @@ impl Core {
         let view = views::cluster(&self.facts, &|job| self.works(job), &awaited);
         let revoked: Vec<_> =
             self.facts.access.revoked().chain(self.facts.roster.barred()).collect();
-        let tail = frame::to_postcard(&(self.versions(), revoked));
+        let tail = frame::to_postcard(&(self.versions(), revoked, self.catalog()));
         self.out.reply(ticket, ClientResponse::Cluster(view), tail);
     }
 
@@ -97,6 +99,7 @@ impl Core {
             refilling: self.facts.doubted().count() as u64,
             streams: self.streams.metrics(&self.facts),
             memory: self.memory(),
+            catalog: self.catalog(),
             ..Metrics::default()
         };
         for (job, _) in self.facts.jobs.iter().filter(|(job, _)| self.facts.is_coordinator(*job)) {

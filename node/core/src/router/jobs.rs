@@ -13,6 +13,7 @@ use crate::jobs::notices;
 use crate::jobs::purpose::{Asked, Origin};
 use crate::jobs::slot_tasks::{Kind, SlotRequest};
 use crate::storage::replicate::Asker;
+use crate::tables::waiting::Waiter;
 
 impl Core {
     /// The queue keeper sends the place of a job.
@@ -98,6 +99,9 @@ impl Core {
             answers::Next::Delete(job) => {
                 self.coordination.open(self.facts.now, job);
                 self.expiry.delete(&self.facts, &mut self.out, job);
+            }
+            answers::Next::Catalog(change, origin, asked) => {
+                self.ask_catalog(Some(change.clone()), Waiter::Coordinator(origin, asked, change))
             }
             answers::Next::Deleted(job, client) => self.confirm_deleted(job, vec![client]),
             answers::Next::Profile(job, client) => {

@@ -131,6 +131,7 @@ impl Core {
         self.on_identity(hello);
         self.handoff.offer_to(&self.facts, hello.node);
         self.tell_common_facts(hello.node);
+        self.tick_catalog();
     }
 
     /// Sends a peer what all members have to know: its link is new, or the peer was considered down for
@@ -140,6 +141,9 @@ impl Core {
             self.out.send(peer, PeerMessage::InForce(version));
         }
         self.out.send(peer, PeerMessage::Roster(self.facts.roster.news()));
+        if self.facts.catalog.is_in_force() {
+            self.out.send_with(peer, PeerMessage::Catalog, self.facts.catalog.hello());
+        }
         if !self.facts.access.is_empty() {
             self.out.send(peer, PeerMessage::Access(self.facts.access.clone()));
         }

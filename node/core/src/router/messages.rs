@@ -45,7 +45,7 @@ impl Core {
                 self.on_ask((from, id), Asked { caller, request: *request });
             }
             PeerMessage::Answer { id, response } => {
-                self.catalog.on_answer(&self.facts, &mut self.out, from, id, &tail);
+                self.listings.on_answer(&self.facts, &mut self.out, from, id, &tail);
                 self.forwarding.on_answer(&self.facts, &mut self.out, from, (id, *response, tail));
             }
             PeerMessage::JobWanted { job, client } => self.on_job_wanted(from, job, client, &tail),
@@ -119,6 +119,7 @@ impl Core {
             PeerMessage::Access(access) => _ = self.on_access(&access),
             PeerMessage::Keep { number, fact } => self.on_keep(from, number, *fact),
             PeerMessage::Kept { number } => self.on_kept(from, number),
+            PeerMessage::Catalog => self.on_catalog_message(from, &tail),
             PeerMessage::LogLost => self.on_log_lost(),
             PeerMessage::LogInDoubt => self.on_doubt(from),
             PeerMessage::Standing(standing) => self.on_standing(from, &standing),

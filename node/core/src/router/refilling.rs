@@ -8,6 +8,7 @@ use super::Core;
 use crate::config::PlantedBug;
 use crate::effect::StateFile;
 use crate::storage::state_files::Then;
+use crate::tables::surroundings;
 
 impl Core {
     pub(super) fn tick_refill(&mut self) {
@@ -32,7 +33,12 @@ impl Core {
     }
 
     pub(super) fn go_on_refilling(&mut self) {
-        if self.refill.go_on(&self.facts, &mut self.out) {
+        // After a refill, the operator may replace the next disk.
+        let awaits_seat = || {
+            self.facts.peers.lost().contains(&self.facts.config.node)
+                && self.facts.catalog.awaits_seat(&surroundings::view(&self.facts))
+        };
+        if self.refill.go_on(&self.facts, &mut self.out) && !awaits_seat() {
             self.end_doubt();
         }
         self.spread_standing();

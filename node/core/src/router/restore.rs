@@ -1,6 +1,7 @@
 //! Restores what an earlier process left: the files beside the log, and the log's records.
 
 use bytes::Bytes;
+use cortado_catalog::Replica;
 use cortado_protocol::entry::{Entry, EntryHead};
 use cortado_protocol::expiry::Forgotten;
 use cortado_protocol::job::JobEntry;
@@ -27,17 +28,17 @@ impl Core {
         file: StateFile,
         bytes: &[u8],
     ) -> Result<(), frame::FrameError> {
-        self.restoring.knows_doubts |= file == StateFile::Peers;
         match file {
-            StateFile::Tombstones(_) => {
-                let forgotten: Vec<(JobId, Forgotten)> = frame::from_postcard(bytes)?;
-                for (job, proof) in forgotten {
-                    self.facts.ledger.forget(job, proof);
-                }
-            }
+            StateFile::Tombstones(_) => self.restore_tombstones(frame::from_postcard(bytes)?),
             StateFile::Expiry => self.restore_expiry(frame::from_postcard(bytes)?),
             StateFile::Members => self.facts.roster = Roster::decode(bytes)?,
-            StateFile::Peers => self.facts.peers = Peers::decode(bytes)?,
+            StateFile::Peers => {
+                (self.facts.peers, self.restoring.knows_doubts) = (Peers::decode(bytes)?, true)
+            }
+            StateFile::Catalog => {
+                self.facts.catalog = Replica::open(self.facts.config.node, bytes)?
+            }
+            StateFile::CatalogCopy => self.restore_catalog_copy(bytes)?,
             StateFile::Marks => self.standings = Standings::decode(bytes)?,
             StateFile::Access => self.facts.access = frame::from_postcard(bytes)?,
             StateFile::Crashes => self.crashes.restore(frame::from_postcard(bytes)?),
@@ -52,6 +53,12 @@ impl Core {
             }
         }
         Ok(())
+    }
+
+    fn restore_tombstones(&mut self, forgotten: Vec<(JobId, Forgotten)>) {
+        for (job, proof) in forgotten {
+            self.facts.ledger.forget(job, proof);
+        }
     }
 
     fn restore_expiry(&mut self, ExpiryFile { agreed, idle }: ExpiryFile) {
@@ -144,6 +151,7 @@ impl Core {
             StateFile::Members => frame::to_postcard(&facts.roster),
             StateFile::Peers => facts.peers.encode(),
             StateFile::Marks => standings.encode(),
+            StateFile::Catalog | StateFile::CatalogCopy => facts.catalog.file(),
             StateFile::Retention => facts.retention.encode(),
             StateFile::Access => frame::to_postcard(&facts.access),
             StateFile::Crashes => frame::to_postcard(&crashes.open()),

@@ -34,6 +34,8 @@ pub(crate) enum Then {
     BeginRefill,
     /// Tell all members how far this disk has come.
     TellStanding,
+    /// This file of the catalog is on disk.
+    CatalogSaved(StateFile),
     /// Tell all members the roster.
     TellRoster,
     /// Tell a member that the fact with this number, for which a client waits, is on this disk.

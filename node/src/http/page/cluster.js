@@ -80,8 +80,14 @@ function attention() {
   if (view.overdue) {
     say.push(`${count(view.overdue.jobs, 'job')} past the time to live cannot be dropped while ${list(view.overdue.away)} is away.`);
   }
+  if (view.catalog?.problem) say.push(`Statements wait: ${view.catalog.problem}.`);
   if (!view.supervisor) say.push('There is no supervisor now: dead nodes are revived after an election.');
-  text(byId('attention'), say.join(' ') || `Each slot has ${count(view.replicas, 'owner')}. ${view.supervisor.node} revives members that die.`);
+  if (!say.length) say.push(`Each slot has ${count(view.replicas, 'owner')}. ${view.supervisor.node} revives members that die.`);
+  if (view.catalog?.leader) {
+    const { leader, voters, lag } = view.catalog;
+    say.push(`${leader} leads the catalog, with the votes of ${list(voters)}; this node is ${count(lag, 'entry', 'entries')} behind.`);
+  }
+  text(byId('attention'), say.join(' '));
 }
 
 function drawMoves() {

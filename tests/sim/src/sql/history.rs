@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_protocol::JobId;
-use cortado_protocol::job::{JobSpec, JobState, ListedJob};
+use cortado_protocol::catalog::{ListedTable, PartId};
+use cortado_protocol::job::JobSpec;
 use cortado_protocol::rights::Caller;
-use cortado_protocol::table::LoadId;
 
 use super::model::Row;
 
@@ -23,6 +23,8 @@ pub struct Statements {
     pub lost_races: usize,
     /// Statements that a `DROP` has ended.
     pub overtaken: usize,
+    /// Lists of the catalog with a load that it has adopted.
+    pub adopted: usize,
 }
 
 impl std::ops::AddAssign for Statements {
@@ -30,6 +32,7 @@ impl std::ops::AddAssign for Statements {
         self.loads += other.loads;
         self.queries += other.queries;
         self.drops += other.drops;
+        self.adopted += other.adopted;
         self.lost_races += other.lost_races;
         self.overtaken += other.overtaken;
     }
@@ -51,16 +54,23 @@ pub(crate) struct History {
     loads: BTreeMap<JobId, Load>,
     /// The loads that a client has asked to delete, and when that was confirmed.
     deletions: BTreeMap<JobId, Option<Duration>>,
+    /// The head of the table that each load was meant for.
+    heads: BTreeMap<JobId, JobId>,
     /// Loads that are done, and whose copies were not checked yet.
     unchecked: Vec<JobId>,
     pub(crate) statements: Statements,
 }
 
-fn head_of(load: JobId) -> JobId {
-    LoadId::of(load).map_or(load, |id| id.head().job())
-}
-
 impl History {
+    /// A client is going to submit a load of the table with this head.
+    pub(super) fn begins(&mut self, load: JobId, head: JobId) {
+        self.heads.insert(load, head);
+    }
+
+    pub(super) fn head_of(&self, load: JobId) -> JobId {
+        self.heads.get(&load).copied().unwrap_or(load)
+    }
+
     /// The submission of a load, whose specification names its owner, was acknowledged.
     pub(super) fn submitted(
         &mut self,
@@ -93,9 +103,13 @@ impl History {
             self.unchecked.push(job);
             self.statements.loads += 1;
         }
-        let name = &self.loads[&job].spec.plan_name;
-        let heads = self.stored().filter(|(of, _)| *of == head_of(*of));
-        match heads.filter(|(of, _)| self.loads[of].spec.plan_name == *name).count() {
+        let JobSpec { plan_name: name, owner, .. } = &self.loads[&job].spec;
+        let heads = self.stored().filter(|(of, _)| *of == self.head_of(*of));
+        match heads
+            .map(|(of, _)| &self.loads[&of].spec)
+            .filter(|of| (&of.plan_name, &of.owner) == (name, owner))
+            .count()
+        {
             0 | 1 => Ok(()),
             _ => Err(format!("two tables have the name '{name}'")),
         }
@@ -107,19 +121,15 @@ impl History {
         *known = known.or(confirmed_at);
     }
 
-    /// Whether a client has asked to delete this load.
-    pub(crate) fn is_deleted(&self, job: JobId) -> bool {
-        self.deletions.contains_key(&job)
-    }
-
     /// Whether a client has asked to drop the table of this load.
-    pub(super) fn is_dropped(&self, job: JobId) -> bool {
-        self.is_deleted(head_of(job))
+    pub(crate) fn is_dropped(&self, job: JobId) -> bool {
+        self.deletions.contains_key(&self.head_of(job))
     }
 
-    /// Whether a client has the confirmation that this load is deleted.
+    /// Whether a client has the confirmation that this load is deleted, or that the catalog has dropped its table.
     pub(crate) fn has_deleted(&self, job: JobId) -> bool {
-        self.deletions.get(&job).is_some_and(Option::is_some)
+        let head = Some(self.head_of(job)).filter(|head| PartId::of(*head).is_some());
+        head.iter().chain([&job]).any(|of| self.deletions.get(of).is_some_and(Option::is_some))
     }
 
     /// The loads that have to last, each with its number of batches.
@@ -139,33 +149,34 @@ impl History {
         &self.loads[&job].rows
     }
 
-    /// Checks the answer to a caller's question for the loads of a name, or of all tables.
+    /// Checks the answer to a caller's question for the tables.
     pub(super) fn listed(
         &mut self,
         (asked_at, now): (Duration, Duration),
-        (caller, name): (&Caller, Option<&str>),
-        list: &[ListedJob],
+        caller: &Caller,
+        list: &[ListedTable],
     ) -> Result<(), String> {
         let mut done = Vec::new();
-        for ListedJob { job, owner, state, .. } in list {
+        for ListedTable { head: job, owner, loads, .. } in list {
             let deleted_at = self.deletions.get(job).copied().flatten();
-            if *job == head_of(*job) && deleted_at.is_some_and(|at| at < asked_at) {
+            if deleted_at.is_some_and(|at| at < asked_at) {
                 return Err(format!("the head {job} is listed after its deletion"));
             }
             if !caller.sees(owner) || self.loads.get(job).is_some_and(|of| of.spec.owner != *owner)
             {
                 return Err(format!("{job} is listed for {caller:?} with the owner {owner}"));
             }
-            done.extend((*state == JobState::Done).then_some(*job));
+            if let Some(stray) = loads.iter().find(|load| self.head_of(**load) != *job) {
+                return Err(format!("{stray} is listed in the wrong table {job}"));
+            }
+            done.extend(loads);
         }
         done.iter().try_for_each(|job| self.done(now, *job))?;
         // One state has all loads that were done before any of its loads began.
         let at = done.iter().map(|job| self.loads[job].submitted_at).fold(asked_at, Duration::max);
         let is_due = |job: &JobId| {
             let Load { spec, done_at, .. } = &self.loads[job];
-            let is_asked =
-                name.is_none_or(|name| name == spec.plan_name) && caller.sees(&spec.owner);
-            is_asked && done_at.is_some_and(|done_at| done_at < at)
+            caller.sees(&spec.owner) && done_at.is_some_and(|done_at| done_at < at)
         };
         match self.stored().map(|(job, _)| job).filter(is_due).find(|job| !done.contains(job)) {
             Some(job) => Err(format!("the list of loads lacks {job}, which is done: {list:?}")),

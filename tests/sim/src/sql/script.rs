@@ -2,8 +2,10 @@
 
 use std::collections::VecDeque;
 
-use cortado_engine::sql::{Catalog, FileTable, Query, StoredTable, Target, Work, prepare};
-use cortado_protocol::JobId;
+use cortado_engine::sql::{
+    Catalog, FileTable, Language, Query, StoredTable, Target, Work, prepare,
+};
+use cortado_protocol::{JobId, Rules};
 use rand::RngExt;
 use rand::rngs::StdRng;
 
@@ -37,7 +39,7 @@ pub(super) enum Statement {
     Create(&'static str, File),
     Insert(&'static str, File),
     Query(Shape, Vec<Input>),
-    /// With `false`, the client dies once it has deleted the head.
+    /// With `true`, the client deletes the job of each load. Otherwise it leaves all but the head to the nodes.
     Drop(&'static str, bool),
 }
 
@@ -84,8 +86,13 @@ impl Statement {
     }
 
     /// Its job, with batches of about `target` bytes, for these states of its tables; `None` if it has no job.
-    pub(super) fn job(&self, job: JobId, stored: &[StoredTable], target: usize) -> Option<Dataset> {
-        let mut catalog = Catalog::default();
+    pub(super) fn job(
+        &self,
+        (job, rules): (JobId, Rules),
+        stored: &[StoredTable],
+        target: usize,
+    ) -> Option<Dataset> {
+        let mut catalog = Catalog { language: Language::of(rules), ..Catalog::default() };
         let (name, work, files, owner) = match self {
             Self::Drop(..) => return None,
             Self::Create(table, file) | Self::Insert(table, file) => {

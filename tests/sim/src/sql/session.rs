@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::sql::StoredTable;
+use cortado_protocol::catalog::{CatalogRequest, ListedTable, PartId, Tables};
 use cortado_protocol::client::{BatchReply, ClientRequest, ClientResponse, ErrorKind};
-use cortado_protocol::job::{JobSpec, JobState, JobStatus, ListedJob, Manifest};
+use cortado_protocol::job::{JobSpec, JobState, JobStatus, Manifest};
 use cortado_protocol::rights::{Caller, Role};
-use cortado_protocol::table::{self, LoadId, TableState};
+use cortado_protocol::table::{self, LoadId};
 use cortado_protocol::{JobId, NodeId, Rules};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -28,8 +29,12 @@ const PAUSE: Duration = Duration::from_millis(300);
 const LOOKS: u32 = 12;
 
 enum Step {
-    /// Asks for the loads of the statement's tables.
+    /// Asks the catalog for the tables.
     List,
+    /// Asks all members, because the catalog has not begun.
+    Census,
+    /// Removes the table with this head from the catalog.
+    Remove(JobId),
     /// Reads what these loads say about themselves.
     Describe(VecDeque<JobId>),
     Run(Box<SimClient>),
@@ -46,6 +51,8 @@ pub(crate) struct Session {
     step: Step,
     /// The states of the present statement's tables.
     tables: Vec<StoredTable>,
+    /// The version of the catalog that has listed them, if it has.
+    version: Option<u64>,
     /// The length of the first file of the present job's result.
     report_bytes: usize,
     looks: u32,
@@ -84,6 +91,7 @@ impl Session {
             rng,
             step: Step::List,
             tables: Vec::new(),
+            version: None,
             report_bytes: 0,
             looks: 0,
             asked_at: None,
@@ -113,7 +121,8 @@ impl Session {
     /// Its state, for a failing run's report.
     pub(crate) fn describe(&self) -> String {
         let step = match &self.step {
-            Step::List => "listing".to_owned(),
+            Step::List | Step::Census => "listing".to_owned(),
+            Step::Remove(head) => format!("removing {head}"),
             Step::Describe(loads) => format!("describing {loads:?}"),
             Step::Run(client) => client.describe(),
             Step::Delete(loads) => format!("deleting {loads:?}"),
@@ -140,12 +149,8 @@ impl Session {
         self.go_to(Step::List);
     }
 
-    /// The name by which the present statement asks for loads.
-    fn listed_name(&self) -> Option<&'static str> {
-        match self.script.front()?.tables()[..] {
-            [only] => Some(only),
-            _ => None,
-        }
+    fn rules(&self) -> Rules {
+        self.version.map_or(Rules::V2, |_| Rules::NEWEST)
     }
 
     /// What to send now, and the receiver (`None`: any node).
@@ -156,9 +161,13 @@ impl Session {
         {
             return Vec::new();
         }
+        let rules = self.rules();
         let request = match &mut self.step {
-            Step::List => {
-                ClientRequest::Loads { table: self.listed_name().map(str::to_owned), after: None }
+            Step::List => ClientRequest::Catalog(CatalogRequest::Tables),
+            Step::Census => ClientRequest::Loads { table: None, after: None },
+            Step::Remove(head) => {
+                self.history.borrow_mut().deletes(*head, None);
+                ClientRequest::Catalog(CatalogRequest::Remove(*head))
             }
             Step::Describe(loads) => ClientRequest::Result { job: loads[0], chunk: 0 },
             Step::Delete(loads) => {
@@ -168,7 +177,7 @@ impl Session {
             Step::Run(client) => {
                 let under_rules = |(to, sent)| match sent {
                     Sent::Request(ClientRequest::Submit(spec)) => {
-                        (to, Sent::Request(ClientRequest::SubmitUnder(Rules::NEWEST, spec)))
+                        (to, Sent::Request(ClientRequest::SubmitUnder(rules, spec)))
                     }
                     sent => (to, sent),
                 };
@@ -201,7 +210,7 @@ impl Session {
         let own = match &self.step {
             Step::Describe(loads) | Step::Delete(loads) => loads.front().copied(),
             Step::Run(client) => Some(client.data.spec.job),
-            Step::List => None,
+            Step::List | Step::Census | Step::Remove(_) => None,
         };
         read.chain(own).any(|job| self.history.borrow().is_dropped(job))
     }
@@ -228,11 +237,27 @@ impl Session {
             self.rest_until = now + PAUSE;
             return Ok(());
         }
-        let name = self.listed_name();
+
         match (&mut self.step, response) {
-            (Step::List, ClientResponse::JobStates(list)) => {
-                self.history.borrow_mut().listed((asked_at, now), (&self.caller, name), &list)?;
-                self.begin(now, &list);
+            (Step::List, ClientResponse::Tables(None)) => self.go_to(Step::Census),
+            (Step::List, ClientResponse::Tables(Some(Tables { version, tables }))) => {
+                let is_adopted = tables.iter().any(|of| LoadId::of(of.head).is_some());
+                self.history.borrow_mut().statements.adopted += usize::from(is_adopted);
+                self.version = Some(version);
+                self.begin((asked_at, now), tables)?;
+            }
+            (Step::Census, ClientResponse::Error(_)) => self.go_to(Step::List),
+            (Step::Census, ClientResponse::JobStates(list)) => {
+                self.version = None;
+                self.begin(
+                    (asked_at, now),
+                    table::states(&list).into_iter().map(Into::into).collect(),
+                )?;
+            }
+            (Step::Remove(head), ClientResponse::Accepted) => {
+                self.history.borrow_mut().deletes(*head, Some(now));
+                self.history.borrow_mut().statements.drops += 1;
+                self.next_statement();
             }
             (Step::Describe(loads), ClientResponse::Chunk) => {
                 // The receipt follows the description.
@@ -264,11 +289,18 @@ impl Session {
     }
 
     /// Begins the present statement with this list of loads.
-    fn begin(&mut self, now: Duration, list: &[ListedJob]) {
-        let (statement, mut states) = (&self.script[0], table::states(list));
+    fn begin(
+        &mut self,
+        (asked_at, now): (Duration, Duration),
+        mut states: Vec<ListedTable>,
+    ) -> Result<(), String> {
+        self.history.borrow_mut().listed((asked_at, now), &self.caller, &states)?;
+        let statement = &self.script[0];
         let names = statement.tables();
         states.retain(|state| state.exists() && names.contains(&state.name.as_str()));
-        let loads = |state: &TableState| state.loads.clone();
+        // An admin takes the table of any one owner.
+        states.dedup_by(|a, b| a.name == b.name);
+        let loads = |state: &ListedTable| state.loads.clone();
         let loads: VecDeque<_> = states.iter().flat_map(loads).collect();
         match statement {
             Statement::Create(..) if states.is_empty() => self.run(0),
@@ -278,24 +310,32 @@ impl Session {
             }
             _ if states.len() < names.len() => self.next_statement(),
             Statement::Drop(_, true) => self.go_to(Step::Delete(loads)),
+            Statement::Drop(..) if self.version.is_some() => self.go_to(Step::Remove(loads[0])),
             Statement::Drop(_, false) => self.go_to(Step::Delete([loads[0]].into())),
             Statement::Insert(..) => self.go_to(Step::Describe([loads[0]].into())),
             Statement::Query(..) if loads.is_empty() => self.run(0),
             Statement::Query(..) => self.go_to(Step::Describe(loads)),
         }
+        Ok(())
     }
 
     /// Begins the job of the present statement; that of a `CREATE` in this generation.
     fn run(&mut self, generation: u16) {
         let (statement, number) = (&self.script[0], self.rng.random_range(1..u32::MAX));
-        let head = self.tables.first().and_then(|table| LoadId::of(table.loads.first()?.job));
-        let job = match (statement, head) {
-            (Statement::Create(table, _), _) => LoadId::new(table, generation, 0).job(),
-            (Statement::Insert(..), Some(head)) => LoadId { number, ..head }.job(),
+        let head = self.tables.first().map(|table| table.loads[0].job);
+        let job = match (statement, self.version, head.and_then(LoadId::of)) {
+            (Statement::Create(..) | Statement::Insert(..), Some(version), _) => {
+                PartId { version, creates: head.is_none(), random: number.into() }.job()
+            }
+            (Statement::Create(table, _), ..) => LoadId::new(table, generation, 0).job(),
+            (Statement::Insert(..), _, Some(head)) => LoadId { number, ..head }.job(),
             _ => JobId::v7(1_800_000_000_000, number),
         };
+        if job.is_load() {
+            self.history.borrow_mut().begins(job, head.unwrap_or(job));
+        }
         let target = self.rng.random_range(40..400);
-        let Some(data) = statement.job(job, &self.tables, target) else { return };
+        let Some(data) = statement.job((job, self.rules()), &self.tables, target) else { return };
         let client = SimClient::new(data, false, self.may_expire).among_joining(self.nodes_join);
         self.jobs.push(job);
         self.go_to(Step::Run(Box::new(client.with_bad_scratch(self.may_abort))));
@@ -308,15 +348,25 @@ impl Session {
         tail: Bytes,
     ) -> Result<(), String> {
         let Some(client) = self.client() else { return Ok(()) };
-        let head = LoadId::of(client.data.spec.job).filter(|id| id.is_head());
-        let is_new = !client.is_submitted;
-        match (&response, head.filter(|_| is_new)) {
+        let (job, is_new) = (client.data.spec.job, !client.is_submitted);
+        let creates = is_new && matches!(self.script[0], Statement::Create(..));
+        match (&response, LoadId::of(job).filter(|_| creates)) {
             (ClientResponse::Error(error), Some(head)) if error.kind == ErrorKind::NotFound => {
                 self.run(head.generation + 1);
                 return Ok(());
             }
-            (ClientResponse::Error(error), Some(_))
-                if matches!(error.kind, ErrorKind::Conflict | ErrorKind::Forbidden) =>
+            (ClientResponse::Error(error), _)
+                if is_new
+                    && ["update the program", "run the statement again"]
+                        .iter()
+                        .any(|words| error.message.contains(words)) =>
+            {
+                self.tables.clear();
+                self.go_to(Step::List);
+                return Ok(());
+            }
+            (ClientResponse::Error(error), _)
+                if creates && matches!(error.kind, ErrorKind::Conflict | ErrorKind::Forbidden) =>
             {
                 self.history.borrow_mut().statements.lost_races += 1;
                 self.next_statement();

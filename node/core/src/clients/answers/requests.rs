@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cortado_catalog::Change;
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobEntry, JobStatus, Manifest};
@@ -52,7 +53,7 @@ impl Answers {
                 answer(out, origin, ClientResponse::JobStates(jobs.collect()));
                 Next::Nothing
             }
-            (ClientRequest::Loads { table, after }, _) => {
+            (ClientRequest::Loads { table, after }, _) if !facts.catalog.is_in_force() => {
                 let known = loads::known(facts, progress, table.as_deref(), *after);
                 out.answer(origin, ClientResponse::Accepted, frame::to_postcard(&known));
                 Next::Nothing
@@ -164,6 +165,9 @@ impl Answers {
                 if let Some(manifest) = loads::unconfirmed(facts, job) {
                     return self.record(origin, job, JobEntry::Manifest(manifest.clone()));
                 }
+                if facts.is_uncommitted(job) {
+                    return Next::Catalog(Change::Commit(job), origin, Box::new(asked));
+                }
                 let wait = Duration::from_millis(u64::from(wait_ms));
                 self.wait_for_news(facts, out, progress, (origin, job), wait);
                 return Next::Coordinate(job);
@@ -195,10 +199,10 @@ impl Answers {
             }
             ClientRequest::Delete(_) => {
                 return match deletable(facts, progress, job) {
-                    Ok(()) => {
-                        self.clients.entry(job).or_default().deletions.push(origin);
-                        Next::Delete(job)
+                    Ok(()) if facts.is_catalogued(job) => {
+                        Next::Catalog(Change::Remove(job), origin, Box::new(asked))
                     }
+                    Ok(()) => self.delete(facts, origin, job),
                     Err(ClientError { kind: ErrorKind::Conflict, .. })
                         if cancellation::is_pending(facts, log) =>
                     {
@@ -262,6 +266,7 @@ impl Answers {
             | ClientRequest::Jobs { .. }
             | ClientRequest::JobStates { .. }
             | ClientRequest::Loads { .. }
+            | ClientRequest::Catalog(_)
             | ClientRequest::Ring
             | ClientRequest::Log { .. }
             | ClientRequest::Chaos(_)

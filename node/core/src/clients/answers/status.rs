@@ -16,11 +16,12 @@ pub(crate) fn of(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<
     let brief = log.brief.as_ref()?;
     let progress = progress(job);
     let progress = progress.as_ref();
-    let (state, manifest) = (state(log, progress), log.manifest());
+    let (state, manifest) = (state(facts, (job, log), progress), log.manifest());
     let names = brief.tables().iter().cloned().enumerate();
     let tables = names.map(|of| table(facts, job, (log, manifest), progress, of));
     let tables: Vec<_> = tables.collect();
-    let manifest = manifest.filter(|_| !is_closing(progress)).cloned();
+    let manifest =
+        manifest.filter(|_| !is_closing(progress) && !facts.is_uncommitted(job)).cloned();
     let waits_for = waits_for(facts, job, &state, &tables, progress);
     let coordinator = facts.coordinator(job);
     Some(JobStatus {
@@ -46,7 +47,7 @@ pub(crate) fn listed(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Opt
         owner: brief.owner().to_owned(),
         plan: brief.plan_name().to_owned(),
         is_stream: brief.is_stream(),
-        state: state(log, progress(job).as_ref()),
+        state: state(facts, (job, log), progress(job).as_ref()),
         coordinator: facts.coordinator(job),
     })
 }
@@ -56,10 +57,11 @@ fn is_closing(progress: Option<&Progress>) -> bool {
     progress.is_some_and(|progress| progress.step == Step::Close)
 }
 
-fn state(log: &JobLog, progress: Option<&Progress>) -> JobState {
+fn state(facts: &Facts, (job, log): (JobId, &JobLog), progress: Option<&Progress>) -> JobState {
     let closing = is_closing(progress);
     let verdict = log.verdict().filter(|_| !closing);
     match log.manifest().filter(|_| !closing) {
+        Some(Manifest::Done { .. }) if facts.is_uncommitted(job) => JobState::Finishing,
         Some(Manifest::Done { .. }) => JobState::Done,
         Some(Manifest::Failed { message }) => JobState::Failed { message: message.clone() },
         None if log.cancelled => JobState::Cancelled,
@@ -133,6 +135,9 @@ fn waits_for(
             several => format!("; {} are away", names_of(several)),
         };
         return Some(format!("{reason}{who}"));
+    }
+    if facts.is_uncommitted(job) {
+        return Some("waits for the catalog to list it".to_owned());
     }
     if let Some(by) = facts.jobs.closed_by(job) {
         return Some(format!(

@@ -1,9 +1,11 @@
-//! Submissions: checks a new job, and has its specification written. A load waits for a catch-up, and the head of a
-//! table also for its [claim](crate::jobs::claims).
+//! Submissions: checks a new job, and has its specification written. A load begins in the catalog first. Before
+//! there is one, it waits for a catch-up, and the head of a table also for its [claim](crate::compat::claims).
 
 use std::sync::Arc;
 
+use cortado_catalog::{Change, Table};
 use cortado_engine::{Budget, mebi};
+use cortado_protocol::catalog::PartId;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::limits::NAME_BYTES;
@@ -47,7 +49,13 @@ impl Answers {
             return self.search(facts, out, (origin, job), asked);
         }
         let next = checked.and_then(|(rules, spec)| {
-            if let Some(load) = new_load {
+            if facts.is_catalogued(job) {
+                let table = Table { name: spec.plan_name.clone(), owner: spec.owner.clone() };
+                let begin = Change::Begin { load: job, table, spec: hash_of(&spec) };
+                if !facts.has_applied(&begin) {
+                    return Ok(Next::Catalog(begin, origin, Box::new(asked)));
+                }
+            } else if let Some(load) = new_load {
                 check_table(facts, load, &spec.plan_name)?;
                 if load.is_head()
                     && let Some(claim) = self.claim(facts, &spec, (origin, asked))?
@@ -145,7 +153,8 @@ fn submitted(
 
 /// The owner of a new job: the caller, or for an `INSERT` the table's owner, which the specification names.
 fn owner_of(caller: &Caller, spec: &JobSpec) -> Result<String, ClientError> {
-    let is_insert = LoadId::of(spec.job).is_some_and(|load| !load.is_head());
+    let is_insert = LoadId::of(spec.job).is_some_and(|load| !load.is_head())
+        || PartId::of(spec.job).is_some_and(|part| !part.creates);
     let owner = if is_insert && !spec.owner.is_empty() { &spec.owner } else { &caller.name };
     if owner.len() > caller.name.len().max(NAME_BYTES) {
         let message = format!("the name of an owner has at most {NAME_BYTES} bytes");

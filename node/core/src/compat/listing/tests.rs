@@ -12,7 +12,7 @@ use crate::testing::sent;
 fn a_refusal_counts_the_members_that_are_away_not_those_that_were_just_asked() {
     let mut facts = facts_of(&["a", "b", "c", "d", "e"]);
     facts.agreement.fix(cortado_protocol::PROTOCOL_VERSION);
-    let (mut catalog, mut out) = (Catalog::default(), Outbox::new(1));
+    let (mut catalog, mut out) = (Listings::default(), Outbox::new(1));
     let request = ClientRequest::Loads { table: None, after: None };
     catalog.list(&facts, &mut out, 1, Asked { caller: Caller::new("me", Role::Client), request });
     let (listed, done, dropped) = Default::default();

@@ -1,4 +1,4 @@
-//! The catalog: answers requests for the loads of stored tables from what all members know. The router calls it.
+//! Answers requests for the loads of stored tables from what all members know. The router calls it.
 //!
 //! A query must not miss a part of a table, so the entry node answers only from a complete [`Census`]. Members answer at
 //! different times, so one census could show a load without an earlier one. The entry node therefore repeats the census
@@ -20,6 +20,7 @@ use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{JobId, NodeId, Rules, frame};
 
 use self::census::Census;
+use crate::compat::refusal::outdated;
 use crate::facts::Facts;
 use crate::jobs::purpose::Asked;
 use crate::outbox::Outbox;
@@ -55,18 +56,19 @@ struct Listing {
 
 /// The requests in progress at this node, by their tickets.
 #[derive(Default)]
-pub(crate) struct Catalog {
+pub(crate) struct Listings {
     listings: BTreeMap<u64, Listing>,
 }
 
-impl Catalog {
+impl Listings {
     pub(crate) fn is_busy(&self) -> bool {
         !self.listings.is_empty()
     }
 
     /// A client of this node wants a page of loads.
     pub(crate) fn list(&mut self, facts: &Facts, out: &mut Outbox, ticket: u64, asked: Asked) {
-        if let Err(refused) = facts.admits(Rules::V2) {
+        let outdated = facts.catalog.is_in_force().then(outdated);
+        if let Some(refused) = outdated.or(facts.admits(Rules::V2).err()) {
             return out.reply(ticket, ClientResponse::Error(refused), Bytes::new());
         }
         let (until, began) = (facts.now + PATIENCE, facts.now);

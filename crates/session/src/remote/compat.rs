@@ -1,0 +1,50 @@
+//! Stored tables in a cluster whose catalog has not begun, because a node speaks only protocol 23.
+
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::ListedTable;
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::table::{self, LoadId};
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use crate::listener::{Event, Listener};
+use crate::requests::{self, Requests};
+use crate::{Error, terms};
+
+/// Deletions under way at the same time.
+const AT_ONCE: usize = 8;
+
+pub(super) async fn list(cluster: &dyn Requests) -> Result<Vec<ListedTable>, Error> {
+    let loads =
+        requests::list(cluster, |after| ClientRequest::Loads { table: None, after }).await?;
+    Ok(table::states(&loads.jobs).into_iter().map(ListedTable::from).collect())
+}
+
+/// The ids that a new table tries in turn. Those of dropped tables are not found.
+pub(super) fn heads(name: &str) -> impl Iterator<Item = JobId> {
+    (0..=u16::MAX).map(|generation| LoadId::new(name, generation, 0).job())
+}
+
+/// The id of another load of a table.
+pub(super) fn insert_id(head: JobId) -> JobId {
+    // The last 32 bits of a new id are random.
+    let number = (terms::new_job_id().0 as u32).max(1);
+    LoadId::of(head).map_or(head, |head| LoadId { number, ..head }.job())
+}
+
+/// Deletes the head of a table, and then its other loads.
+pub(super) async fn drop_table(
+    cluster: &dyn Requests,
+    table: &ListedTable,
+    listener: &dyn Listener,
+) -> Result<(), Error> {
+    requests::delete(cluster, table.head, table.exists()).await?;
+    let done = table.loads.iter().skip(1).map(|load| (*load, true));
+    let loads = Vec::from_iter(done.chain(table.pending.iter().map(|load| (*load, false))));
+    let deleted =
+        stream::iter(loads).map(|(load, has_ended)| requests::delete(cluster, load, has_ended));
+    if let Err(error) = deleted.buffer_unordered(AT_ONCE).try_collect::<()>().await {
+        listener
+            .tell(Event::Warning(&format!("some space of the table is freed only later: {error}")));
+    }
+    Ok(())
+}

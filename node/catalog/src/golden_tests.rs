@@ -1,0 +1,111 @@
+//! The file and the messages of a replica keep their bytes (`tests/golden`).
+
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::PartId;
+use golden::{Format, Golden};
+
+use crate::log::StoredLog;
+use crate::message::{
+    Ballot, Entry, Envelope, Epoch, Founding, Held, Message, Position, Raft, Report, Snapshot,
+};
+use crate::seat::{Seat, Seats};
+use crate::storage::{File, Identity};
+use crate::{Change, Phase, Released, State, Table};
+
+const BALLOT: Ballot = Ballot { number: 2, founder: Seat(3) };
+const EPOCH: Epoch = Epoch { catalog: 4, ballot: BALLOT };
+const AT: Position = Position { term: 5, index: 6 };
+
+fn table(name: &str) -> Table {
+    Table { name: name.into(), owner: "ci".into() }
+}
+
+fn changes() -> Vec<Change> {
+    let [a, b, c] = [0, 1, 2].map(|version| PartId { version, creates: true, random: 7 }.job());
+    let begun = [(a, "a"), (b, "b"), (c, "c")].map(|(load, name)| Change::Begin {
+        load,
+        table: table(name),
+        spec: 8,
+    });
+    begun
+        .into_iter()
+        .chain([Change::Commit(a), Change::Abort(a), Change::Remove(c), Change::Collected(b)])
+        .collect()
+}
+
+fn snapshot() -> Snapshot {
+    let mut state = State::default();
+    changes().iter().for_each(|change| state.apply(change));
+    state.skip_versions();
+    state.apply(&Change::Remove(PartId { version: 1, creates: true, random: 7 }.job()));
+    state.adopt(JobId(1), Phase::Pending, (JobId(2), &table("d")));
+    let [voters, next, learners] = [1, 2, 3].map(|seat| [Seat(seat)].into());
+    Snapshot { position: AT, seats: Seats { voters, next, learners }, state }
+}
+
+fn entries() -> Vec<Entry> {
+    changes()
+        .into_iter()
+        .map(Entry::Change)
+        .chain([Entry::Term(9), Entry::Seats(snapshot().seats)])
+        .collect()
+}
+
+#[test]
+fn the_file_keeps_its_bytes() {
+    let mut golden = Golden::new(Format::State, "catalog");
+    let identity = Identity {
+        seat: Some(Seat::new("b".parse().unwrap(), 1)),
+        promised: BALLOT,
+        is_copy: true,
+    };
+    let log = StoredLog { term: 9, vote: Some(Seat(2)), snapshot: snapshot(), entries: entries() };
+    golden.value("catalog", &File { identity, log: Some((EPOCH, log)) });
+    golden.check();
+}
+
+#[test]
+fn messages_keep_their_bytes() {
+    let mut golden = Golden::new(Format::Protocol, "catalog");
+    let log = Some(Held { epoch: EPOCH, last: AT, seats: vec![snapshot().seats] });
+    let report =
+        Box::new(Report { seat: Seat(1), promised: BALLOT, is_copy: true, has_parts: false, log });
+    let released = Released {
+        named: [(JobId(1), table("a"))].into(),
+        done: [JobId(2)].into(),
+        deleted: [JobId(3)].into(),
+    };
+    for message in [
+        Message::Hello,
+        Message::Snapshot(snapshot().into()),
+        Message::Founding(Founding::Probe(1)),
+        Message::Founding(Founding::Probed(
+            1,
+            Report { is_copy: false, has_parts: true, ..*report.clone() }.into(),
+        )),
+        Message::Founding(Founding::Prepare(BALLOT)),
+        Message::Founding(Founding::Promised(report, released)),
+        Message::Founding(Founding::Begin {
+            ballot: BALLOT,
+            voters: [Seat(1)].into(),
+            adopted: snapshot().state.into(),
+            may_lack: true,
+        }),
+        Message::Raft(Raft::RequestVote { term: 9, last: AT }),
+        Message::Raft(Raft::Vote { term: 9, candidate: Seat(2), is_granted: true }),
+        Message::Raft(Raft::Append { term: 9, commit: 2, after: AT, entries: entries() }),
+        Message::Raft(Raft::Appended { term: 9, last: AT }),
+        Message::PreVote(AT),
+        Message::WouldVote,
+        Message::Ask { id: 1, changes: changes() },
+        Message::Answer { id: 1, index: 2 },
+        Message::Confirm { term: 9, round: 2 },
+        Message::Confirmed { term: 9, round: 2 },
+    ] {
+        golden.value(
+            "Envelope",
+            &Envelope { seat: Seat(7), epoch: Some(EPOCH), is_in_force: true, message },
+        );
+    }
+    golden.check();
+}

@@ -1,0 +1,237 @@
+//! The Raft group of one epoch: its timers, its pre-vote, and the way of its messages.
+//!
+//! A node raises its term only after a majority has said that it hears no leader. So a node that returns from a cut
+//! deposes nobody (D. Ongaro, "Consensus: Bridging Theory and Practice", 2014, sections 6.2, 6.4 and 9.6).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cortado_protocol::NodeId;
+use noraft::Action;
+
+use crate::leader::Leader;
+use crate::log::Log;
+use crate::message::{Entry, Epoch, Held, Message, Outgoing, Position, Raft, Snapshot};
+use crate::seat::{Seat, hash};
+use crate::view::View;
+
+/// The least time between two heartbeats.
+const HEARTBEAT: Duration = Duration::from_millis(400);
+/// A leader that is silent for so long counts as gone.
+const TIMEOUT: Duration = Duration::from_millis(1_500);
+/// A voter without a leader campaigns within so many milliseconds.
+const SPREAD_MS: u64 = 400;
+
+pub(crate) struct Group {
+    pub(crate) epoch: Epoch,
+    pub(crate) log: Log,
+    me: NodeId,
+    leading: Option<Leader>,
+    /// The last leader, and when it was heard.
+    followed: Option<(NodeId, Duration)>,
+    /// The index that this leader has applied.
+    pub(crate) leaders_index: u64,
+    /// When a leader sends its next heartbeat, or another voter campaigns.
+    timer: Option<Duration>,
+    /// The seats that would vote for this one, during a pre-vote.
+    supporters: Option<BTreeSet<Seat>>,
+    /// The last seat of each node that was heard.
+    seats: BTreeMap<NodeId, Seat>,
+}
+
+impl Group {
+    pub(crate) fn new(me: NodeId, epoch: Epoch, log: Log) -> Self {
+        let (leading, followed, leaders_index, timer, supporters, seats) = Default::default();
+        Self { epoch, log, me, leading, followed, leaders_index, timer, supporters, seats }
+    }
+
+    pub(crate) fn leader(&self, now: Duration) -> Option<NodeId> {
+        let followed = self.followed.filter(|(_, at)| now < *at + TIMEOUT).map(|(node, _)| node);
+        self.leading.as_ref().map(|_| self.me).or(followed)
+    }
+
+    pub(crate) fn held(&self) -> Held {
+        let applied = self.log.applied();
+        let later = self.log.after(applied.position).into_iter().filter_map(|entry| match entry {
+            Entry::Seats(seats) => Some(seats),
+            Entry::Term(_) | Entry::Change(_) => None,
+        });
+        Held {
+            epoch: self.epoch,
+            last: self.log.last(),
+            seats: [applied.seats.clone()].into_iter().chain(later).collect(),
+        }
+    }
+
+    pub(crate) fn snapshot(&self) -> Message {
+        Message::Snapshot(Box::new(self.log.applied().clone()))
+    }
+
+    /// Begins an election.
+    pub(crate) fn campaign(&mut self, now: Duration) {
+        self.log.raft.handle_election_timeout();
+        self.wait(now + HEARTBEAT);
+    }
+
+    /// Takes a message of this epoch. [`Group::advance`] has to follow.
+    pub(crate) fn receive(
+        &mut self,
+        view: &View,
+        (node, seat): (NodeId, Seat),
+        message: Message,
+        out: &mut Outgoing,
+    ) {
+        self.seats.insert(node, seat);
+        match (message, &mut self.leading) {
+            (Message::Raft(message), _) => self.on_raft(view.now, (node, seat), message),
+            (Message::Snapshot(snapshot), None) => self.install(*snapshot),
+            (Message::PreVote(last), None) => {
+                let agrees = self.leader(view.now).is_none_or(|leader| leader == node)
+                    && last >= self.log.last();
+                out.extend(agrees.then_some((node, Message::WouldVote)));
+            }
+            (Message::WouldVote, None) => self.on_support(view.now, seat),
+            (Message::Ask { id, changes }, Some(leader)) => {
+                if !leader.has(node, id) {
+                    changes.into_iter().for_each(|change| self.log.propose(change));
+                }
+                leader.on_ask(view, &self.log, (node, id), out);
+            }
+            (Message::Confirm { term, round }, _) if term == self.log.term() => {
+                out.push((node, Message::Confirmed { term, round }))
+            }
+            (Message::Confirmed { term, round }, Some(leader)) if term == self.log.term() => {
+                leader.on_confirmed(seat, round)
+            }
+            _ => {}
+        }
+    }
+
+    /// Does what is due. The log is on this node's disk up to `durable`.
+    pub(crate) fn advance(&mut self, view: &View, durable: Position, out: &mut Outgoing) {
+        match self.log.raft.role().is_leader() {
+            true => self.lead(view, durable),
+            false => self.follow(view, out),
+        }
+        while let Some(action) = self.log.raft.actions_mut().next() {
+            self.carry_out(view, action, out);
+        }
+        if let Some(leader) = &mut self.leading {
+            leader.answer(&self.log, out);
+        }
+        self.log.compact();
+    }
+
+    fn lead(&mut self, view: &View, durable: Position) {
+        if self.leading.is_none() {
+            tracing::info!(term = self.log.term(), "this node leads the catalog");
+            (self.followed, self.timer) = (None, None);
+        }
+        let leader = self.leading.get_or_insert_with(|| Leader::new(view.now));
+        leader.hears(view.now, self.me, self.log.seat());
+        if !leader.is_heard(view.now, &self.log) {
+            tracing::warn!("too few voters answer: this node leads the catalog no more");
+            (self.log, self.leading) = (Log::open(self.log.seat(), self.log.stored()), None);
+            return self.wait(view.now + TIMEOUT);
+        }
+        let before = self.log.applied().position;
+        if self.log.contains(durable) {
+            self.log.apply(Leader::on_enough_disks(view, &self.log, durable.index));
+        }
+        leader.choose_seats(view, &mut self.log);
+        if self.log.applied().position != before || self.timer <= Some(view.now) {
+            self.timer = Some(view.now + HEARTBEAT);
+            // A leader without followers would tell no new member.
+            let entries = noraft::LogEntries::new(self.log.last().into());
+            let raft = &mut self.log.raft;
+            let (from, term, commit_index) = (raft.id(), raft.current_term(), raft.commit_index());
+            raft.actions_mut().broadcast_message.get_or_insert(
+                noraft::Message::AppendEntriesCall { from, term, commit_index, entries },
+            );
+        }
+    }
+
+    fn follow(&mut self, view: &View, out: &mut Outgoing) {
+        if self.leading.take().is_some() || self.timer.is_none() {
+            self.wait(view.now);
+        }
+        if self.timer <= Some(view.now) {
+            self.wait(view.now + HEARTBEAT);
+            // Learners ask, too: the answer may be a later epoch.
+            self.supporters = self.log.seats().votes(self.log.seat()).then(BTreeSet::new);
+            let seats = self.log.seats();
+            let voters =
+                seats.voters.union(&seats.next).filter_map(|seat| seat.among(&view.reachable));
+            out.extend(voters.map(|node| (node, Message::PreVote(self.log.last()))));
+        }
+    }
+
+    /// Campaigns at some time soon after this one, and not before.
+    fn wait(&mut self, until: Duration) {
+        let spread = Duration::from_millis(hash(&(self.log.seat(), until)) % SPREAD_MS);
+        (self.timer, self.supporters) = (Some(until + spread), None);
+    }
+
+    fn on_support(&mut self, now: Duration, seat: Seat) {
+        let Some(supporters) = &mut self.supporters else { return };
+        supporters.insert(seat);
+        if self.log.seats().is_majority(|seat| supporters.contains(&seat)) {
+            self.campaign(now);
+        }
+    }
+
+    fn on_raft(&mut self, now: Duration, (node, seat): (NodeId, Seat), message: Raft) {
+        let (before, vote, _) = self.log.hard_state();
+        match (&message, &mut self.leading) {
+            (Raft::Append { term, commit, .. }, _) if *term >= before => {
+                (self.leading, self.followed, self.leaders_index) =
+                    (None, Some((node, now)), *commit);
+                self.wait(now + TIMEOUT);
+            }
+            (Raft::Appended { term, .. }, Some(leader)) if *term == before => {
+                leader.hears(now, node, seat)
+            }
+            _ => {}
+        }
+        self.log.receive(seat, message);
+        let (term, voted, _) = self.log.hard_state();
+        if voted == Some(seat) && (term, voted) != (before, vote) {
+            self.leading = None;
+            self.wait(now + TIMEOUT);
+        }
+    }
+
+    fn install(&mut self, snapshot: Snapshot) {
+        if snapshot.position.index > self.log.applied().position.index {
+            self.log.install(snapshot);
+        }
+    }
+
+    fn carry_out(&self, view: &View, action: Action, out: &mut Outgoing) {
+        let node_of =
+            |id| self.seats.iter().find(|(_, seat)| seat.id() == id).map(|(node, _)| *node);
+        match action {
+            Action::BroadcastMessage(message) => {
+                let message = Message::Raft(self.log.encode(Seat::default(), &message));
+                out.extend(
+                    view.reachable
+                        .iter()
+                        .filter(|node| **node != self.me)
+                        .map(|node| (*node, message.clone())),
+                );
+            }
+            Action::SendMessage(to, message) => out.extend(
+                node_of(to)
+                    .map(|node| (node, Message::Raft(self.log.encode(Seat(to.get()), &message)))),
+            ),
+            Action::InstallSnapshot(to) => {
+                out.extend(node_of(to).map(|node| (node, self.snapshot())))
+            }
+            // The timers are this file's, and the replica stores every change of the log.
+            Action::SetElectionTimeout
+            | Action::SaveCurrentTerm
+            | Action::SaveVotedFor
+            | Action::AppendLogEntries(_) => {}
+        }
+    }
+}

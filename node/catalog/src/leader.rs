@@ -1,0 +1,169 @@
+//! What a leader does beside Raft's replication: it confirms reads, waits for W disks, and replaces voters.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cortado_protocol::NodeId;
+
+use crate::log::Log;
+use crate::message::{Message, Outgoing};
+use crate::seat::{Seat, Seats};
+use crate::view::View;
+use crate::voters::{self, Claim};
+
+/// A member that has not answered for so long is silent.
+const SILENCE: Duration = Duration::from_secs(3);
+/// The least time between two looks at the seats.
+const CHOOSE_EVERY: Duration = Duration::from_millis(40);
+/// A learner has caught up if it lacks fewer entries.
+const CLOSE: u64 = 16;
+
+/// The request of a node.
+struct Asked {
+    id: u64,
+    /// The end of the log with its changes.
+    index: u64,
+    /// The first round that has begun after it.
+    round: u64,
+}
+
+/// The state of one term's leader.
+pub(crate) struct Leader {
+    since: Duration,
+    /// The seat with which each member has answered last, and when.
+    heard: BTreeMap<NodeId, (Seat, Duration)>,
+    asked: BTreeMap<NodeId, Asked>,
+    round: u64,
+    /// The last round that each seat has confirmed.
+    confirmed: BTreeMap<Seat, u64>,
+    chosen_at: Duration,
+}
+
+impl Leader {
+    pub(crate) fn new(now: Duration) -> Self {
+        let (heard, asked, confirmed) = Default::default();
+        Self { since: now, heard, asked, round: 0, confirmed, chosen_at: now }
+    }
+
+    pub(crate) fn hears(&mut self, now: Duration, node: NodeId, seat: Seat) {
+        self.heard.insert(node, (seat, now));
+    }
+
+    pub(crate) fn on_confirmed(&mut self, seat: Seat, round: u64) {
+        let last = self.confirmed.entry(seat).or_default();
+        *last = round.max(*last);
+    }
+
+    /// Begins a round for a request whose changes are in the log. A majority that confirms it proves that no later
+    /// leader had committed anything when the request came.
+    pub(crate) fn on_ask(
+        &mut self,
+        view: &View,
+        log: &Log,
+        (node, id): (NodeId, u64),
+        out: &mut Outgoing,
+    ) {
+        self.round += 1;
+        if self.asked.get(&node).is_none_or(|asked| asked.id != id) {
+            self.asked.insert(node, Asked { id, index: log.last().index, round: self.round });
+        }
+        let seats = log.seats();
+        let voters = seats.voters.union(&seats.next).filter_map(|seat| seat.among(&view.reachable));
+        out.extend(
+            voters.map(|voter| (voter, Message::Confirm { term: log.term(), round: self.round })),
+        );
+    }
+
+    /// Whether the log has the changes of this request already.
+    pub(crate) fn has(&self, node: NodeId, id: u64) -> bool {
+        self.asked.get(&node).is_some_and(|asked| asked.id == id)
+    }
+
+    /// Answers the requests that are confirmed and applied.
+    pub(crate) fn answer(&mut self, log: &Log, out: &mut Outgoing) {
+        let is_due = |_: &NodeId, asked: &mut Asked| {
+            asked.index <= log.applied().position.index
+                && log.seats().is_majority(|seat| self.confirmed.get(&seat) >= Some(&asked.round))
+        };
+        let due = self.asked.extract_if(.., is_due);
+        out.extend(
+            due.map(|(node, Asked { id, index, .. })| (node, Message::Answer { id, index })),
+        );
+    }
+
+    /// Whether a majority has answered lately. Otherwise the heartbeats of this leader only keep others from voting.
+    pub(crate) fn is_heard(&self, now: Duration, log: &Log) -> bool {
+        now < self.since + SILENCE
+            || log.seats().is_majority(|seat| {
+                self.heard.values().any(|(of, at)| *of == seat && now < *at + SILENCE)
+            })
+    }
+
+    /// The index up to which all changes are on W disks. This node has `durable` on its own.
+    pub(crate) fn on_enough_disks(view: &View, log: &Log, durable: u64) -> u64 {
+        let peers = log.raft.peers().filter_map(|peer| log.raft.follower_match_index(peer));
+        let mut ends = Vec::from_iter(peers.map(|index| index.get()).chain([durable]));
+        ends.sort_unstable_by(|a, b| b.cmp(a));
+        let needed = view.min_copies.min(view.members.len()).max(1);
+        let enough = ends.get(needed - 1).copied().unwrap_or(0).max(log.applied().position.index);
+        (enough..durable).find(|index| log.is_change(index + 1)).unwrap_or(durable)
+    }
+
+    /// Proposes other seats if the members call for them, and the last change of seats is committed.
+    pub(crate) fn choose_seats(&mut self, view: &View, log: &mut Log) {
+        let is_settled =
+            log.raft.log().get_position_and_config(log.raft.commit_index()).is_some_and(
+                |(position, config)| {
+                    position.term.get() == log.term()
+                        && config == log.raft.config()
+                        && !config.is_joint_consensus()
+                },
+            );
+        if !is_settled || view.now < self.chosen_at + CHOOSE_EVERY {
+            return;
+        }
+        self.chosen_at = view.now;
+        self.heard.retain(|node, _| view.members.contains(node));
+        let seats = log.seats();
+        let named = seats
+            .learners
+            .iter()
+            .chain(&seats.voters)
+            .filter(|seat| self.heard.values().all(|(of, _)| of != *seat));
+        let mut present =
+            BTreeMap::from_iter(named.filter_map(|seat| Some((seat.among(&view.members)?, *seat))));
+        present.extend(self.heard.iter().map(|(node, (seat, _))| (*node, *seat)));
+        let claims = present.iter().filter_map(|(node, seat)| {
+            Some((self.claim(view, log, &seats, (*node, *seat))?, *seat))
+        });
+        let next = voters::choose(claims.collect())
+            .filter(|next| *next != seats.voters)
+            .unwrap_or_default();
+        let learners = BTreeSet::from_iter(
+            present.into_values().filter(|seat| !seats.votes(*seat) && !next.contains(seat)),
+        );
+        let wanted = Seats { voters: seats.voters.clone(), next, learners };
+        if wanted != seats {
+            log.raft.propose_config((&wanted).into());
+        }
+    }
+
+    fn claim(
+        &self,
+        view: &View,
+        log: &Log,
+        seats: &Seats,
+        (node, seat): (NodeId, Seat),
+    ) -> Option<Claim> {
+        let answers = view.reachable.contains(&node)
+            && self.heard.get(&node).is_some_and(|(_, at)| view.now < *at + SILENCE);
+        let end = log.raft.follower_match_index(seat.id()).map_or(0, |index| index.get());
+        match (seats.votes(seat), answers, view.live.contains(&node)) {
+            (true, true, true) => Some(Claim::Working),
+            (true, true, false) => Some(Claim::Leaving),
+            (true, false, _) => Some(Claim::Silent),
+            (false, true, true) if end > 0 && end + CLOSE > log.last().index => Some(Claim::Ready),
+            (false, ..) => None,
+        }
+    }
+}

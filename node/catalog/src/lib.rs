@@ -1,0 +1,36 @@
+//! The catalog says what exists in a cluster. It is a pure [`State`] behind one Raft log, of which every node has a
+//! [`Replica`].
+//!
+//! | file | holds |
+//! |---|---|
+//! | `state` | the tables, their loads, and the changes to them |
+//! | `adoption` | the first state, from the loads of a released cluster |
+//! | `replica` | one node's inputs and outputs |
+//! | `requests` | the reads and changes that wait at this node |
+//! | `storage` | the file, and the messages that wait for it |
+//! | `founding`, `verdict` | how an epoch begins, and when it may |
+//! | `group` | the Raft group of one epoch: elections and replication |
+//! | `leader`, `voters` | confirmed reads, and the choice of voters |
+//! | `log` | the log and the state that it gives |
+
+mod adoption;
+mod founding;
+#[cfg(test)]
+mod golden_tests;
+mod group;
+mod leader;
+mod log;
+mod message;
+mod replica;
+mod requests;
+mod seat;
+mod state;
+mod storage;
+mod verdict;
+mod view;
+mod voters;
+
+pub use adoption::Released;
+pub use replica::{Output, Replica};
+pub use state::{Change, Conflict, Phase, State, Table};
+pub use view::View;

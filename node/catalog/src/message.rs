@@ -1,0 +1,136 @@
+//! What replicas send each other. A message may be lost, repeated or late.
+
+use std::collections::BTreeSet;
+
+use cortado_protocol::NodeId;
+use serde::{Deserialize, Serialize};
+
+use crate::adoption::Released;
+use crate::seat::{Seat, Seats};
+use crate::state::{Change, State};
+
+/// The number of an epoch, and of the attempt to begin it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Ballot {
+    pub(crate) number: u64,
+    pub(crate) founder: Seat,
+}
+
+/// One Raft group of one catalog.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Epoch {
+    /// A random number, which all epochs of a catalog share.
+    pub(crate) catalog: u64,
+    pub(crate) ballot: Ballot,
+}
+
+/// A place in the log. The greater end belongs to the newer log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Position {
+    pub(crate) term: u64,
+    pub(crate) index: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Entry {
+    Term(u64),
+    Seats(Seats),
+    Change(Change),
+}
+
+/// The outcome of the log up to a committed entry.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Snapshot {
+    pub(crate) position: Position,
+    pub(crate) seats: Seats,
+    pub(crate) state: State,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Envelope {
+    pub(crate) seat: Seat,
+    pub(crate) epoch: Option<Epoch>,
+    /// Whether the sender changes tables only through the catalog.
+    pub(crate) is_in_force: bool,
+    pub(crate) message: Message,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Message {
+    /// Only the envelope counts. A later epoch answers with its snapshot.
+    Hello,
+    Snapshot(Box<Snapshot>),
+    Founding(Founding),
+    Raft(Raft),
+    /// Whether the receiver would vote for a log with this end.
+    PreVote(Position),
+    WouldVote,
+    /// Asks the leader to append these changes, and to name an index that includes all earlier ones.
+    Ask {
+        id: u64,
+        changes: Vec<Change>,
+    },
+    Answer {
+        id: u64,
+        index: u64,
+    },
+    /// Whether the receiver knows no later term.
+    Confirm {
+        term: u64,
+        round: u64,
+    },
+    Confirmed {
+        term: u64,
+        round: u64,
+    },
+}
+
+/// The messages of Raft itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Raft {
+    RequestVote { term: u64, last: Position },
+    Vote { term: u64, candidate: Seat, is_granted: bool },
+    Append { term: u64, commit: u64, after: Position, entries: Vec<Entry> },
+    Appended { term: u64, last: Position },
+}
+
+/// The steps that begin an epoch.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Founding {
+    /// Asks for a report, and binds nobody.
+    Probe(u64),
+    Probed(u64, Box<Report>),
+    /// Asks for the promise to take no part in earlier epochs.
+    Prepare(Ballot),
+    Promised(Box<Report>, Released),
+    /// Asks the member with the newest log to begin. Without a log, it takes the adopted state.
+    Begin {
+        ballot: Ballot,
+        voters: BTreeSet<Seat>,
+        adopted: Box<State>,
+        may_lack: bool,
+    },
+}
+
+/// What a member has of the catalog.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Report {
+    pub(crate) seat: Seat,
+    pub(crate) promised: Ballot,
+    /// Whether its log comes from a copy of its folder, and has not followed a leader since.
+    pub(crate) is_copy: bool,
+    pub(crate) has_parts: bool,
+    pub(crate) log: Option<Held>,
+}
+
+/// The end of a member's log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Held {
+    pub(crate) epoch: Epoch,
+    pub(crate) last: Position,
+    /// The seats at its last applied entry, and all later ones.
+    pub(crate) seats: Vec<Seats>,
+}
+
+/// Messages with their receivers.
+pub(crate) type Outgoing = Vec<(NodeId, Message)>;

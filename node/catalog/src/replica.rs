@@ -1,0 +1,216 @@
+//! One node's copy of the catalog: it takes inputs, and returns what the node has to do.
+
+mod epochs;
+mod status;
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_protocol::NodeId;
+use cortado_protocol::frame::{self, FrameError};
+
+use crate::founding::Founder;
+use crate::group::Group;
+use crate::log::{Log, StoredLog};
+use crate::message::{Envelope, Message, Outgoing, Position};
+use crate::requests::Requests;
+use crate::seat::Seat;
+use crate::state::{Change, State};
+use crate::storage::{File, Identity, Storage, Version};
+use crate::view::View;
+
+/// What the node has to do.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Output {
+    /// Send these bytes to [`Replica::receive`] of a peer.
+    Send(NodeId, Bytes),
+    /// Store [`Replica::file`], and then call [`Replica::saved`].
+    Save,
+    /// [`Replica::state`] includes the change with this ticket, and every change that had taken effect anywhere when
+    /// the ticket was submitted.
+    Ready(u64),
+}
+
+/// See the module's description. [`Replica::advance`] has to follow each input, and to run at least twice a second.
+pub struct Replica {
+    me: NodeId,
+    identity: Identity,
+    group: Option<Group>,
+    founder: Founder,
+    requests: Requests,
+    storage: Storage,
+    /// Whether a peer has said that the catalog is in force.
+    has_heard: bool,
+    /// Whether this process has taken the seat.
+    has_new_seat: bool,
+    /// The founder that waits for this node's promise.
+    owed: Option<NodeId>,
+    /// A node with another catalog, and when it was heard.
+    stranger: Option<(NodeId, Duration)>,
+    incoming: VecDeque<(NodeId, Envelope)>,
+    outgoing: Outgoing,
+}
+
+impl Replica {
+    /// The replica of a node without a file.
+    #[must_use]
+    pub fn new(me: NodeId) -> Self {
+        let (identity, group, founder, requests, storage) = Default::default();
+        let (has_heard, has_new_seat, owed, stranger, incoming, outgoing) = Default::default();
+        Self {
+            me,
+            identity,
+            group,
+            founder,
+            requests,
+            storage,
+            has_heard,
+            has_new_seat,
+            owed,
+            stranger,
+            incoming,
+            outgoing,
+        }
+    }
+
+    /// The replica of a node with this file.
+    ///
+    /// # Errors
+    /// If the bytes are no such file.
+    pub fn open(me: NodeId, file: &[u8]) -> Result<Self, FrameError> {
+        let File { identity, log } = frame::from_postcard(file)?;
+        let group = log.map(|(epoch, log)| {
+            Group::new(me, epoch, Log::open(identity.seat.unwrap_or_default(), log))
+        });
+        let mut replica = Self { identity, group, ..Self::new(me) };
+        replica.storage.durable = replica.version();
+        Ok(replica)
+    }
+
+    /// Its file.
+    #[must_use]
+    pub fn file(&self) -> Bytes {
+        let log = self.group.as_ref().map(|group| (group.epoch, group.log.stored()));
+        frame::to_postcard(&File { identity: self.identity, log })
+    }
+
+    /// The file that this process has read may be an older one. The replica keeps its log, and gives up its seat.
+    /// Returns whether it had one.
+    pub fn went_backwards(&mut self) -> bool {
+        let had_seat = self.identity.seat.take_if(|_| !self.has_new_seat).is_some();
+        self.identity.is_copy |= had_seat;
+        had_seat
+    }
+
+    /// The state as far as this node has applied it; `None` before it has joined an epoch.
+    #[must_use]
+    pub fn state(&self) -> Option<&State> {
+        self.group.as_ref().map(|group| &group.log.applied().state)
+    }
+
+    /// Begins a change, or without one a read. The outcome is [`Output::Ready`].
+    pub fn submit(&mut self, ticket: u64, change: Option<Change>) {
+        self.requests.add(ticket, change);
+    }
+
+    /// Nobody waits for a ticket any more. Its change may still take effect.
+    pub fn cancel(&mut self, ticket: u64) {
+        self.requests.cancel(ticket);
+    }
+
+    /// Tells a peer that the catalog is in force. These bytes need not wait for the disk.
+    #[must_use]
+    pub fn hello(&self) -> Bytes {
+        frame::to_postcard(&self.envelope(Message::Hello))
+    }
+
+    /// Takes the bytes of an [`Output::Send`].
+    pub fn receive(&mut self, from: NodeId, bytes: &[u8]) {
+        match frame::from_postcard(bytes) {
+            Ok(envelope) => self.incoming.push_back((from, envelope)),
+            Err(error) => tracing::warn!(%from, %error, "can't read a message of the catalog"),
+        }
+    }
+
+    /// The last [`Output::Save`] is on disk.
+    pub fn saved(&mut self) {
+        self.storage.saved();
+    }
+
+    /// Does all that is due.
+    pub fn advance(&mut self, view: &View) -> Vec<Output> {
+        let mut outputs = Vec::new();
+        self.take_seat(view);
+        loop {
+            if let Some((from, envelope)) = self.incoming.pop_front() {
+                self.on_envelope(view, from, envelope);
+            }
+            outputs.extend(self.step(view).into_iter().map(Output::Ready));
+            let outgoing = std::mem::take(&mut self.outgoing).into_iter();
+            let letters =
+                Vec::from_iter(outgoing.map(|(to, message)| (to, self.envelope(message))));
+            if self.storage.hold(self.version(), letters.into_iter()) {
+                outputs.push(Output::Save);
+            }
+            for (to, envelope) in self.storage.take_free() {
+                match to == self.me {
+                    true => self.incoming.push_back((to, envelope)),
+                    false => outputs.push(Output::Send(to, frame::to_postcard(&envelope))),
+                }
+            }
+            if self.incoming.is_empty() {
+                return outputs;
+            }
+        }
+    }
+
+    /// Returns the tickets that are ready.
+    fn step(&mut self, view: &View) -> Vec<u64> {
+        let (mut ready, is_mixed) = (Vec::new(), self.stranger(view).is_some());
+        let (promised, durable) = (self.identity.promised, self.storage.durable);
+        if let Some(group) = self.group.as_mut().filter(|of| of.epoch.ballot >= promised) {
+            let on_disk =
+                if durable.epoch == group.epoch { durable.last } else { Position::default() };
+            group.advance(view, on_disk, &mut self.outgoing);
+            ready = self.requests.take_ready(group.epoch, group.log.applied().position.index);
+            if let Some(leader) = group.leader(view.now).filter(|_| !is_mixed) {
+                self.requests.ask(view, leader, &mut self.outgoing);
+                self.founder.rest(view.now);
+                (self.founder.verdict, self.identity.is_copy) = (None, false);
+            }
+        }
+        self.founder.advance(view, self.me, &mut self.outgoing);
+        ready
+    }
+
+    fn take_seat(&mut self, view: &View) {
+        if self.identity.seat.is_some() {
+            return;
+        }
+        let seat = *self.identity.seat.insert(Seat::new(self.me, view.entropy));
+        self.has_new_seat = true;
+        if let Some(group) = &mut self.group {
+            *group = Group::new(
+                self.me,
+                group.epoch,
+                Log::open(seat, StoredLog { vote: None, ..group.log.stored() }),
+            );
+        }
+    }
+
+    fn seat(&self) -> Seat {
+        self.identity.seat.unwrap_or_default()
+    }
+
+    fn envelope(&self, message: Message) -> Envelope {
+        let epoch = self.group.as_ref().map(|group| group.epoch);
+        Envelope { seat: self.seat(), epoch, is_in_force: self.is_in_force(), message }
+    }
+
+    fn version(&self) -> Version {
+        let (epoch, (term, vote, last)) =
+            self.group.as_ref().map(|of| (of.epoch, of.log.hard_state())).unwrap_or_default();
+        Version { identity: self.identity, epoch, term, vote, last }
+    }
+}

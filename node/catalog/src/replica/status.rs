@@ -1,0 +1,125 @@
+//! What a replica tells its node and the operator.
+
+use std::time::Duration;
+
+use cortado_protocol::NodeId;
+use cortado_protocol::catalog::CatalogStatus;
+
+use super::Replica;
+use crate::group::Group;
+use crate::verdict::Verdict;
+use crate::view::View;
+use crate::voters;
+
+/// For so long after a message of another catalog, this one serves nothing.
+const MIXED_FOR: Duration = Duration::from_secs(3);
+
+impl Replica {
+    /// The leader, if this node has heard one lately.
+    #[must_use]
+    pub fn leader(&self, now: Duration) -> Option<NodeId> {
+        self.running()?.leader(now)
+    }
+
+    /// Whether it waits for a founding or an election, so that its timers matter.
+    #[must_use]
+    pub fn is_busy(&self, now: Duration) -> bool {
+        self.founder.is_busy() || self.is_in_force() && self.leader(now).is_none()
+    }
+
+    /// Whether the leader is going to take the vote of this node, if the node drains.
+    #[must_use]
+    pub fn has_vote_to_give(&self, now: Duration) -> bool {
+        let seats = self.running().map(|group| group.log.seats()).unwrap_or_default();
+        self.leader(now).is_some()
+            && seats.votes(self.seat())
+            && seats.voters.union(&seats.next).count() > voters::LEAST
+    }
+
+    /// Whether the catalog is about to replace a lost seat of this node, and can't spare another voter until then.
+    #[must_use]
+    pub fn awaits_seat(&self, view: &View) -> bool {
+        let is_seated = self.running().is_some_and(|group| {
+            let seats = &group.log.applied().seats;
+            let has_old = seats
+                .voters
+                .iter()
+                .any(|seat| *seat != self.seat() && seat.among(&[self.me]).is_some());
+            let is_spare = seats.learners.contains(&self.seat())
+                && (seats.voters.len() == voters::MOST || !view.live.contains(&self.me));
+            seats.next.is_empty() && !has_old && (seats.votes(self.seat()) || is_spare)
+        });
+        self.is_in_force() && !is_seated && !self.needs_recovery() && self.stranger(view).is_none()
+    }
+
+    /// Whether all members have answered, and only [`Replica::recover`] helps.
+    fn needs_recovery(&self) -> bool {
+        self.founder.verdict == Some(Verdict::Incomplete)
+    }
+
+    /// `None` unless the catalog is in force.
+    #[must_use]
+    pub fn status(&self, view: &View) -> Option<CatalogStatus> {
+        let (group, leader) = (self.group.as_ref(), self.leader(view.now));
+        let is_hindered = leader.is_none() || self.stranger(view).is_some();
+        self.is_in_force().then(|| CatalogStatus {
+            epoch: group.map_or(0, |group| group.epoch.ballot.number),
+            version: self.state().map_or(0, |state| state.version()),
+            leader,
+            voters: self.voters(view),
+            lag: group.map_or(0, |of| {
+                of.leaders_index.max(of.log.last().index) - of.log.applied().position.index
+            }),
+            problem: is_hindered.then(|| self.problem(view)),
+        })
+    }
+
+    /// Why a request may not be ready, and what to do.
+    #[must_use]
+    pub fn problem(&self, view: &View) -> String {
+        if let Some(node) = self.stranger(view) {
+            return format!(
+                "{node} and {} have the catalogs of two clusters, which never merge: stop the \
+                 nodes of one, or give them empty data folders",
+                self.me
+            );
+        }
+        if self.needs_recovery() {
+            return "most voters of the catalog have lost their data folders: put these back, or run \
+                    `cortado recover`, which goes on from what is left".to_owned();
+        }
+        let is_away = |node: &NodeId| !view.reachable.contains(node);
+        let mut away = Vec::from_iter(self.voters(view).into_iter().filter(is_away));
+        if away.is_empty() || self.running().is_none() {
+            away = view.members.iter().copied().filter(is_away).collect();
+        }
+        if away.is_empty() {
+            return "the catalog waits for a majority of its voters; see `cortado nodes`"
+                .to_owned();
+        }
+        format!(
+            "the catalog has no majority while these nodes are away: start {}. If they are lost \
+             for good, run `cortado recover`",
+            NodeId::join(&away, ", ")
+        )
+    }
+
+    pub(super) fn stranger(&self, view: &View) -> Option<NodeId> {
+        self.stranger.filter(|(_, at)| view.now < *at + MIXED_FOR).map(|(node, _)| node)
+    }
+
+    /// The group, unless this node has promised a later one.
+    fn running(&self) -> Option<&Group> {
+        self.group.as_ref().filter(|group| group.epoch.ballot >= self.identity.promised)
+    }
+
+    /// An earlier seat of this node is left out.
+    fn voters(&self, view: &View) -> Vec<NodeId> {
+        let seats = self.group.iter().flat_map(|group| &group.log.applied().seats.voters);
+        let mut nodes = Vec::from_iter(seats.filter_map(|seat| {
+            seat.among(&view.members).filter(|node| *node != self.me || *seat == self.seat())
+        }));
+        nodes.sort_unstable();
+        nodes
+    }
+}

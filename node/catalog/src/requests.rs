@@ -1,0 +1,78 @@
+//! The reads and changes that wait at this node. Those that arrive while the leader is asked share the next question.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cortado_protocol::NodeId;
+
+use crate::message::{Epoch, Message, Outgoing};
+use crate::state::Change;
+use crate::view::View;
+
+/// Pause before a question is sent again.
+const REPEAT: Duration = Duration::from_millis(500);
+
+/// Changes by their tickets. A read has none.
+type Batch = BTreeMap<u64, Option<Change>>;
+
+struct Question {
+    id: u64,
+    batch: Batch,
+    /// Who was asked last, and when.
+    sent: Option<(NodeId, Duration)>,
+    /// The index that this node has to apply.
+    answer: Option<(Epoch, u64)>,
+}
+
+#[derive(Default)]
+pub(crate) struct Requests {
+    next: Batch,
+    question: Option<Question>,
+    count: u64,
+}
+
+impl Requests {
+    pub(crate) fn add(&mut self, ticket: u64, change: Option<Change>) {
+        self.next.insert(ticket, change);
+    }
+
+    pub(crate) fn cancel(&mut self, ticket: u64) {
+        self.next.remove(&ticket);
+        if let Some(question) = &mut self.question {
+            question.batch.remove(&ticket);
+        }
+    }
+
+    pub(crate) fn on_answer(&mut self, id: u64, answer: (Epoch, u64)) {
+        if let Some(question) = self.question.as_mut().filter(|of| of.id == id) {
+            question.answer = Some(answer);
+        }
+    }
+
+    /// Removes and returns the tickets that a state with this index serves.
+    pub(crate) fn take_ready(&mut self, epoch: Epoch, applied: u64) -> Vec<u64> {
+        let ready = self.question.take_if(|question| {
+            question.answer.take_if(|(of, _)| *of != epoch);
+            question.batch.is_empty() || question.answer.is_some_and(|(_, index)| index <= applied)
+        });
+        ready.into_iter().flat_map(|question| question.batch.into_keys()).collect()
+    }
+
+    /// Asks the leader, if that is due.
+    pub(crate) fn ask(&mut self, view: &View, leader: NodeId, out: &mut Outgoing) {
+        if self.question.is_none() && !self.next.is_empty() {
+            self.count += 1;
+            let (id, batch) =
+                (view.entropy.wrapping_add(self.count), std::mem::take(&mut self.next));
+            self.question = Some(Question { id, batch, sent: None, answer: None });
+        }
+        if let Some(question) = &mut self.question
+            && question.answer.is_none()
+            && question.sent.is_none_or(|(asked, at)| asked != leader || view.now >= at + REPEAT)
+        {
+            question.sent = Some((leader, view.now));
+            let changes = question.batch.values().flatten().cloned().collect();
+            out.push((leader, Message::Ask { id: question.id, changes }));
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Who takes part in the log: a node with one history of its disk.
+
+use std::collections::BTreeSet;
+
+use cortado_protocol::{NodeId, content_hash, frame};
+use noraft::ClusterConfig;
+use serde::{Deserialize, Serialize};
+
+/// The id of a voter or learner. A node whose disk is new, or an older copy, takes a new one. So nobody counts on the
+/// votes and entries that it has forgotten. The upper half is a hash of the node's name.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Seat(pub(crate) u64);
+
+impl Seat {
+    pub(crate) fn new(node: NodeId, entropy: u64) -> Self {
+        Self(hash(&node) << 32 | hash(&entropy) >> 32)
+    }
+
+    /// Its node, if that is one of these.
+    pub(crate) fn among(self, nodes: &[NodeId]) -> Option<NodeId> {
+        nodes.iter().copied().find(|node| hash(node) << 32 == self.0 >> 32 << 32)
+    }
+
+    pub(crate) const fn id(self) -> noraft::NodeId {
+        noraft::NodeId::new(self.0)
+    }
+}
+
+pub(crate) fn hash(value: &impl Serialize) -> u64 {
+    content_hash(&frame::to_postcard(value))
+}
+
+/// The seats of a Raft group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Seats {
+    pub(crate) voters: BTreeSet<Seat>,
+    /// The next voters, during a joint consensus.
+    pub(crate) next: BTreeSet<Seat>,
+    pub(crate) learners: BTreeSet<Seat>,
+}
+
+impl Seats {
+    pub(crate) fn votes(&self, seat: Seat) -> bool {
+        self.voters.contains(&seat) || self.next.contains(&seat)
+    }
+
+    /// Whether the seats with some property can decide.
+    pub(crate) fn is_majority(&self, counts: impl Fn(Seat) -> bool) -> bool {
+        let decides =
+            |all: &BTreeSet<Seat>| 2 * all.iter().filter(|seat| counts(**seat)).count() > all.len();
+        decides(&self.voters) && (self.next.is_empty() || decides(&self.next))
+    }
+}
+
+impl From<&ClusterConfig> for Seats {
+    fn from(config: &ClusterConfig) -> Self {
+        let [voters, next, learners] = [&config.voters, &config.new_voters, &config.non_voters]
+            .map(|ids| ids.iter().map(|id| Seat(id.get())).collect());
+        Self { voters, next, learners }
+    }
+}
+
+impl From<&Seats> for ClusterConfig {
+    fn from(seats: &Seats) -> Self {
+        let [voters, new_voters, non_voters] = [&seats.voters, &seats.next, &seats.learners]
+            .map(|seats| seats.iter().map(|seat| seat.id()).collect());
+        Self { voters, new_voters, non_voters }
+    }
+}

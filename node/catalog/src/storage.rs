@@ -1,0 +1,84 @@
+//! The file of a replica. No message leaves before all that it may depend on is in that file.
+//!
+//! The file is written whole, and one version at a time. So the changes that arrive during a write share the next.
+
+use cortado_protocol::NodeId;
+use serde::{Deserialize, Serialize};
+
+use crate::log::StoredLog;
+use crate::message::{Ballot, Envelope, Epoch, Position};
+use crate::seat::Seat;
+
+/// Most messages that wait for the disk. Further ones are lost, as on a network.
+const WAITING: usize = 4_096;
+
+/// The content of the file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct File {
+    pub(crate) identity: Identity,
+    pub(crate) log: Option<(Epoch, StoredLog)>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Identity {
+    /// `None` until this history of the disk has spoken.
+    pub(crate) seat: Option<Seat>,
+    /// This node takes no part in earlier epochs.
+    pub(crate) promised: Ballot,
+    /// See [`crate::message::Report`].
+    pub(crate) is_copy: bool,
+}
+
+/// What tells two versions of the file apart. The applied index does not, since the leader repeats it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Version {
+    pub(crate) identity: Identity,
+    pub(crate) epoch: Epoch,
+    pub(crate) term: u64,
+    pub(crate) vote: Option<Seat>,
+    pub(crate) last: Position,
+}
+
+pub(crate) type Letters = Vec<(NodeId, Envelope)>;
+
+#[derive(Default)]
+pub(crate) struct Storage {
+    pub(crate) durable: Version,
+    /// The version that is being written, and the messages that wait for it.
+    writing: Option<(Version, Letters)>,
+    /// The messages that wait for a later one.
+    later: Letters,
+    free: Letters,
+}
+
+impl Storage {
+    /// Takes the messages of a replica that is at this version. Returns whether to write the file now.
+    pub(crate) fn hold(
+        &mut self,
+        version: Version,
+        letters: impl Iterator<Item = (NodeId, Envelope)>,
+    ) -> bool {
+        self.later.extend(letters.take(WAITING.saturating_sub(self.later.len())));
+        match &mut self.writing {
+            Some(_) => {}
+            None if version == self.durable => self.free.append(&mut self.later),
+            None => {
+                self.writing = Some((version, std::mem::take(&mut self.later)));
+                return true;
+            }
+        }
+        false
+    }
+
+    pub(crate) fn saved(&mut self) {
+        if let Some((version, letters)) = self.writing.take() {
+            self.durable = version;
+            self.free.extend(letters);
+        }
+    }
+
+    /// Removes and returns the messages that may leave.
+    pub(crate) fn take_free(&mut self) -> Letters {
+        std::mem::take(&mut self.free)
+    }
+}

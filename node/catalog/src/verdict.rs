@@ -1,0 +1,59 @@
+//! Decides from the reports of members whether a new epoch may begin, and from whose log.
+
+use std::collections::BTreeMap;
+
+use cortado_protocol::NodeId;
+
+use crate::message::{Held, Report};
+use crate::seat::Seat;
+
+pub(crate) type Reports = BTreeMap<NodeId, Report>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    /// These members can elect a leader.
+    Works,
+    /// No majority can have committed anything without them, so the newest of their logs has every commit. Or they never
+    /// had a catalog.
+    Complete,
+    /// All of them have started from copies of their folders. The newest copy is what the operator wants back.
+    Restored,
+    /// Commits may be on other disks only.
+    Incomplete,
+    /// They have different catalogs.
+    Mixed,
+}
+
+/// The member with the newest log.
+pub(crate) fn newest(reports: &Reports) -> Option<(NodeId, &Held)> {
+    let logs = reports.iter().filter_map(|(node, report)| Some((*node, report.log.as_ref()?)));
+    logs.max_by_key(|(_, log)| (log.epoch.ballot, log.last))
+}
+
+pub(crate) fn judge(reports: &Reports) -> Verdict {
+    let all = || reports.values();
+    let Some((_, newest)) = newest(reports) else {
+        return if all().any(|of| of.has_parts) { Verdict::Incomplete } else { Verdict::Complete };
+    };
+    let is_here = |seat: Seat| all().any(|of| of.seat == seat);
+    let can_win = |candidate: &Report| {
+        let log = candidate.log.as_ref().filter(|log| log.epoch == newest.epoch)?;
+        let is_ahead = |of: &Held| of.epoch == log.epoch && of.last > log.last;
+        let votes =
+            |seat| all().any(|of| of.seat == seat && !of.log.as_ref().is_some_and(is_ahead));
+        log.seats.last().map(|seats| seats.votes(candidate.seat) && seats.is_majority(votes))
+    };
+    if all().flat_map(|of| &of.log).any(|log| log.epoch.catalog != newest.epoch.catalog) {
+        Verdict::Mixed
+    } else if all().all(|of| of.promised <= newest.epoch.ballot)
+        && all().any(|of| can_win(of) == Some(true))
+    {
+        Verdict::Works
+    } else if newest.seats.iter().all(|seats| !seats.is_majority(|seat| !is_here(seat))) {
+        Verdict::Complete
+    } else if all().all(|of| of.is_copy) {
+        Verdict::Restored
+    } else {
+        Verdict::Incomplete
+    }
+}

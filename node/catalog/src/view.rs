@@ -1,0 +1,27 @@
+//! What a replica is told about its surroundings.
+
+use std::time::Duration;
+
+use cortado_protocol::NodeId;
+
+/// The time and the members, as this node sees them. Safety depends on none of it, except for `min_copies`, and for
+/// the members at the first founding.
+#[derive(Clone, Debug)]
+pub struct View {
+    /// The time since any fixed start.
+    pub now: Duration,
+    /// A number that no other process of this node has.
+    pub entropy: u64,
+    /// All members, whether they answer or not, ordered by name.
+    pub members: Vec<NodeId>,
+    /// Those that answer.
+    pub reachable: Vec<NodeId>,
+    /// Those that take roles.
+    pub live: Vec<NodeId>,
+    /// Whether all members are known and answer, and the cluster wants a catalog.
+    pub may_found: bool,
+    /// Whether this node stores a load that has begun in a catalog.
+    pub has_parts: bool,
+    /// The disks that have a change before it takes effect (W).
+    pub min_copies: usize,
+}

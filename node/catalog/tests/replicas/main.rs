@@ -1,0 +1,214 @@
+//! Replicas give one history, and go on wherever that is safe. All times are virtual.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod cluster;
+
+use rand::RngExt;
+
+use self::cluster::{Cluster, name};
+
+const SOON: u64 = 3_000;
+const EVER: u64 = 40_000;
+
+fn running(seed: u64, size: usize) -> Cluster {
+    let mut cluster = Cluster::new(seed, size);
+    assert!(cluster.answers(0, true, SOON));
+    cluster.run(SOON);
+    cluster
+}
+
+/// One disk is lost at a time, and everything else goes wrong at any time.
+fn storm(seed: u64) {
+    let mut cluster = Cluster::new(seed, 1 + seed as usize % 6);
+    cluster.loss = [0.0, 0.02, 0.2][cluster.rng.random_range(0..3)];
+    let (mut lost, mut copy) = (None, (0, None));
+    for _ in 0..250 {
+        let size = cluster.nodes.len();
+        let [node, other] = [(); 2].map(|()| cluster.rng.random_range(0..size));
+        let is_seated = |node| {
+            cluster.status(node).is_some_and(|of| {
+                of.lag == 0 && (of.voters.contains(&name(node)) || of.voters.len() == 5)
+            })
+        };
+        let may_lose = !seed.is_multiple_of(6) && lost.is_none_or(is_seated);
+        match cluster.rng.random_range(0..40) {
+            0 => cluster.stop(node),
+            1..4 => cluster.start(node),
+            4..7 => _ = cluster.cut.insert((node, other)),
+            7 => cluster.cut.extend((0..size).flat_map(|to| [(node, to), (to, node)])),
+            8 | 9 => cluster.cut.clear(),
+            10 => cluster.nodes[node].drains ^= true,
+            11 if size < 8 && !cluster.shown.is_empty() && seed.is_multiple_of(5) => cluster.add(),
+            12 => copy = (node, cluster.nodes[node].file.clone()),
+            13 if may_lose => cluster.replace_disk(*lost.insert(node), None),
+            14 if may_lose => cluster.replace_disk(*lost.insert(copy.0), copy.1.clone()),
+            step => _ = cluster.ask(node, step % 2 == 0),
+        }
+        let pause = [5, 50, 1_000][cluster.rng.random_range(0..3)];
+        cluster.run(pause);
+    }
+    (cluster.cut, cluster.loss) = Default::default();
+    for node in 0..cluster.nodes.len() {
+        if cluster.nodes[node].replica.is_none() {
+            cluster.start(node);
+        }
+    }
+    for node in 0..cluster.nodes.len() {
+        assert!(cluster.answers(node, true, EVER), "{:?}", cluster.status(node));
+    }
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "a long run names its number of seeds")]
+fn every_read_has_all_that_was_shown_before_it() {
+    let seeds = std::env::var("CATALOG_SEEDS").map_or(150, |seeds| seeds.parse().unwrap());
+    let failed = Vec::from_iter(
+        (0..seeds).filter(|seed| std::panic::catch_unwind(|| storm(*seed)).is_err()),
+    );
+    assert!(failed.is_empty(), "seeds {failed:?}");
+}
+
+#[test]
+fn writes_go_on_soon_after_the_leader_dies() {
+    for seed in 0..20 {
+        let mut cluster = running(seed, 3);
+        let leader = cluster.leader();
+        cluster.stop(leader);
+        assert!(cluster.answers((leader + 1) % 3, true, SOON), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_node_that_returns_from_a_cut_deposes_nobody_and_catches_up() {
+    let mut cluster = running(1, 3);
+    let leader = cluster.leader();
+    let away = (leader + 1) % 3;
+    cluster.cut.extend((0..3).flat_map(|to| [(away, to), (to, away)]));
+    assert!((0..300).all(|_| cluster.answers(leader, true, SOON)));
+    assert!(!cluster.answers(away, false, SOON));
+    cluster.cut.clear();
+    assert!(cluster.answers(away, false, SOON));
+    assert_eq!(cluster.leader(), leader);
+}
+
+/// Node 2 misses a commit. Then node 1 loses it, and node 0 is away.
+fn with_the_only_copy_away(reuses_seats: bool) -> Cluster {
+    let mut cluster = Cluster::new(1, 3);
+    cluster.reuses_seats = reuses_seats;
+    cluster.run(SOON);
+    cluster.stop(2);
+    assert!(cluster.answers(0, true, EVER));
+    cluster.stop(0);
+    cluster.stop(1);
+    cluster.run(100);
+    cluster.replace_disk(1, None);
+    cluster.start(2);
+    cluster
+}
+
+#[test]
+fn a_wiped_voter_makes_no_majority() {
+    let mut cluster = with_the_only_copy_away(false);
+    assert!(!cluster.answers(2, false, EVER));
+    assert!(cluster.status(2).unwrap().problem.unwrap().contains("start n0."));
+    cluster.start(0);
+    assert!(cluster.answers(1, true, EVER));
+}
+
+#[test]
+#[should_panic(expected = "a read lacks")]
+fn a_wiped_voter_that_votes_is_found() {
+    with_the_only_copy_away(true).answers(2, false, EVER);
+}
+
+#[test]
+fn the_survivor_of_two_replaces_a_peer_that_is_wiped_or_has_left() {
+    let mut cluster = running(1, 2);
+    for node in [0, 1] {
+        cluster.replace_disk(node, None);
+        assert!(cluster.answers(node, true, EVER));
+    }
+    cluster.stop(0);
+    cluster.nodes[0].has_left = true;
+    assert!(cluster.answers(1, true, EVER));
+}
+
+#[test]
+fn votes_move_to_the_members_that_are_left() {
+    let mut cluster = running(1, 8);
+    for node in 0..5 {
+        cluster.stop(node);
+        cluster.run(2 * SOON);
+        assert!(cluster.answers(7, true, SOON), "without {node}");
+    }
+    assert_eq!(cluster.status(7).unwrap().epoch, 1);
+}
+
+#[test]
+fn a_change_waits_for_w_disks_and_a_read_does_not() {
+    let mut cluster = running(1, 3);
+    cluster.min_copies = 3;
+    let leader = cluster.leader();
+    let other = (leader + 1) % 3;
+    cluster.stop(leader);
+    assert!(cluster.answers(other, false, EVER) && !cluster.answers(other, true, EVER));
+    cluster.start(leader);
+    assert!(cluster.answers(other, true, EVER));
+}
+
+#[test]
+fn only_an_operator_goes_on_without_a_majority_and_the_old_voters_follow() {
+    for is_wiped in [true, false] {
+        let mut cluster = running(1, 3);
+        cluster.recover(2);
+        cluster.run(SOON);
+        assert_eq!(cluster.status(2).unwrap().epoch, 1);
+        for node in [0, 1] {
+            if is_wiped { cluster.replace_disk(node, None) } else { cluster.stop(node) }
+        }
+        assert!(!cluster.answers(2, false, EVER));
+        assert!(cluster.status(2).unwrap().problem.unwrap().contains("cortado recover"));
+        cluster.recover(2);
+        assert!(cluster.answers(2, false, SOON));
+        cluster.start(0);
+        cluster.start(1);
+        assert!(cluster.answers(2, true, EVER));
+        cluster.run(SOON);
+        let status = cluster.status(0).unwrap();
+        assert_eq!((status.epoch, status.voters.len()), (2, 3));
+    }
+}
+
+#[test]
+fn nodes_that_all_start_from_copies_go_on_from_the_newest() {
+    for size in [1, 3] {
+        let mut cluster = running(1, size);
+        let oldest = cluster.nodes[0].file.clone();
+        assert!(cluster.answers(0, true, SOON));
+        for node in 0..size {
+            let copy = if node == 0 && size > 1 {
+                oldest.clone()
+            } else {
+                cluster.nodes[node].file.clone()
+            };
+            cluster.stop(node);
+            cluster.nodes[node].file = copy;
+        }
+        cluster.run(100);
+        (0..size).for_each(|node| cluster.replace_disk(node, cluster.nodes[node].file.clone()));
+        assert!(cluster.answers(0, false, EVER));
+    }
+}
+
+#[test]
+fn two_catalogs_never_merge() {
+    let (mut cluster, other) = (running(1, 3), running(2, 3));
+    cluster.nodes[2].file = other.nodes[2].file.clone();
+    cluster.start(2);
+    cluster.run(SOON);
+    assert!(!cluster.answers(2, false, EVER));
+    assert!(cluster.status(0).unwrap().problem.unwrap().contains("never merge"));
+    cluster.replace_disk(2, None);
+    assert!(cluster.answers(2, true, EVER));
+}

@@ -1,0 +1,175 @@
+//! The catalog: the inputs of this node's replica, and what waits for its outputs.
+
+use bytes::Bytes;
+use cortado_catalog::{Change, Output, Replica};
+use cortado_protocol::catalog::{CatalogRequest, CatalogStatus};
+use cortado_protocol::client::ClientResponse;
+use cortado_protocol::frame::FrameError;
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::rights::Caller;
+use cortado_protocol::{JobId, NodeId};
+
+use super::Core;
+use crate::clients::answers::{self, answer};
+use crate::config::PlantedBug;
+use crate::effect::StateFile;
+use crate::storage::state_files::Then;
+use crate::tables::upkeep::Duty;
+use crate::tables::waiting::Waiter;
+use crate::tables::{requests, surroundings};
+
+impl Core {
+    /// The catalog as this node knows it; `None` unless it is in force.
+    #[must_use]
+    pub fn catalog(&self) -> Option<CatalogStatus> {
+        self.facts.catalog.status(&surroundings::view(&self.facts))
+    }
+
+    /// The folder is an older copy. Call this like [`Core::has_lost_data`], and before it. Returns the state file that
+    /// tells later processes.
+    pub fn went_backwards(&mut self) -> (StateFile, Bytes) {
+        self.facts.catalog.went_backwards();
+        (StateFile::Catalog, self.facts.catalog.file())
+    }
+
+    /// The second file counts only if the first one is lost. It may be older.
+    pub(super) fn restore_catalog_copy(&mut self, bytes: &[u8]) -> Result<(), FrameError> {
+        if !self.facts.catalog.is_in_force() {
+            self.facts.catalog = Replica::open(self.facts.config.node, bytes)?;
+            self.facts.catalog.went_backwards();
+        }
+        Ok(())
+    }
+
+    /// A peer that does not know of its loss yet may still speak from its old seat.
+    pub(super) fn on_catalog_message(&mut self, from: NodeId, tail: &[u8]) {
+        if !self.facts.peers.lost().contains(&from) {
+            self.facts.catalog.receive(from, tail);
+            self.advance_catalog();
+        }
+    }
+
+    /// A node without peers stores its catalog twice.
+    pub(super) fn catalog_saved(&mut self, file: StateFile) {
+        if file == StateFile::Catalog && self.facts.expected_members() <= 1 {
+            return self.save_catalog(StateFile::CatalogCopy);
+        }
+        self.standings.wrote();
+        self.facts.catalog.saved();
+        self.advance_catalog();
+    }
+
+    fn save_catalog(&mut self, file: StateFile) {
+        self.state_files.save(file, Some(Then::CatalogSaved(file)));
+    }
+
+    /// A client of this node asks the catalog.
+    pub(super) fn on_catalog_request(
+        &mut self,
+        ticket: u64,
+        caller: Caller,
+        request: CatalogRequest,
+    ) {
+        self.fix_protocol();
+        let is_wanted = self.facts.catalog.is_in_force() || surroundings::may_found(&self.facts);
+        let is_stale = self.facts.config.planted == Some(PlantedBug::StaleRead)
+            && self.facts.catalog.state().is_some();
+        let waiter = Waiter::Client(ticket, caller, request);
+        match request {
+            CatalogRequest::Tables if !is_wanted => {
+                return self.out.reply(ticket, ClientResponse::Tables(None), Bytes::new());
+            }
+            CatalogRequest::Tables if is_stale => return self.on_catalog_ready(waiter),
+            CatalogRequest::Recover if self.facts.catalog.is_in_force() => {
+                self.facts.catalog.recover(&surroundings::view(&self.facts))
+            }
+            _ => {}
+        }
+        self.ask_catalog(None, waiter);
+    }
+
+    /// Begins a change, or without one a read.
+    pub(super) fn ask_catalog(&mut self, change: Option<Change>, waiter: Waiter) {
+        let ticket = self.waiters.add(&self.facts, &mut self.out, waiter);
+        self.facts.catalog.submit(ticket, change);
+        self.advance_catalog();
+    }
+
+    pub(super) fn tick_catalog(&mut self) {
+        for ticket in self.waiters.tick(&self.facts, &mut self.out) {
+            self.facts.catalog.cancel(ticket);
+        }
+        if self.facts.catalog.is_in_force()
+            || self.facts.catalog.is_busy(self.facts.now)
+            || surroundings::may_found(&self.facts)
+        {
+            self.advance_catalog();
+        }
+        for (load, duty) in self.upkeep.duties(&self.facts) {
+            self.keep_up(load, duty);
+        }
+    }
+
+    fn keep_up(&mut self, job: JobId, duty: Duty) {
+        match duty {
+            Duty::Change(_) if self.waiters.keeps_up(job) => {}
+            Duty::Change(change) => self.ask_catalog(Some(change), Waiter::Upkeep(job)),
+            Duty::Confirm(_) if !self.replicator.of_job(job).is_empty() => {}
+            Duty::Confirm(manifest) => self.lead_answers(answers::Next::Record {
+                job,
+                entry: Box::new(JobEntry::Manifest(manifest)),
+            }),
+            Duty::Delete => self.expiry.delete(&self.facts, &mut self.out, job),
+        }
+    }
+
+    /// The protocol is fixed before a message says that the catalog is in force.
+    pub(super) fn advance_catalog(&mut self) {
+        let view = surroundings::view(&self.facts);
+        let mut outputs = self.facts.catalog.advance(&view);
+        if self.facts.catalog.owes_promise() && !self.changes_released_tables() {
+            self.facts.catalog.promise(&view, surroundings::released(&self.facts));
+            outputs.extend(self.facts.catalog.advance(&view));
+        }
+        if self.facts.catalog.is_in_force() {
+            self.fix_protocol();
+        }
+        let mut ready = Vec::new();
+        for output in outputs {
+            match output {
+                Output::Send(to, tail) => self.out.send_with(to, PeerMessage::Catalog, tail),
+                Output::Save => self.save_catalog(StateFile::Catalog),
+                Output::Ready(ticket) => ready.extend(self.waiters.take(ticket)),
+            }
+        }
+        ready.into_iter().for_each(|waiter| self.on_catalog_ready(waiter));
+    }
+
+    /// Whether a submission or a deletion is under way that the adoption has to include.
+    fn changes_released_tables(&self) -> bool {
+        self.facts.catalog.state().is_none()
+            && self.answers.submitted().chain(self.expiry.open()).any(JobId::is_load)
+    }
+
+    fn on_catalog_ready(&mut self, waiter: Waiter) {
+        let Some(state) = self.facts.catalog.state() else { return };
+        match waiter {
+            Waiter::Client(ticket, ref caller, request) => {
+                match requests::answer(state, caller, request) {
+                    Ok(response) => self.out.reply(ticket, response, Bytes::new()),
+                    Err(change) => self.ask_catalog(Some(change), waiter),
+                }
+            }
+            Waiter::Coordinator(origin, _, Change::Remove(load)) => {
+                let next = self.answers.delete(&self.facts, origin, load);
+                self.lead_answers(next);
+            }
+            Waiter::Coordinator(origin, asked, change) => match requests::refusal(state, &change) {
+                Some(refused) => answer(&mut self.out, origin, ClientResponse::Error(refused)),
+                None => self.on_ask(origin, *asked),
+            },
+            Waiter::Upkeep(_) => {}
+        }
+    }
+}

@@ -1,0 +1,6 @@
+//! Stored tables: what this node tells its replica of the catalog, and what it asks of it.
+
+pub(crate) mod requests;
+pub(crate) mod surroundings;
+pub(crate) mod upkeep;
+pub(crate) mod waiting;

@@ -1,0 +1,52 @@
+//! What the replica of the catalog is told about this node and its cluster.
+
+use cortado_catalog::{Released, Table, View};
+use cortado_protocol::catalog::PartId;
+use cortado_protocol::table::LoadId;
+use cortado_protocol::{content_hash, frame};
+
+use crate::facts::Facts;
+
+pub(crate) fn view(facts: &Facts) -> View {
+    let config = &facts.config;
+    let first_part = facts.ledger.jobs_from(PartId::default().job()).next();
+    View {
+        now: facts.now,
+        entropy: content_hash(&frame::to_postcard(&(config.log, config.boot))),
+        members: facts.roster.known().collect(),
+        reachable: facts.members.reachable.clone(),
+        live: facts.members.live.clone(),
+        may_found: may_found(facts),
+        has_parts: first_part.is_some_and(|(job, _)| PartId::of(job).is_some()),
+        min_copies: config.min_copies.into(),
+    }
+}
+
+/// Whether all members answer, and speak the catalog's protocol. A node that expects no others waits until it is used,
+/// because it may be on its way into a cluster.
+pub(crate) fn may_found(facts: &Facts) -> bool {
+    (facts.config.expected_nodes > 1 || facts.agreement.fixed().is_some())
+        && facts.away() == 0
+        && facts.roster.is_known(facts.config.node)
+        && facts.unreached().next().is_none()
+        && facts.others().all(|peer| facts.peers.is_linked(peer))
+        && facts.has_protocol_24()
+}
+
+/// What this node knows of the loads that have begun without a catalog.
+pub(crate) fn released(facts: &Facts) -> Released {
+    let mut released = Released {
+        deleted: facts.ledger.forgotten_among(LoadId::range(None)).collect(),
+        ..Released::default()
+    };
+    for (load, log) in facts.jobs.iter().filter(|(job, _)| LoadId::of(*job).is_some()) {
+        released.done.extend(log.is_done().then_some(load));
+        if let Some(brief) = &log.brief {
+            released.named.insert(
+                load,
+                Table { name: brief.plan_name().to_owned(), owner: brief.owner().to_owned() },
+            );
+        }
+    }
+    released
+}

@@ -1,0 +1,84 @@
+//! Owns what waits for a read or a change of the catalog, and gives it up after a while. The router calls it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_catalog::Change;
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::CatalogRequest;
+use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::rights::Caller;
+
+use super::surroundings;
+use crate::facts::Facts;
+use crate::jobs::purpose::{Asked, Origin};
+use crate::outbox::Outbox;
+
+/// It outlasts most elections, and ends before an entry node gives up on a coordinator.
+const PATIENCE: Duration = Duration::from_millis(2_500);
+
+pub(crate) enum Waiter {
+    /// A client of this node, by its ticket.
+    Client(u64, Caller, CatalogRequest),
+    /// A request to the coordinator of a load, which goes on after this change.
+    Coordinator(Origin, Box<Asked>, Change),
+    /// The upkeep of a load.
+    Upkeep(JobId),
+}
+
+/// By the tickets that the replica knows, each with its deadline.
+#[derive(Default)]
+pub(crate) struct Waiters(BTreeMap<u64, (Waiter, Duration)>);
+
+impl Waiters {
+    pub(crate) fn is_busy(&self) -> bool {
+        !self.0.is_empty()
+    }
+
+    /// Returns the waiter's ticket.
+    pub(crate) fn add(&mut self, facts: &Facts, out: &mut Outbox, waiter: Waiter) -> u64 {
+        let ticket = out.fresh_id();
+        self.0.insert(ticket, (waiter, facts.now + PATIENCE));
+        ticket
+    }
+
+    pub(crate) fn take(&mut self, ticket: u64) -> Option<Waiter> {
+        self.0.remove(&ticket).map(|(waiter, _)| waiter)
+    }
+
+    /// Whether a change of this load is under way for its upkeep.
+    pub(crate) fn keeps_up(&self, load: JobId) -> bool {
+        self.0.values().any(|(waiter, _)| matches!(waiter, Waiter::Upkeep(of) if *of == load))
+    }
+
+    /// Answers the clients that have waited in vain. Returns the tickets that are given up.
+    pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) -> Vec<u64> {
+        let is_cut_off = facts.sees_few() && facts.catalog.leader(facts.now).is_none();
+        let is_over = |_: &u64, (waiter, until): &mut (Waiter, Duration)| {
+            facts.now >= *until
+                || is_cut_off && !matches!(waiter, Waiter::Client(.., CatalogRequest::Recover))
+        };
+        let unavailable = || {
+            ClientResponse::error(
+                ErrorKind::Unavailable,
+                facts.catalog.problem(&surroundings::view(facts)),
+            )
+        };
+        let mut tickets = Vec::new();
+        for (ticket, (waiter, _)) in self.0.extract_if(.., is_over) {
+            match waiter {
+                Waiter::Client(client, _, CatalogRequest::Tables)
+                    if !facts.catalog.is_in_force() =>
+                {
+                    out.reply(client, ClientResponse::Tables(None), Bytes::new())
+                }
+                Waiter::Client(client, ..) => out.reply(client, unavailable(), Bytes::new()),
+                Waiter::Coordinator(origin, ..) => out.answer(origin, unavailable(), Bytes::new()),
+                Waiter::Upkeep(_) => {}
+            }
+            tickets.push(ticket);
+        }
+        tickets
+    }
+}

@@ -1,0 +1,131 @@
+//! The catalog on real processes.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::fs;
+
+use serde_json::Value;
+use tests::cluster::{Cluster, Cortado, wait_for};
+
+/// The last line that some statements print.
+fn sql(cluster: &Cluster, statements: &str) -> String {
+    let printed = cluster.cortado(&["sql", statements]).run().ok().stdout;
+    printed.lines().last().unwrap_or_default().to_owned()
+}
+
+fn with_voters(cluster: &Cluster, count: usize) -> Value {
+    wait_for(&format!("a leader and {count} voters"), 60, || {
+        let catalog = cluster.json(&["nodes"])["catalog"].take();
+        (catalog["leader"].is_string() && catalog["voters"].as_array()?.len() == count)
+            .then_some(catalog)
+    })
+}
+
+#[test]
+fn tables_are_created_filled_and_read_while_each_leader_in_turn_is_killed() {
+    let cluster = Cluster::up(3);
+    sql(&cluster, "CREATE TABLE t AS SELECT 1 AS n");
+    for (n, sum) in [(10, "11"), (100, "111")] {
+        let leader = with_voters(&cluster, 3)["leader"].as_str().unwrap().to_owned();
+        cluster.kill(&leader);
+        assert_eq!(
+            sql(
+                &cluster,
+                &format!(
+                    "CREATE TABLE u AS SELECT {n} AS n; INSERT INTO t FROM u; DROP TABLE u; SELECT sum(n) FROM t"
+                )
+            ),
+            sum
+        );
+        cluster.start(&leader);
+        cluster.await_members();
+    }
+    assert_eq!(with_voters(&cluster, 3)["epoch"], 1);
+    wait_for("the loads of the dropped tables to go", 60, || {
+        cluster.json(&["jobs"]).as_array()?.iter().all(|job| job["plan"] != "u").then_some(())
+    });
+}
+
+#[test]
+fn of_statements_that_create_one_table_at_once_one_gives_its_rows() {
+    let cluster = Cluster::up(3);
+    let race = |create: &str| {
+        [1, 2, 3, 4]
+            .map(|n| cluster.cortado(&["sql", &format!("{create} AS SELECT {n} AS n")]).spawn())
+            .map(|statement| statement.wait().code)
+    };
+    let codes = race("CREATE TABLE t");
+    let winners = Vec::from_iter(
+        (1..).zip(codes).filter(|(_, code)| *code == Some(0)).map(|(n, _)| format!("1,{n}")),
+    );
+    assert_eq!(winners, [sql(&cluster, "SELECT count(*), sum(n) FROM t")], "{codes:?}");
+    assert_eq!(race("CREATE TABLE IF NOT EXISTS u"), [Some(0); 4]);
+    assert_eq!(sql(&cluster, "SELECT count(*) FROM u"), "1");
+}
+
+#[test]
+fn each_owner_has_names_of_its_own() {
+    let cluster = Cluster::up(1);
+    for (owner, n) in [("ann", 1), ("bob", 2)] {
+        let statements = format!("CREATE TABLE t AS SELECT {n} AS n; INSERT INTO t FROM t; FROM t");
+        let printed =
+            Cortado::at(&cluster.profile(owner, "client"), &["sql", &statements]).run().ok();
+        assert_eq!(printed.stdout, format!("n\n{n}\n{n}\n"));
+    }
+    for statement in ["FROM t", "INSERT INTO t VALUES (3)", "DROP TABLE t"] {
+        cluster.cortado(&["sql", statement]).run().exits(2, &[r#""ann:t" or "bob:t""#]);
+    }
+    assert_eq!(sql(&cluster, r#"SELECT sum(a.n), sum(b.n) FROM "ann:t" a, "bob:t" b"#), "4,8");
+    assert_eq!(sql(&cluster, r#"DROP TABLE "ann:t"; SELECT sum(n) FROM t"#), "4");
+}
+
+#[test]
+fn after_the_loss_of_most_voters_jobs_go_on_and_tables_wait_for_a_recovery() {
+    let cluster = Cluster::up(3);
+    sql(&cluster, "CREATE TABLE t AS SELECT 7 AS n");
+    assert_eq!(cluster.json(&["recover"])["recovered"], false);
+    cluster.await_moves();
+    cluster.kill_together(&["node-1", "node-2"]);
+    wait_for("the names of the missing voters", 60, || {
+        cluster.json(&["nodes"])["catalog"]["problem"]
+            .as_str()?
+            .contains("start node-1, node-2")
+            .then_some(())
+    });
+    for node in ["node-1", "node-2"] {
+        cluster.local("wipe-disk").args(&[node]).run().ok();
+        cluster.start(node);
+    }
+    cluster.await_members();
+    assert_eq!(sql(&cluster, "SELECT 6 * 7"), "42");
+    cluster
+        .cortado(&["sql", "FROM t", "--timeout", "12"])
+        .run()
+        .exits(5, &["have lost their data folders", "cortado recover"]);
+    cluster.cortado(&["recover"]).run().exits(0, &["may be missing"]);
+    assert_eq!(sql(&cluster, "INSERT INTO t VALUES (1); SELECT sum(n) FROM t"), "8");
+}
+
+#[test]
+fn a_lone_node_has_a_second_copy_of_its_catalog() {
+    let cluster = Cluster::up(1);
+    sql(&cluster, "CREATE TABLE t AS SELECT 7 AS n");
+    cluster.kill("node-1");
+    fs::write(cluster.nodes()[0].path().join("data/state-catalog"), "damaged").unwrap();
+    cluster.start("node-1");
+    assert_eq!(sql(&cluster, "INSERT INTO t VALUES (1); SELECT sum(n) FROM t"), "8");
+}
+
+#[test]
+fn votes_follow_the_nodes_that_are_added_and_drained() {
+    let cluster = Cluster::up(3);
+    sql(&cluster, "CREATE TABLE t AS SELECT 7 AS n");
+    cluster.local("add").args(&["--count", "2"]).run().ok();
+    with_voters(&cluster, 5);
+    for node in ["node-1", "node-2", "node-3"] {
+        cluster.cortado(&["drain", node]).run().ok();
+        cluster.await_end(node);
+    }
+    with_voters(&cluster, 2);
+    assert_eq!(sql(&cluster, "INSERT INTO t VALUES (1); SELECT sum(n) FROM t"), "8");
+}
