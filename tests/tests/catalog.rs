@@ -77,6 +77,13 @@ fn each_owner_has_names_of_its_own() {
     }
     assert_eq!(sql(&cluster, r#"SELECT sum(a.n), sum(b.n) FROM "ann:t" a, "bob:t" b"#), "4,8");
     assert_eq!(sql(&cluster, r#"DROP TABLE "ann:t"; SELECT sum(n) FROM t"#), "4");
+    assert_eq!(
+        sql(
+            &cluster,
+            r#"CREATE TABLE t AS SELECT 5 AS n; SELECT sum(t.n * b.n) FROM t, "bob:t" b"#
+        ),
+        "20"
+    );
 }
 
 #[test]
@@ -128,4 +135,34 @@ fn votes_follow_the_nodes_that_are_added_and_drained() {
     }
     with_voters(&cluster, 2);
     assert_eq!(sql(&cluster, "INSERT INTO t VALUES (1); SELECT sum(n) FROM t"), "8");
+}
+
+#[test]
+fn a_recovered_table_that_lacks_a_load_says_so_and_can_go_on_without_it() {
+    let cluster = Cluster::up(3);
+    sql(&cluster, "CREATE TABLE t AS SELECT 7 AS n; INSERT INTO t VALUES (1)");
+    let load = cluster
+        .json(&["jobs"])
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter_map(|job| job["job"].as_str())
+        .max()
+        .unwrap()
+        .to_owned();
+    let file = |node: usize| cluster.nodes()[node].path().join("data/state-catalog");
+    cluster.cortado(&["sql", "SHOW TABLES", "--connect", &cluster.address("node-1")]).run().ok();
+    cluster.kill("node-1");
+    cluster.cortado(&["delete", &load]).run().ok();
+    cluster.kill_together(&["node-2", "node-3"]);
+    [1, 2].into_iter().for_each(|node| fs::remove_file(file(node)).unwrap());
+    ["node-1", "node-2", "node-3"].into_iter().for_each(|node| cluster.start(node));
+    cluster.await_members();
+    cluster.await_moves();
+    assert_eq!(cluster.json(&["recover"])["recovered"], true);
+    wait_for("the tombstone", 60, || cluster.try_status(&load).is_none().then_some(()));
+    cluster.cortado(&["sql", "FROM t"]).run().exits(4, &["lacks a load", &load]);
+    cluster.cortado(&["sql", "SHOW TABLES"]).run().exits(0, &["'t' lacks a load"]);
+    cluster.cortado(&["delete", &load]).run().ok();
+    assert_eq!(sql(&cluster, "SELECT sum(n) FROM t"), "7");
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cortado_protocol::NodeId;
 use cortado_protocol::catalog::{CatalogRequest, CatalogStatus};
-use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::client::{ClientRequest, ClientResponse, MemberState};
 use cortado_protocol::job::ListedJob;
 use serde_json::json;
 
@@ -36,19 +36,32 @@ pub(super) async fn recover(cluster: &Cluster, output: Output) -> Result<(), Err
         ));
     };
     cluster.request(&ClientRequest::Catalog(CatalogRequest::Recover)).await?;
+    // A load is in the catalog before it is a job. In this order, a new one is never taken for unlisted.
+    let mut unlisted = job::list::<ListedJob>(cluster).await?;
     let tables = match cluster.request(&ClientRequest::Catalog(CatalogRequest::Tables)).await?.0 {
         ClientResponse::Tables(Some(all)) => all.tables,
         other => return Err(unexpected(&other)),
     };
-    let after = cluster.overview().await?.2;
+    let (view, _, after) = cluster.overview().await?;
     let is_recovered = after.as_ref().is_none_or(|after| after.epoch != before.epoch);
     let listed = BTreeSet::from_iter(
         tables.iter().flat_map(|of| of.loads.iter().chain(&of.pending).chain([&of.head])),
     );
-    let mut unlisted = job::list::<ListedJob>(cluster).await?;
+
     unlisted.retain(|of| of.job.is_load() && !listed.contains(&of.job));
     if is_recovered {
         warn(LOSS);
+        let is_here = |node: &NodeId| {
+            view.members.iter().any(|of| of.id == *node && of.state != MemberState::Down)
+        };
+        let absent = Vec::from_iter(before.voters.into_iter().filter(|node| !is_here(node)));
+        if !absent.is_empty() {
+            warn(&format!(
+                "start {} only with empty data folders, or while they reach these nodes: among \
+                 themselves, they would acknowledge changes that are lost later",
+                NodeId::join(&absent, ", ")
+            ));
+        }
     }
     let loads = Vec::from_iter(
         unlisted.iter().map(|of| json!({ "job": of.job, "table": of.plan, "owner": of.owner })),

@@ -5,7 +5,7 @@ use std::path::Path;
 use cortado_engine::Receipt;
 use cortado_protocol::JobId;
 
-use crate::Observer;
+use crate::progress::{Observer, Progress};
 
 /// A step of a statement.
 #[derive(Clone, Copy, Debug)]
@@ -66,4 +66,22 @@ pub trait Listener: Observer {
 /// Ignores everything.
 impl Listener for () {
     fn tell(&self, _: Event<'_>) {}
+}
+
+/// Listens to a job that only prepares a statement. Nobody is advised to resume that job, since its end stores nothing.
+pub(crate) struct Unresumable<'l>(pub(crate) &'l dyn Listener);
+
+impl Observer for Unresumable<'_> {
+    fn note(&self, progress: Progress<'_>) {
+        self.0.note(progress);
+    }
+}
+
+impl Listener for Unresumable<'_> {
+    fn tell(&self, event: Event<'_>) {
+        self.0.tell(match event {
+            Event::Left { .. } => Event::Note("nothing was stored; run the statement again"),
+            other => other,
+        });
+    }
 }

@@ -5,6 +5,7 @@ mod fetching;
 mod loads;
 mod tables;
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -157,9 +158,28 @@ impl Remote {
         Ok(names)
     }
 
+    pub(crate) async fn has_catalog(&mut self) -> Result<bool, Error> {
+        Ok(self.listed().await?.version.is_some())
+    }
+
     pub(crate) async fn table(&mut self, name: &str) -> Result<Option<StoredTable>, Error> {
         let Some(state) = self.state(name).await? else { return Ok(None) };
-        self.descriptions.of(&*self.port, &state).await
+        let why = match self.descriptions.of(&*self.port, &state).await {
+            Err(Error::NotFound(why)) => why,
+            described => return described,
+        };
+        // The statement keeps its own list.
+        let (_, rules) = self.terms().await?;
+        let tables = Listed::now(&*self.port, rules).await?.tables;
+        let Some(now) = tables.iter().find(|of| of.head == state.head) else { return Ok(None) };
+        let listed = BTreeSet::from_iter(&now.loads);
+        Err(match state.loads.iter().all(|load| listed.contains(load)) {
+            true => Error::Incomplete(format!(
+                "the table '{name}' lacks a load: {why}. If it is lost for good, `cortado delete \
+                 JOB` takes it out of the table. The first load takes the table along"
+            )),
+            false => Error::Conflict(format!("the table '{name}' has changed: {why}; ask again")),
+        })
     }
 
     /// The load that has begun to create a table, and has not ended.

@@ -158,7 +158,7 @@ impl Session {
                 self.explain(turn, query, *analyze).await
             }
             Some(Statement::Describe(query)) => self.describe(turn, query).await,
-            Some(Statement::ShowTables) => self.show_tables().await,
+            Some(Statement::ShowTables) => self.show_tables(turn).await,
             Some(Statement::CreateTable { name, if_not_exists, query }) => {
                 self.create(turn, name, *if_not_exists, query).await
             }

@@ -104,8 +104,9 @@ impl Leader {
         let peers = log.raft.peers().filter_map(|peer| log.raft.follower_match_index(peer));
         let mut ends = Vec::from_iter(peers.map(|index| index.get()).chain([durable]));
         ends.sort_unstable_by(|a, b| b.cmp(a));
-        let needed = view.min_copies.min(view.members.len()).max(1);
-        let enough = ends.get(needed - 1).copied().unwrap_or(0).max(log.applied().position.index);
+
+        let enough =
+            ends.get(view.needed() - 1).copied().unwrap_or(0).max(log.applied().position.index);
         (enough..durable).find(|index| log.is_change(index + 1)).unwrap_or(durable)
     }
 
@@ -136,7 +137,7 @@ impl Leader {
         let claims = present.iter().filter_map(|(node, seat)| {
             Some((self.claim(view, log, &seats, (*node, *seat))?, *seat))
         });
-        let next = voters::choose(claims.collect())
+        let next = voters::choose(claims.collect(), view.min_copies)
             .filter(|next| *next != seats.voters)
             .unwrap_or_default();
         let learners = BTreeSet::from_iter(

@@ -60,11 +60,16 @@ impl Requests {
 
     /// Asks the leader, if that is due.
     pub(crate) fn ask(&mut self, view: &View, leader: NodeId, out: &mut Outgoing) {
-        if self.question.is_none() && !self.next.is_empty() {
+        if self.question.is_none() {
+            // A change that can't reach W disks would hold up the reads behind it.
+            let may_change = view.reachable.len() >= view.needed();
+            let batch = Batch::from_iter(
+                self.next.extract_if(.., |_, change| may_change || change.is_none()),
+            );
             self.count += 1;
-            let (id, batch) =
-                (view.entropy.wrapping_add(self.count), std::mem::take(&mut self.next));
-            self.question = Some(Question { id, batch, sent: None, answer: None });
+            let id = view.entropy.wrapping_add(self.count);
+            self.question =
+                (!batch.is_empty()).then_some(Question { id, batch, sent: None, answer: None });
         }
         if let Some(question) = &mut self.question
             && question.answer.is_none()

@@ -12,6 +12,9 @@ use serde::{Deserialize, Serialize};
 /// Removed loads that are remembered by their ids. A version stands for all earlier ones.
 const REMEMBERED: usize = 1_024;
 
+/// The versions that a recovery leaves out.
+const SKIPPED: u64 = 1 << 32;
+
 /// What exists.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
@@ -210,8 +213,22 @@ impl State {
 
     /// Leaves out more versions than a recovery can have lost. So no client goes on with what it has read of them.
     pub(crate) const fn skip_versions(&mut self) {
-        self.version += 1 << 32;
+        self.version += SKIPPED;
         self.floor = self.version;
+    }
+
+    /// The tables with committed loads that a state lacks, if that state comes from a later recovery.
+    pub(crate) fn lost_in(&self, other: &Self) -> BTreeSet<&str> {
+        let is_lost = |(id, load): &(&JobId, &Load)| {
+            other.version / SKIPPED > self.version / SKIPPED
+                && load.phase == Phase::Committed
+                && other.phase(**id) != Some(Phase::Committed)
+        };
+        self.loads
+            .iter()
+            .filter(is_lost)
+            .filter_map(|(id, _)| Some(self.table_of(*id)?.name.as_str()))
+            .collect()
     }
 
     /// The table that a new load goes into.

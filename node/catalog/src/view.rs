@@ -25,3 +25,10 @@ pub struct View {
     /// The disks that have a change before it takes effect (W).
     pub min_copies: usize,
 }
+
+impl View {
+    /// The disks that a change needs.
+    pub(crate) fn needed(&self) -> usize {
+        self.min_copies.min(self.members.len()).max(1)
+    }
+}

@@ -6,8 +6,12 @@ use crate::seat::Seat;
 
 /// Most voters.
 pub(crate) const MOST: usize = 5;
-/// So many voters give up their votes only to others. So a cluster whose nodes all stop keeps its majority.
-pub(crate) const LEAST: usize = 3;
+
+/// So many voters give up their votes only to others. So a cluster whose nodes all stop keeps its majority. Drains leave
+/// W members, which are at least half of these.
+pub(crate) fn least(min_copies: usize) -> usize {
+    (min_copies + 1).min(3)
+}
 
 /// Why a member's present seat may get a vote, the best reason first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,10 +27,10 @@ pub(crate) enum Claim {
 }
 
 /// The voters that the group should have; `None` if too few of them answer.
-pub(crate) fn choose(mut claims: Vec<(Claim, Seat)>) -> Option<BTreeSet<Seat>> {
+pub(crate) fn choose(mut claims: Vec<(Claim, Seat)>, min_copies: usize) -> Option<BTreeSet<Seat>> {
     claims.sort_unstable();
     let staying = claims.iter().filter(|(claim, _)| *claim != Claim::Leaving).count();
-    claims.truncate(staying.clamp(LEAST, MOST));
+    claims.truncate(staying.clamp(least(min_copies), MOST));
     let silent = claims.iter().filter(|(claim, _)| *claim == Claim::Silent).count();
     (2 * silent < claims.len()).then(|| claims.into_iter().map(|(_, seat)| seat).collect())
 }
@@ -48,7 +52,7 @@ mod tests {
             (&[Leaving; 5], Some(&[0, 1, 2])),
             (&[Silent, Silent, Working, Working, Leaving], None),
         ] {
-            let chosen = choose(claims.iter().copied().zip((0..).map(Seat)).collect());
+            let chosen = choose(claims.iter().copied().zip((0..).map(Seat)).collect(), 2);
             assert_eq!(
                 chosen,
                 voters.map(|all| all.iter().copied().map(Seat).collect()),

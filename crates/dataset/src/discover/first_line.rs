@@ -98,7 +98,7 @@ impl Looks {
         Some(match value {
             [] => return None,
             _ if is_period(value) => Self::Period,
-            _ if times::is_time(value) => Self::Time,
+            _ if times::is_time(value) || is_clock(value) => Self::Time,
             _ if is_number(value) => Self::Number,
             _ if unit::find(value).is_some_and(is_amount) => Self::Amount,
             _ => Self::Word,
@@ -151,4 +151,10 @@ fn judge_field(field: usize, value: &[u8], others: &[&[u8]]) -> Verdict {
 fn is_mailbox(value: &[u8]) -> bool {
     let parts = Vec::from_iter(value.trim_ascii().split(|byte| *byte == b'@'));
     matches!(parts[..], [[_, ..], domain] if domain.contains(&b'.') && !domain.contains(&b' '))
+}
+
+fn is_clock(value: &[u8]) -> bool {
+    let is_part =
+        |part: &[u8]| (1..=2).contains(&part.len()) && part.iter().all(u8::is_ascii_digit);
+    value.contains(&b':') && value.split(|byte| *byte == b':').all(is_part)
 }

@@ -70,10 +70,13 @@ impl Separators {
                 (true, true) if !contents.is_whole => Ok(first),
                 (true, _) => Ok(usual),
                 (false, true) => {
-                    found.words.push(format!(
-                        "{} before decimals in '{name}'",
-                        shown(char::from(first.0))
-                    ));
+                    if first.0 != usual.0 {
+                        found.warnings.push(format!(
+                            "column '{name}' has {} before decimals, unlike other columns; if it \
+                             has lists, say --types '{name}=text'",
+                            shown(char::from(first.0))
+                        ));
+                    }
                     Ok(first)
                 }
                 (false, false) => Err(other_separators()),

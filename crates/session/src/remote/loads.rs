@@ -123,8 +123,8 @@ impl Remote {
             Some(JobState::Done) => format!("the table '{name}' exists"),
             Some(_) => match self.submit(job, *head).await {
                 Err(Error::BadInput(_) | Error::Conflict(_)) => format!(
-                    "the job {head} has begun to create the table '{name}' from other files or \
-                     with another query; `cortado resume {head} --data DIR` continues it, and \
+                    "the job {head} has begun to create the table '{name}' with other files, another \
+                     query or another release; `cortado resume {head} --data DIR` continues it, and \
                      `DROP TABLE {name}` gives it up"
                 ),
                 Ok(_) if is_own => {

@@ -54,7 +54,7 @@ impl Listed {
 pub(super) struct Descriptions(HashMap<JobId, StoredTable>);
 
 impl Descriptions {
-    /// A table with all its loads; `None` if it was dropped since it was listed.
+    /// A table with all its loads; `None` if it has none yet.
     pub(super) async fn of(
         &mut self,
         cluster: &dyn Requests,
@@ -64,10 +64,8 @@ impl Descriptions {
         let asked = stream::iter(unknown.copied().collect::<Vec<_>>()).map(|load| async move {
             Ok::<_, Error>((load, loaded(&requests::chunk(cluster, load, 0).await?)?.table))
         });
-        match asked.buffer_unordered(AT_ONCE).try_collect::<Vec<_>>().await {
-            Err(Error::NotFound(_)) => return Ok(None),
-            described => self.0.extend(described?),
-        }
+        let described: Vec<_> = asked.buffer_unordered(AT_ONCE).try_collect().await?;
+        self.0.extend(described);
         let mut loads = state.loads.iter().filter_map(|load| self.0.get(load)).cloned();
         let Some(mut table) = loads.next() else { return Ok(None) };
         match loads.all(|load| table.append(load)) {

@@ -26,10 +26,18 @@ impl Session {
         .map(Answer::Rows)
     }
 
-    pub(super) async fn show_tables(&mut self) -> Result<Answer, Error> {
+    pub(super) async fn show_tables(&mut self, turn: Turn<'_>) -> Result<Answer, Error> {
         let mut rows = Vec::new();
         for name in self.backend.table_names().await? {
-            let Some(table) = self.backend.listed_table(&name).await? else { continue };
+            let table = match self.backend.listed_table(&name).await {
+                Err(Error::Incomplete(why)) => {
+                    turn.listener.tell(Event::Warning(&why));
+                    rows.push(vec![Some(name), None, None, None, None, None]);
+                    continue;
+                }
+                table => table?,
+            };
+            let Some(table) = table else { continue };
             let bytes = table.loads.iter().map(|load| load.bytes).fold(0, u64::saturating_add);
             let counts =
                 [table.rows(), table.columns.len() as u64, bytes, table.loads.len() as u64];

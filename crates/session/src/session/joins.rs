@@ -17,7 +17,12 @@ impl Session {
     ) -> Result<(), Error> {
         for (view, open) in &sources.views {
             for name in open.view.joined_tables() {
-                let change = match self.backend.listed_table(&name).await? {
+                let table = match self.backend.listed_table(&name).await {
+                    // The view has its own copy.
+                    Err(Error::Incomplete(_) | Error::Conflict(_)) => None,
+                    table => table?,
+                };
+                let change = match table {
                     None => "was dropped since, or is not yours to read",
                     Some(table) => match open.view.freshness(&name, &table) {
                         Freshness::Stale => "has changed since",

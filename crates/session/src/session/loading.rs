@@ -13,7 +13,7 @@ use crate::Error;
 use crate::answer::Answer;
 use crate::job::{Job, Purpose};
 use crate::kind::Kind;
-use crate::listener::Event;
+use crate::listener::{Event, Unresumable};
 use crate::staging::{self, Staging, key};
 
 /// Most loads of a table. Each query names all of them.
@@ -141,7 +141,7 @@ impl Session {
                 }
                 _ => not_planned(),
             })?;
-        let rows = self.rows(turn, ready).await?;
+        let rows = self.rows(Turn { listener: &Unresumable(turn.listener), ..turn }, ready).await?;
         let staging = Staging::new(&self.options.temporary)?;
         staging.write(PASSAGE, rows, self.backend.port()).await?;
         Job::staged(prepared, staging, &*self.finder).await

@@ -23,7 +23,7 @@ impl Session {
             && let Some(owner) = remote.other_owner(name).await?
         {
             turn.listener.tell(Event::Warning(&format!("the table '{name}' belongs to '{owner}'")));
-            if kind != Kind::Table {
+            if kind != Kind::Table || !if_not_exists && remote.has_catalog().await? {
                 return Ok(true);
             }
         }

@@ -8,7 +8,7 @@ use super::Replica;
 use crate::adoption::Released;
 use crate::group::Group;
 use crate::log::{Log, StoredLog};
-use crate::message::{Envelope, Epoch, Founding, Message, Position, Report, Snapshot};
+use crate::message::{Ballot, Envelope, Epoch, Founding, Message, Position, Report, Snapshot};
 use crate::seat::{Seat, Seats, hash};
 use crate::state::State;
 use crate::view::View;
@@ -46,8 +46,7 @@ impl Replica {
             (self.group.as_ref().map(|group| group.epoch), self.identity.promised);
         self.has_heard |= is_in_force;
         if own.zip(epoch).is_some_and(|(own, other)| own.catalog != other.catalog) {
-            self.stranger = Some((from, view.now));
-            return;
+            return self.on_stranger(view, from);
         }
         let later = epoch.filter(|of| epoch > own && of.ballot >= promised);
         match (message, later, self.group.as_mut().filter(|of| of.epoch.ballot >= promised)) {
@@ -62,6 +61,19 @@ impl Replica {
                 group.receive(view, (from, seat), message, &mut self.outgoing)
             }
             (_, None, None) => {}
+        }
+    }
+
+    /// A node has another catalog. An empty one that only this node votes in gives way: the node has begun it on a new
+    /// disk, before it met its cluster.
+    fn on_stranger(&mut self, view: &View, from: NodeId) {
+        let is_blank = |group: &mut Group| {
+            group.log.seats().is_majority(|seat| seat == group.log.seat())
+                && group.log.stored().into_last_state() == State::default()
+        };
+        match self.group.take_if(is_blank) {
+            Some(_) => self.identity.promised = Ballot::default(),
+            None => self.stranger = Some((from, view.now)),
         }
     }
 
@@ -118,6 +130,10 @@ impl Replica {
 
     fn join(&mut self, epoch: Epoch, snapshot: Snapshot) -> &mut Group {
         tracing::info!(epoch = epoch.ballot.number, "joined the catalog");
+        let lost = self.state().map(|own| own.lost_in(&snapshot.state)).unwrap_or_default();
+        if !lost.is_empty() {
+            tracing::warn!(tables = ?lost, "the recovered catalog lacks loads that this node knew; `cortado recover` lists them");
+        }
         (self.identity.promised, self.owed, self.founder.verdict) = (epoch.ballot, None, None);
         let log = Log::open(self.seat(), StoredLog::of(snapshot));
         self.group.insert(Group::new(self.me, epoch, log))

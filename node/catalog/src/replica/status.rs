@@ -29,11 +29,11 @@ impl Replica {
 
     /// Whether the leader is going to take the vote of this node, if the node drains.
     #[must_use]
-    pub fn has_vote_to_give(&self, now: Duration) -> bool {
+    pub fn has_vote_to_give(&self, now: Duration, min_copies: usize) -> bool {
         let seats = self.running().map(|group| group.log.seats()).unwrap_or_default();
         self.leader(now).is_some()
             && seats.votes(self.seat())
-            && seats.voters.union(&seats.next).count() > voters::LEAST
+            && seats.voters.union(&seats.next).count() > voters::least(min_copies)
     }
 
     /// Whether the catalog is about to replace a lost seat of this node, and can't spare another voter until then.
@@ -79,14 +79,21 @@ impl Replica {
     pub fn problem(&self, view: &View) -> String {
         if let Some(node) = self.stranger(view) {
             return format!(
-                "{node} and {} have the catalogs of two clusters, which never merge: stop the \
-                 nodes of one, or give them empty data folders",
-                self.me
+                "{node} and {0} have the catalogs of two clusters, which never merge: stop the \
+                 nodes of one, or give them empty data folders. That of {0} has {1} tables",
+                self.me,
+                self.state().map_or(0, |state| state.list(|_| true).len())
             );
         }
         if self.needs_recovery() {
             return "most voters of the catalog have lost their data folders: put these back, or run \
                     `cortado recover`, which goes on from what is left".to_owned();
+        }
+        if self.leader(view.now).is_some() && view.reachable.len() < view.needed() {
+            return format!(
+                "a change of the catalog needs {} nodes: start those that are down",
+                view.needed()
+            );
         }
         let is_away = |node: &NodeId| !view.reachable.contains(node);
         let mut away = Vec::from_iter(self.voters(view).into_iter().filter(is_away));
@@ -98,8 +105,8 @@ impl Replica {
                 .to_owned();
         }
         format!(
-            "the catalog has no majority while these nodes are away: start {}. If they are lost \
-             for good, run `cortado recover`",
+            "the catalog has no majority while these nodes are away: start {}. If their disks are \
+             lost for good, start them with empty data folders",
             NodeId::join(&away, ", ")
         )
     }
@@ -115,7 +122,8 @@ impl Replica {
 
     /// An earlier seat of this node is left out.
     fn voters(&self, view: &View) -> Vec<NodeId> {
-        let seats = self.group.iter().flat_map(|group| &group.log.applied().seats.voters);
+        let seats = self.group.as_ref().map(|group| group.log.seats()).unwrap_or_default();
+        let seats = if seats.next.is_empty() { seats.voters.iter() } else { seats.next.iter() };
         let mut nodes = Vec::from_iter(seats.filter_map(|seat| {
             seat.among(&view.members).filter(|node| *node != self.me || *seat == self.seat())
         }));

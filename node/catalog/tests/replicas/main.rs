@@ -153,6 +153,7 @@ fn a_change_waits_for_w_disks_and_a_read_does_not() {
     let other = (leader + 1) % 3;
     cluster.stop(leader);
     assert!(cluster.answers(other, false, EVER) && !cluster.answers(other, true, EVER));
+    assert!(cluster.answers(other, false, SOON));
     cluster.start(leader);
     assert!(cluster.answers(other, true, EVER));
 }
@@ -168,7 +169,8 @@ fn only_an_operator_goes_on_without_a_majority_and_the_old_voters_follow() {
             if is_wiped { cluster.replace_disk(node, None) } else { cluster.stop(node) }
         }
         assert!(!cluster.answers(2, false, EVER));
-        assert!(cluster.status(2).unwrap().problem.unwrap().contains("cortado recover"));
+        let advice = if is_wiped { "cortado recover" } else { "start n0, n1." };
+        assert!(cluster.status(2).unwrap().problem.unwrap().contains(advice));
         cluster.recover(2);
         assert!(cluster.answers(2, false, SOON));
         cluster.start(0);
@@ -210,5 +212,25 @@ fn two_catalogs_never_merge() {
     assert!(!cluster.answers(2, false, EVER));
     assert!(cluster.status(0).unwrap().problem.unwrap().contains("never merge"));
     cluster.replace_disk(2, None);
+    assert!(cluster.answers(2, true, EVER));
+}
+
+#[test]
+fn a_node_that_has_begun_an_empty_catalog_alone_takes_that_of_its_cluster() {
+    let (mut cluster, mut alone) = (running(1, 3), Cluster::new(2, 1));
+    assert!(alone.answers(0, false, SOON));
+    cluster.nodes[0].file = alone.nodes[0].file.clone();
+    cluster.start(0);
+    cluster.run(SOON);
+    assert!(cluster.answers(0, true, EVER));
+}
+
+#[test]
+fn two_of_three_nodes_may_drain_at_once_if_one_disk_is_enough() {
+    let mut cluster = running(1, 3);
+    cluster.min_copies = 1;
+    cluster.nodes[..2].iter_mut().for_each(|node| node.drains = true);
+    cluster.run(SOON);
+    cluster.nodes[..2].iter_mut().for_each(|node| (node.replica, node.has_left) = (None, true));
     assert!(cluster.answers(2, true, EVER));
 }

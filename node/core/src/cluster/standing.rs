@@ -95,8 +95,10 @@ impl Standings {
     /// This node's standing, if the peer has to be sent it. Its link has dropped messages `losses` times.
     pub(crate) fn due(&mut self, facts: &Facts, peer: NodeId, losses: u64) -> Option<Standing> {
         let is_too_old = |node| {
-            facts.agreement.misfit(node).is_some()
-                && facts.agreement.terms(node).is_none_or(|of| of.protocols.newest < 24)
+            facts.agreement.terms(node).map_or_else(
+                || facts.agreement.misfit(node).is_some(),
+                |of| of.protocols.newest < 24,
+            )
         };
         let is_known =
             || facts.has_protocol_24() && !is_too_old(peer) && !is_too_old(facts.config.node);

@@ -127,7 +127,10 @@ impl Core {
         }
         let replicating = !self.hand_over_state()
             || self.replicator.is_busy()
-            || self.facts.catalog.has_vote_to_give(self.facts.now);
+            || self
+                .facts
+                .catalog
+                .has_vote_to_give(self.facts.now, self.facts.config.min_copies.into());
         if self.handoff.is_drained(&self.facts, replicating, &mut self.out) {
             self.carry_out();
             let mut peers = self.facts.members.reachable.iter();

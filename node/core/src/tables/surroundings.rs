@@ -29,7 +29,7 @@ pub(crate) fn may_found(facts: &Facts) -> bool {
         && facts.away() == 0
         && facts.roster.is_known(facts.config.node)
         && facts.unreached().next().is_none()
-        && facts.others().all(|peer| facts.peers.is_linked(peer))
+        && facts.others().all(|peer| facts.peers.is_linked(peer) && facts.roster.is_known(peer))
         && facts.has_protocol_24()
 }
 

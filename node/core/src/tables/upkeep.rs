@@ -11,6 +11,8 @@ use cortado_protocol::job::Manifest;
 use crate::facts::Facts;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// By then the coordinator of a load has its specification, if any member has.
+const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3_600);
 /// Most loads that one node deletes at a time.
 const AT_ONCE: usize = 64;
 
@@ -52,7 +54,7 @@ impl Upkeep {
 
     fn of_pending(&self, facts: &Facts, load: JobId) -> Option<Duty> {
         let is_abandoned =
-            self.unknown.get(&load).is_some_and(|since| facts.now >= *since + facts.config.job_ttl);
+            self.unknown.get(&load).is_some_and(|since| facts.now >= *since + ABANDONED_AFTER);
         if is_abandoned || facts.ledger.is_forgotten(load) {
             return Some(Duty::Change(Change::Abort(load)));
         }

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use cortado_catalog::Change;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::RESULT_NUMBERS;
@@ -159,7 +160,8 @@ impl Answers {
         let unasked = facts.others().any(|node| !search.asked.contains(&node));
         // Its specification may be on members that are away: other copies may be damaged (seed 100026781).
         let is_only_claimed = facts.jobs.get(job).is_some_and(JobLog::is_only_claimed);
-        let lacks_spec = search.is_known && !facts.knows(job) && !is_only_claimed;
+        let is_lost = facts.away() == 0 && facts.has_applied(&Change::Commit(job));
+        let lacks_spec = search.is_known && !facts.knows(job) && !is_only_claimed && !is_lost;
         let unheard = search.silent || unasked || facts.is_joining();
         if facts.knows(job) {
             self.clients.entry(job).or_default().fresh = !unheard;

@@ -1,7 +1,9 @@
 //! What this node says about the loads of stored tables.
 
+use cortado_catalog::Change;
 use cortado_protocol::JobId;
 use cortado_protocol::job::{JobState, ListedJob, Manifest};
+use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::table::{KnownLoads, LoadId};
 
 use super::status;
@@ -51,4 +53,12 @@ fn shortened(mut listed: ListedJob) -> ListedJob {
 pub(super) fn unconfirmed(facts: &Facts, job: JobId) -> Option<&Manifest> {
     let log = facts.jobs.get(job).filter(|log| log.is_done() && !log.is_manifest_confirmed)?;
     log.manifest().filter(|_| job.is_load())
+}
+
+/// Whether the catalog alone allows the deletion of a load. So a table can give up a load whose job is lost.
+pub(super) fn is_removable(facts: &Facts, caller: &Caller, job: JobId) -> bool {
+    let table = facts.catalog.state().and_then(|state| state.table_of(job));
+    table.is_some_and(|of| caller.may_with(Right::Change, &of.owner).is_ok())
+        && facts.has_applied(&Change::Commit(job))
+        && facts.lacks_members().is_none()
 }

@@ -81,6 +81,11 @@ impl Answers {
         asked: Asked,
         searched: bool,
     ) -> Next {
+        if matches!(asked.request, ClientRequest::Delete(_))
+            && loads::is_removable(facts, &asked.caller, job)
+        {
+            return Next::Catalog(Change::Remove(job), origin, Box::new(asked));
+        }
         if let Some(proof) = facts.ledger.tombstone(job) {
             if matches!(asked.request, ClientRequest::Delete(_)) && proof.reason == Reason::Deleted
             {

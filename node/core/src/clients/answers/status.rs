@@ -137,7 +137,7 @@ fn waits_for(
         return Some(format!("{reason}{who}"));
     }
     if facts.is_uncommitted(job) {
-        return Some("waits for the catalog to list it".to_owned());
+        return Some("is complete, but no table of the catalog has it".to_owned());
     }
     if let Some(by) = facts.jobs.closed_by(job) {
         return Some(format!(
