@@ -174,3 +174,15 @@ fn the_residue_of_quotients_fits_parquet_beside_large_ones() {
         "d\n0\n1000000\n"
     );
 }
+
+#[test]
+fn errors_have_their_codes_in_json() {
+    for (statement, code) in [("SELECT x", "42703"), ("SELECT (", "42601")] {
+        let failed = Cortado::new(&["sql", "--json", statement]).run().exits(2, &["error: "]);
+        let told = failed
+            .stderr
+            .lines()
+            .find_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
+        assert_eq!(told.unwrap()["code"], code);
+    }
+}

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use cortado_engine::sql::Statement;
 use cortado_protocol::job::JobState;
 use cortado_session::{Options, Script, Session};
+use serde_json::json;
 
 use self::printer::Printer;
 use self::prompt::{Input, Prompt};
@@ -41,11 +42,12 @@ pub(super) async fn run(
         (Some(text), _) if text.ends_with(".sql") && !text.contains(char::is_whitespace) => {
             return Err(Error::BadInput(format!("a file needs -f: cortado sql -f {text}")));
         }
-        (Some(text), _) => Some(Script::parse(&text)?),
-        (None, Some(path)) if path.as_os_str() != "-" => Some(Script::load(&path)?),
+        (Some(text), _) => Some(Script::parse(&text)),
+        (None, Some(path)) if path.as_os_str() != "-" => Some(Script::load(&path)),
         (None, None) if io::stdin().is_terminal() => None,
-        (None, _) => Some(Script::read(io::stdin().lock(), "standard input".as_ref())?),
+        (None, _) => Some(Script::read(io::stdin().lock(), "standard input".as_ref())),
     };
+    let script = script.transpose().inspect_err(|error| tell_code(error, output))?;
     printer.check(script.as_ref())?;
     if let Some(script) = &script {
         check(script, detach)?;
@@ -67,7 +69,8 @@ pub(super) async fn run(
     };
     let session = if script.is_none() { session.open_ended() } else { session };
     let signals = Signals::catch()?;
-    let mut command = Command { session, printer, signals, is_local, asks, must_end: false };
+    let mut command =
+        Command { session, printer, output, signals, is_local, asks, must_end: false };
     match script {
         Some(script) => command.run(&script).await,
         None => command.converse(&data).await,
@@ -76,19 +79,31 @@ pub(super) async fn run(
 
 /// Checks that a script has statements, and that `--detach` can leave its job to the cluster.
 fn check(script: &Script, detach: bool) -> Result<(), Error> {
-    use Statement::{Copy, CreateTable, Insert, Query};
+    use Statement::{Copy, CreateTable, Insert, InsertByName, Query};
     let refused = |message: &str| Err(Error::BadInput(message.to_owned()));
     match script.statements() {
         [] => refused("there is no statement; try: cortado sql \"SELECT * FROM 'sales.csv'\""),
-        [Query(_) | Copy { .. } | CreateTable { .. } | Insert { .. }] => Ok(()),
+        [Query(_) | Copy { .. } | CreateTable { .. } | Insert { .. } | InsertByName { .. }] => {
+            Ok(())
+        }
         _ if detach => refused("--detach is for one query, one CREATE TABLE or one INSERT"),
         _ => Ok(()),
+    }
+}
+
+/// Gives programs the SQLSTATE of an error. Standard output has only rows.
+fn tell_code(error: &cortado_session::Error, output: Output) {
+    if output.json {
+        output::note(
+            &json!({ "error": error.to_string(), "code": error.code().to_string() }).to_string(),
+        );
     }
 }
 
 struct Command {
     session: Session,
     printer: Printer,
+    output: Output,
     signals: Signals,
     is_local: bool,
     /// Whether the user confirms a statement that deletes views for good.
@@ -113,7 +128,7 @@ impl Command {
             };
             progress.finish();
             let answer = match answer {
-                Ok(answer) => answer?,
+                Ok(answer) => answer.inspect_err(|error| tell_code(error, self.output))?,
                 Err(interruption) => return Err(self.cancel(interruption).await),
             };
             // A reader that takes no more must not keep the command from being interrupted.

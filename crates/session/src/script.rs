@@ -68,6 +68,7 @@ impl Script {
             | Statement::Copy { query, .. }
             | Statement::Explain { query, .. }
             | Statement::CreateTable { query, .. }
+            | Statement::InsertByName { query, .. }
             | Statement::Insert { query, .. } => query.text.contains('\''),
             _ => false,
         })

@@ -165,6 +165,9 @@ impl Session {
             Some(Statement::Insert { name, columns, query }) => {
                 self.insert(turn, name, columns, query).await
             }
+            Some(Statement::InsertByName { name, query }) => {
+                self.insert_by_name(turn, name, query).await
+            }
             Some(Statement::DropTable { name, if_exists }) => {
                 self.drop_table(turn, name, *if_exists).await
             }

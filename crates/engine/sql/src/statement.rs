@@ -57,6 +57,13 @@ pub enum Statement {
         /// The rows.
         query: Query,
     },
+    /// `INSERT INTO name BY NAME query`.
+    InsertByName {
+        /// The table.
+        name: String,
+        /// The rows, whose columns have names of the table.
+        query: Query,
+    },
     /// `DROP TABLE name`.
     DropTable {
         /// The table.
@@ -203,6 +210,9 @@ impl<'s> Reader<'s> {
             Statement::CreateTable { name, if_not_exists, query }
         } else if self.takes(&[INSERT, INTO]) {
             let name = self.known_name("table")?;
+            if self.takes(&[Keyword::BY, Keyword::NAME]) {
+                return Ok(Statement::InsertByName { name, query: self.query()? });
+            }
             let list = |parser: &mut Parser<'_>| {
                 parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)
             };

@@ -79,7 +79,11 @@ impl Session {
     }
 
     /// Plans a query that does not run.
-    async fn plan_query(&mut self, turn: Turn<'_>, query: &Query) -> Result<Prepared, Error> {
+    pub(super) async fn plan_query(
+        &mut self,
+        turn: Turn<'_>,
+        query: &Query,
+    ) -> Result<Prepared, Error> {
         let work = work_of(query);
         let planned = self.plan(turn, Lookup::Fresh, |catalog| sql::prepare(PLAN, &work, catalog));
         Ok(planned.await?.ok_or_else(not_planned)?.0)

@@ -77,6 +77,18 @@ impl Session {
         self.load(turn, target, query, (Purpose::Insert(head), table.owner)).await
     }
 
+    pub(super) async fn insert_by_name(
+        &mut self,
+        turn: Turn<'_>,
+        name: &str,
+        query: &Query,
+    ) -> Result<Answer, Error> {
+        // The load plans the query again, and says how its files are read.
+        let prepared = self.plan_query(Turn { listener: &(), ..turn }, query).await?;
+        let given = Vec::from_iter(columns_of(&prepared).into_iter().map(|(name, _)| name));
+        self.insert(turn, name, &given, query).await
+    }
+
     pub(super) async fn drop_table(
         &mut self,
         turn: Turn<'_>,

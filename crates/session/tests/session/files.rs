@@ -84,6 +84,7 @@ fn a_table_keeps_the_values_of_later_files() {
     bench.expect(&insert("FROM 'b.csv'"), "0.04 3.10 4", None);
     bench.expect(&insert("SELECT DISTINCT k, v FROM 'b.csv'"), "0.04 3.10 4", None);
     bench.expect(&insert("SELECT * FROM 'b.csv' WHERE v > 3.5"), "4.00", Some("--types 'v=text'"));
+    bench.expect(&insert("BY NAME FROM 'c.csv'"), "x", None);
     bench.expect(&insert("FROM 'c.csv'"), "y", Some("'v' goes into the column 'k'"));
 }
 

@@ -143,7 +143,7 @@ fn misplaced(target: &Target, rows: &Rows) -> Option<String> {
     })?;
     Some(format!(
         "INSERT takes columns by their order, so '{}' goes into the column '{}' of the table '{}'; name the columns \
-         in place of *",
+         in place of *, or write BY NAME",
         from.name, to.name, target.name
     ))
 }
