@@ -41,6 +41,9 @@ use unplanned::Unplanned;
 /// Longest time a client may wait for news.
 const LONGEST_WAIT: Duration = Duration::from_secs(5);
 
+/// How long the end of a load is held back for its commit. A client pauses after any other answer.
+const COMMIT_WAIT: Duration = Duration::from_secs(1);
+
 /// The clients that wait for one job.
 #[derive(Default)]
 struct Clients {
@@ -209,6 +212,10 @@ impl Answers {
             // The manifest that is being written wins over a cancellation, so the client waits for
             // it.
             clients.wait_for_entry(JobEntry::MANIFEST, waiting);
+        } else if facts.is_uncommitted(key.job) {
+            clients
+                .waiting
+                .extend(waiting.into_iter().map(|origin| (origin, facts.now + COMMIT_WAIT)));
         } else {
             self.tell(facts, out, progress, key.job, waiting);
         }

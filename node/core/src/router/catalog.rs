@@ -111,7 +111,7 @@ impl Core {
         }
     }
 
-    fn keep_up(&mut self, job: JobId, duty: Duty) {
+    pub(super) fn keep_up(&mut self, job: JobId, duty: Duty) {
         match duty {
             Duty::Change(_) if self.waiters.keeps_up(job) => {}
             Duty::Change(change) => self.ask_catalog(Some(change), Waiter::Upkeep(job)),
@@ -169,7 +169,7 @@ impl Core {
                 Some(refused) => answer(&mut self.out, origin, ClientResponse::Error(refused)),
                 None => self.on_ask(origin, *asked),
             },
-            Waiter::Upkeep(_) => {}
+            Waiter::Upkeep(load) => self.tell_clients(load),
         }
     }
 }

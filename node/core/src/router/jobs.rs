@@ -13,6 +13,7 @@ use crate::jobs::notices;
 use crate::jobs::purpose::{Asked, Origin};
 use crate::jobs::slot_tasks::{Kind, SlotRequest};
 use crate::storage::replicate::Asker;
+use crate::tables::upkeep;
 use crate::tables::waiting::Waiter;
 
 impl Core {
@@ -57,9 +58,12 @@ impl Core {
         }
     }
 
-    /// A job has ended. Its clients are answered first, and its place goes to the next job last.
+    /// A job has ended. Its clients are answered first, or its load is committed, and its place goes to the next job last.
     fn job_ended(&mut self, job: JobId, mappers: BTreeSet<NodeId>, freed: bool, news: bool) {
-        self.tell_clients(job);
+        match upkeep::of_done(&self.facts, job) {
+            Some(duty) => self.keep_up(job, duty),
+            None => self.tell_clients(job),
+        }
         if news {
             notices::ended_to_all(&self.facts, &mut self.out, job);
         }
@@ -72,7 +76,7 @@ impl Core {
         }
     }
 
-    fn tell_clients(&mut self, job: JobId) {
+    pub(super) fn tell_clients(&mut self, job: JobId) {
         let progress = |job| self.coordination.progress(&self.facts, job);
         self.answers.news(&self.facts, &mut self.out, &progress, job);
     }

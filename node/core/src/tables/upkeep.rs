@@ -58,11 +58,16 @@ impl Upkeep {
         if is_abandoned || facts.ledger.is_forgotten(load) {
             return Some(Duty::Change(Change::Abort(load)));
         }
-        let log = facts.jobs.get(load).filter(|log| log.is_done())?;
-        match log.is_manifest_confirmed {
-            true => Some(Duty::Change(Change::Commit(load))),
-            false => log.manifest().cloned().map(Duty::Confirm),
-        }
+        of_done(facts, load)
+    }
+}
+
+/// What a load needs if it is done, and not committed.
+pub(crate) fn of_done(facts: &Facts, load: JobId) -> Option<Duty> {
+    let log = facts.jobs.get(load).filter(|_| facts.is_uncommitted(load))?;
+    match log.is_manifest_confirmed {
+        true => Some(Duty::Change(Change::Commit(load))),
+        false => log.manifest().cloned().map(Duty::Confirm),
     }
 }
 
