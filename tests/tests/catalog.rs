@@ -1,7 +1,5 @@
 //! The catalog on real processes.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::fs;
 
 use serde_json::Value;

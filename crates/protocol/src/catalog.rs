@@ -47,7 +47,8 @@ impl PartId {
 /// A request that any node answers from its own copy of the catalog, once the leader has confirmed that copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CatalogRequest {
-    /// Lists the tables that the caller may see. Answered by [`ClientResponse::Tables`](crate::client::ClientResponse::Tables).
+    /// Lists the tables that the caller may see.
+    /// Answered by [`ClientResponse::Tables`](crate::client::ClientResponse::Tables).
     Tables,
     /// Removes a load, unless it is committed.
     Abort(JobId),

@@ -206,15 +206,14 @@ impl Remote {
         }
         let was_there = state.exists() || self.unfinished(name).await?.is_some();
         match self.listed().await?.version {
-            Some(_) => {
-                _ = self
-                    .port
-                    .ask(ClientRequest::Catalog(CatalogRequest::Remove(state.head)))
-                    .await?
-            }
+            Some(_) => self.change(CatalogRequest::Remove(state.head)).await?,
             None => compat::drop_table(&*self.port, &state, listener).await?,
         }
         Ok(was_there)
+    }
+
+    async fn change(&self, request: CatalogRequest) -> Result<(), Error> {
+        self.port.ask(ClientRequest::Catalog(request)).await.map(drop)
     }
 
     /// Submits a job and uploads its files.

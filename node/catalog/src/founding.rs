@@ -29,7 +29,7 @@ const TURN: Duration = Duration::from_millis(700);
 /// How long an attempt waits for answers.
 const ATTEMPT: Duration = Duration::from_secs(5);
 /// Pause before members are asked again.
-const REPEAT: Duration = Duration::from_millis(300);
+const REPEAT: Duration = Duration::from_millis(100);
 
 struct Attempt {
     id: u64,

@@ -64,6 +64,8 @@ impl World {
     pub(crate) fn unrefilled(&self) -> Option<String> {
         let mut nodes = self.nodes.iter();
         let open = nodes.find(|node| node.process.as_ref().is_none_or(|of| of.core.doubts_a_log()));
-        open.map(|node| format!("{} doubts a log for ever", node.id))
+        let catalogs =
+            || Vec::from_iter(self.nodes.iter().map(|node| node.process.as_ref()?.core.catalog()));
+        open.map(|node| format!("{} doubts a log for ever; catalogs: {:?}", node.id, catalogs()))
     }
 }

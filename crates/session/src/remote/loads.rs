@@ -79,12 +79,7 @@ impl Remote {
                 return Ok(spec);
             }
             match version {
-                Some(_) => {
-                    _ = self
-                        .port
-                        .ask(ClientRequest::Catalog(CatalogRequest::Abort(begun.head)))
-                        .await?
-                }
+                Some(_) => self.change(CatalogRequest::Abort(begun.head)).await?,
                 None => requests::delete(&*self.port, begun.head, true).await?,
             }
         }

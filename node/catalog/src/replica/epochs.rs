@@ -68,7 +68,7 @@ impl Replica {
     /// disk, before it met its cluster.
     fn on_stranger(&mut self, view: &View, from: NodeId) {
         let is_blank = |group: &mut Group| {
-            group.log.seats().is_majority(|seat| seat == group.log.seat())
+            group.log.seats().is_majority(|seat| seat.among(&[self.me]).is_some())
                 && group.log.stored().into_last_state() == State::default()
         };
         match self.group.take_if(is_blank) {
@@ -81,6 +81,8 @@ impl Replica {
         let (joined, promised) =
             (self.group.as_ref().map(|group| group.epoch.ballot), self.identity.promised);
         match step {
+            // A founder on a new disk may take a few new nodes for the whole cluster. These expect more members.
+            Founding::Probe(_) if !view.may_found && !self.is_in_force() => {}
             Founding::Probe(id) => self
                 .outgoing
                 .push((from, Message::Founding(Founding::Probed(id, self.report(view))))),
@@ -132,7 +134,7 @@ impl Replica {
         tracing::info!(epoch = epoch.ballot.number, "joined the catalog");
         let lost = self.state().map(|own| own.lost_in(&snapshot.state)).unwrap_or_default();
         if !lost.is_empty() {
-            tracing::warn!(tables = ?lost, "the recovered catalog lacks loads that this node knew; `cortado recover` lists them");
+            tracing::warn!(tables = ?lost, "a recovery has lost loads; `cortado recover` lists them");
         }
         (self.identity.promised, self.owed, self.founder.verdict) = (epoch.ballot, None, None);
         let log = Log::open(self.seat(), StoredLog::of(snapshot));

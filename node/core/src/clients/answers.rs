@@ -213,9 +213,8 @@ impl Answers {
             // it.
             clients.wait_for_entry(JobEntry::MANIFEST, waiting);
         } else if facts.is_uncommitted(key.job) {
-            clients
-                .waiting
-                .extend(waiting.into_iter().map(|origin| (origin, facts.now + COMMIT_WAIT)));
+            let until = facts.now + COMMIT_WAIT;
+            clients.waiting.extend(waiting.into_iter().map(|origin| (origin, until)));
         } else {
             self.tell(facts, out, progress, key.job, waiting);
         }

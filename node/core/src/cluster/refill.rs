@@ -115,6 +115,11 @@ impl Refill {
         }
     }
 
+    /// Whether all members have answered both steps of this node's refill.
+    pub(crate) fn is_proved(&self, facts: &Facts) -> bool {
+        self.own.as_ref().is_some_and(|own| own.voided.is_some() && facts.are_all(&own.answered))
+    }
+
     /// Continues this node's refill. Returns whether the proof is complete.
     pub(crate) fn go_on(&mut self, facts: &Facts, out: &mut Outbox) -> bool {
         let Some(own) = self.own.as_mut().filter(|_| facts.has_protocol_24()) else { return false };

@@ -34,7 +34,10 @@ impl Core {
         if self.facts.catalog.went_backwards() {
             self.state_files.save(StateFile::Catalog, None);
         }
-        if !self.facts.peers.lost().contains(&self.facts.config.node) {
+        // A proof that only waits for the catalog asks nobody, and this peer ignores the catalog until it is asked.
+        if !self.facts.peers.lost().contains(&self.facts.config.node)
+            || self.refill.is_proved(&self.facts)
+        {
             self.on_own_loss();
         }
     }

@@ -58,7 +58,8 @@ impl Core {
         }
     }
 
-    /// A job has ended. Its clients are answered first, or its load is committed, and its place goes to the next job last.
+    /// A job has ended. Its clients are answered first, and its place goes to the next job last. The clients of a
+    /// load wait for its commit.
     fn job_ended(&mut self, job: JobId, mappers: BTreeSet<NodeId>, freed: bool, news: bool) {
         match upkeep::of_done(&self.facts, job) {
             Some(duty) => self.keep_up(job, duty),

@@ -135,7 +135,9 @@ fn main() -> ExitCode {
     let flags = Flags::parse();
     name_seeds_in_panics(flags.clone());
     if flags.trace {
-        let level = tracing_subscriber::EnvFilter::new("sim=trace,cortado_core=debug");
+        let level = tracing_subscriber::EnvFilter::new(
+            "sim=trace,cortado_catalog=debug,cortado_core=debug",
+        );
         let lines = tracing_subscriber::fmt().with_env_filter(level).without_time();
         lines.with_writer(std::io::stderr).init();
     }

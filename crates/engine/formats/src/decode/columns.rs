@@ -162,19 +162,13 @@ impl ColumnReader<'_> {
         spans: &[Span],
         texts: Texts<'_>,
         is_null: impl Fn(Span) -> bool,
-        mut on_problem: impl FnMut(usize, ValueProblem),
+        on_problem: impl FnMut(usize, ValueProblem),
     ) -> Column {
         let nullable = self.column.ty.nullable;
         let Some(scale) = self.column.ty.ty.scale() else {
             let read = |span| self.float::<POINT>(texts, span);
             return read_numbers(nullable, spans, is_null, read, on_problem).0;
         };
-        if self.column.is_guessed && self.files.is_sampled {
-            let widens =
-                |span: Span| guessed::widens(texts.get(span), POINT, scale) && !is_null(span);
-            let rows = (0..spans.len()).filter(|row| widens(spans[*row]));
-            rows.for_each(|row| on_problem(row, ValueProblem::Changed));
-        }
         let limit = 10u64.checked_pow(u32::from(self.column.digits));
         let (column, wide) = match limit {
             None => {
@@ -206,7 +200,14 @@ impl ColumnReader<'_> {
     #[inline(always)]
     fn fast<const POINT: u8>(&self, texts: Texts<'_>, span: Span, scale: u8) -> Result<i64, Other> {
         let short = texts.last_eight::<POINT>(span, scale == 0);
+        let widens = || {
+            self.column.is_guessed
+                && self.files.is_sampled
+                && guessed::widens(texts.get(span), POINT, scale)
+        };
         match short.and_then(|(eight, len)| parse_eight::<POINT>(eight, len, scale)) {
+            Some(value) if scale > 0 => Ok(value),
+            _ if widens() => Err(ValueProblem::Changed.into()),
             Some(value) => Ok(value),
             None if POINT == b'.' => match parse_decimal(texts.get(span), scale) {
                 Ok(_) if scale == 0 && self.files.doubts(texts.get(span)) => {
