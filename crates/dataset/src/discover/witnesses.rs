@@ -31,7 +31,8 @@ struct Shape {
 impl Witnesses {
     pub(super) fn add(&mut self, value: &[u8]) {
         let value = if value.len() > VALUE_BYTES { b"a long text" } else { value };
-        let key = Some(shape(value))
+        // Nearly every UUID would have a shape of its own.
+        let key = Some(shape(if is_uuid(value) { b"a UUID" } else { value }))
             .filter(|key| self.shapes.len() <= MOST_SHAPES || self.shapes.contains_key(key));
         let shape = self.shapes.entry(key.unwrap_or(0)).or_insert_with(|| {
             self.values.push(value.to_vec());
