@@ -181,7 +181,8 @@ fn a_caller_reads_only_its_own_files_and_tables() {
     for statement in ["SELECT * FROM t", "INSERT INTO t VALUES ('', 1)", "DROP TABLE t"] {
         eve.refused(statement, 400, "no table 't'");
     }
-    eve.refused("CREATE TABLE t (a int)", 409, "another client");
+    assert_eq!(eve.rows("CREATE TABLE t AS SELECT 7 AS a; FROM t"), json!([[7]]));
+    eve.rows("DROP TABLE t");
 
     let rita = Caller::new(&cluster, "rita", "reader");
     rita.refused("SELECT * FROM t", 403, "the role client");
