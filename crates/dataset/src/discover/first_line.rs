@@ -112,8 +112,18 @@ fn judge(table: &TableSchema, sample: &Sample) -> Option<Verdict> {
     without_header.files.header = Some(false);
     let (_, mut records) = sample.records(&without_header)?;
     let first = records.next()?;
-    let others = records.filter(|record| record.len() == first.len() && *record != first);
-    let others = Vec::from_iter(others.take(COMPARED_RECORDS));
+    let mut is_repeated = false;
+    let others = records
+        .inspect(|record| is_repeated |= *record == first)
+        .filter(|record| record.len() == first.len() && *record != first);
+    let mut others = Vec::from_iter(others.take(COMPARED_RECORDS));
+    // An amount that only repeats itself is no name.
+    if others.is_empty()
+        && is_repeated
+        && first.iter().any(|value| Looks::of(value) == Some(Looks::Amount))
+    {
+        others.push(first.clone());
+    }
     let of_field = |field: usize| {
         judge_field(field, &first[field], &Vec::from_iter(others.iter().map(|of| &*of[field])))
     };

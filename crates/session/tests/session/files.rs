@@ -239,3 +239,9 @@ fn the_sample_decides_no_separator() {
         );
     }
 }
+
+#[test]
+fn equal_rows_with_amounts_are_no_header() {
+    let bench = Bench::with(&[("a.csv", "ann,$4.50\nann,$4.50\n")]);
+    assert_eq!(bench.rows("FROM 'a.csv'").count, 2);
+}
