@@ -165,7 +165,7 @@ async fn run_with(
         Command::Jobs => job_commands::jobs(&cluster, output).await,
         Command::Status { job } => job_commands::status(&cluster, job, output).await,
         Command::Cancel { job } => job_commands::cancel(&cluster, job, output).await,
-        Command::Delete { job } => job_commands::delete(&cluster, job, output).await,
+        Command::Delete { job } => job_commands::delete(cluster, job, output).await,
         Command::Result { job, out, reports } => {
             let to = Destination::new(out, reports, output);
             job_commands::result(&cluster, job, &to, output).await

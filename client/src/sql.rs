@@ -21,7 +21,7 @@ use cortado_session::{Event, Listener, Observer, Progress, Script};
 pub(crate) use self::port::session_on;
 use crate::{Cluster, Error};
 
-/// Runs statements. Each load is a job with a receipt, and so is each query that names more than views.
+/// Runs statements. A transaction may span several calls, and is rolled back if the session is dropped.
 pub struct Session(cortado_session::Session, Warnings);
 
 #[derive(Default)]
@@ -66,9 +66,10 @@ impl Session {
     /// like [`Cluster::request`]. The statements before the failed one have run.
     pub async fn run(&mut self, text: &str) -> Result<Answer, Error> {
         self.1.all().clear();
-        let (script, mut answer) = (Script::parse(text)?, Answer::Unchanged);
+        let (script, mut answer) =
+            (Script::parse(text).inspect_err(|_| self.0.fail_transaction())?, Answer::Unchanged);
         for at in 0..script.statements().len() {
-            answer = self.0.execute(&script, at, &self.1).await?;
+            answer = answer.then(self.0.execute(&script, at, &self.1).await?);
         }
         Ok(answer)
     }

@@ -24,12 +24,12 @@ pub fn job_key(job: JobId) -> u64 {
 }
 
 /// Key of a slot of a job. The owners of [`META_SLOT`] are the owners of the job itself. Each other slot has the same
-/// key in all loads of stored tables, so that one task can read all of them.
+/// key in all parts of stored tables, so that one task can read all of them.
 #[must_use]
 pub fn slot_key(job: JobId, slot: Slot) -> u64 {
     match slot {
         META_SLOT => job_key(job),
-        _ if job.is_load() => key(b'l', JobId(0), u16::from(slot.0), 0),
+        _ if job.is_part() => key(b'l', JobId(0), u16::from(slot.0), 0),
         _ => key(b's', job, u16::from(slot.0), 0),
     }
 }

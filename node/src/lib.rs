@@ -4,11 +4,13 @@
 //! and files; the core decides. The binary `cortado-node` uses it.
 
 pub mod chaos;
+mod compactor;
 pub mod config;
 pub mod driver;
 pub mod http;
 pub mod network;
 pub mod reading;
+mod session;
 pub mod start;
 pub mod storage;
 pub mod supervision;

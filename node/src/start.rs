@@ -18,6 +18,7 @@ use cortado_transport::NodeTls;
 use tokio::sync::{mpsc, watch};
 
 use crate::chaos::Chaos;
+use crate::compactor;
 use crate::config::{Settings, TlsFiles};
 use crate::driver::{Driver, Ended, Inputs, Stop};
 use crate::http::{self, Certificate, Http, HttpConfig, Known};
@@ -224,6 +225,8 @@ pub async fn run(
         });
         tracing::info!(page = %http.page(), "answers over HTTP");
     }
+    let _compactor = compactor::start(settings.node, &clients.inside(), &settings.data)
+        .context("can't start the compactor")?;
     tracing::info!(node = %settings.node, cluster = %settings.cluster, generation, "started");
 
     let surroundings = Surroundings {

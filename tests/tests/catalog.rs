@@ -138,7 +138,14 @@ fn votes_follow_the_nodes_that_are_added_and_drained() {
 #[test]
 fn a_recovered_table_that_lacks_a_load_says_so_and_can_go_on_without_it() {
     let cluster = Cluster::up(3);
-    sql(&cluster, "CREATE TABLE t AS SELECT 7 AS n; INSERT INTO t VALUES (1)");
+    fs::write(cluster.path("one.csv"), "n\n1\n").unwrap();
+    sql(
+        &cluster,
+        &format!(
+            "CREATE TABLE t AS SELECT 7 AS n; INSERT INTO t FROM '{}'",
+            cluster.path("one.csv").display()
+        ),
+    );
     let load = cluster
         .json(&["jobs"])
         .as_array()
@@ -163,4 +170,74 @@ fn a_recovered_table_that_lacks_a_load_says_so_and_can_go_on_without_it() {
     cluster.cortado(&["sql", "SHOW TABLES"]).run().exits(0, &["'t' lacks a load"]);
     cluster.cortado(&["delete", &load]).run().ok();
     assert_eq!(sql(&cluster, "SELECT sum(n) FROM t"), "7");
+}
+
+#[test]
+fn concurrent_transfers_happen_once_although_the_leader_dies_and_each_is_sent_twice() {
+    let cluster = Cluster::up(3);
+    sql(
+        &cluster,
+        "CREATE TABLE a (id int PRIMARY KEY, cents int); INSERT INTO a VALUES (0, 1000), (1, 0), (2, 0)",
+    );
+    let leader = with_voters(&cluster, 3)["leader"].as_str().unwrap().to_owned();
+    for round in 1..=5 {
+        let running = [1, 2, 1, 2].map(|to| {
+            let transfer = format!(
+                "BEGIN; UPDATE a SET cents = cents - {round} WHERE id = 0; \
+                 UPDATE a SET cents = cents + {round} WHERE id = {to}; COMMIT"
+            );
+            cluster
+                .cortado(&["sql", &transfer, "--idempotency-key", &format!("{round}-{to}")])
+                .spawn()
+        });
+        if round == 3 {
+            cluster.kill(&leader);
+        }
+        assert_eq!(sql(&cluster, "SELECT sum(cents) FROM a"), "1000");
+        for transfer in running {
+            transfer.wait().ok();
+        }
+    }
+    assert_eq!(
+        cluster.cortado(&["sql", "FROM a"]).run().ok().stdout,
+        "id,cents\n0,970\n1,15\n2,15\n"
+    );
+}
+
+#[test]
+fn of_two_transactions_that_have_read_what_the_other_changes_one_fails() {
+    let cluster = Cluster::up(1);
+    sql(&cluster, "CREATE TABLE duty AS VALUES (1), (2)");
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let way = || cortado::Cluster::from_folder(&cluster.dir()).unwrap().into();
+        let mut sessions = [1, 2].map(|_| cortado::sql::Session::new(way(), Default::default()));
+        for (n, session) in (1..).zip(&mut sessions) {
+            session
+                .run(&format!(
+                    "BEGIN; SELECT count(*) FROM duty; DELETE FROM duty WHERE column1 = {n}"
+                ))
+                .await
+                .unwrap();
+        }
+        sessions[0].run("COMMIT").await.unwrap();
+        assert!(sessions[1].run("COMMIT").await.unwrap_err().to_string().contains("40001"));
+    });
+    assert_eq!(sql(&cluster, "SELECT count(*), sum(column1) FROM duty"), "1,2");
+}
+
+#[test]
+fn the_rows_of_a_load_can_be_deleted_after_they_were_updated_and_merged() {
+    let cluster = Cluster::up(1);
+    fs::write(cluster.path("two.csv"), "n\n1\n2\n").unwrap();
+    sql(
+        &cluster,
+        &format!(
+            "CREATE TABLE t AS SELECT 7 AS n; INSERT INTO t FROM '{}'",
+            cluster.path("two.csv").display()
+        ),
+    );
+    let load = cluster.json(&["jobs"])[0]["job"].take();
+    sql(&cluster, "UPDATE t SET n = 5 WHERE n = 1; INSERT INTO t VALUES (10); VACUUM t");
+    cluster.cortado(&["delete", load.as_str().unwrap()]).run().ok();
+    assert_eq!(sql(&cluster, "SELECT sum(n) FROM t"), "17");
 }

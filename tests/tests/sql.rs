@@ -26,7 +26,7 @@ fn mistakes_show_before_anything_runs() {
     let data = sales();
     for (statements, options, told) in [
         ("SELECT 1;\nSELECT (1", &[][..], "line 2"),
-        ("UPDATE t SET a = 1", &[], "UPDATE is not supported"),
+        ("MERGE INTO t", &[], "MERGE is not supported"),
         ("-- nothing here", &[], "there is no statement"),
         ("report.sql", &[], "cortado sql -f report.sql"),
         ("SHOW STREAMS", &[], "streams and their views need a cluster"),
@@ -51,7 +51,7 @@ fn a_query_needs_no_cluster() {
 
 #[test]
 fn one_inserted_row_is_reported_as_one_row() {
-    let statements = "CREATE TABLE t AS SELECT 1 AS a; INSERT INTO t VALUES (2)";
+    let statements = "CREATE TABLE t AS SELECT 1 AS a; FROM t; INSERT INTO t VALUES (2)";
     let told =
         sql(&sales(), statements).run().exits(0, &["complete: 1 row,", "inserted 1 row "]).stderr;
     assert!(!told.contains(" rows"), "{told}");

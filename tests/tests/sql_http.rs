@@ -185,7 +185,7 @@ fn a_caller_reads_only_its_own_files_and_tables() {
     eve.rows("DROP TABLE t");
 
     let rita = Caller::new(&cluster, "rita", "reader");
-    rita.refused("SELECT * FROM t", 403, "the role client");
+    assert_eq!(rita.rows("SELECT count(*) FROM t"), json!([[3]]));
     rita.refused("DROP TABLE t", 403, "the role client");
     assert_eq!(rita.rows("SHOW TABLES")[0][1], "alice");
     let status = |headers: &[_], sql: &str| {

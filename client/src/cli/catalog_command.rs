@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use cortado_protocol::NodeId;
 use cortado_protocol::catalog::{CatalogRequest, CatalogStatus};
 use cortado_protocol::client::{ClientRequest, ClientResponse, MemberState};
 use cortado_protocol::job::ListedJob;
+use cortado_protocol::{JobId, NodeId};
 use serde_json::json;
 
 use super::output::{Output, table, warn};
@@ -14,8 +14,9 @@ use crate::{Cluster, Error, job};
 
 pub(super) const RISK: &str = "The catalog goes on from the nodes that answer. Changes of tables that only the other \
                                nodes know are lost, also if those nodes return. They must not be running.";
-const LOSS: &str = "the last changes of tables may be missing: a table may be absent or lack loads, and a dropped \
-                    one may be listed again. Compare SHOW TABLES with your sources";
+const LOSS: &str = "the last changes of tables may be missing: a table may be absent or lack changes, and a dropped \
+                    one may be listed again. Compare SHOW TABLES with your sources. The nodes keep the \
+    parts of lost changes until an admin runs VACUUM without a name";
 
 pub(super) fn line(status: Option<&CatalogStatus>) -> String {
     let Some(CatalogStatus { version, leader, voters, lag, problem, .. }) = status else {
@@ -38,16 +39,9 @@ pub(super) async fn recover(cluster: &Cluster, output: Output) -> Result<(), Err
     cluster.request(&ClientRequest::Catalog(CatalogRequest::Recover)).await?;
     // A load is in the catalog before it is a job. In this order, a new one is never taken for unlisted.
     let mut unlisted = job::list::<ListedJob>(cluster).await?;
-    let tables = match cluster.request(&ClientRequest::Catalog(CatalogRequest::Tables)).await?.0 {
-        ClientResponse::Tables(Some(all)) => all.tables,
-        other => return Err(unexpected(&other)),
-    };
+    let listed = listed_loads(cluster).await?;
     let (view, _, after) = cluster.overview().await?;
     let is_recovered = after.as_ref().is_none_or(|after| after.epoch != before.epoch);
-    let listed = BTreeSet::from_iter(
-        tables.iter().flat_map(|of| of.loads.iter().chain(&of.pending).chain([&of.head])),
-    );
-
     unlisted.retain(|of| of.job.is_load() && !listed.contains(&of.job));
     if is_recovered {
         warn(LOSS);
@@ -76,4 +70,24 @@ pub(super) async fn recover(cluster: &Cluster, output: Output) -> Result<(), Err
         text += &table(&["JOB", "TABLE", "OWNER"], &[], rows.collect());
     }
     output.show(&json!({ "recovered": is_recovered, "unlisted": loads }), |_| text.clone())
+}
+
+/// The loads and the parts of all tables.
+async fn listed_loads(cluster: &Cluster) -> Result<BTreeSet<JobId>, Error> {
+    let (mut listed, mut wanted) = (BTreeSet::new(), Vec::new());
+    loop {
+        let objects =
+            match cluster.request(&ClientRequest::Catalog(CatalogRequest::List(wanted))).await?.0 {
+                ClientResponse::Objects(Some(all)) => all.objects,
+                other => return Err(unexpected(&other)),
+            };
+        for (id, content) in objects.iter().filter_map(|of| Some((of.id, of.content.as_ref()?))) {
+            listed.extend(content.parts.iter().map(|part| part.id).chain([id]));
+            listed.extend(content.loads.iter().chain(&content.other_loads));
+        }
+        match objects.iter().find(|of| !listed.contains(&of.id)) {
+            Some(next) => wanted = vec![next.id],
+            None => return Ok(listed),
+        }
+    }
 }

@@ -20,7 +20,7 @@ pub(super) fn is_wanted(global: &GlobalArguments) -> bool {
 /// Asks if a command ends or deletes a stream with views, or gives up the last copy of some data.
 pub(super) async fn command(cluster: &Cluster, command: &Command) -> Result<(), Error> {
     let id = match command {
-        Command::Cancel { job } | Command::Delete { job } if !job.is_load() => *job,
+        Command::Cancel { job } | Command::Delete { job } if !job.writes_table() => *job,
         Command::Events(EventsCommand::Stop { stream, .. }) => {
             stream::find(cluster, &stream.stream).await?
         }

@@ -16,6 +16,7 @@ use super::job_text;
 use super::output::{Output, receipt_line, table, warn};
 use super::results::finish;
 use crate::cluster::unexpected;
+use crate::sql::session_on;
 use crate::{Cluster, Error, job, verify};
 
 pub(super) async fn jobs(cluster: &Cluster, output: Output) -> Result<(), Error> {
@@ -68,13 +69,9 @@ pub(super) async fn cancel(cluster: &Cluster, id: JobId, output: Output) -> Resu
         .show(&cortado_report::Job::from(&status), |_| format!("job {id}: {}", status.state.name()))
 }
 
-pub(super) async fn delete(cluster: &Cluster, id: JobId, output: Output) -> Result<(), Error> {
-    match cluster.request(&ClientRequest::Delete(id)).await? {
-        (ClientResponse::Accepted, _) => {
-            output.show(&json!({ "job": id, "deleted": true }), |_| format!("job {id}: deleted"))
-        }
-        (other, _) => Err(unexpected(&other)),
-    }
+pub(super) async fn delete(cluster: Arc<Cluster>, id: JobId, output: Output) -> Result<(), Error> {
+    session_on(cluster, Default::default()).delete_job(id).await?;
+    output.show(&json!({ "job": id, "deleted": true }), |_| format!("job {id}: deleted"))
 }
 
 pub(super) async fn result(

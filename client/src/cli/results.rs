@@ -43,8 +43,11 @@ pub(super) async fn finish(
     let mut heads = Heads::new(&mut formulas);
     let receipt = result::fetch(cluster, status.job, &finished, &mut heads).await?;
     // The result of a load describes its table, and has no rows.
-    let heads =
-        to.shown().filter(|_| !status.job.is_load()).map(|count| heads.rows(count)).transpose()?;
+    let heads = to
+        .shown()
+        .filter(|_| !status.job.writes_table())
+        .map(|count| heads.rows(count))
+        .transpose()?;
     let formulas = formulas.found();
     let receipt = verify::parse_receipt(&receipt)?;
     let mut files = finished.files.clone();

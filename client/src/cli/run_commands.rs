@@ -287,6 +287,11 @@ pub(super) async fn resume(
                 .to_owned(),
         ));
     }
+    if job.writes_table() && !job.is_load() {
+        return Err(Error::BadInput(format!(
+            "only the statement of job {job} can commit its rows; run that statement again"
+        )));
+    }
     let again = || format!("resume {job}");
     let resumed = detachable(job, &rest, again, async {
         let (spec, _) = job::open(&cluster, job, &rest.data).await?;

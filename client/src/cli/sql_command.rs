@@ -9,7 +9,7 @@ use std::io::{self, IsTerminal};
 use std::path::Path;
 use std::sync::Arc;
 
-use cortado_engine::sql::Statement;
+use cortado_engine::sql::{SqlState, Statement};
 use cortado_protocol::job::JobState;
 use cortado_session::{Options, Script, Session};
 use serde_json::json;
@@ -31,7 +31,8 @@ pub(super) async fn run(
     asks: bool,
 ) -> Result<(), Error> {
     let printer = Printer::new(&arguments, output)?;
-    let SqlArguments { statements, file, data, types, read, detach, .. } = arguments;
+    let SqlArguments { statements, file, data, types, read, detach, idempotency_key, .. } =
+        arguments;
     if !data.is_dir() {
         let message =
             format!("--data {}: expected the folder that holds the files", data.display());
@@ -51,6 +52,11 @@ pub(super) async fn run(
     printer.check(script.as_ref())?;
     if let Some(script) = &script {
         check(script, detach)?;
+        script.check_closed().inspect_err(|error| tell_code(error, output))?;
+    } else if idempotency_key.is_some() {
+        return Err(Error::BadInput(
+            "--idempotency-key is for one script, not for the prompt".to_owned(),
+        ));
     }
     let options = Options {
         data: data.clone(),
@@ -67,7 +73,8 @@ pub(super) async fn run(
             Session::in_process(options)
         }
     };
-    let session = if script.is_none() { session.open_ended() } else { session };
+    let session =
+        if script.is_none() { session.open_ended() } else { session.idempotent(idempotency_key) };
     let signals = Signals::catch()?;
     let mut command =
         Command { session, printer, output, signals, is_local, asks, must_end: false };
@@ -79,13 +86,11 @@ pub(super) async fn run(
 
 /// Checks that a script has statements, and that `--detach` can leave its job to the cluster.
 fn check(script: &Script, detach: bool) -> Result<(), Error> {
-    use Statement::{Copy, CreateTable, Insert, InsertByName, Query};
+    use Statement::{Copy, CreateTable, Insert, Query};
     let refused = |message: &str| Err(Error::BadInput(message.to_owned()));
     match script.statements() {
         [] => refused("there is no statement; try: cortado sql \"SELECT * FROM 'sales.csv'\""),
-        [Query(_) | Copy { .. } | CreateTable { .. } | Insert { .. } | InsertByName { .. }] => {
-            Ok(())
-        }
+        [Query(_) | Copy { .. } | CreateTable(_) | Insert(_)] => Ok(()),
         _ if detach => refused("--detach is for one query, one CREATE TABLE or one INSERT"),
         _ => Ok(()),
     }
@@ -163,19 +168,22 @@ impl Command {
     async fn cancel(&mut self, interruption: Interruption) -> Error {
         self.must_end = interruption == Interruption::System;
         let cancelled = tokio::select! {
-            cancelled = self.session.cancel() => cancelled.ok(),
+            cancelled = self.session.cancel() => Some(cancelled),
             interruption = self.signals.next() => {
                 self.must_end |= interruption == Interruption::System;
                 None
             }
         };
         interrupted(&match cancelled {
-            Some(None) => "no job is left".to_owned(),
-            Some(Some(status)) if status.state == JobState::Cancelled => {
+            Some(Ok(None)) => "no job is left".to_owned(),
+            Some(Ok(Some(status))) if status.state == JobState::Cancelled => {
                 format!("job {} is cancelled", status.job)
             }
-            Some(Some(status)) => format!("job {} had ended: {}", status.job, status.state.name()),
-            None => "the job may still run; see `cortado jobs` and `cortado cancel`".to_owned(),
+            Some(Ok(Some(status))) => {
+                format!("job {} had ended: {}", status.job, status.state.name())
+            }
+            Some(Err(error)) if error.code() == SqlState::OUTCOME_UNKNOWN => error.to_string(),
+            _ => "the job may still run; see `cortado jobs` and `cortado cancel`".to_owned(),
         })
     }
 
@@ -187,11 +195,19 @@ impl Command {
         loop {
             let text = match prompt.read(&mut self.signals).await? {
                 Input::Statements(text) => text,
-                Input::End => return Ok(()),
+                Input::End => {
+                    if self.session.is_in_transaction() {
+                        output::warn("the transaction has had no COMMIT, and is rolled back");
+                    }
+                    return Ok(());
+                }
             };
             let ran = match Script::parse(&text) {
                 Ok(script) => self.run(&script).await,
-                Err(error) => Err(error.into()),
+                Err(error) => {
+                    self.session.fail_transaction();
+                    Err(error.into())
+                }
             };
             let names = match ran {
                 Err(error) if self.must_end || matches!(error, Error::BrokenPipe) => {

@@ -93,6 +93,7 @@ impl Listener for SqlProgress {
                 self.bar
                     .say(&format!("stream {stream} as of cut {cut} ({} {unit})", grouped(batches)));
             }
+            Event::Again => {}
             Event::Done { job, receipt } => self.done(job, receipt),
             Event::Left { job, data } => {
                 self.bar.finish();

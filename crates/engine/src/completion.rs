@@ -1,12 +1,13 @@
 //! What only the summaries of all batches can tell about a job of SQL: whether a row fails it, and what it has loaded.
 
 use cortado_exec::error::FinalError;
-use cortado_exec::report::ReportFile;
+use cortado_exec::report::{Report, ReportFile};
 use cortado_logical::{Load, Loaded, Misfit, StoredTable};
 use cortado_protocol::job::JobSpec;
 use cortado_sql::TABLE_FILE;
 use cortado_sql::binder::Findings;
 
+use crate::blocks::{Written, widen};
 use crate::stages::Merged;
 use crate::summary::SummaryFold;
 
@@ -18,6 +19,10 @@ impl SummaryFold {
     pub fn complete(&self, spec: &JobSpec, merged: &mut Merged) -> Result<(), FinalError> {
         if let Some(failure) = self.plan.is_sql().then(|| self.failure(spec)).flatten() {
             return Err(FinalError::Query(failure));
+        }
+        if let Some(write) = self.plan.write() {
+            let written = Written::of(write, &self.plan.compiled().found, &merged.packed);
+            merged.reports.push(description(&written, written.rows.rows)?);
         }
         let (Some(target), [report], [kept]) =
             (&self.plan.compiled().target, &mut merged.reports[..], &merged.scanned[..])
@@ -36,11 +41,7 @@ impl SummaryFold {
                 Some(check) => misfits.extend(checks.get(check).filter(|_| most > 0)),
             }
         }
-        for (place, misfit) in misfits.iter().copied() {
-            if let Misfit::Widened(ty) = misfit {
-                columns[place].ty = ty;
-            }
-        }
+        widen(&mut columns, &misfits);
         let (batches, rows, hash) = (kept.sections, kept.entries, kept.hash.cast_signed());
         let loads = vec![Load {
             job: spec.job,
@@ -49,11 +50,21 @@ impl SummaryFold {
             rows,
             bytes: self.total(0).bytes,
             hash,
+            fit: None,
         }];
-        let table = StoredTable { name: target.clone(), owner: spec.owner.clone(), columns, loads };
-        let bytes = serde_json::to_vec(&Loaded { table, misfits })
-            .map_err(|error| FinalError::Spec(error.to_string()))?;
-        *report = ReportFile { name: TABLE_FILE.to_owned(), bytes: bytes.into(), rows }.into();
+        let table = StoredTable {
+            name: target.clone(),
+            owner: spec.owner.clone(),
+            columns,
+            loads,
+            ..StoredTable::default()
+        };
+        *report = description(&Loaded { table, misfits }, rows)?;
         Ok(())
     }
+}
+
+fn description(stored: &impl serde::Serialize, rows: u64) -> Result<Report, FinalError> {
+    let bytes = serde_json::to_vec(stored).map_err(|error| FinalError::Spec(error.to_string()))?;
+    Ok(ReportFile { name: TABLE_FILE.to_owned(), bytes: bytes.into(), rows }.into())
 }

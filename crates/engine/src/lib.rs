@@ -9,6 +9,7 @@
 //! Invariant: the result depends on the input and the [`Plan`] only. Batches may be cut anywhere
 //! between records, mapped on any node and folded in any order, over any number of slots.
 
+pub mod blocks;
 mod completion;
 pub mod csv;
 mod delta;
@@ -53,7 +54,7 @@ pub use self::receipt::{
     CutReceipt, Durability, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt, ResultReceipt,
     TableReceipt, thousands,
 };
-pub use self::recompute::{LocalTables, Outcome, Recompute};
+pub use self::recompute::{Outcome, Recompute};
 pub use self::result_chunks::ResultChunks;
 pub use self::summary::SummaryFold;
 

@@ -47,7 +47,11 @@ impl SummaryFold {
             tables.push(table_receipt(&schemas[at].name, files, declared, summary));
         }
         let (missing, twice) = self.compare(folded)?;
-        tables.extend(self.plan.stored().iter().map(stored_receipt));
+        let stored = self.plan.stored();
+        let is_mask = |table: &StoredTable| {
+            !table.loads.is_empty() && stored.iter().any(|of| of.masks == table.loads)
+        };
+        tables.extend(stored.iter().filter(|table| !is_mask(table)).map(stored_receipt));
         let queries = self.plan.compiled().results.iter().flat_map(|result| {
             let of = |at: &usize| {
                 self.query_receipt(&result.name, *at, self.plan.pipelines()[*at].table)
@@ -142,7 +146,9 @@ fn table_receipt(name: &str, files: u64, batches: u64, summary: &TableSummary) -
 
 /// The merge has checked that each scan has read exactly these loads.
 fn stored_receipt(table: &StoredTable) -> TableReceipt {
-    let sum = |of: fn(&Load) -> u64| table.loads.iter().map(of).fold(0, u64::wrapping_add);
+    let sum = |of: fn(&Load) -> u64| {
+        table.loads.iter().chain(&table.masks).map(of).fold(0, u64::wrapping_add)
+    };
     TableReceipt {
         name: table.name.clone(),
         files: table.loads.len() as u64,

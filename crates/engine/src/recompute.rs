@@ -11,9 +11,10 @@ use cortado_exec::report::{Report, ReportFile};
 use cortado_exec::spill::{Block, Scratch, Space, Spool};
 use cortado_formats::schema::Layout;
 use cortado_protocol::job::{BatchHeader, JobSpec};
-use cortado_protocol::{JobId, META_SLOT, Slot, client_key};
+use cortado_protocol::{META_SLOT, Slot, client_key};
 use cortado_types::Field;
 
+use crate::blocks::{Blocks, in_memory};
 use crate::map::{Mapped, map_batch};
 use crate::plan::Plan;
 use crate::receipt::Durability;
@@ -21,29 +22,13 @@ use crate::stages::{Batches, Held, Source, Stages, compute_watched};
 use crate::summary::SummaryFold;
 use crate::view::page;
 
-/// The batches of the stored tables of one process. Cloning is cheap.
-#[derive(Clone, Debug, Default)]
-pub struct LocalTables(BTreeMap<JobId, Arc<[Bytes]>>);
-
-impl LocalTables {
-    /// Keeps [`Outcome::loaded`] of a load.
-    pub fn insert(&mut self, job: JobId, loaded: Vec<Bytes>) {
-        self.0.insert(job, loaded.into());
-    }
-
-    /// Forgets a load.
-    pub fn remove(&mut self, job: JobId) {
-        self.0.remove(&job);
-    }
-}
-
 /// What a job has made.
 #[derive(Debug)]
 pub struct Outcome {
     /// The result files, the receipt last.
     pub reports: Vec<Report>,
-    /// The batches of a load.
-    pub loaded: Vec<Bytes>,
+    /// The blocks of a load, or of a job that writes.
+    pub blocks: Blocks,
     /// The rows that each stage has sent.
     pub rows_by_stage: Vec<u64>,
 }
@@ -59,7 +44,7 @@ pub struct Recompute {
     /// By the name of their view.
     pages: BTreeMap<String, Vec<Block>>,
     bytes: usize,
-    stored: LocalTables,
+    stored: Blocks,
     within: Option<(usize, Arc<dyn Scratch + Send + Sync>, Spool)>,
 }
 
@@ -92,7 +77,7 @@ impl Recompute {
             batches: vec![Vec::new(); spec.tables.len()],
             pages: BTreeMap::new(),
             bytes: 0,
-            stored: LocalTables::default(),
+            stored: Blocks::default(),
             within: None,
         })
     }
@@ -105,8 +90,8 @@ impl Recompute {
 
     /// The same job with the batches of its stored tables.
     #[must_use]
-    pub fn reading(self, stored: &LocalTables) -> Self {
-        Self { stored: stored.clone(), ..self }
+    pub fn reading(self, stored: Blocks) -> Self {
+        Self { stored, ..self }
     }
 
     /// Adds a batch.
@@ -193,12 +178,11 @@ impl Recompute {
             &merged.scanned,
         )?;
         merged.reports.push(receipt.to_file().into());
-        let loaded = self.batches.iter().flatten().filter(|_| self.plan.target().is_some());
-        Ok(Outcome {
-            reports: merged.reports,
-            loaded: loaded.map(Block::read).collect::<Result<_, _>>()?,
-            rows_by_stage,
-        })
+        let mut blocks = self.plan.written_blocks(merged.packed);
+        if self.plan.target().is_some() {
+            blocks.insert(self.spec.job, (0..).zip(self.batches.concat()).collect());
+        }
+        Ok(Outcome { reports: merged.reports, blocks, rows_by_stage })
     }
 
     /// The result files of [`Recompute::run`], in memory.
@@ -221,9 +205,10 @@ impl Batches for Recompute {
                 self.batches[table].iter().try_for_each(|batch| visit(Held::Whole(batch.read()?)))
             }
             Source::Load { load, .. } => {
-                let mut batches =
-                    self.stored.0.get(&load.job).into_iter().flat_map(|batches| batches.iter());
-                batches.try_for_each(|batch| visit(Held::Whole(batch.clone())))
+                let mut blocks = self.stored.get(&load.job).into_iter().flatten();
+                blocks.try_for_each(|(number, block)| {
+                    visit(Held::Parts(*number, &in_memory(&block.read()?)))
+                })
             }
             Source::Stream(_) | Source::View(_) => Ok(()),
         }

@@ -10,13 +10,15 @@ pub use cortado_expr::Declared;
 pub use cortado_expr::suggestion::nearest;
 pub use cortado_formats::schema::FileTable;
 pub use cortado_logical::{
-    Load, Loaded, Misfit, StoredColumn, StoredTable, StreamCut, StreamTable, ViewTable,
+    Constraints, Duplicates, HIDDEN, LOAD_COLUMN, Load, Loaded, Misfit, ROW_COLUMN, StoredColumn,
+    StoredTable, StreamCut, StreamTable, ViewTable, key_of,
 };
 
 pub use cortado_sql::{
-    Catalog, NewStream, NewView, Parameter, Place, Query, RESULT_FILE, Setting, SqlError,
-    Statement, StreamChange, StreamColumn, TABLE_FILE, Target, Unprepared, Work, function_names,
-    parse,
+    Assignment, Catalog, Change, Insert, NamedQuery, NewStream, NewTable, NewView, OnConflict,
+    Origin, Parameter, Place, Query, RESULT_FILE, Setting, SqlError, Statement, StreamChange,
+    StreamColumn, TABLE_FILE, TableChange, Target, Unprepared, Work, Write, bytes_beside_rows,
+    function_names, parse, quoted,
 };
 pub use cortado_types::{Language, SqlState};
 

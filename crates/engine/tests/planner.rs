@@ -13,12 +13,14 @@ fn plan(query: &str) -> Result<Plan, String> {
         let parents = catalog.stored.get(parent).map_or(10, StoredTable::rows);
         let column = |(of, most): (&str, u64)| StoredColumn {
             declared: None,
+            constraints: Default::default(),
             name: format!("{name}_{of}"),
             ty: Type::Int,
             range: Some((1, most as i64)),
         };
         let columns = [("id", rows), ("n", 100), (parent, parents)].map(column).to_vec();
         let loads = vec![Load {
+            fit: None,
             job: JobId(rows.into()),
             slots: 1,
             batches: 1,
@@ -28,7 +30,7 @@ fn plan(query: &str) -> Result<Plan, String> {
         }];
         catalog.stored.insert(
             name.to_owned(),
-            StoredTable { name: name.to_owned(), owner: String::new(), columns, loads },
+            StoredTable { name: name.to_owned(), columns, loads, ..StoredTable::default() },
         );
     }
     let columns = ["a", "b", "c"].map(|name| (name.to_owned(), "int?".into())).to_vec();

@@ -11,10 +11,11 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::access::{AccessRequest, Token};
-use crate::catalog::{CatalogRequest, Tables};
+use crate::catalog::{CatalogRequest, Objects, Verdict};
 use crate::chaos;
 use crate::event::Event;
 use crate::job::{JobSpec, JobStatus, ListedJob};
+use crate::part::BlockRequest;
 use crate::stream::{StreamRequest, StreamResponse};
 use crate::version::Protocols;
 use crate::{Coverage, JobId, NodeId, Rules, Slot, frame};
@@ -135,6 +136,8 @@ pub enum ClientRequest {
     Profile(JobId),
     /// Reads or changes the catalog. Answered by [`ClientResponse::Accepted`], unless the request says otherwise.
     Catalog(CatalogRequest),
+    /// Stores or reads blocks of tables.
+    Blocks(BlockRequest),
 }
 
 impl ClientRequest {
@@ -171,7 +174,7 @@ impl ClientRequest {
                 | StreamRequest::Resume
                 | StreamRequest::View(_),
             ) => 23,
-            Self::Catalog(_) => 24,
+            Self::Catalog(_) | Self::Blocks(_) => 24,
             _ => 22,
         }
     }
@@ -202,6 +205,7 @@ impl ClientRequest {
             | Self::Chaos(_)
             | Self::Forget(_)
             | Self::Catalog(_)
+            | Self::Blocks(_)
             | Self::Access(_)
             | Self::Drain(_) => None,
         }
@@ -250,8 +254,10 @@ pub enum ClientResponse {
     /// To [`ClientRequest::Profile`]: the stages in their order. Empty if the job's coordinator has not computed
     /// them, or does not remember them.
     Profile(Vec<StageProfile>),
-    /// To [`CatalogRequest::Tables`]; `None` while [`ClientRequest::Loads`] lists the tables.
-    Tables(Option<Tables>),
+    /// To [`CatalogRequest::List`]; `None` while [`ClientRequest::Loads`] lists the tables.
+    Objects(Option<Objects>),
+    /// To [`CatalogRequest::Commit`].
+    Verdict(Verdict),
 }
 
 /// What one stage of a job has done.

@@ -36,6 +36,7 @@ mod id;
 pub mod job;
 pub mod limits;
 pub mod listing;
+pub mod part;
 pub mod peer;
 mod record;
 pub mod refill;

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::catalog::CatalogRequest;
 use crate::client::{ClientError, ClientRequest, ErrorKind};
+use crate::part::BlockRequest;
 use crate::stream::StreamRequest;
 use crate::view::ViewRequest;
 
@@ -131,9 +132,11 @@ impl ClientRequest {
                 Right::Change
             }
             Self::Drain(_) | Self::Forget(_) | Self::Chaos(_) | Self::Access(_) => Right::Operate,
-            Self::Catalog(CatalogRequest::Tables) => Right::Any,
-            Self::Catalog(CatalogRequest::Abort(_) | CatalogRequest::Remove(_)) => Right::Change,
-            Self::Catalog(CatalogRequest::Recover) => Right::Operate,
+            Self::Catalog(CatalogRequest::List(_) | CatalogRequest::Hold(_)) => Right::Any,
+            Self::Catalog(CatalogRequest::Abort(_) | CatalogRequest::Commit(_)) => Right::Change,
+            Self::Catalog(CatalogRequest::Recover | CatalogRequest::FreeUnlisted) => Right::Operate,
+            Self::Blocks(BlockRequest::Put { .. }) => Right::Change,
+            Self::Blocks(BlockRequest::Read(_)) => Right::Look,
             Self::Stream(_, request) => match request {
                 StreamRequest::Status
                 | StreamRequest::Schemas

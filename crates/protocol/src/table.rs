@@ -25,8 +25,8 @@ use crate::{JobId, content_hash};
 const FIXED: u128 = 0xffff_ffff_0000_f000 << 64;
 /// Their values. The version is 8, which RFC 9562 leaves to applications.
 const MARK: u128 = 0xffff_ffff_0000_8000 << 64;
-/// The bit in which the id of a part differs from a [`LoadId`].
-pub(crate) const RELEASED: u128 = 1 << 96;
+/// The bit in which the id of a later load differs from a [`LoadId`].
+const RELEASED: u128 = 1 << 96;
 /// Bits of [`LoadId::table`].
 const TABLE_BITS: u32 = 44;
 

@@ -4,18 +4,21 @@ use std::path::Path;
 
 use cortado_engine::Type;
 use cortado_protocol::JobId;
+use serde::{Deserialize, Serialize};
 
 use crate::Error;
 use crate::kind::Kind;
 use crate::rows::Rows;
 
-/// The outcome of a statement.
-#[derive(Debug)]
+/// The outcome of a statement. Only those without rows can be serialized.
+#[derive(Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Answer {
     /// The rows of a query, of `DESCRIBE` or of `SHOW`.
+    #[serde(skip)]
     Rows(Rows),
     /// The rows of `COPY`, which the caller writes.
+    #[serde(skip)]
     Copy {
         /// The rows.
         rows: Rows,
@@ -23,6 +26,7 @@ pub enum Answer {
         to: String,
     },
     /// The stages of `EXPLAIN`, in the order of their numbers.
+    #[serde(skip)]
     Plan(Vec<Stage>),
     /// `CREATE TABLE` has made a table.
     Created {
@@ -58,6 +62,41 @@ pub enum Answer {
     Unchanged,
     /// Everything is uploaded, and this job goes on in the cluster.
     Detached(JobId),
+    /// `UPDATE` has changed rows.
+    Updated {
+        /// The table's name.
+        table: String,
+        /// Their number.
+        rows: u64,
+    },
+    /// `DELETE` or `TRUNCATE` has removed rows.
+    Deleted {
+        /// The table's name, or several names.
+        table: String,
+        /// Their number.
+        rows: u64,
+    },
+    /// `ALTER TABLE` has changed the table that has this name now.
+    AlteredTable(String),
+    /// `VACUUM` has written its tables again.
+    Vacuumed,
+    /// A transaction has begun.
+    Began,
+    /// A transaction has taken effect.
+    Committed,
+    /// A transaction has ended without an effect.
+    RolledBack,
+}
+
+impl Answer {
+    /// The answer of a script, given that of its next statement. The end of a transaction hides no rows.
+    #[must_use]
+    pub fn then(self, next: Self) -> Self {
+        match (&self, next) {
+            (Self::Rows(_), Self::Committed | Self::RolledBack) => self,
+            (_, next) => next,
+        }
+    }
 }
 
 /// A stage of a query.

@@ -1,114 +1,137 @@
-//! Where a session's jobs run and its tables are kept.
+//! Where a session's jobs run and its tables are kept, and the transaction in which it sees them.
+
+mod committing;
+mod names;
 
 use std::sync::Arc;
 
-use cortado_engine::sql::StoredTable;
+use cortado_engine::blocks::Blocks;
+use cortado_engine::sql::{NamedQuery, SqlState};
+use cortado_protocol::catalog::{Object, Objects, Stripes};
+use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::{JobId, Rules};
 
+use crate::error::Error;
+use crate::files::Options;
 use crate::job::{Done, Job, Purpose};
-use crate::kind::Kind;
 use crate::listener::{Event, Listener};
-use crate::local::Local;
 use crate::port::Port;
 use crate::remote::Remote;
-use crate::views::directory::{Directory, NamedView};
-use crate::{Error, rejects};
+use crate::tables::{Table, Transaction, definition_of};
+use crate::views::directory::Directory;
+use crate::{local, rejects, terms};
 
-pub(crate) enum Backend {
-    Local(Local),
-    Remote(Remote),
+#[derive(Default)]
+pub(crate) struct Backend {
+    remote: Option<Remote>,
+    /// The objects of a session without a cluster.
+    kept: Vec<Object>,
+    /// The blocks that no cluster has.
+    blocks: Blocks,
+    /// It begins when a statement first needs a name.
+    transaction: Option<Transaction>,
 }
 
 impl Backend {
-    /// The names of the stored tables, in order.
-    pub(crate) async fn table_names(&mut self) -> Result<Vec<String>, Error> {
-        match self {
-            Self::Local(local) => Ok(local.tables.keys().cloned().collect()),
-            Self::Remote(remote) => remote.table_names().await,
-        }
+    pub(crate) fn on(remote: Remote) -> Self {
+        Self { remote: Some(remote), ..Self::default() }
     }
 
-    /// The names of all tables, streams and views.
-    pub(crate) async fn names(&mut self) -> Result<Vec<String>, Error> {
-        let mut names = self.table_names().await?;
-        if let Self::Remote(remote) = self {
-            let directory = remote.directory().await?;
-            names.extend(directory.streams().into_iter().map(|stream| stream.name));
-            names.extend(directory.views().await?.iter().map(NamedView::name));
-        }
-        Ok(names)
-    }
-
-    /// What has a name.
-    pub(crate) async fn kind_of(&mut self, name: &str) -> Result<Option<Kind>, Error> {
-        match self {
-            Self::Local(local) => Ok(local.tables.contains_key(name).then_some(Kind::Table)),
-            Self::Remote(remote) => remote.kind_of(name).await,
-        }
-    }
-
-    /// The rules of a new job.
-    pub(crate) async fn rules(&mut self) -> Result<Rules, Error> {
-        match self {
-            Self::Local(_) => Ok(Rules::NEWEST),
-            Self::Remote(remote) => Ok(remote.terms().await?.1),
-        }
+    /// The cluster, if there is one.
+    pub(crate) const fn cluster(&mut self) -> Option<&mut Remote> {
+        self.remote.as_mut()
     }
 
     /// The way to the cluster, if there is one.
     pub(crate) fn port(&self) -> Option<Arc<dyn Port>> {
-        match self {
-            Self::Local(_) => None,
-            Self::Remote(remote) => Some(Arc::clone(&remote.port)),
-        }
+        self.remote.as_ref().map(|remote| Arc::clone(&remote.port))
     }
 
     /// The cluster, for a statement about streams.
     pub(crate) fn remote(&mut self) -> Result<&mut Remote, Error> {
-        match self {
-            Self::Local(_) => Err(Error::BadInput(
-                "streams and their views need a cluster: start one with `cortado local up --dir DIR`, and name it \
-                 with --cluster DIR".to_owned(),
-            )),
-            Self::Remote(remote) => Ok(remote),
-        }
+        self.cluster().ok_or_else(|| Error::BadInput(
+            "streams and their views need a cluster: start one with `cortado local up --dir DIR`, and name it \
+             with --cluster DIR".to_owned()))
     }
 
     /// The way to the cluster, and its streams.
     pub(crate) async fn streams(&mut self) -> Result<(Arc<dyn Port>, Arc<Directory>), Error> {
+        // The list of tables waits for a cluster that forms, and says best why nodes are missed.
+        self.transaction().await?;
         let remote = self.remote()?;
         Ok((Arc::clone(&remote.port), remote.directory().await?))
     }
 
-    /// The table that a name stands for in a statement.
-    pub(crate) async fn table(&mut self, name: &str) -> Result<Option<StoredTable>, Error> {
-        if let Self::Remote(remote) = self {
-            if remote.is_hidden(name).await? {
-                return Ok(None);
-            }
-            remote.check_unique(name).await?;
-        }
-        self.listed_table(name).await
+    /// The owner of what the session creates.
+    pub(crate) fn me(&self) -> String {
+        self.remote.as_ref().map_or(local::OWNER, |remote| &remote.port.caller().name).to_owned()
     }
 
-    /// The table with a name, even if a stream or a view hides it.
-    pub(crate) async fn listed_table(&mut self, name: &str) -> Result<Option<StoredTable>, Error> {
-        match self {
-            Self::Local(local) => Ok(local.tables.get(name).cloned()),
-            Self::Remote(remote) => remote.table(name).await,
+    /// The slots and the rules of new work.
+    pub(crate) async fn terms(&mut self) -> Result<(u8, Rules), Error> {
+        match self.cluster() {
+            Some(remote) => remote.terms().await,
+            None => Ok((local::SLOTS, Rules::NEWEST)),
         }
     }
 
-    /// Returns whether there was such a table.
-    pub(crate) async fn drop_table(
-        &mut self,
-        name: &str,
-        listener: &dyn Listener,
-    ) -> Result<bool, Error> {
-        match self {
-            Self::Local(local) => Ok(local.drop_table(name)),
-            Self::Remote(remote) => remote.drop_table(name, listener).await,
+    pub(crate) async fn rules(&mut self) -> Result<Rules, Error> {
+        Ok(self.terms().await?.1)
+    }
+
+    pub(crate) async fn transaction(&mut self) -> Result<&mut Transaction, Error> {
+        let transaction = match (self.transaction.take(), &mut self.remote) {
+            (Some(transaction), _) => transaction,
+            (None, Some(remote)) => Transaction::new(remote.begin().await?),
+            (None, None) => Transaction::new(Objects { version: 0, objects: self.kept.clone() }),
+        };
+        Ok(self.transaction.insert(transaction))
+    }
+
+    pub(crate) async fn has_catalog(&mut self) -> Result<bool, Error> {
+        self.transaction().await?;
+        Ok(self.remote.as_ref().is_none_or(|remote| remote.catalog.has_begun()))
+    }
+
+    /// Refuses what a cluster can't do before its catalog has begun.
+    pub(crate) async fn require_catalog(&mut self) -> Result<(), Error> {
+        let message = "this statement needs the catalog, which begins once all nodes run this release; see `cortado nodes`";
+        self.has_catalog()
+            .await?
+            .then_some(())
+            .ok_or_else(|| Error::coded(SqlState::UNSUPPORTED, message))
+    }
+
+    /// An id for a new object, or for new parts.
+    pub(crate) async fn new_id(&mut self) -> Result<PartId, Error> {
+        let version = self.transaction().await?.version();
+        Ok(PartId { version, kind: PartKind::Writer, creates: false, random: terms::random() })
+    }
+
+    /// An object with its content. The transaction depends on these of its rows.
+    pub(crate) async fn object(&mut self, id: JobId, rows: Stripes) -> Result<Object, Error> {
+        let is_brief = self.transaction().await?.object(id).is_some_and(|of| of.content.is_none());
+        if let Some(remote) = self.cluster().filter(|_| is_brief) {
+            let later = remote.catalog.list_with(id).await?;
+            self.transaction().await?.complete(later);
         }
+        let transaction = self.transaction().await?;
+        transaction.read(id, rows);
+        transaction.object(id).filter(|of| of.content.is_some()).cloned().ok_or_else(Error::stale)
+    }
+
+    /// The same as a table.
+    pub(crate) async fn table(&mut self, id: JobId, rows: Stripes) -> Result<Table, Error> {
+        let object = self.object(id, rows).await?;
+        match self.cluster() {
+            Some(remote) => Table::of(&object, &remote.describe(&object).await?),
+            None => Table::of(&object, &[]),
+        }
+    }
+
+    /// The same as a view.
+    pub(crate) async fn query(&mut self, id: JobId) -> Result<NamedQuery, Error> {
+        definition_of(&self.object(id, Stripes::NONE).await?)
     }
 
     /// Runs a job to its end.
@@ -116,11 +139,14 @@ impl Backend {
         &mut self,
         job: Job,
         purpose: Purpose,
+        options: &Options,
         listener: &dyn Listener,
     ) -> Result<Done, Error> {
-        let done = match self {
-            Self::Local(local) => local.run(job, purpose, listener).await?,
-            Self::Remote(remote) => {
+        let read = job.prepared.plan.wanted_blocks();
+        self.send(read.iter().map(|(wanted, _)| wanted.part).collect()).await?;
+        let done = match self.cluster() {
+            None => local::run(job, self.blocks.clone(), options, listener).await?,
+            Some(remote) => {
                 let spec = remote.start(&job, purpose, listener).await?;
                 remote.finish(&job, &spec, listener).await?
             }
@@ -137,11 +163,6 @@ impl Backend {
         purpose: Purpose,
         listener: &dyn Listener,
     ) -> Result<JobId, Error> {
-        match self {
-            Self::Local(_) => Err(Error::BadInput(
-                "--detach needs a cluster: name its profile with --cluster".to_owned(),
-            )),
-            Self::Remote(remote) => Ok(remote.start(job, purpose, listener).await?.job),
-        }
+        Ok(self.remote()?.start(job, purpose, listener).await?.job)
     }
 }

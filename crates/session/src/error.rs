@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use cortado_engine::sql::{SqlError, SqlState};
+use cortado_protocol::catalog::Object;
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::job::{JobState, JobStatus};
 
@@ -74,6 +75,26 @@ impl Error {
             Self::Unreachable(message) => (message, SqlState::UNREACHABLE),
         };
         SqlState::of_message(message).unwrap_or(otherwise)
+    }
+
+    /// What the user can fix, with its code.
+    pub(crate) fn coded(code: SqlState, message: impl std::fmt::Display) -> Self {
+        Self::BadInput(code.tag(message))
+    }
+
+    /// The error after which a transaction begins again.
+    pub(crate) fn stale() -> Self {
+        Self::Conflict(SqlState::SERIALIZATION.tag("another transaction has changed what this one has read; nothing was stored, so run it again"))
+    }
+
+    /// The error for a name that an unfinished load has.
+    pub(crate) fn being_created(Object { id, name, .. }: &Object) -> Self {
+        Self::Conflict(SqlState::DUPLICATE_TABLE.tag(format!("the job {id} has begun to create the table '{name}' with other files, another query or another \
+             release; `cortado resume {id} --data DIR` continues it, and `DROP TABLE {name}` gives it up")))
+    }
+
+    pub(crate) fn is_stale(&self) -> bool {
+        self.code() == SqlState::SERIALIZATION
     }
 
     /// An I/O error at a path; `action` completes the sentence "can't …".

@@ -2,10 +2,12 @@
 
 use std::path::PathBuf;
 
-use cortado_engine::sql::{Loaded, Prepared};
+use cortado_engine::blocks::Blocks;
+use cortado_engine::sql::Prepared;
 use cortado_engine::{Receipt, Type};
 use cortado_protocol::JobId;
 use cortado_protocol::job::{JobSpec, TableFiles};
+use serde::de::DeserializeOwned;
 use tempfile::NamedTempFile;
 
 use crate::finder::Finder;
@@ -76,8 +78,8 @@ pub(crate) enum Purpose {
     Query,
     /// They are a new table.
     Create,
-    /// They are added to the table that this load has created.
-    Insert(JobId),
+    /// They are added to a table, as this version of the catalog defines it.
+    Insert { table: JobId, version: u64 },
 }
 
 /// A job that is done.
@@ -90,6 +92,8 @@ pub(crate) struct Done {
     pub(crate) rows: u64,
     /// The rows that each stage has made, if the job ran in this process.
     pub(crate) rows_by_stage: Vec<u64>,
+    /// The blocks that it has made, if it ran in this process.
+    pub(crate) blocks: Blocks,
 }
 
 impl Done {
@@ -100,14 +104,14 @@ impl Done {
     }
 
     /// What a load has stored.
-    pub(crate) fn loaded(&self) -> Result<Loaded, Error> {
+    pub(crate) fn loaded<T: DeserializeOwned>(&self) -> Result<T, Error> {
         let path = self.file.path();
         loaded(&std::fs::read(path).map_err(|source| Error::io("read", path, source))?)
     }
 }
 
 /// Reads the description at the start of a load's result.
-pub(crate) fn loaded(result: &[u8]) -> Result<Loaded, Error> {
+pub(crate) fn loaded<T: DeserializeOwned>(result: &[u8]) -> Result<T, Error> {
     let first = serde_json::Deserializer::from_slice(result).into_iter().next();
     first.and_then(Result::ok).ok_or_else(|| {
         Error::Incomplete("a load does not describe its table; is it of a newer version?".into())

@@ -2,8 +2,11 @@
 
 use std::fmt;
 
+use cortado_protocol::catalog::ObjectKind;
+use serde::{Deserialize, Serialize};
+
 /// What has a name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Kind {
     /// A stored table.
@@ -12,6 +15,17 @@ pub enum Kind {
     Stream,
     /// A materialized view.
     View,
+    /// A view that is computed whenever it is read.
+    PlainView,
+}
+
+impl From<ObjectKind> for Kind {
+    fn from(kind: ObjectKind) -> Self {
+        match kind {
+            ObjectKind::Table => Self::Table,
+            ObjectKind::View => Self::PlainView,
+        }
+    }
 }
 
 impl Kind {
@@ -21,6 +35,7 @@ impl Kind {
             Self::Table => "TABLE",
             Self::Stream => "STREAM",
             Self::View => "MATERIALIZED VIEW",
+            Self::PlainView => "VIEW",
         }
     }
 }
@@ -30,7 +45,7 @@ impl fmt::Display for Kind {
         f.write_str(match self {
             Self::Table => "table",
             Self::Stream => "stream",
-            Self::View => "view",
+            Self::View | Self::PlainView => "view",
         })
     }
 }

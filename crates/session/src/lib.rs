@@ -34,6 +34,7 @@ mod session;
 mod sources;
 mod staging;
 pub mod streams;
+pub mod tables;
 mod temporary;
 pub mod terms;
 mod views;

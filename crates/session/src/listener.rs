@@ -14,7 +14,7 @@ pub enum Event<'a> {
     Note(&'a str),
     /// What may be meant otherwise than it is read.
     Warning(&'a str),
-    /// The cluster has accepted a job.
+    /// The cluster has accepted a job, or the rows of a small load have got this id.
     Submitted(JobId),
     /// A job in this process has read a part of its files. Compressed files give more bytes than they have.
     Read {
@@ -41,6 +41,8 @@ pub enum Event<'a> {
         /// Its number of batches.
         batches: u64,
     },
+    /// The statement begins again, so what it has reported does not count.
+    Again,
     /// A job is done.
     Done {
         /// The job, if a cluster has it.

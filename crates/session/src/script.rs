@@ -2,18 +2,19 @@
 
 use std::io::Read;
 use std::path::Path;
+use std::sync::Arc;
 
-use cortado_engine::sql::{self, SqlError, Statement};
+use cortado_engine::sql::{self, Insert, NewTable, SqlError, SqlState, Statement};
 
 use crate::Error;
 
 /// Statements whose syntax is checked, and the text that errors quote.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Script {
-    text: String,
+    text: Arc<str>,
     /// The file that it comes from.
     name: Option<String>,
-    statements: Vec<Statement>,
+    statements: Arc<[Statement]>,
 }
 
 impl Script {
@@ -49,8 +50,8 @@ impl Script {
     }
 
     fn named(text: &str, name: Option<String>) -> Result<Self, Error> {
-        let mut script = Self { text: text.to_owned(), name, statements: Vec::new() };
-        script.statements = sql::parse(text).map_err(|error| script.mistake(&error))?;
+        let mut script = Self { text: text.into(), name, statements: Arc::default() };
+        script.statements = sql::parse(text).map_err(|error| script.mistake(&error))?.into();
         Ok(script)
     }
 
@@ -60,6 +61,27 @@ impl Script {
         &self.statements
     }
 
+    /// Checks that it ends each transaction that it begins.
+    ///
+    /// # Errors
+    /// [`Error::BadInput`] if it does not.
+    pub fn check_closed(&self) -> Result<(), Error> {
+        let is_limit = |of: &&Statement| {
+            matches!(of, Statement::Begin { .. } | Statement::Commit | Statement::Rollback)
+        };
+        match self.statements.iter().rfind(is_limit) {
+            Some(Statement::Begin { .. }) => Err(Error::coded(
+                SqlState::IN_TRANSACTION,
+                "BEGIN needs its COMMIT or ROLLBACK in the same script; no statement has run",
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn text(&self) -> &str {
+        &self.text
+    }
+
     /// Whether a statement after this one may name files, which stand in single quotes.
     pub(crate) fn may_name_files_after(&self, statement: usize) -> bool {
         self.statements.iter().skip(statement + 1).any(|statement| match statement {
@@ -67,9 +89,9 @@ impl Script {
             | Statement::Describe(query)
             | Statement::Copy { query, .. }
             | Statement::Explain { query, .. }
-            | Statement::CreateTable { query, .. }
-            | Statement::InsertByName { query, .. }
-            | Statement::Insert { query, .. } => query.text.contains('\''),
+            | Statement::CreateTable(NewTable { query, .. })
+            | Statement::Insert(Insert { query: Some(query), .. }) => query.text.contains('\''),
+            Statement::Change(_) => true,
             _ => false,
         })
     }

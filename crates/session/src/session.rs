@@ -1,25 +1,37 @@
 //! Runs statements one after the other.
 
+mod altering;
+mod changing;
+mod compacting;
+mod compat;
+mod defining;
 mod describing;
+mod idempotency;
 mod joins;
 mod loading;
 mod misfits;
 mod names;
 mod planning;
 mod queries;
+mod showing;
 mod streams;
+mod transactions;
 mod views;
+mod writing;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use cortado_dataset::Depth;
 use cortado_engine::Type;
 use cortado_engine::sql::{
-    Prepared, Query, RESULT_FILE, SqlError, SqlState, Statement, Target, Unprepared, Work,
+    Prepared, Query, RESULT_FILE, SqlError, SqlState, Statement, StoredTable, Target, Unprepared,
+    Work,
 };
+use cortado_protocol::catalog::ObjectKind;
 use cortado_protocol::job::{JobStatus, TableFiles};
+use cortado_protocol::part::PartId;
 
 use crate::answer::Answer;
 use crate::backend::Backend;
@@ -27,7 +39,8 @@ use crate::files::{Options, Seen};
 use crate::finder::{Finder, OwnFiles};
 use crate::job::Job;
 use crate::listener::{Event, Listener};
-use crate::local::Local;
+use crate::requests::Reply;
+
 use crate::pipes::Pipes;
 use crate::port::Port;
 use crate::remote::Remote;
@@ -40,7 +53,7 @@ use crate::{Error, losses};
 const PLAN: &str = "sql";
 const BEGINS_AGAIN: &str = "a value does not fit the type that was guessed, so the statement begins again, with the types of all rows";
 
-/// Runs statements. Each load is a job with a receipt, and so is each query that names more than views.
+/// Runs statements, each in a transaction of its own unless it follows `BEGIN`.
 pub struct Session {
     backend: Backend,
     finder: Arc<dyn Finder>,
@@ -52,6 +65,40 @@ pub struct Session {
     stored_columns: BTreeSet<String>,
     /// Whether more scripts may follow, so that an option which names nothing so far is no mistake.
     is_open_ended: bool,
+    /// What has followed `BEGIN`.
+    block: Option<Block>,
+    idempotency_key: Option<String>,
+    /// What the present statement has taken in.
+    intake: Intake,
+}
+
+/// The statements of a transaction.
+#[derive(Default)]
+struct Block {
+    is_read_only: bool,
+    has_failed: bool,
+    /// The place of `BEGIN` in its script.
+    at: usize,
+    ran: Vec<Ran>,
+    /// The answers that it has had before, under the same idempotency key.
+    repeats: Option<BTreeMap<usize, Answer>>,
+}
+
+/// A statement that can run again after a conflict, and what its caller has seen of it.
+struct Ran {
+    script: Script,
+    at: usize,
+    intake: Intake,
+    /// JSON, or a hash of its rows.
+    answer: serde_json::Value,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct Intake {
+    /// The id of its new rows.
+    load: Option<PartId>,
+    /// A hash of the files that it has written into tables.
+    files: u64,
 }
 
 /// A job that is ready to be submitted.
@@ -85,9 +132,22 @@ struct Turn<'a> {
     listener: &'a dyn Listener,
     /// How much of its files is read for their types.
     depth: Depth,
+    /// The tables that a generated query reads under hidden names.
+    sources: Option<&'a BTreeMap<String, StoredTable>>,
+    /// Whether the user has not asked for this step.
+    is_aside: bool,
 }
 
-impl Turn<'_> {
+impl<'a> Turn<'a> {
+    const fn new(script: &'a Script, at: usize, listener: &'a dyn Listener) -> Self {
+        Self { script, at, listener, depth: Depth::Sample, sources: None, is_aside: false }
+    }
+
+    /// The turn of a step that the user has not asked for, and hears nothing of.
+    fn aside(self) -> Self {
+        Self { listener: &(), is_aside: true, ..self }
+    }
+
     fn warn<'w>(self, warnings: impl Iterator<Item = &'w str>) {
         warnings.for_each(|warning| self.listener.tell(Event::Warning(warning)));
     }
@@ -97,18 +157,31 @@ impl Session {
     /// A session whose jobs and tables are in a cluster.
     #[must_use]
     pub fn new(port: Arc<dyn Port>, finder: Arc<dyn Finder>, options: Options) -> Self {
-        Self::on(Backend::Remote(Remote::new(port, options.temporary.clone())), finder, options)
+        Self::on(Backend::on(Remote::new(port, options.temporary.clone())), finder, options)
     }
 
     /// A session that computes in this process. Its tables are in memory, and end with it.
     #[must_use]
     pub fn in_process(options: Options) -> Self {
-        Self::on(Backend::Local(Local::new(&options)), Arc::new(OwnFiles), options)
+        Self::on(Backend::default(), Arc::new(OwnFiles), options)
     }
 
     fn on(backend: Backend, finder: Arc<dyn Finder>, options: Options) -> Self {
-        let (seen, pipes, views, stored_columns, is_open_ended) = Default::default();
-        Self { backend, finder, options, seen, pipes, views, stored_columns, is_open_ended }
+        let (seen, pipes, views, stored_columns, is_open_ended, block, idempotency_key, intake) =
+            Default::default();
+        Self {
+            backend,
+            finder,
+            options,
+            seen,
+            pipes,
+            views,
+            stored_columns,
+            is_open_ended,
+            block,
+            idempotency_key,
+            intake,
+        }
     }
 
     /// Shares what it learns about views with other sessions of the same cluster.
@@ -123,6 +196,12 @@ impl Session {
         Self { is_open_ended: true, ..self }
     }
 
+    /// If a script runs again with this key within a day, its changes happen once.
+    #[must_use]
+    pub fn idempotent(self, key: Option<String>) -> Self {
+        Self { idempotency_key: key, ..self }
+    }
+
     /// Runs the statement of a script that has this index. After dropping the future, call [`Session::cancel`].
     ///
     /// # Errors
@@ -134,22 +213,47 @@ impl Session {
         at: usize,
         listener: &dyn Listener,
     ) -> Result<Answer, Error> {
+        if self.options.detach && self.backend.port().is_none() {
+            return Err(Error::BadInput(
+                "--detach needs a cluster: name its profile with --cluster".to_owned(),
+            ));
+        }
         // Nobody is left to begin a detached job again.
         let depth = if self.options.detach { Depth::AllRows } else { Depth::Sample };
-        let turn = Turn { script, at, listener, depth };
+        let answer = self.transact(Turn { depth, ..Turn::new(script, at, listener) }).await;
+        if let Some(remote) = self.backend.cluster() {
+            remote.catalog.has_sent = false;
+        }
+        answer
+    }
+
+    /// Runs a statement in the present transaction.
+    async fn run(&mut self, turn: Turn<'_>) -> Result<Answer, Error> {
+        let intake = self.intake;
         match self.attempt(turn).await {
             Err(error) if error.code() == SqlState::WRONG_GUESS => {
-                listener.tell(Event::Note(BEGINS_AGAIN));
+                self.intake = intake;
+                turn.listener.tell(Event::Note(BEGINS_AGAIN));
                 self.attempt(Turn { depth: Depth::AfterMisfit, ..turn }).await
             }
             answer => answer,
         }
     }
 
-    async fn attempt(&mut self, turn: Turn<'_>) -> Result<Answer, Error> {
+    fn attempt<'a>(&'a mut self, turn: Turn<'a>) -> Reply<'a, Answer> {
+        Box::pin(self.dispatch(turn))
+    }
+
+    async fn dispatch(&mut self, turn: Turn<'_>) -> Result<Answer, Error> {
         self.begin_statement();
         match turn.script.statements().get(turn.at) {
-            None => Ok(Answer::Unchanged),
+            None
+            | Some(
+                Statement::Begin { .. }
+                | Statement::Commit
+                | Statement::Rollback
+                | Statement::Vacuum(_),
+            ) => Ok(Answer::Unchanged),
             Some(Statement::Query(query)) => self.query(turn, query, Answer::Rows).await,
             Some(Statement::Copy { query, to }) => {
                 self.query(turn, query, |rows| Answer::Copy { rows, to: to.clone() }).await
@@ -159,17 +263,25 @@ impl Session {
             }
             Some(Statement::Describe(query)) => self.describe(turn, query).await,
             Some(Statement::ShowTables) => self.show_tables(turn).await,
-            Some(Statement::CreateTable { name, if_not_exists, query }) => {
-                self.create(turn, name, *if_not_exists, query).await
+            Some(Statement::ShowCreate(name)) => self.show_create(name).await,
+            Some(Statement::CreateTable(new)) => self.create(turn, new).await,
+            Some(Statement::Insert(insert)) => self.insert(turn, insert).await,
+            Some(Statement::Change(change)) => self.change(turn, change).await,
+            Some(Statement::Truncate(names)) => self.truncate(turn, names).await,
+            Some(Statement::AlterTable { name, if_exists, changes }) => {
+                self.alter_table(turn, name, *if_exists, changes).await
             }
-            Some(Statement::Insert { name, columns, query }) => {
-                self.insert(turn, name, columns, query).await
+            Some(Statement::CreateQuery { name, if_not_exists, replaces, columns, query }) => {
+                match self
+                    .make_room(turn, ObjectKind::View, name, *if_not_exists, *replaces)
+                    .await?
+                {
+                    true => self.create_query(turn, name, columns, query).await,
+                    false => Ok(Answer::Unchanged),
+                }
             }
-            Some(Statement::InsertByName { name, query }) => {
-                self.insert_by_name(turn, name, query).await
-            }
-            Some(Statement::DropTable { name, if_exists }) => {
-                self.drop_table(turn, name, *if_exists).await
+            Some(Statement::Drop { kind, names, if_exists, cascade }) => {
+                self.drop(turn, *kind, names, *if_exists, *cascade).await
             }
             Some(Statement::CreateStream(new)) => self.create_stream(turn, new).await,
             Some(Statement::AlterStream { name, change }) => self.alter_stream(name, change).await,
@@ -184,7 +296,8 @@ impl Session {
             Some(Statement::DropView { name, if_exists }) => {
                 self.drop_view(turn, name, *if_exists).await
             }
-            Some(Statement::ShowViews) => self.show_views().await,
+            Some(Statement::ShowViews) => self.show_views(true).await,
+            Some(Statement::ShowMaterializedViews) => self.show_views(false).await,
         }
     }
 
@@ -194,7 +307,9 @@ impl Session {
     /// Like [`Requests::ask`](crate::Requests::ask).
     pub async fn loss_of(&mut self, statement: &Statement) -> Result<Option<String>, Error> {
         self.begin_statement();
-        losses::of_statement(&mut self.backend, statement).await
+        let loss = losses::of_statement(&mut self.backend, statement).await;
+        self.end_unless_in_block();
+        loss
     }
 
     /// Cancels the job of a statement that was given up. Returns its state, if a cluster has it: it may be done.
@@ -202,9 +317,10 @@ impl Session {
     /// # Errors
     /// Like [`Requests::ask`](crate::Requests::ask).
     pub async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
-        match &mut self.backend {
-            Backend::Local(_) => Ok(None),
-            Backend::Remote(remote) => remote.cancel().await,
+        self.end_unless_in_block();
+        match self.backend.cluster() {
+            None => Ok(None),
+            Some(remote) => remote.cancel().await,
         }
     }
 
@@ -241,8 +357,9 @@ impl Session {
         if reports.is_empty() {
             return Err(refused("expected COPY (query) TO 'name.csv'".to_owned(), None));
         }
+        self.end_unless_in_block();
         self.begin_statement();
-        let turn = Turn { script, at: reports.len() - 1, listener, depth };
+        let turn = Turn { depth, ..Turn::new(script, reports.len() - 1, listener) };
         if depth == Depth::AfterMisfit {
             listener.tell(Event::Note(BEGINS_AGAIN));
         }
@@ -263,12 +380,20 @@ impl Session {
     /// Like [`Requests::ask`](crate::Requests::ask).
     pub async fn names(&mut self) -> Result<BTreeSet<String>, Error> {
         self.begin_statement();
+        let names = self.backend.names().await;
+        self.end_unless_in_block();
         let columns = self.seen.columns.iter().chain(&self.stored_columns).cloned();
-        Ok(self.backend.names().await?.into_iter().chain(columns).collect())
+        Ok(names?.into_iter().chain(columns).collect())
+    }
+
+    fn end_unless_in_block(&mut self) {
+        if self.block.is_none() {
+            self.backend.end();
+        }
     }
 
     fn begin_statement(&mut self) {
-        if let Backend::Remote(remote) = &mut self.backend {
+        if let Some(remote) = self.backend.cluster() {
             remote.begin_statement();
         }
     }

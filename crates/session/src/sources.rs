@@ -25,6 +25,8 @@ pub(crate) struct Sources {
     pub(crate) root: PathBuf,
     pub(crate) streams: BTreeMap<String, StreamSource>,
     pub(crate) views: BTreeMap<String, Arc<OpenView>>,
+    /// For each name, the one that means the same to all callers.
+    pub(crate) full_names: BTreeMap<String, String>,
     /// Whether a view was taken from the cache.
     pub(crate) is_cached: bool,
 }
@@ -43,6 +45,11 @@ impl Sources {
     pub(crate) fn has_only_views(&self) -> bool {
         let Catalog { files, stored, streams, views, .. } = &self.catalog;
         !views.is_empty() && files.is_empty() && stored.is_empty() && streams.is_empty()
+    }
+
+    /// Whether there are files or events.
+    pub(crate) fn needs_job(&self) -> bool {
+        !self.catalog.files.is_empty() || !self.catalog.streams.is_empty()
     }
 
     /// The streams that are named, or whose views are.

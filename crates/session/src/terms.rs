@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use cortado_engine::Plan;
 use cortado_protocol::client::{ClusterView, MemberState};
+use cortado_protocol::content_hash;
 use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, Rules};
 use tokio::time::Instant;
@@ -73,4 +74,9 @@ pub fn check_sql(rules: Rules) -> Result<(), Error> {
         return Ok(());
     }
     Err(Error::BadInput(Rules::V2.needed_by("SQL")))
+}
+
+/// Sixty-four random bits.
+pub(crate) fn random() -> u64 {
+    content_hash(&new_job_id().0.to_le_bytes())
 }

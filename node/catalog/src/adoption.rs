@@ -6,7 +6,8 @@ use cortado_protocol::JobId;
 use cortado_protocol::table::LoadId;
 use serde::{Deserialize, Serialize};
 
-use crate::state::{Phase, State, Table};
+use crate::change::Table;
+use crate::state::{Phase, State};
 
 /// What members know of loads with a [`LoadId`], once they finish none of them without the catalog.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,7 +68,8 @@ mod tests {
             done: [done, foreign, unnamed].into(),
             deleted: [id(0, 0), deleted].into(),
         });
-        let [only] = &all.state().list(|_| true)[..] else { panic!("one table") };
-        assert_eq!((&only.loads, &only.pending), (&vec![head, done, unnamed], &vec![open]));
+        let [only] = &all.state().list(|_| true, &[])[..] else { panic!("one table") };
+        let only = only.content.as_ref().unwrap();
+        assert_eq!((&only.loads, &only.other_loads), (&vec![head, done, unnamed], &vec![open]));
     }
 }

@@ -1,7 +1,10 @@
 //! The file and the messages of a replica keep their bytes (`tests/golden`).
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::PartId;
+use cortado_protocol::catalog::{
+    Commit, Counters, Edit, Heading, Lease, ObjectKind, Stripes, Verdict,
+};
+use cortado_protocol::part::{Part, PartId, PartKind};
 use golden::{Format, Golden};
 
 use crate::log::StoredLog;
@@ -14,6 +17,7 @@ use crate::{Change, Phase, Released, State, Table};
 
 const BALLOT: Ballot = Ballot { number: 2, founder: Seat(3) };
 const EPOCH: Epoch = Epoch { catalog: 4, ballot: BALLOT };
+const HOLD: Change = Change::Hold(Lease { version: 3, session: 2 });
 const AT: Position = Position { term: 5, index: 6 };
 
 fn table(name: &str) -> Table {
@@ -21,7 +25,8 @@ fn table(name: &str) -> Table {
 }
 
 fn changes() -> Vec<Change> {
-    let [a, b, c] = [0, 1, 2].map(|version| PartId { version, creates: true, random: 7 }.job());
+    let [a, b, c] = [0, 1, 2]
+        .map(|version| PartId { version, creates: true, random: 7, ..PartId::default() }.job());
     let begun = [(a, "a"), (b, "b"), (c, "c")].map(|(load, name)| Change::Begin {
         load,
         table: table(name),
@@ -30,17 +35,106 @@ fn changes() -> Vec<Change> {
     begun
         .into_iter()
         .chain([Change::Commit(a), Change::Abort(a), Change::Remove(c), Change::Collected(b)])
+        .chain([
+            transaction(a),
+            HOLD,
+            Change::Expire(b),
+            Change::EndPeriod(0),
+            Change::FreeUnlisted(1),
+        ])
         .collect()
+}
+
+fn transaction(table: JobId) -> Change {
+    let id = PartId { version: 5, ..PartId::default() }.with(PartKind::Rows);
+    let edit = Edit {
+        object: table,
+        truncates: true,
+        written: Stripes(6),
+        ranges: vec![None, Some((-1, 2))],
+        heading: Some(Heading {
+            name: "e".into(),
+            owner: "ci".into(),
+            definition: "{}".into(),
+            ..Heading::default()
+        }),
+        added: vec![Part {
+            id,
+            slots: 1,
+            blocks: 2,
+            rows: 3,
+            bytes: 4,
+            hash: -5,
+            width: 6,
+            first_row: 7,
+        }],
+        counted_to: Counters { row_ids: 8, loads: 9, fingerprint: 10 },
+        ..Edit::default()
+    };
+    let commit = Commit {
+        id: 1,
+        session: 2,
+        snapshot: 5,
+        sent_after: 4,
+        reads: vec![(table, Stripes(3))],
+        edits: vec![edit],
+        reserves: vec![table],
+        ..Commit::default()
+    };
+    Change::Transaction { commit: commit.into(), client: Some("ci".into()) }
 }
 
 fn snapshot() -> Snapshot {
     let mut state = State::default();
     changes().iter().for_each(|change| state.apply(change));
     state.skip_versions();
-    state.apply(&Change::Remove(PartId { version: 1, creates: true, random: 7 }.job()));
+    state.apply(&HOLD);
+    state.apply(&Change::Remove(
+        PartId { version: 1, creates: true, random: 7, ..PartId::default() }.job(),
+    ));
     state.adopt(JobId(1), Phase::Pending, (JobId(2), &table("d")));
     let [voters, next, learners] = [1, 2, 3].map(|seat| [Seat(seat)].into());
     Snapshot { position: AT, seats: Seats { voters, next, learners }, state }
+}
+
+/// The variants and the values that the one snapshot lacks.
+fn details(golden: &mut Golden) {
+    use Verdict::{Busy, Committed, Forbidden, Full, Stale, Unknown};
+    golden.value("Verdict", &vec![Committed, Stale, Busy, Forbidden, Full, Unknown]);
+    golden.value(
+        "PartId",
+        &[PartKind::Rows, PartKind::Mask, PartKind::Writer]
+            .map(|kind| PartId { kind, ..PartId::default() })
+            .to_vec(),
+    );
+    let (object, heading) = (
+        PartId::default().with(PartKind::Writer),
+        Some(Heading { kind: ObjectKind::View, ..Heading::default() }),
+    );
+    let view = Edit { object, heading, creates: true, ..Edit::default() };
+    let edits = vec![
+        Edit { ends_loads: true, ..Edit::default() },
+        Edit { frees_loads: true, ..Edit::default() },
+        Edit { removed: vec![object], ..Edit::default() },
+    ];
+    let commits = [
+        Commit { id: 7, edits: vec![view], ..Commit::default() },
+        Commit { id: 8, edits, drops: vec![object], reads_names: true, ..Commit::default() },
+    ];
+    let mut all = changes()[..4].to_vec();
+    all.extend(commits.map(|commit| Change::Transaction { commit: commit.into(), client: None }));
+    all.extend([HOLD, Change::EndPeriod(0), Change::EndPeriod(1)]);
+    let mut state = State::default();
+    all.iter().for_each(|change| state.apply(change));
+    golden.value("Change", &all);
+    golden.value("State", &state);
+    state.skip_versions();
+    state.apply(&Change::FreeUnlisted(u64::MAX));
+    for id in 0..=1_024 {
+        let commit = Commit { id, sent_after: state.version(), ..Commit::default() };
+        state.apply(&Change::Transaction { commit: commit.into(), client: None });
+    }
+    golden.value("State", &state);
 }
 
 fn entries() -> Vec<Entry> {
@@ -61,6 +155,7 @@ fn the_file_keeps_its_bytes() {
     };
     let log = StoredLog { term: 9, vote: Some(Seat(2)), snapshot: snapshot(), entries: entries() };
     golden.value("catalog", &File { identity, log: Some((EPOCH, log)) });
+    details(&mut golden);
     golden.check();
 }
 
@@ -107,5 +202,6 @@ fn messages_keep_their_bytes() {
             &Envelope { seat: Seat(7), epoch: Some(EPOCH), is_in_force: true, message },
         );
     }
+    details(&mut golden);
     golden.check();
 }

@@ -64,7 +64,7 @@ impl Leader {
         out: &mut Outgoing,
     ) {
         self.round += 1;
-        if self.asked.get(&node).is_none_or(|asked| asked.id != id) {
+        if !self.has(node, id) {
             self.asked.insert(node, Asked { id, index: log.last().index, round: self.round });
         }
         let seats = log.seats();

@@ -3,7 +3,8 @@
 //!
 //! | file | holds |
 //! |---|---|
-//! | `state` | the tables, their loads, and the changes to them |
+//! | `state`, `entry`, `change` | the objects, their parts and loads, and the changes to them |
+//! | `leases` | the versions that are still in use |
 //! | `adoption` | the first state, from the loads of a released cluster |
 //! | `replica` | one node's inputs and outputs |
 //! | `requests` | the reads and changes that wait at this node |
@@ -14,11 +15,14 @@
 //! | `log` | the log and the state that it gives |
 
 mod adoption;
+mod change;
+mod entry;
 mod founding;
 #[cfg(test)]
 mod golden_tests;
 mod group;
 mod leader;
+mod leases;
 mod log;
 mod message;
 mod replica;
@@ -31,6 +35,8 @@ mod view;
 mod voters;
 
 pub use adoption::Released;
+pub use change::{Change, Conflict, Table};
+pub use leases::Leases;
 pub use replica::{Output, Replica};
-pub use state::{Change, Conflict, Phase, State, Table};
+pub use state::{Phase, State};
 pub use view::View;

@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use noraft::{ClusterConfig, LogEntries, LogEntry, LogIndex, LogPosition, Node, Term};
 use serde::{Deserialize, Serialize};
 
+use crate::change::Change;
 use crate::message::{Entry, Position, Raft, Snapshot};
 use crate::seat::{Seat, Seats};
-use crate::state::{Change, State};
+use crate::state::State;
 
 /// Applied entries that are kept for followers. One that is further behind gets a snapshot.
 const KEPT: u64 = 64;

@@ -6,8 +6,9 @@ use cortado_protocol::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::adoption::Released;
+use crate::change::Change;
 use crate::seat::{Seat, Seats};
-use crate::state::{Change, State};
+use crate::state::State;
 
 /// The number of an epoch, and of the attempt to begin it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

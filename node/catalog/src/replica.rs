@@ -10,13 +10,14 @@ use bytes::Bytes;
 use cortado_protocol::NodeId;
 use cortado_protocol::frame::{self, FrameError};
 
+use crate::change::Change;
 use crate::founding::Founder;
 use crate::group::Group;
 use crate::log::{Log, StoredLog};
 use crate::message::{Envelope, Message, Outgoing, Position};
 use crate::requests::Requests;
 use crate::seat::Seat;
-use crate::state::{Change, State};
+use crate::state::State;
 use crate::storage::{File, Identity, Storage, Version};
 use crate::view::View;
 

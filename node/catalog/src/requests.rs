@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use cortado_protocol::NodeId;
 
+use crate::change::Change;
 use crate::message::{Epoch, Message, Outgoing};
-use crate::state::Change;
 use crate::view::View;
 
 /// Pause before a question is sent again.

@@ -1,26 +1,36 @@
-//! The state machine: tables and their loads.
+//! The state machine: objects, their parts, and their loads.
 //!
 //! Every change may be applied twice, and at any later time. So a node repeats a change until it hears the outcome,
 //! and reads the outcome from the state.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod loads;
+#[cfg(test)]
+mod tests;
+mod transactions;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{ListedTable, PartId};
+use cortado_protocol::catalog::{Lease, Object, Verdict};
+use cortado_protocol::part::PartId;
 use serde::{Deserialize, Serialize};
 
-/// Removed loads that are remembered by their ids. A version stands for all earlier ones.
-const REMEMBERED: usize = 1_024;
+use crate::change::{Change, Conflict};
+use crate::entry::Entry;
+use crate::leases::{Leases, PERIODS};
 
 /// The versions that a recovery leaves out.
 const SKIPPED: u64 = 1 << 32;
+/// A list has about so many bytes of contents that nobody has asked for.
+const LIST_BYTES: usize = 128 << 10;
 
 /// What exists.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
     version: u64,
-    /// By the load that creates them.
-    tables: BTreeMap<JobId, Table>,
+    objects: BTreeMap<JobId, Entry>,
+    /// The last version that has created, renamed, redefined or dropped an object.
+    named: u64,
     loads: BTreeMap<JobId, Load>,
     /// Removed loads whose records may still be on disks.
     garbage: BTreeSet<JobId>,
@@ -28,25 +38,28 @@ pub struct State {
     removed: BTreeSet<PartId>,
     /// Neither does a load whose client has read an earlier version than this.
     floor: u64,
-}
+    /// The last commits, the oldest first.
+    decided: VecDeque<Decided>,
+    /// The version of the last commit that is not among them any more.
+    forgotten: u64,
+    leases: Leases,
 
-/// A table. It holds its name from the beginning of its first load, and exists once that is committed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Table {
-    /// Its name.
-    pub name: String,
-    /// The client that it belongs to.
-    pub owner: String,
+    recovered: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Load {
     table: JobId,
     phase: Phase,
-    /// The version that has committed it.
-    since: u64,
     /// The hash of its specification, unless it was adopted.
     spec: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Decided {
+    commit: u64,
+    version: u64,
+    verdict: Verdict,
 }
 
 /// How far a load has come.
@@ -56,47 +69,13 @@ pub enum Phase {
     Pending,
     /// Its rows are in its table.
     Committed,
-}
-
-/// A command of the log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Change {
-    /// A load is submitted.
-    Begin {
-        /// Its job.
-        load: JobId,
-        /// The table that it creates or fills.
-        table: Table,
-        /// The hash of its specification.
-        spec: u64,
+    /// It was merged into another part, or its table was emptied.
+    Retired {
+        /// The version that has done so.
+        since: u64,
+        /// Whether its job stays for its time to live.
+        keeps_job: bool,
     },
-    /// All of a pending load is on W disks.
-    Commit(JobId),
-    /// Removes a load, unless it is committed.
-    Abort(JobId),
-    /// Removes a load. The first one takes its table along.
-    Remove(JobId),
-    /// The records of a removed load are deleted.
-    Collected(JobId),
-}
-
-/// Why a change has no effect.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Conflict {
-    /// Another table of the owner has the name.
-    #[error("another statement has begun to create the table '{0}'")]
-    Taken(String),
-    /// The table that the client has seen is gone.
-    #[error("the table '{0}' was dropped")]
-    Dropped(String),
-    /// The load has another specification.
-    #[error("job {0} was submitted before with another plan or file list")]
-    OtherPlan(JobId),
-    /// The load can't begin or end any more.
-    #[error(
-        "no table has the load {0}: its table was dropped, or it was given up; run the statement again"
-    )]
-    Closed(JobId),
 }
 
 impl State {
@@ -106,51 +85,48 @@ impl State {
         self.version
     }
 
-    /// How far a load has come, if a table has it.
+    /// The versions that are in use.
     #[must_use]
-    pub fn phase(&self, load: JobId) -> Option<Phase> {
-        self.loads.get(&load).map(|load| load.phase)
+    pub const fn leases(&self) -> &Leases {
+        &self.leases
     }
 
-    /// The table that has a load.
+    /// Whether something in it ends with a later period.
     #[must_use]
-    pub fn table_of(&self, load: JobId) -> Option<&Table> {
-        self.tables.get(&self.loads.get(&load)?.table)
+    pub fn awaits_period(&self) -> bool {
+        let is_read =
+            |phase| matches!(phase, Phase::Retired { since, .. } if self.leases.are_read(0..since));
+        self.leases.are_held(0..u64::MAX)
+            || self.objects.values().any(|entry| entry.reserved.is_some())
+            || self.loads.values().any(|load| is_read(load.phase))
     }
 
-    /// The loads that are not committed.
-    pub fn pending(&self) -> impl Iterator<Item = JobId> {
-        self.loads.iter().filter(|(_, load)| load.phase == Phase::Pending).map(|(id, _)| *id)
+    /// The parts of all tables.
+    pub fn parts(&self) -> impl Iterator<Item = JobId> {
+        self.objects.values().flat_map(|entry| &entry.content.parts).map(|part| part.id)
     }
 
-    /// The removed loads whose records are to be deleted. No other load may be deleted for being absent: a recovery may
-    /// have lost its commit.
+    /// Parts of versions before this one may be unlisted only because a recovery has lost their commits.
     #[must_use]
-    pub const fn garbage(&self) -> &BTreeSet<JobId> {
-        &self.garbage
+    pub const fn recovery(&self) -> u64 {
+        self.recovered
     }
 
-    /// The tables of some owners, ordered by name.
-    pub fn list(&self, sees: impl Fn(&str) -> bool) -> Vec<ListedTable> {
-        let mut listed = BTreeMap::new();
-        for (head, Table { name, owner }) in self.tables.iter().filter(|(_, of)| sees(&of.owner)) {
-            let (name, owner) = (name.clone(), owner.clone());
-            listed.insert(
-                *head,
-                ListedTable { name, owner, head: *head, loads: Vec::new(), pending: Vec::new() },
-            );
-        }
-        for (id, load) in &self.loads {
-            let Some(table) = listed.get_mut(&load.table) else { continue };
-            match (load.phase, *id == load.table) {
-                (Phase::Committed, true) => table.loads.insert(0, *id),
-                (Phase::Committed, false) => table.loads.push(*id),
-                (Phase::Pending, true) => {}
-                (Phase::Pending, false) => table.pending.push(*id),
+    /// The objects of some owners, ordered by name. The `wanted` ones have their contents, and so have some that
+    /// follow the last of them.
+    pub fn list(&self, sees: impl Fn(&str) -> bool, wanted: &[JobId]) -> Vec<Object> {
+        let seen = self.objects.iter().filter(|(_, entry)| sees(&entry.named.owner));
+        let mut listed = Vec::from_iter(seen.map(|(id, entry)| entry.brief(*id)));
+        listed.sort_by(|a, b| a.name.cmp(&b.name));
+        let first = listed.iter().position(|of| Some(&of.id) == wanted.last()).unwrap_or(0);
+        let (wanted, mut bytes) = (BTreeSet::from_iter(wanted), 0);
+        for at in (first..listed.len()).chain(0..first) {
+            let content = &self.objects[&listed[at].id].content;
+            if bytes < LIST_BYTES || wanted.contains(&listed[at].id) {
+                bytes += content.bytes();
+                listed[at].content = Some(content.clone());
             }
         }
-        let mut listed = Vec::from_iter(listed.into_values());
-        listed.sort_by(|a, b| a.name.cmp(&b.name));
         listed
     }
 
@@ -159,24 +135,20 @@ impl State {
     /// # Errors
     /// If it has not, and can't take the change.
     pub fn has(&self, change: &Change) -> Result<bool, Conflict> {
-        match change {
-            Change::Begin { load, table, spec } => match self.loads.get(load) {
-                Some(known)
-                    if known.spec.is_none_or(|known| known == *spec)
-                        && self.table_of(*load) == Some(table) =>
-                {
-                    Ok(true)
-                }
-                Some(_) => Err(Conflict::OtherPlan(*load)),
-                None => self.target(*load, table).map(|_| false),
-            },
+        Ok(match change {
+            Change::Begin { load, table, spec } => self.has_begun(*load, table, *spec)?,
             Change::Commit(load) => {
-                Ok(self.phase(*load).ok_or(Conflict::Closed(*load))? == Phase::Committed)
+                self.phase(*load).ok_or(Conflict::Closed(*load))? != Phase::Pending
             }
-            Change::Abort(load) => Ok(self.phase(*load) != Some(Phase::Pending)),
-            Change::Remove(load) => Ok(self.phase(*load).is_none()),
-            Change::Collected(load) => Ok(!self.garbage.contains(load)),
-        }
+            Change::Abort(load) => self.phase(*load) != Some(Phase::Pending),
+            Change::Remove(load) => self.is_removed(*load)?,
+            Change::Collected(load) => !self.garbage.contains(load),
+            Change::Expire(load) => !matches!(self.phase(*load), Some(Phase::Retired { .. })),
+            Change::Transaction { commit, .. } => self.verdict(commit).is_some(),
+            Change::Hold(lease) => lease.version > self.version,
+            Change::EndPeriod(period) => self.leases.period() != *period,
+            Change::FreeUnlisted(version) => !(1..=*version).contains(&self.recovered),
+        })
     }
 
     /// Applies a change, unless it is there already or in conflict.
@@ -184,80 +156,58 @@ impl State {
         if self.has(change) != Ok(false) {
             return;
         }
-        let since = self.version + 1;
+        self.version += 1;
         match change {
-            Change::Begin { load, table, spec } => {
-                let Ok(head) = self.target(*load, table) else { return };
-                self.tables.entry(head).or_insert_with(|| table.clone());
-                self.loads.insert(
-                    *load,
-                    Load { table: head, phase: Phase::Pending, since: 0, spec: Some(*spec) },
-                );
+            Change::Begin { load, table, spec } => self.begin(*load, table, *spec),
+            Change::Commit(load) => self.commit_load(*load),
+            Change::Abort(load) | Change::Remove(load) if self.objects.contains_key(load) => {
+                self.drop_object(*load)
             }
-            Change::Commit(load) => {
-                self.loads
-                    .entry(*load)
-                    .and_modify(|of| (of.phase, of.since) = (Phase::Committed, since));
+            Change::Abort(load) | Change::Remove(load) | Change::Expire(load) => {
+                self.remove_load(*load)
             }
-            Change::Abort(load) | Change::Remove(load) => self.remove(*load),
             Change::Collected(load) => _ = self.garbage.remove(load),
+            Change::Transaction { commit, client } => self.decide(commit, client.as_deref()),
+            Change::Hold(lease) => self.hold(*lease),
+            Change::EndPeriod(_) => self.begin_period(),
+            Change::FreeUnlisted(_) => self.recovered = 0,
         }
-        self.version = since;
-    }
-
-    /// Adds a load of a released cluster.
-    pub(crate) fn adopt(&mut self, load: JobId, phase: Phase, (head, table): (JobId, &Table)) {
-        self.tables.entry(head).or_insert_with(|| table.clone());
-        self.loads.insert(load, Load { table: head, phase, since: 0, spec: None });
     }
 
     /// Leaves out more versions than a recovery can have lost. So no client goes on with what it has read of them.
-    pub(crate) const fn skip_versions(&mut self) {
+    pub(crate) fn skip_versions(&mut self) {
         self.version += SKIPPED;
-        self.floor = self.version;
+        (self.floor, self.forgotten, self.recovered) = (self.version, self.version, self.version);
+        self.leases = Leases::starting_at(self.version);
     }
 
-    /// The tables with committed loads that a state lacks, if that state comes from a later recovery.
+    /// The tables with changes that a state may lack, if that state comes from a later recovery.
     pub(crate) fn lost_in(&self, other: &Self) -> BTreeSet<&str> {
-        let is_lost = |(id, load): &(&JobId, &Load)| {
-            other.version / SKIPPED > self.version / SKIPPED
-                && load.phase == Phase::Committed
-                && other.phase(**id) != Some(Phase::Committed)
-        };
-        self.loads
-            .iter()
-            .filter(is_lost)
-            .filter_map(|(id, _)| Some(self.table_of(*id)?.name.as_str()))
-            .collect()
+        let kept = other.recovered.checked_sub(SKIPPED).filter(|_| other.recovered > self.version);
+        let lost =
+            self.objects.values().filter(|entry| kept.is_some_and(|kept| entry.changed() > kept));
+        lost.map(|entry| entry.named.name.as_str()).collect()
     }
 
-    /// The table that a new load goes into.
-    fn target(&self, load: JobId, table: &Table) -> Result<JobId, Conflict> {
-        let is_open = |id: &PartId| {
-            (self.floor..=self.version).contains(&id.version) && !self.removed.contains(id)
-        };
-        let id = PartId::of(load).filter(is_open).ok_or(Conflict::Closed(load))?;
-        let mut named = self.tables.iter().filter(|(_, of)| *of == table);
-        if id.creates {
-            return named.next().map_or(Ok(load), |_| Err(Conflict::Taken(table.name.clone())));
-        }
-        let was_seen = |head: &Load| head.phase == Phase::Committed && head.since <= id.version;
-        let seen = named.rfind(|(head, _)| self.loads.get(head).is_some_and(was_seen));
-        seen.map(|(head, _)| *head).ok_or_else(|| Conflict::Dropped(table.name.clone()))
+    fn drop_object(&mut self, id: JobId) {
+        self.objects.remove(&id);
+        self.named = self.version;
+        self.remove_loads_of(id, |_| true);
     }
 
-    fn remove(&mut self, load: JobId) {
-        self.tables.remove(&load);
-        let gone = self.loads.extract_if(.., |id, of| *id == load || of.table == load);
-        self.garbage.extend(gone.map(|(id, _)| id));
-        self.removed.extend(PartId::of(load));
-        if self.removed.len() > REMEMBERED
-            && let Some(oldest) = self.removed.pop_first()
-        {
-            self.floor = self.floor.max(oldest.version + 1);
+    fn hold(&mut self, Lease { version, session }: Lease) {
+        self.leases.hold(version);
+        let reserved = self.objects.values_mut().filter_map(|entry| entry.reserved.as_mut());
+        reserved.filter(|of| of.session == session).for_each(|of| of.periods_left = PERIODS);
+    }
+
+    fn begin_period(&mut self) {
+        self.leases.begin_period(self.version);
+        for entry in self.objects.values_mut() {
+            entry.reserved.take_if(|of| {
+                of.periods_left -= 1;
+                of.periods_left == 0
+            });
         }
     }
 }
-
-#[cfg(test)]
-mod tests;

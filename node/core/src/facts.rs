@@ -6,12 +6,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cortado_catalog::{Change, Replica};
+use cortado_catalog::{Change, Replica, State};
 use cortado_membership::ring;
 use cortado_protocol::access::Access;
 use cortado_protocol::client::{ClientError, ErrorKind, TableCoverage};
 use cortado_protocol::expiry::needed;
 use cortado_protocol::limits::{BATCHES_PER_ANSWER, SLOTS};
+use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::Seal;
 use cortado_protocol::table::LoadId;
@@ -150,14 +151,14 @@ impl Facts {
     /// The owners of a job's slots.
     pub(crate) fn placement(&self, job: JobId) -> Arc<Placement> {
         let (replicas, live) = (self.config.replicas as usize, &self.members.live);
-        self.placements.borrow_mut().of(job, self.slots(job), replicas, live)
+        self.placements.borrow_mut().of(placed_like(job), self.slots(job), replicas, live)
     }
 
     /// Number of the job's slots with entries, without the meta slot: 0 once its batches are dropped. Most holders of a
     /// load never see its specification, so all nodes place all slots of a load.
     fn slots(&self, job: JobId) -> u8 {
         match self.ledger.job(job) {
-            _ if job.is_load() => SLOTS as u8,
+            _ if job.is_part() => SLOTS as u8,
             Some(held) if held.is_complete() => 0,
             _ => self.jobs.get(job).map_or(self.config.slots, |log| log.slots(&self.config)),
         }
@@ -178,7 +179,7 @@ impl Facts {
     /// The owners of a job's slots once the members are back that are away for a short time; `None` if there
     /// are none.
     pub(crate) fn lasting_placement(&self, job: JobId) -> Option<Arc<Placement>> {
-        self.absence.placement(job, self.slots(job), self.config.replicas.into())
+        self.absence.placement(placed_like(job), self.slots(job), self.config.replicas.into())
     }
 
     /// The node that coordinates the job, by this node's view: the first owner of its log that all others
@@ -257,6 +258,15 @@ impl Facts {
         self.is_catalogued(job)
             && self.jobs.get(job).is_some_and(JobLog::is_done)
             && !self.has_applied(&Change::Commit(job))
+    }
+
+    /// Whether a part is in no table, and never will be.
+    pub(crate) fn is_garbage(&self, part: JobId) -> bool {
+        let is_unlisted = |state: &State| {
+            !state.leases().is_open(part.version()) && state.parts().all(|listed| listed != part)
+        };
+        self.ledger.is_forgotten(part)
+            || part.is_written() && self.catalog.state().is_some_and(is_unlisted)
     }
 
     /// The head of a load's table, if it was dropped.
@@ -467,6 +477,11 @@ impl Facts {
     pub(crate) fn plan_of(&self, job: JobId) -> Option<Arc<BoundPlan>> {
         self.jobs.get(job).and_then(|log| log.plan.clone())
     }
+}
+
+/// All parts that are no jobs share one placement, since they have nothing in the meta slot.
+fn placed_like(job: JobId) -> JobId {
+    if job.is_written() { PartId::default().with(PartKind::Rows) } else { job }
 }
 
 #[cfg(test)]

@@ -23,6 +23,8 @@
 //! | `forwarding` | where a client's request goes |
 //! | `tables::waiting` | who waits for the catalog, and for how long |
 //! | `tables::upkeep` | which loads are committed, given up or deleted without a client |
+//! | `tables::collector` | which parts on this disk are garbage |
+//! | `tables::fetching` | which node is asked for the blocks that a client reads |
 //! | `compat::listing` | which loads the stored tables have, until the catalog begins |
 //! | `expiry` | when a job is over |
 //! | `completion` | whose coordinator is asked whether a job is done, so that its batches can be dropped |

@@ -42,10 +42,13 @@ use crate::storage::replicate::Replicator;
 use crate::storage::state_files::StateFiles;
 use crate::storage::transfer::Transfers;
 use crate::streams::coordinator::Streams;
+use crate::tables::collector::Collector;
+use crate::tables::fetching::Fetching;
 use crate::tables::upkeep::Upkeep;
 use crate::tables::waiting::Waiters;
 
 mod access;
+mod blocks;
 mod carry_out;
 mod catalog;
 mod completing;
@@ -94,6 +97,8 @@ pub struct Core {
     listings: Listings,
     waiters: Waiters,
     upkeep: Upkeep,
+    collector: Collector,
+    fetching: Fetching,
     expiry: Expiry,
     state_files: StateFiles,
     keeping: Keeping,
@@ -136,6 +141,8 @@ impl Core {
             listings: Listings::default(),
             waiters: Waiters::default(),
             upkeep: Upkeep::default(),
+            collector: Collector::default(),
+            fetching: Fetching::default(),
             expiry: Expiry::default(),
             state_files: StateFiles::default(),
             keeping: Keeping::default(),
@@ -254,12 +261,17 @@ impl Core {
         if let Err(refused) = asked.caller.may(asked.request.right()) {
             return self.out.reply(ticket, ClientResponse::Error(refused), Bytes::new());
         }
+        self.lead_request(ticket, asked);
+    }
+
+    fn lead_request(&mut self, ticket: u64, asked: Asked) {
         let response = match asked.request {
             ClientRequest::Cluster => return self.show_cluster(ticket),
             ClientRequest::Ring => ClientResponse::Ring(self.ring_view()),
             ClientRequest::Forget(node) => return self.forget_member(ticket, node),
             ClientRequest::Access(request) => return self.on_access_request(ticket, request),
             ClientRequest::Catalog(of) => return self.on_catalog_request(ticket, asked.caller, of),
+            ClientRequest::Blocks(of) => return self.on_block_request(ticket, asked.caller, of),
             ClientRequest::Jobs { .. } | ClientRequest::JobStates { .. } => {
                 return self.forwarding.list(&self.facts, &mut self.out, ticket, &asked);
             }
@@ -286,6 +298,7 @@ impl Core {
         self.forwarding.tick(&self.facts, &mut self.out);
         self.listings.tick(&self.facts, &mut self.out);
         self.tick_catalog();
+        self.tick_blocks();
         self.tick_catch_up();
         self.tick_coordination();
         self.slot_tasks.tick(&self.facts, &mut self.out);

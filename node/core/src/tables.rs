@@ -1,5 +1,8 @@
 //! Stored tables: what this node tells its replica of the catalog, and what it asks of it.
 
+pub(crate) mod blocks;
+pub(crate) mod collector;
+pub(crate) mod fetching;
 pub(crate) mod requests;
 pub(crate) mod surroundings;
 pub(crate) mod upkeep;

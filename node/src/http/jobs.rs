@@ -224,6 +224,9 @@ pub(super) async fn delete(
     Path(Named { id }): Path<Named>,
 ) -> Result<StatusCode, Refused> {
     let id = job_id(&id)?;
+    if id.writes_table() {
+        return super::sql::delete_load(&site, caller, id).await.map(|()| StatusCode::NO_CONTENT);
+    }
     let answered = site.inside()?.of(caller).ask(ClientRequest::Delete(id)).await?;
     site.cache.job_changed();
     match answered {

@@ -8,12 +8,15 @@
 pub(super) mod abandoned;
 mod failure;
 mod format;
+mod loads;
 mod notes;
 mod outcome;
-mod patience;
+
 mod pipe;
 mod port;
 mod request;
 mod running;
 pub(super) mod statements;
 pub(super) mod turns;
+
+pub(super) use self::loads::delete_load;

@@ -143,6 +143,7 @@ fn bytes_read(task: &Task) -> u64 {
         | Task::Load(_)
         | Task::Stream(..)
         | Task::Read(_)
+        | Task::Blocks(_)
         | Task::Excerpts(_)
         | Task::KeptRejects(_) => 0,
     }

@@ -2,6 +2,7 @@
 //!
 //! The golden files (`tests/golden`) hold the bytes of these messages: add samples, and change none.
 
+mod tables;
 mod variants;
 mod views;
 
@@ -10,7 +11,7 @@ use std::sync::LazyLock;
 use bytes::Bytes;
 use cortado_engine::{COFFEE, Plan, map_batch};
 use cortado_protocol::access::{Access, AccessRequest, Token};
-use cortado_protocol::catalog::{CatalogRequest, ListedTable, Tables};
+
 use cortado_protocol::chaos::Order;
 use cortado_protocol::client::{
     BatchOutcome, BatchReply, ClientError, ClientRequest, ClientResponse, ClusterView, ErrorKind,
@@ -485,10 +486,6 @@ pub fn requests() -> Vec<ClientRequest> {
         ClientRequest::Rules(job),
         ClientRequest::Loads { table: Some("sales".to_owned()), after: Some(job) },
         ClientRequest::Profile(job),
-        ClientRequest::Catalog(CatalogRequest::Tables),
-        ClientRequest::Catalog(CatalogRequest::Abort(job)),
-        ClientRequest::Catalog(CatalogRequest::Remove(job)),
-        ClientRequest::Catalog(CatalogRequest::Recover),
         ClientRequest::Cluster,
         ClientRequest::Spec(job),
         ClientRequest::Coverage { job, table: 1, from: 2 },
@@ -518,6 +515,7 @@ pub fn requests() -> Vec<ClientRequest> {
     ]
     .into_iter()
     .chain(stream_requests())
+    .chain(tables::requests())
     .chain(variants::orders().map(ClientRequest::Chaos))
     .collect()
 }
@@ -590,16 +588,6 @@ pub fn responses() -> Vec<ClientResponse> {
         ClientResponse::Ring(RingView { version: 1, slots, moves: vec![(JOB, node("b"), 3)] }),
         ClientResponse::Accepted,
         ClientResponse::Rules(Rules::V2),
-        ClientResponse::Tables(Some(Tables {
-            version: 2,
-            tables: vec![ListedTable {
-                name: "sales".to_owned(),
-                owner: "ci".to_owned(),
-                head: JOB,
-                loads: vec![JOB],
-                pending: vec![JobId(3)],
-            }],
-        })),
         ClientResponse::Profile(vec![cortado_protocol::client::StageProfile {
             name: "scan".to_owned(),
             tasks: 1,
@@ -655,6 +643,7 @@ pub fn responses() -> Vec<ClientResponse> {
     ]
     .into_iter()
     .chain(variants::responses(JOB))
+    .chain(tables::responses())
     .chain(views::responses().map(|of| ClientResponse::Stream(StreamResponse::View(of))))
     .collect()
 }

@@ -63,7 +63,7 @@ pub fn check(bytes: &[u8]) {
             Statement::Query(query) | Statement::Describe(query) => {
                 Work::Reports(vec![("rows.csv".to_owned(), query)])
             }
-            Statement::CreateTable { name, query, .. } => {
+            Statement::CreateTable(cortado_engine::sql::NewTable { name, query, .. }) => {
                 Work::Load(Target { name, ..Target::default() }, query)
             }
             Statement::CreateStream(stream) => {

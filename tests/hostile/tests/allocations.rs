@@ -101,7 +101,7 @@ const DECODERS: &[Decoder] = &[
         name: "ClientRequest",
         check: "client_frames",
         skip: 8,
-        factor: 100,
+        factor: 256,
         run: head::<ClientRequest>,
     },
     Decoder {

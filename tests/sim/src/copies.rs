@@ -133,6 +133,14 @@ impl Copies {
         keys.iter().find(|key| !retired(key)).copied()
     }
 
+    /// The block of a part that has this group.
+    pub(crate) fn block_of(&self, group: Group) -> Option<EntryKey> {
+        self.held
+            .keys()
+            .copied()
+            .find(|key| key.job.is_part() && key.edge.is_upload() && Group::of(key) == group)
+    }
+
     pub(crate) fn is_retired(&self, key: &EntryKey) -> bool {
         self.floors.get(&kept_with(key)).is_some_and(|floor| key.number < *floor)
     }

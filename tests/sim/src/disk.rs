@@ -130,6 +130,8 @@ impl World {
         let jobs = || self.clients.iter().flat_map(Actor::jobs);
         if let Some(load) = jobs().find(|job| job.is_load() && Group::all(*job).contains(&group)) {
             self.forget_load(node, load);
+        } else if let Some(key) = self.copies.block_of(group) {
+            self.forget_block(node, key);
         } else if let Some(job) = jobs().find(|job| Group::batches(*job) == group) {
             self.check_completion(node, job);
             self.copies.complete(node, job);
@@ -193,6 +195,22 @@ impl World {
             self.violation.get_or_insert(message);
         }
         self.forget_job(node, load);
+    }
+
+    /// A node frees a block of a load that is deleted, or that it has handed off.
+    fn forget_block(&mut self, node: usize, key: EntryKey) {
+        if self.nodes[node].process.as_ref().is_some_and(|of| of.core.is_forgotten(key.job)) {
+            return self.forget_load(node, key.job);
+        }
+        self.copies.held.get_mut(&key).map(|nodes| nodes.remove(&node));
+        if self.copies.is_acknowledged(&key)
+            && self.copies.homes_ever(key) < self.config.min_copies.into()
+        {
+            self.violation.get_or_insert(format!(
+                "{} freed {key:?}, which too few others have had",
+                self.nodes[node].id
+            ));
+        }
     }
 
     /// Clients have heard that loads are done. From now on all their batches must survive, also those that were never

@@ -35,6 +35,9 @@ pub(in crate::cli) struct SqlArguments {
     /// Print the job's id once everything is uploaded, and do not wait for the rows
     #[arg(long, conflicts_with_all = ["out", "format", "spreadsheet"])]
     pub(in crate::cli) detach: bool,
+    /// If the same statements run again with this key within a day, they change their tables once
+    #[arg(long, value_name = "KEY")]
+    pub(in crate::cli) idempotency_key: Option<String>,
     /// Write CSV in which no text can be taken for a formula: such texts get an apostrophe before them
     #[arg(long)]
     pub(in crate::cli) spreadsheet: bool,

@@ -46,14 +46,8 @@ impl Printer {
 
     /// Checks that the rows of a script, or of a prompt, fit `--out`.
     pub(super) fn check(&self, script: Option<&Script>) -> Result<(), Error> {
-        use Statement::{Describe, Explain, Query, ShowStreams, ShowTables, ShowViews};
-        let has_rows = |of: &&Statement| {
-            matches!(
-                of,
-                Query(_) | Describe(_) | Explain { .. } | ShowTables | ShowStreams | ShowViews
-            )
-        };
-        let results = script.map(|script| script.statements().iter().filter(has_rows).count());
+        let results =
+            script.map(|script| script.statements().iter().filter(|of| of.has_rows()).count());
         let found = match results {
             _ if self.out.is_none() => return Ok(()),
             Some(1) => return Ok(()),
@@ -132,11 +126,23 @@ impl Printer {
             Answer::Inserted { table, rows } => {
                 output::note(&format!("inserted {} into {table}", row_count(*rows)));
             }
+            Answer::Updated { table, rows } => {
+                output::note(&format!("updated {} of {table}", row_count(*rows)))
+            }
+            Answer::Deleted { table, rows } => {
+                output::note(&format!("deleted {} from {table}", row_count(*rows)))
+            }
+            Answer::AlteredTable(table) => output::note(&format!("altered the table {table}")),
+            Answer::Vacuumed => {
+                output::note("compacted; the old parts are deleted once nobody reads them")
+            }
+            Answer::Committed => output::note("committed"),
+            Answer::RolledBack => output::note("rolled back"),
             Answer::Defined { kind, name } => output::note(&format!("created the {kind} {name}")),
             Answer::Altered(stream) => output::note(&format!("altered the stream {stream}")),
             Answer::Dropped { kind, name } => output::note(&format!("dropped the {kind} {name}")),
             Answer::Detached(job) => {
-                output::note(&match job.is_load() {
+                output::note(&match job.writes_table() {
                     true => format!(
                         "everything is uploaded; follow the load with: cortado status {job}"
                     ),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use cortado_logical::{Load, Side, Top, Window};
+use cortado_protocol::part::Span;
 use cortado_types::{ColumnType, Field};
 
 use crate::fold::Grouping;
@@ -59,7 +60,7 @@ pub enum Source {
 }
 
 /// One pass over some batches. What it has read is counted, and compared at the end with what was stored.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Scan {
     pub stage: u8,
     /// The name of its table.
@@ -67,6 +68,20 @@ pub struct Scan {
     pub sources: Vec<Source>,
     /// Of an upload: the number of its sections in the deltas.
     pub section: usize,
+    /// Of a stored table: its number of columns.
+    pub columns: usize,
+    /// Of a stored table: the values without which a batch is skipped.
+    pub spans: Vec<Span>,
+}
+
+impl Scan {
+    /// Its spans, with the places that their columns have in the batches of a part.
+    pub fn spans_in(&self, part: &Load) -> Vec<Span> {
+        let placed = |span: &Span| {
+            Some(Span { column: part.place(span.column, self.columns)?, ..span.clone() })
+        };
+        self.spans.iter().filter_map(placed).collect()
+    }
 }
 
 /// The operators between two exchanges.
@@ -107,11 +122,10 @@ pub struct Operator {
 pub enum Does {
     /// A row for each.
     Values(Vec<Expressions>),
-    /// Some columns of a stored table. A batch without a value in one of the ranges is skipped.
+    /// Some columns of a stored table.
     Stored {
         scan: usize,
         columns: Vec<usize>,
-        ranges: Vec<(usize, (i64, i64))>,
     },
     /// The columns of a stream or a view that have the names of its fields.
     Rows {

@@ -56,7 +56,7 @@ pub fn lower_fragment(
 
 impl Lowering<'_> {
     fn output(&mut self, output: &Output, marks_empty: bool) -> Result<usize, String> {
-        let Output { name, relation, select, order, offset, limit, is_unrounded } = output;
+        let Output { name, relation, select, order, offset, limit, is_unrounded, packing } = output;
         let needed =
             select.iter().map(|(_, column)| *column).chain(order.iter().map(|by| by.column));
         let mut flow = self.exactly(relation, &needed.collect())?;
@@ -84,6 +84,7 @@ impl Lowering<'_> {
             offset: *offset,
             limit: *limit,
             marks_empty,
+            packing: packing.clone(),
         };
         self.dataflow.add_fragment(Sends::Lines(flow.operator, lines), flow.reads)
     }

@@ -7,6 +7,7 @@ pub mod bloom;
 pub mod expressions;
 pub mod filter;
 pub mod join;
+pub mod pack;
 pub mod project;
 pub mod sort;
 pub mod top;

@@ -6,10 +6,12 @@
 
 mod fixed_point;
 
+use std::mem::discriminant;
 use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_protocol::limits::ENTRY_BYTES;
+use cortado_protocol::part::{Bound, Span};
 use cortado_protocol::{content_hash, frame};
 use cortado_types::wire::Cell;
 use cortado_types::{Tally, Type};
@@ -19,6 +21,8 @@ use crate::chunk::{Chunk, Coding, Vector};
 use crate::error::FinalError;
 
 const CODEC: u8 = 2;
+/// The head ends with [`Bounds`].
+const WITH_BOUNDS: u8 = 3;
 const OWNER: Range<usize> = 9..17;
 /// Where the head begins.
 const HEAD: usize = 21;
@@ -28,11 +32,22 @@ const MANY_TEXTS: (i64, i64) = (1, u32::MAX as i64);
 /// Reads some bytes of a batch without a check; `None` beyond its end.
 pub(crate) type Parts<'p> = &'p dyn Fn(Range<usize>) -> Option<Bytes>;
 
+/// The least and the greatest value of each column that has one.
+pub(crate) type Bounds = Vec<Option<(Bound, Bound)>>;
+
+/// Reads a batch that is in memory.
+pub fn in_memory(batch: &Bytes) -> impl Fn(Range<usize>) -> Option<Bytes> {
+    |range| batch.get(range).map(|part| batch.slice_ref(part))
+}
+
 /// What a batch holds, however it is compressed.
 #[derive(Serialize, Deserialize)]
 struct Content {
     rows: u32,
     columns: Vec<Described>,
+    /// Empty in the batch of a load.
+    #[serde(skip)]
+    bounds: Bounds,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -46,8 +61,12 @@ struct Described {
 impl Content {
     fn tally(&self) -> Tally {
         let mut tally = Tally::default();
-        tally.add(self.rows.into(), &frame::to_postcard(self));
+        tally.add(self.rows.into(), &[frame::to_postcard(self), self.encoded_bounds()].concat());
         tally
+    }
+
+    fn encoded_bounds(&self) -> Bytes {
+        if self.bounds.is_empty() { Bytes::new() } else { frame::to_postcard(&self.bounds) }
     }
 }
 
@@ -61,7 +80,17 @@ pub fn pack(
     rows: usize,
     columns: impl Iterator<Item = Option<(Vector, Type)>>,
 ) -> Option<(Tally, Bytes)> {
-    let mut content = Content { rows: rows as u32, columns: Vec::new() };
+    pack_within(rows, columns, Bounds::new())
+}
+
+/// The same, with the bounds of all columns or of none.
+pub(crate) fn pack_within(
+    rows: usize,
+    columns: impl Iterator<Item = Option<(Vector, Type)>>,
+    bounds: Bounds,
+) -> Option<(Tally, Bytes)> {
+    let codec = if bounds.is_empty() { CODEC } else { WITH_BOUNDS };
+    let mut content = Content { rows: rows as u32, columns: Vec::new(), bounds };
     let (mut lengths, mut body, mut plain, mut all) = (Vec::new(), Vec::new(), Vec::new(), 0);
     for column in columns {
         let (vector, ty) = column?;
@@ -92,12 +121,13 @@ pub fn pack(
         lengths.push(stored.len() as u32);
         body.extend_from_slice(stored);
     }
-    let (tally, head) = (content.tally(), frame::to_postcard(&(&content, lengths)));
+    let head = [frame::to_postcard(&(&content, lengths)), content.encoded_bounds()].concat();
+    let tally = content.tally();
     let len = (head.len() as u32).to_le_bytes();
     // Until it gets its owner, the place of the owner keeps the hash.
     Some((
         tally,
-        [&[0; 8][..], &[CODEC], &tally.hash.to_le_bytes(), &len, &head, &body].concat().into(),
+        [&[0; 8][..], &[codec], &tally.hash.to_le_bytes(), &len, &head, &body].concat().into(),
     ))
 }
 
@@ -137,11 +167,18 @@ pub struct StoredBatch<'p> {
 impl<'p> StoredBatch<'p> {
     pub fn open(parts: Parts<'p>) -> Result<Self, FinalError> {
         let open = || {
-            let fixed = parts(0..HEAD).filter(|fixed| fixed.get(8) == Some(&CODEC))?;
+            let fixed = parts(0..HEAD)?;
             let owner = u64::from_le_bytes(fixed.get(OWNER)?.try_into().ok()?);
             let mut end = HEAD + u32::from_le_bytes(*fixed.last_chunk()?) as usize;
-            let (content, lengths): (Content, Vec<u32>) =
-                frame::from_postcard(&parts(HEAD..end)?).ok()?;
+            let head = parts(HEAD..end)?;
+            let (content, lengths): (Content, Vec<u32>) = match *fixed.get(8)? {
+                CODEC => frame::from_postcard(&head).ok()?,
+                WITH_BOUNDS => {
+                    let (content, lengths, bounds) = frame::from_postcard(&head).ok()?;
+                    (Content { bounds, ..content }, lengths)
+                }
+                _ => return None,
+            };
             let place = |len: &u32| {
                 let start = end;
                 end += *len as usize;
@@ -167,6 +204,29 @@ impl<'p> StoredBatch<'p> {
     /// their number of different values.
     pub fn range(&self, column: usize) -> Option<(i64, i64)> {
         self.content.columns.get(column)?.range
+    }
+
+    /// The bytes before the first column. They suffice for a scan that skips the batch.
+    pub fn head_len(&self) -> Option<usize> {
+        self.places.first().map(|place| place.start)
+    }
+
+    /// Whether it may have a row within all these spans.
+    pub fn overlaps(&self, spans: &[Span]) -> bool {
+        spans.iter().filter(|span| span.column < self.width()).all(|Span { column, from, to }| {
+            let Some((least, most)) = self.range(*column) else { return false };
+            // A range is cut to 64 bits.
+            let uncut = |end: i64, cut: i64, whole: i128| {
+                Bound::Number(if end == cut { whole } else { end.into() })
+            };
+            let range = (uncut(least, i64::MIN, i128::MIN), uncut(most, i64::MAX, i128::MAX));
+            let (least, most) =
+                self.content.bounds.get(*column).and_then(Option::as_ref).unwrap_or(&range);
+            // Decimals that have become numerics are not compared.
+            let is_below = |a: &Bound, b: &Bound| discriminant(a) == discriminant(b) && a < b;
+            !from.as_ref().is_some_and(|from| is_below(most, from))
+                && !to.as_ref().is_some_and(|to| is_below(to, least))
+        })
     }
 
     pub fn column(&self, column: usize, ty: Type) -> Result<Vector, FinalError> {

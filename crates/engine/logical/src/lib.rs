@@ -7,17 +7,24 @@
 #![expect(missing_docs, reason = "inside the engine, an item whose name says it all has none")]
 
 mod order;
+mod packing;
 mod relation;
 mod scalars;
+mod spans;
 mod stored;
 mod streams;
 mod table;
 mod window;
 
 pub use self::order::SortKey;
+pub use self::packing::{Duplicates, Packing};
 pub use self::relation::{Join, JoinKey, JoinKind, Relation, Side, Top, Upload};
 pub use self::scalars::{ColumnId, Scalars};
-pub use self::stored::{Load, Loaded, Misfit, StoredColumn, StoredTable};
+pub use self::spans::bound_of;
+pub use self::stored::{
+    Constraints, Fit, HIDDEN, LOAD_COLUMN, Load, Loaded, Misfit, ROW_COLUMN, StoredColumn,
+    StoredTable, key_of,
+};
 pub use self::streams::{StreamCut, StreamTable, ViewTable};
 pub use self::table::Table;
 pub use self::window::{Bound, Frame, FrameUnit, Window, WindowCall, WindowFunction};
@@ -57,4 +64,6 @@ pub struct Output {
     pub limit: Option<u64>,
     /// Whether quotients are written with all their digits, because another plan reads the file.
     pub is_unrounded: bool,
+    /// How its rows become blocks, if it is no CSV.
+    pub packing: Option<Packing>,
 }

@@ -46,6 +46,6 @@ impl Table {
 
     /// The least and the greatest number of a column, if they are known.
     pub fn range(&self, column: usize) -> Option<(i64, i64)> {
-        if let Self::Stored(table) = self { table.columns[column].range } else { None }
+        if let Self::Stored(table) = self { table.columns.get(column)?.range } else { None }
     }
 }

@@ -23,20 +23,24 @@ mod query;
 mod scope;
 mod select;
 mod sets;
+mod stored;
 mod subquery;
 pub(crate) mod window;
 mod windowing;
+mod write;
 
 use std::collections::BTreeSet;
 
 use cortado_expr::{Correction, fuel};
-use cortado_logical::{ColumnId, Logical, Output};
-use cortado_types::{Language, SqlState, Type};
+use cortado_logical::{ColumnId, Logical, Output, Packing, StoredColumn};
+use cortado_types::{Language, SqlState};
+use sqlparser::ast;
 use sqlparser::tokenizer::Span;
 
 use self::error::{Binding, coded, wrong};
 pub use self::findings::{Findings, Loss, Retyped};
 use self::scope::{Env, Read, Rows};
+use crate::catalog::{NamedQuery, RESULT_FILE, TABLE_FILE};
 use crate::{Catalog, Query, Unprepared, Work, syntax};
 
 /// Most nodes of all expressions of a job.
@@ -94,8 +98,10 @@ struct Binder<'c> {
     used: Used,
     /// The columns of files that have no value, and the columns of subqueries that pass them on.
     nulls: BTreeSet<ColumnId>,
-    /// The types for the values of `INSERT … VALUES`.
-    inserted: Vec<Type>,
+    /// The columns that get the values of `INSERT … VALUES`.
+    inserted: Vec<StoredColumn>,
+    /// The view whose query is being bound.
+    inside: Option<&'c NamedQuery>,
     found: Findings,
 }
 
@@ -113,11 +119,42 @@ impl<'c> Binder<'c> {
         let (reads, parameters, used, nulls, inserted, found) = Default::default();
         let mut plan = Logical::default();
         plan.scalars.program.language = Some(catalog.language);
-        Self { catalog, is_view: false, plan, reads, parameters, used, nulls, inserted, found }
+        Self {
+            catalog,
+            is_view: false,
+            inside: None,
+            plan,
+            reads,
+            parameters,
+            used,
+            nulls,
+            inserted,
+            found,
+        }
     }
 
     fn work(&mut self, work: &Work) -> Binding<()> {
-        work.queries().into_iter().try_for_each(|(name, query)| self.output(name, query, work))
+        let plain = |rows| (rows, None);
+        match work {
+            Work::Reports(reports) => reports.iter().try_for_each(|(name, query)| {
+                self.output(name, query, |this, tree| this.query(tree, &Env::Root).map(plain))
+            }),
+            Work::Rows(target, query) => {
+                self.output(RESULT_FILE, query, |this, tree| {
+                    this.rows_for(target, tree).map(plain)
+                })?;
+                self.plan.outputs.iter_mut().for_each(|output| output.is_unrounded = true);
+                Ok(())
+            }
+            Work::Load(target, query) => {
+                self.output(TABLE_FILE, query, |this, tree| this.load(target, tree).map(plain))
+            }
+            Work::Write(write) => write.queries().try_for_each(|(kind, query)| {
+                self.output(TABLE_FILE, query, |this, tree| {
+                    this.part(write, kind, tree).map(|(rows, packing)| (rows, Some(packing)))
+                })
+            }),
+        }
     }
 
     /// Whether the language has a correction, on which the query depends.
@@ -129,26 +166,27 @@ impl<'c> Binder<'c> {
         self.plan.scalars.program.is_corrected()
     }
 
-    fn output(&mut self, name: &str, query: &Query, work: &Work) -> Binding<()> {
+    fn output(
+        &mut self,
+        name: &str,
+        query: &Query,
+        bind: impl FnOnce(&mut Self, &ast::Query) -> Binding<(Rows, Option<Packing>)>,
+    ) -> Binding<()> {
         let rows = self.parse(&query.text).and_then(|tree| {
-            let rows = match work {
-                Work::Reports(_) => self.query(&tree, &Env::Root)?,
-                Work::Rows(target, _) => self.rows_for(target, &tree)?,
-                Work::Load(target, _) => self.load(target, &tree)?,
-            };
+            let rows = bind(self, &tree)?;
             self.check_limits(Span::empty()).map(|()| rows)
         });
-        let rows = rows.map_err(|error| match error {
+        let (rows, packing) = rows.map_err(|error| match error {
             Unprepared::Wrong(error) => Unprepared::Wrong(query.placed(error)),
             Unprepared::NeedsTable(name, error) => {
                 Unprepared::NeedsTable(name, query.placed(error))
             }
             other => other,
         })?;
-        let order = rows.total_order();
+        let order = if packing.is_some() { rows.order.clone() } else { rows.total_order() };
         let Rows { relation, columns, offset, limit, .. } = rows;
         let select = columns.into_iter().map(|column| (column.name, column.id)).collect();
-        let (name, is_unrounded) = (name.to_owned(), matches!(work, Work::Rows(..)));
+        let (name, is_unrounded) = (name.to_owned(), false);
         self.plan.outputs.push(Output {
             name,
             relation,
@@ -157,6 +195,7 @@ impl<'c> Binder<'c> {
             offset,
             limit,
             is_unrounded,
+            packing,
         });
         Ok(())
     }

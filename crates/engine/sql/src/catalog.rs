@@ -25,6 +25,9 @@ pub struct Catalog {
     /// By name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub views: BTreeMap<String, ViewTable>,
+    /// The views that are not materialized, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub queries: BTreeMap<String, NamedQuery>,
     /// The values of `$1`, `$2` and so on.
     pub parameters: Vec<Parameter>,
     /// The patterns of which only a sample was seen.
@@ -33,6 +36,17 @@ pub struct Catalog {
     /// What the texts of queries mean.
     #[serde(skip)]
     pub language: Language,
+}
+
+/// A view that is computed whenever it is read.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NamedQuery {
+    /// Its query.
+    pub text: String,
+    /// Each of its columns: the name in the query, and the name in the view. So `*` keeps its meaning.
+    pub columns: Vec<(String, String)>,
+    /// For each name in its `FROM`, the name with the owner. So it means the same to everybody.
+    pub sources: BTreeMap<String, String>,
 }
 
 /// The value of a parameter. It stands where a literal would, and is never read as SQL.

@@ -5,6 +5,7 @@
 
 pub mod binder;
 mod catalog;
+mod changes;
 mod definitions;
 mod error;
 pub mod optimizer;
@@ -13,11 +14,14 @@ mod spec;
 mod statement;
 pub mod syntax;
 mod tokens;
+mod values;
 
 pub use self::binder::window::function_names;
-pub use self::catalog::{Catalog, Parameter, RESULT_FILE, TABLE_FILE};
+pub use self::catalog::{Catalog, NamedQuery, Parameter, RESULT_FILE, TABLE_FILE};
+pub use self::changes::{Assignment, Change, Insert, NewTable, OnConflict, TableChange};
 pub use self::definitions::{NewStream, NewView, Setting, StreamChange, StreamColumn};
 pub use self::error::{Place, SqlError, Unprepared};
-pub use self::query::Query;
-pub use self::spec::{Target, Work};
+pub use self::query::{Query, quoted};
+pub use self::spec::{Origin, Target, Work, Write};
 pub use self::statement::{Statement, parse};
+pub use self::values::bytes_beside_rows;

@@ -20,8 +20,18 @@ impl Query {
         Self { text: text.into(), place: Some(Place::START) }
     }
 
+    /// A query that no user has written.
+    pub const fn generated(text: String) -> Self {
+        Self { text, place: None }
+    }
+
     /// An error in its text, as one in its script.
     pub fn placed(&self, error: SqlError) -> SqlError {
         SqlError { place: error.place.zip(self.place).map(|(at, start)| at.behind(start)), ..error }
     }
+}
+
+/// A name as SQL writes it in double quotes.
+pub fn quoted(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
 }

@@ -1,6 +1,7 @@
 //! What a job does with its queries.
 
-use cortado_logical::StoredColumn;
+use cortado_logical::{Duplicates, StoredColumn};
+use cortado_protocol::part::{PartId, PartKind};
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::{RESULT_FILE, TABLE_FILE};
@@ -18,6 +19,8 @@ pub enum Work {
     /// The [`RESULT_FILE`](super::RESULT_FILE) has the query's rows with all their digits, for a later load into this
     /// table or for another query.
     Rows(Target, Query),
+    /// The rows of the queries become parts. The [`TABLE_FILE`](super::TABLE_FILE) describes them.
+    Write(Box<Write>),
 }
 
 impl Work {
@@ -29,6 +32,7 @@ impl Work {
             }
             Self::Load(_, query) => vec![(TABLE_FILE, query)],
             Self::Rows(_, query) => vec![(RESULT_FILE, query)],
+            Self::Write(write) => write.queries().map(|(_, query)| (TABLE_FILE, query)).collect(),
         }
     }
 }
@@ -40,9 +44,51 @@ pub struct Target {
     pub name: String,
     /// Its columns, to whose types the query's values are converted. Empty for those of the query.
     pub columns: Vec<StoredColumn>,
-    /// The columns that the query gives, in its order; the others are null. Empty for all.
+    /// The columns that the query gives, in its order; the others get their defaults. Empty for all.
     pub given: Vec<String>,
     /// Whether it was created without rows. Of a table of rules 2, only this tells that its types were declared.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub began_empty: bool,
+}
+
+/// New parts for a table.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Write {
+    /// The table.
+    pub target: Target,
+    /// Its owner.
+    pub owner: String,
+    /// What the ids of the parts are made of.
+    pub writer: PartId,
+    /// Their slots.
+    pub slots: u8,
+    /// The new rows.
+    pub rows: Option<Query>,
+    /// Where these come from.
+    pub origin: Origin,
+    /// What becomes of those with equal keys.
+    pub duplicates: Duplicates,
+    /// The ids of deleted rows.
+    pub mask: Option<Query>,
+}
+
+impl Write {
+    /// Each query with the kind of its part.
+    pub fn queries(&self) -> impl Iterator<Item = (PartKind, &Query)> {
+        let all = [(PartKind::Mask, &self.mask), (PartKind::Rows, &self.rows)];
+        all.into_iter().filter_map(|(kind, query)| Some((kind, query.as_ref()?)))
+    }
+}
+
+/// Where written rows come from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Origin {
+    /// They belong to the load of the statement with this id.
+    New(PartId),
+    /// They were stored before, and the query ends with their load. Only so many of its first columns have new values.
+    Changed(usize),
+    /// They stay the same rows, and the query ends with their load and their id.
+    #[default]
+    Merged,
 }

@@ -1,19 +1,25 @@
 //! Cuts a script into statements, and finds the query of each.
 
+mod rows;
 mod streams;
+mod tables;
 
 use cortado_expr::Metered;
 use cortado_expr::fuel::{self, Budget};
+use cortado_protocol::catalog::ObjectKind;
 use cortado_types::{Language, SqlState};
-use sqlparser::ast::{ColumnOption, Ident};
+use sqlparser::ast::Ident;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{IsOptional, Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
+use std::ops::Range;
 
+use crate::changes::{Change, Insert, NewTable, TableChange};
 use crate::definitions::{NewStream, NewView, StreamChange};
 use crate::error::{Place, SqlError};
 use crate::query::Query;
 use crate::syntax::{self, STATEMENT_BYTES};
+use crate::values::{self, Cut};
 
 /// Longest name of a table, in bytes.
 const NAME_BYTES: usize = cortado_protocol::limits::NAME_BYTES;
@@ -39,38 +45,60 @@ pub enum Statement {
     },
     /// `DESCRIBE` of a query, a pattern or a table: the names and types of this query's columns.
     Describe(Query),
-    /// `CREATE TABLE name AS query`. A list of columns gives a query without rows.
-    CreateTable {
-        /// The table.
-        name: String,
-        /// Whether a table of this name is left as it is.
-        if_not_exists: bool,
-        /// Its columns and first rows.
-        query: Query,
-    },
-    /// `INSERT INTO name [(columns)] query`.
-    Insert {
-        /// The table.
-        name: String,
-        /// The columns that the query gives; empty for all.
-        columns: Vec<String>,
-        /// The rows.
-        query: Query,
-    },
-    /// `INSERT INTO name BY NAME query`.
-    InsertByName {
-        /// The table.
-        name: String,
-        /// The rows, whose columns have names of the table.
-        query: Query,
-    },
-    /// `DROP TABLE name`.
-    DropTable {
+    /// `CREATE TABLE`.
+    CreateTable(NewTable),
+    /// `INSERT`.
+    Insert(Insert),
+    /// `UPDATE` or `DELETE`.
+    Change(Change),
+    /// `TRUNCATE` of these tables.
+    Truncate(Vec<String>),
+    /// `ALTER TABLE name …`.
+    AlterTable {
         /// The table.
         name: String,
         /// Whether it may be missing.
         if_exists: bool,
+        /// What changes, in this order.
+        changes: Vec<TableChange>,
     },
+    /// `CREATE VIEW`.
+    CreateQuery {
+        /// The view.
+        name: String,
+        /// Whether a view of this name is left as it is.
+        if_not_exists: bool,
+        /// Whether a view of this name gets the query.
+        replaces: bool,
+        /// Other names for its first columns.
+        columns: Vec<String>,
+        /// Its query.
+        query: Query,
+    },
+    /// `DROP TABLE` or `DROP VIEW`.
+    Drop {
+        /// Which of them.
+        kind: ObjectKind,
+        /// The tables or the views.
+        names: Vec<String>,
+        /// Whether they may be missing.
+        if_exists: bool,
+        /// Whether the views that read them are dropped, too.
+        cascade: bool,
+    },
+    /// `SHOW CREATE … name`.
+    ShowCreate(String),
+    /// `VACUUM` of one table, or of all.
+    Vacuum(Option<String>),
+    /// `BEGIN`.
+    Begin {
+        /// Whether the transaction refuses changes.
+        is_read_only: bool,
+    },
+    /// `COMMIT`.
+    Commit,
+    /// `ROLLBACK`.
+    Rollback,
     /// `SHOW TABLES`.
     ShowTables,
     /// `CREATE STREAM`.
@@ -102,8 +130,48 @@ pub enum Statement {
         /// Whether it may be missing.
         if_exists: bool,
     },
-    /// `SHOW [MATERIALIZED] VIEWS`.
+    /// `SHOW VIEWS`.
     ShowViews,
+    /// `SHOW MATERIALIZED VIEWS`.
+    ShowMaterializedViews,
+}
+
+impl Statement {
+    /// Whether its answer has rows to show.
+    pub const fn has_rows(&self) -> bool {
+        matches!(
+            self,
+            Self::Query(_)
+                | Self::Describe(_)
+                | Self::Explain { .. }
+                | Self::ShowTables
+                | Self::ShowStreams
+                | Self::ShowViews
+                | Self::ShowMaterializedViews
+                | Self::ShowCreate(_)
+        )
+    }
+
+    /// Whether it changes a table, a stream or a view.
+    pub const fn is_change(&self) -> bool {
+        !self.has_rows()
+            && !matches!(
+                self,
+                Self::Copy { .. } | Self::Begin { .. } | Self::Commit | Self::Rollback
+            )
+    }
+
+    /// Whether it changes a stream or a materialized view, which no transaction can take back.
+    pub const fn changes_streams(&self) -> bool {
+        matches!(
+            self,
+            Self::CreateStream(_)
+                | Self::AlterStream { .. }
+                | Self::DropStream { .. }
+                | Self::CreateView(_)
+                | Self::DropView { .. }
+        )
+    }
 }
 
 /// The statements of a script. Semicolons separate them.
@@ -111,10 +179,20 @@ pub enum Statement {
 /// # Errors
 /// The first mistake of syntax, or the first statement that is not supported.
 pub fn parse(script: &str) -> Result<Vec<Statement>, SqlError> {
+    let cut = values::cut(script)?;
+    for piece in cut.lists.values().flatten() {
+        let check = || {
+            syntax::query(syntax::tokens(&piece.text, Language::default())?, Language::default())
+                .map(drop)
+        };
+        fuel::run(Budget::NEW, check)
+            .map_err(|message| SqlError::new(message, None))?
+            .map_err(|error| piece.placed(error))?;
+    }
     let parse = || {
-        let tokens = syntax::tokens(script, Language::default())?;
+        let tokens = syntax::tokens(&cut.text, Language::default())?;
         let lines = std::iter::once(0).chain(script.match_indices('\n').map(|(at, _)| at + 1));
-        let script = Script { text: script, lines: lines.collect() };
+        let script = Script { text: script, lines: lines.collect(), cut: &cut };
         let statements = tokens.split(|token| token.token == Token::SemiColon);
         statements.filter_map(|tokens| script.statement(tokens).transpose()).collect()
     };
@@ -125,10 +203,11 @@ pub fn parse(script: &str) -> Result<Vec<Statement>, SqlError> {
 struct Script<'s> {
     text: &'s str,
     lines: Vec<usize>,
+    cut: &'s Cut,
 }
 
 impl Script<'_> {
-    fn between(&self, start: Location, end: Location) -> &str {
+    fn between(&self, start: Location, end: Location) -> Range<usize> {
         let offset = |at: Location| {
             let line = *self.lines.get((at.line as usize).checked_sub(1)?)?;
             // `Chars` skips many characters at once, and a line may have thousands of statements.
@@ -137,7 +216,7 @@ impl Script<'_> {
             Some(self.text.len() - rest.as_str().len() - found.len_utf8())
         };
         let offset = |at| offset(at).unwrap_or(self.text.len());
-        self.text.get(offset(start)..offset(end)).unwrap_or_default()
+        offset(start)..offset(end)
     }
 
     /// `None` if there are only blanks and comments.
@@ -145,15 +224,28 @@ impl Script<'_> {
         let mut words = tokens.iter().filter(|token| !matches!(token.token, Token::Whitespace(_)));
         let Some(first) = words.next() else { return Ok(None) };
         let end = words.next_back().unwrap_or(first).span.end;
-        if self.between(first.span.start, end).len() > STATEMENT_BYTES {
+        let bytes = self.between(first.span.start, end);
+        let list = self
+            .cut
+            .lists
+            .range((bytes.start, 0)..)
+            .next()
+            .filter(|((start, _), _)| bytes.contains(start));
+        let (listed, pieces) =
+            list.map_or((0, &[][..]), |((start, end), pieces)| (end - start, pieces));
+        if bytes.len() > STATEMENT_BYTES + listed {
             let message = format!(
-                "a statement has at most {STATEMENT_BYTES} bytes; put long lists into a file"
+                "a statement has at most {STATEMENT_BYTES} bytes beside the rows of INSERT … VALUES; put long lists into a file"
             );
             return Err(SqlError::new(message, Place::of(first.span.start)));
         }
         let dialect = Metered::new(tokens, Language::default());
-        let mut reader =
-            Reader { script: self, parser: syntax::parser(&dialect, tokens.to_vec())?, end };
+        let mut reader = Reader {
+            script: self,
+            parser: syntax::parser(&dialect, tokens.to_vec())?,
+            end,
+            pieces,
+        };
         let statement = reader.statement().and_then(|statement| {
             syntax::expect_end(&reader.parser)?;
             Ok(Some(statement))
@@ -186,6 +278,8 @@ struct Reader<'s> {
     parser: Parser<'s>,
     /// Where the statement ends.
     end: Location,
+    /// The rows that were cut out of it.
+    pieces: &'s [Query],
 }
 
 impl<'s> Reader<'s> {
@@ -194,44 +288,103 @@ impl<'s> Reader<'s> {
     }
 
     fn statement(&mut self) -> Result<Statement, Problem> {
-        use Keyword::{ANALYZE, CREATE, DROP, EXISTS, IF, INSERT, INTO, NOT, SHOW, TABLE, TABLES};
         Ok(if self.is_at_query() {
             Statement::Query(self.query()?)
         } else if self.takes(&[Keyword::EXPLAIN]) {
-            Statement::Explain { analyze: self.takes(&[ANALYZE]), query: self.query()? }
+            Statement::Explain { analyze: self.takes(&[Keyword::ANALYZE]), query: self.query()? }
         } else if self.takes(&[Keyword::DESCRIBE]) || self.takes(&[Keyword::DESC]) {
             Statement::Describe(self.query_or_table()?)
         } else if self.takes(&[Keyword::COPY]) {
             self.copy()?
-        } else if self.takes(&[CREATE, TABLE]) {
-            let (if_not_exists, name) = (self.takes(&[IF, NOT, EXISTS]), self.name("table")?);
-            let query =
-                if self.takes(&[Keyword::AS]) { self.query()? } else { self.without_rows()? };
-            Statement::CreateTable { name, if_not_exists, query }
-        } else if self.takes(&[INSERT, INTO]) {
-            let name = self.known_name("table")?;
-            if self.takes(&[Keyword::BY, Keyword::NAME]) {
-                return Ok(Statement::InsertByName { name, query: self.query()? });
-            }
-            let list = |parser: &mut Parser<'_>| {
-                parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)
-            };
-            let columns = self.parser.maybe_parse(list)?.into_iter().flatten();
-            Statement::Insert {
-                name,
-                columns: columns.map(|name| name.value).collect(),
-                query: self.query()?,
-            }
-        } else if self.takes(&[DROP, TABLE]) {
-            Statement::DropTable {
-                if_exists: self.takes(&[IF, EXISTS]),
-                name: self.known_name("table")?,
-            }
-        } else if self.takes(&[SHOW, TABLES]) {
-            Statement::ShowTables
+        } else if let Some(statement) = self.about_tables()? {
+            statement
+        } else if let Some(statement) = self.about_rows()? {
+            statement
         } else {
             self.about_streams()?.ok_or_else(|| self.unsupported())?
         })
+    }
+
+    fn here(&self) -> Location {
+        self.parser.peek_token_ref().span.start
+    }
+
+    fn expected<T>(&self, what: &str) -> Result<T, Problem> {
+        Ok(self.parser.expected_ref(what, self.parser.peek_token_ref())?)
+    }
+
+    /// The name of something that exists. In double quotes it may have its owner in front: `"alice:usage"`.
+    fn known_name(&mut self, kind: &str) -> Result<String, Problem> {
+        match self.parser.peek_token().token {
+            Token::Word(word)
+                if word.quote_style.is_some() && word.value.len() <= 2 * NAME_BYTES + 1 =>
+            {
+                self.parser.advance_token();
+                Ok(syntax::catalog_key(&word.value))
+            }
+            _ => self.name(kind),
+        }
+    }
+
+    /// Reads a list in parentheses.
+    fn list(
+        &mut self,
+        mut item: impl FnMut(&mut Self) -> Result<(), Problem>,
+    ) -> Result<(), Problem> {
+        self.parser.expect_token(&Token::LParen)?;
+        loop {
+            item(self)?;
+            let has_comma = self.parser.consume_token(&Token::Comma);
+            if self.parser.consume_token(&Token::RParen) {
+                return Ok(());
+            }
+            if !has_comma {
+                return self.expected("',' or ')'");
+            }
+        }
+    }
+
+    /// Reads items that commas separate.
+    fn several<T>(
+        &mut self,
+        mut item: impl FnMut(&mut Self) -> Result<T, Problem>,
+    ) -> Result<Vec<T>, Problem> {
+        let mut items = vec![item(self)?];
+        while self.parser.consume_token(&Token::Comma) {
+            items.push(item(self)?);
+        }
+        Ok(items)
+    }
+
+    /// The names in parentheses, if there are any.
+    fn column_names(&mut self) -> Result<Vec<String>, Problem> {
+        let list = |parser: &mut Parser<'_>| {
+            parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)
+        };
+        Ok(self.parser.maybe_parse(list)?.into_iter().flatten().map(|name| name.value).collect())
+    }
+
+    /// The text of what `parse` reads, without the comments behind it.
+    fn fragment<T>(
+        &mut self,
+        parse: impl FnOnce(&mut Parser<'s>) -> Result<T, ParserError>,
+    ) -> Result<String, Problem> {
+        let start = self.here();
+        parse(&mut self.parser)?;
+        self.parser.prev_token();
+        let bytes = self.script.between(start, self.parser.next_token().span.end);
+        Ok(self.script.text.get(bytes).unwrap_or_default().to_owned())
+    }
+
+    /// Fails if the next word is one of these.
+    fn refuse(&self, words: &[Keyword], advice: &str) -> Result<(), Problem> {
+        match words.iter().find(|word| self.parser.peek_keyword(**word)) {
+            Some(word) => Err(Problem::Unsupported(
+                format!("{word:?} is not supported; {advice}"),
+                self.here(),
+            )),
+            None => Ok(()),
+        }
     }
 
     fn is_at_query(&self) -> bool {
@@ -245,8 +398,7 @@ impl<'s> Reader<'s> {
         if matches!(&second.token, Token::Word(word) if word.keyword == Keyword::OR)
             && self.parser.peek_keyword(Keyword::CREATE)
         {
-            let message =
-                "CREATE OR REPLACE is not supported; write DROP TABLE IF EXISTS name first";
+            let message = "CREATE OR REPLACE is not supported here; it takes TABLE or VIEW";
             return Problem::Unsupported(message.to_owned(), first.span.start);
         }
         let has_object = [Keyword::CREATE, Keyword::DROP, Keyword::SHOW, Keyword::ALTER];
@@ -255,9 +407,9 @@ impl<'s> Reader<'s> {
             false => first.token.to_string(),
         };
         let message = format!(
-            "{what} is not supported; expected SELECT, WITH, VALUES, COPY, EXPLAIN, DESCRIBE, CREATE TABLE, \
-             INSERT INTO, CREATE STREAM, ALTER STREAM, CREATE MATERIALIZED VIEW, DROP TABLE, DROP STREAM, \
-             DROP MATERIALIZED VIEW, SHOW TABLES, SHOW STREAMS or SHOW VIEWS"
+            "{what} is not supported; expected SELECT, WITH, VALUES, COPY, EXPLAIN, DESCRIBE, INSERT INTO, \
+             UPDATE, DELETE FROM, TRUNCATE, BEGIN, COMMIT, ROLLBACK, VACUUM, or CREATE, ALTER, DROP or SHOW of a \
+             table, a stream or a view"
         );
         match first.token {
             Token::Word(word) if word.keyword != Keyword::NoKeyword => {
@@ -279,7 +431,13 @@ impl<'s> Reader<'s> {
         let next = self.parser.peek_token_ref();
         let end = if next.token == Token::EOF { self.end } else { next.span.start };
         Ok(Query {
-            text: self.script.between(start, end).trim_end().to_owned(),
+            text: self
+                .script
+                .text
+                .get(self.script.between(start, end))
+                .unwrap_or_default()
+                .trim_end()
+                .to_owned(),
             place: Place::of(start),
         })
     }
@@ -334,31 +492,5 @@ impl<'s> Reader<'s> {
             "'{value}' is no name for a {kind}; expected at most {NAME_BYTES} letters, digits and '_'"
         );
         Err(Problem::Other(message, span.start))
-    }
-
-    /// A query that has the listed columns, and no rows.
-    fn without_rows(&mut self) -> Result<Query, Problem> {
-        let at = self.parser.peek_token_ref().span.start;
-        let (columns, constraints) = self.parser.parse_columns()?;
-        let options = columns.iter().flat_map(|column| &column.options);
-        let options = options.filter(|of| of.option != ColumnOption::Null).map(ToString::to_string);
-        if let Some(constraint) = options.chain(constraints.iter().map(ToString::to_string)).next()
-        {
-            let message = format!(
-                "{constraint} is not supported: tables have no constraints and no defaults"
-            );
-            return Err(Problem::Unsupported(message, at));
-        }
-        if columns.is_empty() {
-            return Ok(self
-                .parser
-                .expected_ref("AS or a list of columns", self.parser.peek_token_ref())?);
-        }
-        let columns =
-            columns.iter().map(|of| format!("CAST(NULL AS {}) AS {}", of.data_type, of.name));
-        Ok(Query {
-            text: format!("SELECT {} WHERE false", columns.collect::<Vec<_>>().join(", ")),
-            place: None,
-        })
     }
 }

@@ -79,3 +79,14 @@ pub(crate) fn catalog_key(name: &str) -> String {
     let (owner, own) = name.split_at(name.rfind(':').unwrap_or(0));
     owner.to_owned() + &own.to_lowercase()
 }
+
+/// Parses the text of one expression.
+pub(crate) fn expression(text: &str) -> Result<ast::Expr, SqlError> {
+    let tokens = tokens(text, Language::V2)?;
+    let dialect = Metered::new(&tokens, Language::V2);
+    let mut parser = parser(&dialect, tokens)?;
+    parser
+        .parse_expr()
+        .and_then(|expr| expect_end(&parser).map(|()| expr))
+        .map_err(|problem| error(problem, None))
+}

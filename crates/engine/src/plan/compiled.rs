@@ -8,6 +8,7 @@ use cortado_exec::lower::{Mapped, lower};
 use cortado_expr::Program;
 use cortado_formats::schema::TableSchema;
 use cortado_logical::{Logical, Relation, StoredTable, StreamTable, Table, Upload, ViewTable};
+use cortado_sql::Write;
 use cortado_sql::binder::Findings;
 use cortado_types::{ColumnType, Language, Type};
 
@@ -37,6 +38,8 @@ pub(crate) struct Compiled {
     pub(super) ranges: Ranges,
     /// The table that it loads.
     pub(crate) target: Option<String>,
+    /// The parts that it writes.
+    pub(crate) write: Option<Box<Write>>,
     pub(crate) results: Vec<ResultFile>,
     pub(super) dataflow: Dataflow,
 }
@@ -113,10 +116,10 @@ impl Compiled {
 
     fn scans(&self, tables: &[TableSchema], upload: Upload) -> (Vec<Scan>, Mapped) {
         let scan = |table: usize, section| Scan {
-            stage: 0,
             table: tables[table].name.clone(),
             sources: vec![Source::Upload(table)],
             section,
+            ..Scan::default()
         };
         match upload {
             Upload::Keying(at) => {

@@ -82,5 +82,6 @@ fn output(query: &Query, scalars: &mut Scalars) -> Output {
         offset: 0,
         limit: query.limit,
         is_unrounded: false,
+        packing: None,
     }
 }

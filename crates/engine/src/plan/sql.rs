@@ -104,7 +104,7 @@ fn plan(name: &str, work: &Work, catalog: &Catalog) -> Result<(Planned, Catalog)
         Work::Load(target, _) => {
             load(&mut logical, &mut uploads).map(|()| Some(target.name.clone()))?
         }
-        Work::Reports(_) | Work::Rows(..) => None,
+        Work::Reports(_) | Work::Rows(..) | Work::Write(_) => None,
     };
     logical
         .outputs
@@ -126,6 +126,7 @@ fn plan(name: &str, work: &Work, catalog: &Catalog) -> Result<(Planned, Catalog)
         programs,
         pipelines,
         target,
+        write: if let Work::Write(write) = work { Some(write.clone()) } else { None },
         found,
         language: Some(catalog.language),
         warnings: std::mem::take(&mut logical.scalars.program.remarks.warnings),

@@ -41,9 +41,9 @@ pub enum Held<'a> {
     Partition(Slot, Bytes),
     /// The home delta as it is stored.
     Whole(Bytes),
-    /// Unchecked reads of a load's home delta; `None` beyond its end. If they give [`FinalError::Damaged`], nothing of
-    /// the batch was counted.
-    Parts(&'a dyn Fn(Range<usize>) -> Option<Bytes>),
+    /// The number of a part's block, and unchecked reads of it; `None` beyond its end. If they give
+    /// [`FinalError::Damaged`], nothing of the batch was counted.
+    Parts(u64, &'a dyn Fn(Range<usize>) -> Option<Bytes>),
 }
 
 /// Deltas in memory, each with its table and its partition.

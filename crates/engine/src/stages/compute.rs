@@ -2,6 +2,7 @@
 
 use cortado_exec::dataflow::{Sends, Source};
 use cortado_exec::error::FinalError;
+use cortado_exec::operators::pack::Packed;
 use cortado_exec::report::Report;
 use cortado_exec::spill::{Run, Sorter, Space};
 use cortado_protocol::{Slot, SlotSet};
@@ -23,12 +24,14 @@ pub enum Computed {
 }
 
 /// What the merge has made.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Merged {
     /// The result files, without the receipt.
     pub reports: Vec<Report>,
     /// By pipeline, what the scans behind them have read of the job's own batches. The receipt needs it.
     pub scanned: Vec<Tally>,
+    /// The parts of a job that writes, in the order of its queries.
+    pub packed: Vec<Packed>,
 }
 
 /// Computes some partitions of a stage from a piece of each task before it ([`Output::piece`]), in any order, and from
@@ -103,7 +106,7 @@ pub(crate) fn compute_watched(
 
 /// The file of each query. The lines of each piece are in order.
 fn merge(stages: &Stages, mut input: Input, space: &Space<'_>) -> Result<Merged, FinalError> {
-    let (scanned, mut reports) = (scanned(stages, &input.scanned)?, Vec::new());
+    let mut merged = Merged { scanned: scanned(stages, &input.scanned)?, ..Merged::default() };
     for (exchange, fragment) in stages.dataflow().fragments.iter().enumerate() {
         let Sends::Lines(_, lines) = &fragment.sends else { continue };
         let mut sorted = Sorter::default();
@@ -113,9 +116,13 @@ fn merge(stages: &Stages, mut input: Input, space: &Space<'_>) -> Result<Merged,
                 of_piece.iter().map(|section| section.bytes.len() as usize).max().unwrap_or(0),
             );
         }
-        reports.push(lines.report(sorted.finish(space)?, space)?);
+        let sorted = sorted.finish(space)?;
+        match &lines.packing {
+            Some(packing) => merged.packed.push(lines.pack(packing, sorted, space)?),
+            None => merged.reports.push(lines.report(sorted, space)?),
+        }
     }
-    Ok(Merged { reports, scanned })
+    Ok(merged)
 }
 
 /// Checks that each scan of a stored table has read exactly its loads, each scan of a stream the events of its cut, and

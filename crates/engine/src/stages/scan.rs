@@ -1,14 +1,13 @@
 //! Reads the batches of a scan, and counts them.
 
-use std::ops::Range;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use cortado_exec::chunk::{Builder, CHUNK_ROWS, Chunk, Emit};
+use cortado_exec::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Vector};
 use cortado_exec::dataflow::{Scan, Source};
 use cortado_exec::error::FinalError;
 use cortado_exec::spill::Space;
-use cortado_exec::stored::StoredBatch;
+use cortado_exec::stored::{StoredBatch, in_memory};
 use cortado_protocol::Slot;
 use cortado_types::wire::{Cell, DeltaError, Reader};
 use cortado_types::{ColumnType, Field, Tally, Type};
@@ -40,7 +39,7 @@ impl Scanner<'_> {
                 let deltas = match held {
                     Held::Partition(partition, delta) => vec![(partition, delta)],
                     Held::Whole(delta) => whole::unpack(&delta)?,
-                    Held::Parts(_) => return Err(FinalError::Damaged),
+                    Held::Parts(..) => return Err(FinalError::Damaged),
                 };
                 for (partition, delta) in deltas {
                     let mut reader = Reader(&delta);
@@ -90,74 +89,79 @@ impl Scanner<'_> {
         Ok(tally)
     }
 
-    /// Emits some columns of a stored table, but no batch that lacks a value in one of the ranges.
+    /// Emits some columns of a stored table, but no batch that is outside of the scan's spans.
     pub(super) fn columns(
         &self,
-        (columns, fields): (&[usize], &[Field]),
-        ranges: &[(usize, (i64, i64))],
-        emit: Emit<'_>,
-    ) -> Result<Tally, FinalError> {
-        let read = |batch: &StoredBatch<'_>| {
-            let overlaps = |(column, (from, to)): &(usize, (i64, i64))| {
-                batch.range(*column).is_some_and(|(least, most)| least <= *to && *from <= most)
-            };
-            if !ranges.iter().all(overlaps) {
-                return Ok(Chunk::default());
-            }
-            let vectors = columns
-                .iter()
-                .zip(fields)
-                .map(|(column, field)| batch.column(*column, field.ty).map(Rc::new));
-            Ok(Chunk { rows: batch.rows()?, vectors: vectors.collect::<Result<_, _>>()? })
-        };
-        self.stored(&read, emit)
-    }
-
-    /// Emits a row for each batch and column of a load: the column's place, and the ends of its range.
-    pub(super) fn ranges(&self, emit: Emit<'_>) -> Result<Tally, FinalError> {
-        let read = |batch: &StoredBatch<'_>| {
-            let mut rows = Builder::of_types([Type::Int; 3]);
-            for (column, (least, most)) in
-                (0..batch.width()).filter_map(|at| Some((at, batch.range(at)?)))
-            {
-                rows.push(
-                    [column as i64, least, most].map(|number| Some(Cell::Number(number.into()))),
-                );
-            }
-            Ok(rows.take())
-        };
-        self.stored(&read, emit)
-    }
-
-    fn stored(
-        &self,
-        read: &dyn Fn(&StoredBatch<'_>) -> Result<Chunk, FinalError>,
+        columns: &[usize],
+        fields: &[Field],
         emit: Emit<'_>,
     ) -> Result<Tally, FinalError> {
         let mut tally = Tally::default();
         for source in &self.scan.sources {
+            let Source::Load { load, owner } = source else { continue };
+            let spans = self.scan.spans_in(load);
             self.batches.for_each(*source, &mut |held| {
                 self.space.between()?;
-                let whole =
-                    if let Held::Whole(delta) = &held { delta.clone() } else { Bytes::new() };
-                let in_memory =
-                    |range: Range<usize>| whole.get(range).map(|part| whole.slice_ref(part));
-                let batch = StoredBatch::open(if let Held::Parts(parts) = held {
-                    parts
-                } else {
-                    &in_memory
-                })?;
-                if matches!(source, Source::Load { owner, .. } if *owner != batch.owner) {
+                let Held::Parts(number, parts) = held else { return Err(FinalError::Damaged) };
+                let batch = StoredBatch::open(parts)?;
+                if batch.owner != *owner {
                     return Err(FinalError::Spec(format!(
                         "the table '{}' has another owner",
                         self.scan.table
                     )));
                 }
-                let chunk = read(&batch)?;
+                let mut chunk = Chunk::default();
+                if batch.overlaps(&spans) {
+                    chunk.rows = batch.rows()?;
+                    for (column, field) in columns.iter().zip(fields) {
+                        let vector = match load
+                            .place(*column, self.scan.columns)
+                            .filter(|at| *at < batch.width())
+                        {
+                            Some(place) => batch.column(place, field.ty)?,
+                            None if *column < self.scan.columns => {
+                                Vector::nulls(field.ty, chunk.rows)
+                            }
+                            None if *column == self.scan.columns => {
+                                Vector::repeated(load.job.to_string(), chunk.rows)
+                            }
+                            None => row_ids(load.first_row(number), chunk.rows),
+                        };
+                        chunk.vectors.push(Rc::new(vector));
+                    }
+                }
                 tally.merge(batch.tally);
                 chunk.emit_by(4 * CHUNK_ROWS, emit)
             })?;
         }
         Ok(tally)
     }
+
+    /// Emits a row for each batch and column of a load: the column's place, and the ends of its range.
+    pub(super) fn ranges(&self, emit: Emit<'_>) -> Result<Tally, FinalError> {
+        let mut tally = Tally::default();
+        for source in &self.scan.sources {
+            self.batches.for_each(*source, &mut |held| {
+                self.space.between()?;
+                let Held::Whole(delta) = held else { return Err(FinalError::Damaged) };
+                let (parts, mut rows) = (in_memory(&delta), Builder::of_types([Type::Int; 3]));
+                let batch = StoredBatch::open(&parts)?;
+                for (column, (least, most)) in
+                    (0..batch.width()).filter_map(|at| Some((at, batch.range(at)?)))
+                {
+                    rows.push(
+                        [column as i64, least, most]
+                            .map(|number| Some(Cell::Number(number.into()))),
+                    );
+                }
+                tally.merge(batch.tally);
+                rows.emit_rest(emit)
+            })?;
+        }
+        Ok(tally)
+    }
+}
+
+fn row_ids(first: u64, rows: usize) -> Vector {
+    Vector::numbers((0..rows as u64).map(|row| first.wrapping_add(row).cast_signed()).collect())
 }

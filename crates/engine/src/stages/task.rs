@@ -134,8 +134,8 @@ impl Task<'_> {
             Does::Values(rows) if self.partitions.contains(Slot(0)) => values(rows, fields, emit),
             Does::Values(_) => Ok(()),
             Does::Rows { scan } => self.scan(*scan, |of| of.named(fields, emit)),
-            Does::Stored { scan, columns, ranges } => {
-                self.scan(*scan, |of| of.columns((columns, fields), ranges, emit))
+            Does::Stored { scan, columns } => {
+                self.scan(*scan, |of| of.columns(columns, fields, emit))
             }
             Does::Mapped { scan, types } => self.scan(*scan, |of| of.rows(types, emit)),
             Does::Loaded { scan } => self.scan(*scan, |of| of.ranges(emit)),

@@ -23,8 +23,7 @@ pub enum Freshness {
 
 /// The name of the entry with the fingerprint of a table.
 fn fingerprint(name: &str, table: &StoredTable) -> String {
-    let loads = table.loads.iter().filter(|load| load.rows > 0);
-    format!("{name}\0{:x}", loads.map(|load| load.hash).fold(0, i64::wrapping_add))
+    format!("{name}\0{:x}", table.fingerprint)
 }
 
 impl Definition {
@@ -54,7 +53,7 @@ impl View {
     /// Compares its copy with the table that has this name now.
     #[must_use]
     pub fn freshness(&self, name: &str, table: &StoredTable) -> Freshness {
-        let columns = || table.columns.iter().map(|of| (of.name.clone(), of.ty));
+        let columns = || table.visible().map(|of| (of.name.clone(), of.ty));
         let is_alike = |copy: &Frozen| {
             copy.name == name
                 && copy.rows.rows == table.rows()

@@ -104,7 +104,7 @@ impl Definition {
                     name: name.clone(),
                     owner: String::new(),
                     columns,
-                    loads: Vec::new(),
+                    ..StoredTable::default()
                 },
             )
         };

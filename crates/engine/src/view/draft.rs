@@ -9,7 +9,7 @@ use cortado_expr::fuel::{self, Budget};
 
 use cortado_logical::Table;
 use cortado_protocol::view::DEFINITION_BYTES;
-use cortado_sql::{Catalog, Query, SqlError, Unprepared};
+use cortado_sql::{Catalog, Query, SqlError, Unprepared, quoted};
 use cortado_types::Language;
 
 use super::bound::{BoundView, refusal};
@@ -36,7 +36,12 @@ impl Draft {
     pub fn new(query: &Query, catalog: &Catalog) -> Result<Self, Unprepared> {
         // A definition knows each table by its name in the query.
         let mut catalog = Catalog { files: Default::default(), ..catalog.clone() };
-        catalog.stored.iter_mut().for_each(|(name, table)| table.name.clone_from(name));
+        for (name, table) in &mut catalog.stored {
+            table.name.clone_from(name);
+            // Its copy has only what queries see.
+            table.columns.retain(|column| !column.is_dropped());
+            table.masks.clear();
+        }
         catalog.streams.iter_mut().for_each(|(name, stream)| stream.name.clone_from(name));
         let plan = || {
             let bound = BoundView::new(query, &catalog)?;
@@ -88,7 +93,6 @@ impl Draft {
     /// For each stored table, the query that fetches what the view needs of it.
     #[must_use]
     pub fn queries(&self) -> Vec<Query> {
-        let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
         let query = |Frozen { name, kept, .. }: &Frozen| {
             let columns: Vec<_> = kept.iter().map(|column| quoted(&column.name)).collect();
             let columns = if columns.is_empty() { "1".to_owned() } else { columns.join(", ") };

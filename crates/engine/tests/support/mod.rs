@@ -230,7 +230,7 @@ fn with_receipt(
     ledger: &Ledger,
     merged: Merged,
 ) -> Vec<ReportFile> {
-    let (Merged { reports, scanned }, mut summaries) = (merged, SummaryFold::new(plan));
+    let (Merged { reports, scanned, .. }, mut summaries) = (merged, SummaryFold::new(plan));
     for (_, table, number, delta) in ledger.iter().filter(|(slot, ..)| *slot == META_SLOT) {
         summaries.add(*table, *number, delta).unwrap();
     }

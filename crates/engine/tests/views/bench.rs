@@ -45,8 +45,7 @@ pub(super) fn catalog() -> Catalog {
     let column = |(name, ty): (&str, _)| StoredColumn::new(name, ty);
     let columns =
         RATES[0].into_iter().zip([Type::Text, Type::Text, Type::Int]).map(column).collect();
-    let rates =
-        StoredTable { name: "rates".to_owned(), owner: String::new(), columns, loads: Vec::new() };
+    let rates = StoredTable { name: "rates".to_owned(), columns, ..StoredTable::default() };
     Catalog {
         streams: ["usage", "other"].map(stream).into(),
         stored: [("rates".to_owned(), rates)].into(),

@@ -59,7 +59,7 @@ fn streams_and_views_are_altered_dropped_and_shown() {
         ),
         ("DROP MATERIALIZED VIEW v", Statement::DropView { name: "v".into(), if_exists: false }),
         ("show streams", Statement::ShowStreams),
-        ("SHOW MATERIALIZED VIEWS", Statement::ShowViews),
+        ("SHOW MATERIALIZED VIEWS", Statement::ShowMaterializedViews),
     ] {
         assert_eq!(parse(text), Ok(vec![statement]));
     }
@@ -76,7 +76,6 @@ fn a_wrong_statement_says_what_is_wrong() {
         ("CREATE STREAM s (a int PRIMARY KEY, b int PRIMARY KEY)", "one primary key"),
         ("CREATE STREAM s (a int) WITH (x = 1, X = 2)", "given twice"),
         ("ALTER STREAM s ADD COLUMN a int PRIMARY KEY", "can't change"),
-        ("CREATE VIEW v AS SELECT 1", "CREATE MATERIALIZED VIEW"),
     ] {
         let error = parse(text).unwrap_err().to_string();
         assert!(error.contains(part), "{text}: {error}");

@@ -14,6 +14,7 @@ pub struct SqlState([u8; 5]);
 impl SqlState {
     pub const UNSUPPORTED: Self = Self(*b"0A000");
     pub const UNREACHABLE: Self = Self(*b"08006");
+    pub const OUTCOME_UNKNOWN: Self = Self(*b"08007");
     pub const CARDINALITY: Self = Self(*b"21000");
     pub const OUT_OF_RANGE: Self = Self(*b"22003");
     pub const INVALID_TIME: Self = Self(*b"22007");
@@ -23,6 +24,13 @@ impl SqlState {
     pub const INVALID_TEXT: Self = Self(*b"22P02");
     /// A value of a file contradicts the type that was guessed for its column.
     pub const WRONG_GUESS: Self = Self(*b"22P04");
+    pub const NOT_NULL: Self = Self(*b"23502");
+    pub const UNIQUE: Self = Self(*b"23505");
+    pub const IN_TRANSACTION: Self = Self(*b"25001");
+    pub const READ_ONLY: Self = Self(*b"25006");
+    pub const FAILED_TRANSACTION: Self = Self(*b"25P02");
+    pub const DEPENDENTS: Self = Self(*b"2BP01");
+    pub const SERIALIZATION: Self = Self(*b"40001");
     pub const INVALID_STATEMENT: Self = Self(*b"42000");
     pub const FORBIDDEN: Self = Self(*b"42501");
     pub const SYNTAX: Self = Self(*b"42601");
@@ -32,14 +40,18 @@ impl SqlState {
     pub const UNDEFINED_OBJECT: Self = Self(*b"42704");
     pub const GROUPING: Self = Self(*b"42803");
     pub const TYPE_MISMATCH: Self = Self(*b"42804");
+    pub const WRONG_KIND: Self = Self(*b"42809");
     pub const CANNOT_CAST: Self = Self(*b"42846");
     pub const UNDEFINED_FUNCTION: Self = Self(*b"42883");
     pub const UNDEFINED_TABLE: Self = Self(*b"42P01");
     pub const UNDEFINED_PARAMETER: Self = Self(*b"42P02");
     pub const DUPLICATE_TABLE: Self = Self(*b"42P07");
+    pub const NO_SUCH_KEY: Self = Self(*b"42P10");
+    pub const INVALID_DEFINITION: Self = Self(*b"42P16");
     pub const DISK_FULL: Self = Self(*b"53100");
     pub const LIMIT: Self = Self(*b"54000");
     pub const WRONG_STATE: Self = Self(*b"55000");
+    pub const LOCKED: Self = Self(*b"55P03");
     pub const CANCELLED: Self = Self(*b"57014");
     pub const JOB_FAILED: Self = Self(*b"58000");
     pub const IO: Self = Self(*b"58030");

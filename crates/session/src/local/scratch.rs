@@ -12,9 +12,9 @@ use cortado_engine::{Scratch, ScratchError, ScratchFile};
 use crate::Error;
 use crate::port::Port;
 
-/// Makes scratch files until its job is given up. Then all of them fail, which ends the job.
+/// Makes scratch files until its job is given up. Then their writes fail, which ends the job.
 #[derive(Clone)]
-pub(super) struct TemporaryFiles {
+pub(crate) struct TemporaryFiles {
     pub(super) folder: PathBuf,
     /// Says whether the folder has room.
     port: Option<Arc<dyn Port>>,
@@ -31,7 +31,7 @@ impl Drop for GiveUp {
 }
 
 impl TemporaryFiles {
-    pub(super) fn new(folder: &Path, port: Option<Arc<dyn Port>>) -> Self {
+    pub(crate) fn new(folder: &Path, port: Option<Arc<dyn Port>>) -> Self {
         Self { folder: folder.to_owned(), port, is_given_up: Arc::default() }
     }
 
@@ -91,6 +91,8 @@ impl ScratchFile for TemporaryFile {
     }
 
     fn read(&self, at: u64, into: &mut [u8]) -> Result<(), ScratchError> {
-        self.of.attempt(|| self.file.read_exact_at(into, at))
+        self.file
+            .read_exact_at(into, at)
+            .map_err(|error| ScratchError(format!("a temporary file can't be read: {error}")))
     }
 }

@@ -1,7 +1,7 @@
 //! Stored tables in a cluster whose catalog has not begun, because a node speaks only protocol 23.
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::ListedTable;
+use cortado_protocol::catalog::Object;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::table::{self, LoadId};
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -13,10 +13,10 @@ use crate::{Error, terms};
 /// Deletions under way at the same time.
 const AT_ONCE: usize = 8;
 
-pub(super) async fn list(cluster: &dyn Requests) -> Result<Vec<ListedTable>, Error> {
+pub(super) async fn list(cluster: &dyn Requests) -> Result<Vec<Object>, Error> {
     let loads =
         requests::list(cluster, |after| ClientRequest::Loads { table: None, after }).await?;
-    Ok(table::states(&loads.jobs).into_iter().map(ListedTable::from).collect())
+    Ok(table::states(&loads.jobs).into_iter().map(Object::from).collect())
 }
 
 /// The ids that a new table tries in turn. Those of dropped tables are not found.
@@ -32,14 +32,15 @@ pub(super) fn insert_id(head: JobId) -> JobId {
 }
 
 /// Deletes the head of a table, and then its other loads.
-pub(super) async fn drop_table(
+pub(crate) async fn drop_table(
     cluster: &dyn Requests,
-    table: &ListedTable,
+    table: &Object,
     listener: &dyn Listener,
 ) -> Result<(), Error> {
-    requests::delete(cluster, table.head, table.exists()).await?;
-    let done = table.loads.iter().skip(1).map(|load| (*load, true));
-    let loads = Vec::from_iter(done.chain(table.pending.iter().map(|load| (*load, false))));
+    requests::delete(cluster, table.id, table.exists).await?;
+    let content = table.content.clone().unwrap_or_default();
+    let done = content.loads.iter().skip(1).map(|load| (*load, true));
+    let loads = Vec::from_iter(done.chain(content.other_loads.iter().map(|load| (*load, false))));
     let deleted =
         stream::iter(loads).map(|(load, has_ended)| requests::delete(cluster, load, has_ended));
     if let Err(error) = deleted.buffer_unordered(AT_ONCE).try_collect::<()>().await {

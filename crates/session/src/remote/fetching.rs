@@ -42,5 +42,12 @@ pub(super) async fn fetch(
         return Err(mismatch());
     }
     let receipt = parse_receipt(&receipt)?;
-    Ok(Done { job: Some(job), receipt, file, rows: report.rows, rows_by_stage: Vec::new() })
+    Ok(Done {
+        job: Some(job),
+        receipt,
+        file,
+        rows: report.rows,
+        rows_by_stage: Vec::new(),
+        blocks: Default::default(),
+    })
 }

@@ -1,93 +1,125 @@
-//! Submits the load that creates a table, or that adds to one.
+//! Submits the load that creates a table, or that adds to one, and reads what loads have stored.
 
 use std::time::{Duration, Instant};
 
-use cortado_engine::sql::SqlState;
+use cortado_engine::sql::{SqlState, StoredTable};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{CatalogRequest, ListedTable, PartId};
+use cortado_protocol::catalog::{CatalogRequest, Object};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::job::{JobSpec, JobState};
+use cortado_protocol::part::PartId;
+use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::{Remote, compat};
-use crate::job::Job;
+use crate::job::{Job, loaded};
 use crate::requests::{self, status_after};
 use crate::{Error, terms};
 
-/// Most submissions of one load. After a refusal, a newer list of the tables may give another outcome.
-const ATTEMPTS: usize = 3;
+/// Descriptions that are fetched at the same time.
+const AT_ONCE: usize = 8;
+/// Most descriptions that are kept.
+const DESCRIPTIONS: usize = 4_096;
 /// The time that another client gets before its load is taken for abandoned.
 const GRACE: Duration = Duration::from_secs(5);
 const ASK_EVERY: Duration = Duration::from_millis(50);
 
 impl Remote {
-    /// Submits a load into the table with this head, or else the head of a new one.
-    pub(super) async fn submit_load(
-        &mut self,
-        job: &Job,
-        head: Option<JobId>,
-    ) -> Result<JobSpec, Error> {
-        let mut attempts = 1..ATTEMPTS;
-        loop {
-            let submitted = match head {
-                Some(head) => self.submit_insert(job, head).await,
-                None => self.submit_head(job).await,
-            };
-            self.listed = None;
-            let is_refused = matches!(
-                submitted,
-                Err(Error::BadInput(_)
-                    | Error::Conflict(_)
-                    | Error::Forbidden(_)
-                    | Error::NotFound(_))
-            );
-            let is_taken =
-                submitted.as_ref().is_err_and(|of| of.code() == SqlState::DUPLICATE_TABLE);
-            if !is_refused || is_taken || attempts.next().is_none() {
-                return submitted;
-            }
+    /// The results of those loads of a table that are no parts yet.
+    pub(crate) async fn describe(&mut self, table: &Object) -> Result<Vec<StoredTable>, Error> {
+        let (loads, port) = (table.content.as_ref().map_or(&[][..], |of| &of.loads), &*self.port);
+        if self.descriptions.len() > DESCRIPTIONS {
+            self.descriptions.clear();
         }
+        let unknown = Vec::from_iter(
+            loads.iter().copied().filter(|load| !self.descriptions.contains_key(load)),
+        );
+        let asked = stream::iter(unknown).map(|load| async move {
+            Ok((load, loaded::<StoredTable>(&requests::chunk(port, load, 0).await?)?))
+        });
+        let described: Result<Vec<_>, Error> = asked.buffer_unordered(AT_ONCE).try_collect().await;
+        let Err(Error::NotFound(why)) = described else {
+            self.descriptions.extend(described?);
+            return Ok(loads
+                .iter()
+                .filter_map(|load| self.descriptions.get(load))
+                .cloned()
+                .collect());
+        };
+        let is_same = |now: &Object| {
+            (now.id, now.changed) == (table.id, table.changed)
+                && now.content.as_ref().is_none_or(|of| of.loads == loads)
+        };
+        if !self.list().await?.objects.iter().any(is_same) {
+            return Err(Error::stale());
+        }
+        Err(Error::Incomplete(format!(
+            "the table '{}' lacks a load: {why}. If it is lost for good, `cortado delete JOB` takes it out of the \
+             table. The first load takes the table along",
+            table.name
+        )))
     }
 
     /// The state of a load's job, if there is such a job.
-    pub(super) async fn progress(&self, job: JobId) -> Result<Option<JobState>, Error> {
+    pub(crate) async fn progress(&self, job: JobId) -> Result<Option<JobState>, Error> {
         match status_after(&*self.port, ClientRequest::Status { job, wait_ms: 0 }).await {
             Err(Error::NotFound(_)) => Ok(None),
             status => Ok(Some(status?.state)),
         }
     }
 
-    async fn submit_insert(&mut self, job: &Job, head: JobId) -> Result<JobSpec, Error> {
-        let listed = self.listed().await?;
-        if listed.tables.iter().all(|table| table.head != head) {
-            let message = format!("the table '{}' was dropped", job.prepared.plan.name());
-            return Err(Error::NotFound(SqlState::UNDEFINED_TABLE.tag(message)));
+    pub(super) async fn submit_insert(
+        &mut self,
+        job: &Job,
+        table: JobId,
+        version: u64,
+    ) -> Result<JobSpec, Error> {
+        let id = if self.catalog.has_begun() {
+            new_id(version, false)
+        } else {
+            compat::insert_id(table)
+        };
+        match self.submit_load(job, id).await {
+            Err(Error::NotFound(_)) => Err(Error::stale()),
+            submitted => submitted,
         }
-        let id = listed
-            .version
-            .map_or_else(|| compat::insert_id(head), |version| new_id(version, false));
-        self.submit(job, id).await
     }
 
-    async fn submit_head(&mut self, job: &Job) -> Result<JobSpec, Error> {
-        let me = self.port.caller().name.clone();
-        let (name, listed) = (job.prepared.plan.name(), self.listed().await?);
-        let has_name =
-            |of: &&ListedTable| of.name == name && (of.owner == me || listed.version.is_none());
-        let (version, begun) = (listed.version, listed.tables.iter().find(has_name).cloned());
-        if let Some(begun) = begun {
-            if let Some(spec) = self.continue_head(job, &begun).await? {
-                return Ok(spec);
+    /// If another statement was faster, or the catalog has begun meanwhile, the statement begins again.
+    async fn submit_load(&mut self, job: &Job, id: JobId) -> Result<JobSpec, Error> {
+        match self.submit(job, id).await {
+            Err(Error::Conflict(why)) => Err(Error::Conflict(SqlState::SERIALIZATION.tag(why))),
+            Err(refused @ Error::BadInput(_)) if !self.catalog.has_begun() => {
+                self.list().await?;
+                Err(if self.catalog.has_begun() { Error::stale() } else { refused })
             }
-            match version {
-                Some(_) => self.change(CatalogRequest::Abort(begun.head)).await?,
-                None => requests::delete(&*self.port, begun.head, true).await?,
+            submitted => submitted,
+        }
+    }
+
+    pub(super) async fn submit_head(&mut self, job: &Job) -> Result<JobSpec, Error> {
+        let had_catalog = self.catalog.has_begun();
+        let (name, listed) = (job.prepared.plan.name(), self.list().await?);
+        let has_name =
+            |of: &&Object| of.name == name && (of.owner == self.port.caller().name || !had_catalog);
+        let begun = listed.objects.iter().find(has_name);
+        if had_catalog != self.catalog.has_begun() || begun.is_some_and(|of| of.exists) {
+            return Err(Error::stale());
+        }
+        if let Some(begun) = begun {
+            match self.await_job(begun.id).await? {
+                Some(JobState::Done) => return Err(Error::stale()),
+                Some(state) if !state.is_final() => return self.continue_head(job, begun).await,
+                _ if had_catalog => drop(self.catalog.ask(CatalogRequest::Abort(begun.id)).await?),
+                // Without the catalog a deletion has no condition, and a job that is not found may be done elsewhere.
+                Some(_) => requests::delete(&*self.port, begun.id, true).await?,
+                None => {}
             }
         }
-        if let Some(version) = version {
-            return self.submit(job, new_id(version, true)).await;
+        if had_catalog {
+            return self.submit_load(job, new_id(listed.version, true)).await;
         }
         for head in compat::heads(name) {
-            match self.submit(job, head).await {
+            match self.submit_load(job, head).await {
                 Err(Error::NotFound(_)) => {}
                 submitted => return submitted,
             }
@@ -98,41 +130,26 @@ impl Remote {
         )))
     }
 
-    /// Continues the load that has the name, if it is the same one. Returns `None` if that load will never end well.
-    async fn continue_head(
-        &mut self,
-        job: &Job,
-        ListedTable { name, head, .. }: &ListedTable,
-    ) -> Result<Option<JobSpec>, Error> {
-        let (mut state, until) = (self.progress(*head).await?, Instant::now() + GRACE);
-        // Two queries may give different rows with one specification, so their loads are never joined.
-        let is_own = job.staging.is_some() && PartId::of(*head).is_some();
-        while state.as_ref().is_none_or(|state| is_own && !state.is_final())
-            && Instant::now() < until
-        {
-            tokio::time::sleep(ASK_EVERY).await;
-            state = self.progress(*head).await?;
+    /// The state of a load that has taken a name. Its client may be about to submit it.
+    pub(crate) async fn await_job(&self, load: JobId) -> Result<Option<JobState>, Error> {
+        let until = Instant::now() + GRACE;
+        loop {
+            match self.progress(load).await? {
+                None if Instant::now() < until => tokio::time::sleep(ASK_EVERY).await,
+                state => return Ok(state),
+            }
         }
-        let message = match state {
-            None | Some(JobState::Failed { .. } | JobState::Cancelled) => return Ok(None),
-            Some(JobState::Done) => format!("the table '{name}' exists"),
-            Some(_) => match self.submit(job, *head).await {
-                Err(Error::BadInput(_) | Error::Conflict(_)) => format!(
-                    "the job {head} has begun to create the table '{name}' with other files, another \
-                     query or another release; `cortado resume {head} --data DIR` continues it, and \
-                     `DROP TABLE {name}` gives it up"
-                ),
-                Ok(_) if is_own => {
-                    self.running = None;
-                    return Ok(None);
-                }
-                submitted => return submitted.map(Some),
-            },
-        };
-        Err(Error::Conflict(SqlState::DUPLICATE_TABLE.tag(message)))
+    }
+
+    /// Continues the load that has the name, if it is the same one.
+    async fn continue_head(&mut self, job: &Job, begun: &Object) -> Result<JobSpec, Error> {
+        match self.submit(job, begun.id).await {
+            Err(Error::BadInput(_) | Error::Conflict(_)) => Err(Error::being_created(begun)),
+            submitted => submitted,
+        }
     }
 }
 
 fn new_id(version: u64, creates: bool) -> JobId {
-    PartId { version, creates, random: terms::new_job_id().0 as u64 }.job()
+    PartId { version, creates, random: terms::random(), ..PartId::default() }.job()
 }

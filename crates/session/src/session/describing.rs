@@ -2,11 +2,11 @@
 
 use cortado_engine::Type;
 use cortado_engine::sql::{self, Prepared, Query};
+use cortado_protocol::catalog::{ObjectKind, Stripes};
 
 use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned, work_of};
 use crate::Error;
 use crate::answer::{Answer, Stage};
-use crate::backend::Backend;
 use crate::listener::Event;
 use crate::rows::{Rows, type_name};
 
@@ -28,8 +28,9 @@ impl Session {
 
     pub(super) async fn show_tables(&mut self, turn: Turn<'_>) -> Result<Answer, Error> {
         let mut rows = Vec::new();
-        for name in self.backend.table_names().await? {
-            let table = match self.backend.listed_table(&name).await {
+        self.backend.transaction().await?.read_names();
+        for (name, id) in self.backend.all(ObjectKind::Table).await? {
+            let table = match self.backend.table(id, Stripes::ALL).await {
                 Err(Error::Incomplete(why)) => {
                     turn.listener.tell(Event::Warning(&why));
                     rows.push(vec![Some(name), None, None, None, None, None]);
@@ -37,10 +38,9 @@ impl Session {
                 }
                 table => table?,
             };
-            let Some(table) = table else { continue };
-            let bytes = table.loads.iter().map(|load| load.bytes).fold(0, u64::saturating_add);
-            let counts =
-                [table.rows(), table.columns.len() as u64, bytes, table.loads.len() as u64];
+            let (parts, loads) = (&table.content.parts, table.content.counters.loads);
+            let bytes = parts.iter().map(|part| part.bytes).fold(0, u64::saturating_add);
+            let counts = [table.stored().rows(), table.names().count() as u64, bytes, loads];
             let row = [table.name, table.owner].into_iter().chain(counts.map(|of| of.to_string()));
             rows.push(row.map(Some).collect());
         }
@@ -64,7 +64,7 @@ impl Session {
         for (stage, rows) in stages.iter_mut().zip(done.rows_by_stage) {
             stage.rows = Some(rows);
         }
-        if let (Backend::Remote(remote), Some(job)) = (&self.backend, done.job) {
+        if let (Some(remote), Some(job)) = (self.backend.cluster(), done.job) {
             let profile = remote.profile(job).await?;
             if profile.is_empty() {
                 let warning =

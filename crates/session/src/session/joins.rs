@@ -2,6 +2,7 @@
 
 use cortado_engine::sql::StoredTable;
 use cortado_engine::view::Freshness;
+use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_protocol::table::LoadId;
 
 use super::{Session, Turn};
@@ -17,7 +18,7 @@ impl Session {
     ) -> Result<(), Error> {
         for (view, open) in &sources.views {
             for name in open.view.joined_tables() {
-                let table = match self.backend.listed_table(&name).await {
+                let table = match self.joined_table(&name).await {
                     // The view has its own copy.
                     Err(Error::Incomplete(_) | Error::Conflict(_)) => None,
                     table => table?,
@@ -39,6 +40,14 @@ impl Session {
             }
         }
         Ok(())
+    }
+
+    async fn joined_table(&mut self, name: &str) -> Result<Option<StoredTable>, Error> {
+        match self.backend.named(name).await?.filter(|of| of.exists && of.kind == ObjectKind::Table)
+        {
+            Some(object) => Ok(Some(self.backend.table(object.id, Stripes::NONE).await?.stored())),
+            None => Ok(None),
+        }
     }
 }
 

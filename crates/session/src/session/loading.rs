@@ -1,204 +1,255 @@
-//! `CREATE TABLE`, `INSERT` and `DROP TABLE`.
+//! `CREATE TABLE` and `INSERT`.
 //!
-//! A load reads one pattern of files. Any other query runs first, and its result is loaded from a temporary file.
+//! A statement that only filters and computes the rows of one file pattern is a *load*: a job that keeps its batches, and
+//! commits without its client. So it can be resumed. All other rows become parts that the transaction commits.
 
-use cortado_engine::Type;
+use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
-    self, Catalog, Language, Loaded, Misfit, Prepared, Query, SqlError, SqlState, StoredColumn,
-    Target, Unprepared, Work,
+    self, Catalog, Duplicates, Insert, Loaded, NewTable, OnConflict, Query, SqlState, Work,
 };
+use cortado_protocol::catalog::{Content, ObjectKind, Stripes};
 
-use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned};
-use crate::Error;
+use super::writing::warn;
+use super::{Lookup, Session, Turn, columns_of, compat};
 use crate::answer::Answer;
+use crate::error::Error;
 use crate::job::{Job, Purpose};
-use crate::kind::Kind;
-use crate::listener::{Event, Unresumable};
-use crate::staging::{self, Staging, key};
-
-/// Most loads of a table. Each query names all of them.
-const LOADS: usize = 1_000;
-/// The file from which the result of a query is loaded.
-const PASSAGE: &str = "rows.ndjson";
+use crate::listener::Event;
+use crate::tables::Table;
 
 impl Session {
-    pub(super) async fn create(
-        &mut self,
-        turn: Turn<'_>,
-        name: &str,
-        if_not_exists: bool,
-        query: &Query,
-    ) -> Result<Answer, Error> {
-        if !self.may_create(turn, Kind::Table, name, if_not_exists).await? {
+    pub(super) async fn create(&mut self, turn: Turn<'_>, new: &NewTable) -> Result<Answer, Error> {
+        let NewTable { name, if_not_exists, replaces, query, constraints } = new;
+        if !self.make_room(turn, ObjectKind::Table, name, *if_not_exists, *replaces).await? {
             return Ok(Answer::Unchanged);
         }
-        let target = Target { name: name.to_owned(), ..Target::default() };
-        match self.load(turn, target, query, (Purpose::Create, String::new())).await {
-            // Another statement was faster.
-            Err(error) if error.code() == SqlState::DUPLICATE_TABLE => {
-                match self.may_create(turn, Kind::Table, name, if_not_exists).await? {
-                    true => Err(error),
-                    false => Ok(Answer::Unchanged),
-                }
-            }
-            created => created,
+        let load = self.load_id().await?;
+        let mut table = Table {
+            id: load.job(),
+            name: name.clone(),
+            owner: self.backend.me(),
+            ..Table::default()
+        };
+        if !replaces
+            && constraints.iter().all(|of| of.are_none())
+            && let Some(answer) = self.load(turn, &mut table, &[], query).await?
+        {
+            return Ok(answer);
         }
+        let step = table.new_rows(load, Vec::new(), query.clone());
+        let new = self.write(turn, &mut table, step).await?;
+        table
+            .columns
+            .iter_mut()
+            .zip(constraints)
+            .for_each(|(column, own)| column.constraints = own.clone());
+        self.check_defaults(turn, &table).await?;
+        table.append_load(&new);
+        let replaced = self.take_name(name).await?;
+        self.backend.transaction().await?.write(&table, Stripes::ALL);
+        self.check_views(turn, replaced, false).await?;
+        Ok(self.detached_or(Answer::Created { table: table.name, rows: new.rows.rows }))
     }
 
     pub(super) async fn insert(
         &mut self,
         turn: Turn<'_>,
-        name: &str,
-        given: &[String],
-        query: &Query,
+        insert: &Insert,
     ) -> Result<Answer, Error> {
-        let table = self.backend.table(name).await?;
-        let Some((head, table)) = table.and_then(|of| Some((of.loads.first()?.job, of))) else {
-            return Err(Error::BadInput(match self.backend.kind_of(name).await? {
-                Some(Kind::Stream) => format!(
-                    "'{name}' is a stream; send its events with `cortado events publish --stream {name} --from FILE`, \
-                     or POST /api/v1/streams/{name}/events"
-                ),
-                Some(Kind::View) => {
-                    format!("'{name}' is a view; only the events of its stream change its rows")
-                }
-                _ => SqlState::UNDEFINED_TABLE.tag(self.missing(Kind::Table, name).await?),
-            }));
+        let mut table = self.target(turn, &insert.name, Stripes::NONE).await?;
+        let conflict = conflict_of(&table, insert)?;
+        let (given, query) = match &insert.query {
+            None => (
+                table.names().take(1).map(str::to_owned).collect(),
+                &Query::generated("VALUES (DEFAULT)".to_owned()),
+            ),
+            Some(query) if insert.by_name => {
+                // The load plans the query again, and says how its files are read.
+                let prepared = self.plan_query(turn.aside(), query).await?;
+                (columns_of(&prepared).into_iter().map(|(name, _)| name).collect(), query)
+            }
+            Some(query) => (insert.columns.clone(), query),
         };
-        if table.loads.len() >= LOADS {
-            return Err(Error::BadInput(format!(
-                "the table '{name}' has {LOADS} loads, and takes no more; CREATE TABLE other AS SELECT * FROM \
-                 {name} puts its rows into one"
-            )));
+        let is_list = query
+            .text
+            .get(.."VALUES".len())
+            .is_some_and(|word| word.eq_ignore_ascii_case("VALUES"));
+        if !(is_list && self.backend.has_catalog().await?)
+            && let Some(answer) = self.load(turn, &mut table, &given, query).await?
+        {
+            return Ok(answer);
         }
-        let began_empty = table.loads[0].rows == 0;
-        let target =
-            Target { name: table.name, columns: table.columns, given: given.to_vec(), began_empty };
-        self.load(turn, target, query, (Purpose::Insert(head), table.owner)).await
+        let duplicates = match conflict {
+            None => Duplicates::Refuse,
+            Some(conflict) if conflict.assignments.is_empty() => Duplicates::KeepFirst,
+            Some(_) => Duplicates::Ambiguous,
+        };
+        let queries =
+            if insert.pieces.is_empty() { std::slice::from_ref(query) } else { &insert.pieces };
+        let new = self.stage(turn, &mut table, given, queries, duplicates).await?;
+        let rows = self.add(turn, &mut table, &new, &insert.alias, conflict).await?;
+        Ok(self.detached_or(Answer::Inserted { table: table.name, rows }))
     }
 
-    pub(super) async fn insert_by_name(
+    fn detached_or(&self, answer: Answer) -> Answer {
+        self.intake
+            .load
+            .filter(|_| self.options.detach)
+            .map_or(answer, |load| Answer::Detached(load.job()))
+    }
+
+    /// Makes one part of the rows of some queries.
+    async fn stage(
         &mut self,
         turn: Turn<'_>,
-        name: &str,
-        query: &Query,
-    ) -> Result<Answer, Error> {
-        // The load plans the query again, and says how its files are read.
-        let prepared = self.plan_query(Turn { listener: &(), ..turn }, query).await?;
-        let given = Vec::from_iter(columns_of(&prepared).into_iter().map(|(name, _)| name));
-        self.insert(turn, name, &given, query).await
+        table: &mut Table,
+        given: Vec<String>,
+        queries: &[Query],
+        duplicates: Duplicates,
+    ) -> Result<Written, Error> {
+        let (load, mut pieces, mut misfits) =
+            (self.load_id().await?, Vec::<Written>::new(), Vec::new());
+        for query in queries {
+            let step = table.new_rows(load, given.clone(), query.clone()).with(duplicates);
+            let mut piece = self
+                .write(if pieces.is_empty() { turn } else { turn.aside() }, table, step)
+                .await?;
+            piece.misfits.retain(|misfit| !misfits.contains(misfit));
+            misfits.append(&mut piece.misfits);
+            pieces.push(piece);
+        }
+        warn(turn, table, &misfits);
+        if pieces.len() == 1 {
+            return Ok(pieces.remove(0));
+        }
+        let mut staged = Table { content: Content::default(), ..table.clone() };
+        pieces.into_iter().for_each(|piece| staged.append(piece.rows));
+        self.write(turn.aside(), table, staged.copy(false).with(duplicates)).await
     }
 
-    pub(super) async fn drop_table(
+    /// Puts staged rows into their table. Returns the number of rows that are inserted or updated.
+    async fn add(
         &mut self,
         turn: Turn<'_>,
-        name: &str,
-        if_exists: bool,
-    ) -> Result<Answer, Error> {
-        if self.backend.drop_table(name, turn.listener).await? {
-            return Ok(Answer::Dropped { kind: Kind::Table, name: name.to_owned() });
+        table: &mut Table,
+        new: &Written,
+        alias: &str,
+        conflict: Option<&OnConflict>,
+    ) -> Result<u64, Error> {
+        let mut written = if table.has_stripes() { new.stripes } else { Stripes::ALL };
+        let (mut inserted, mut updated, mut is_checked) = (new.clone(), 0, false);
+        if let Some(conflict) = conflict {
+            (inserted, is_checked) =
+                (self.write(turn.aside(), table, table.unmatched(new)).await?, true);
+            if !conflict.assignments.is_empty() {
+                let step = table.upsert(new, alias, conflict)?;
+                updated = self.replace_rows(turn, table, step, &conflict.assignments).await?;
+                is_checked = !table.is_key_among(&conflict.assignments);
+            }
         }
-        self.nothing_to_drop(turn, Kind::Table, name, if_exists).await
+        if !is_checked {
+            self.check_keys(turn, table, &inserted).await?;
+        }
+        if updated > 0 {
+            written = Stripes::ALL;
+        }
+        table.append_load(&inserted);
+        self.backend
+            .transaction()
+            .await?
+            .read(table.id, if table.key().is_empty() { Stripes::NONE } else { written });
+        self.store(turn, table, written).await.map(|()| inserted.rows.rows + updated)
     }
 
+    /// Runs a statement as a load, if it is one.
     async fn load(
         &mut self,
         turn: Turn<'_>,
-        target: Target,
+        table: &mut Table,
+        given: &[String],
         query: &Query,
-        (purpose, owner): (Purpose, String),
-    ) -> Result<Answer, Error> {
+    ) -> Result<Option<Answer>, Error> {
+        let is_alone = self.block.is_none() && self.idempotency_key.is_none();
+        if !is_alone || table.columns.iter().any(|column| column.constraints.not_null) {
+            return Ok(None);
+        }
+        let (target, has_catalog) =
+            (table.target(given.to_vec()), self.backend.has_catalog().await?);
+        if !has_catalog {
+            compat::check_room(table)?;
+        }
         let work = Work::Load(target.clone(), query.clone());
         let prepare = |catalog: &Catalog| sql::prepare(&target.name, &work, catalog);
-        let job = match self.plan(turn, Lookup::Fresh, prepare).await? {
+        let mut job = match self.plan(turn, Lookup::Fresh, prepare).await? {
             Some((prepared, sources)) => Job::new(prepared, sources.root, &*self.finder).await?,
+            None if has_catalog => return Ok(None),
             None => self.pass(turn, &target, query).await?,
         };
-        let job = Job { owner, ..job };
+        let mut purpose = Purpose::Create;
+        if !table.columns.is_empty() {
+            job.owner.clone_from(&table.owner);
+            purpose = Purpose::Insert {
+                table: table.id,
+                version: self.backend.transaction().await?.version(),
+            };
+        }
         turn.warn(job.prepared.plan.warnings());
-        if self.options.detach && job.prepared.plan.checks_values() {
-            turn.listener.tell(Event::Warning("values that do not fit their columns are not reported here; the job's result lists such columns"));
+        if !self.options.detach {
+            return self.run_load(turn, table, job, purpose).await.map(Some);
         }
-        if self.options.detach {
-            return self.backend.detach(&job, purpose, turn.listener).await.map(Answer::Detached);
+        if job.prepared.plan.checks_values() {
+            let warning = "values that do not fit their columns are not reported here; the job's result lists such columns";
+            turn.listener.tell(Event::Warning(warning));
         }
-        let done = self.backend.run(job, purpose, turn.listener).await?;
-        let Loaded { table, misfits } = done.loaded()?;
-        for (column, misfit) in
-            misfits.iter().filter_map(|(at, misfit)| Some((table.columns.get(*at)?, *misfit)))
-        {
-            turn.listener.tell(Event::Warning(&warning(&table.name, column, misfit)));
+        Ok(Some(Answer::Detached(self.backend.detach(&job, purpose, turn.listener).await?)))
+    }
+
+    async fn run_load(
+        &mut self,
+        turn: Turn<'_>,
+        table: &mut Table,
+        job: Job,
+        purpose: Purpose,
+    ) -> Result<Answer, Error> {
+        let done = self.backend.run(job, purpose, &self.options, turn.listener).await?;
+        let Loaded { table: loaded, misfits } = done.loaded()?;
+        table.adopt(&loaded)?;
+        warn(turn, table, &misfits);
+        // A cluster has committed it.
+        if self.backend.port().is_none() {
+            self.backend.keep(done.blocks).await?;
+            self.backend.transaction().await?.write(table, Stripes::ALL);
         }
-        let (table, rows) = (target.name, table.rows());
-        Ok(match purpose {
-            Purpose::Insert(_) => Answer::Inserted { table, rows },
-            Purpose::Create | Purpose::Query => Answer::Created { table, rows },
+        let (table, rows) = (table.name.clone(), loaded.rows());
+        Ok(if purpose == Purpose::Create {
+            Answer::Created { table, rows }
+        } else {
+            Answer::Inserted { table, rows }
         })
     }
-
-    /// Runs a query, and writes its rows into a temporary folder. Returns the job that loads them.
-    async fn pass(&mut self, turn: Turn<'_>, target: &Target, query: &Query) -> Result<Job, Error> {
-        let ready = self.ready(turn, PLAN, Work::Rows(target.clone(), query.clone())).await?;
-        let language = Language::of(self.backend.rules().await?);
-        let mut target = target.clone();
-        if target.columns.is_empty() {
-            target.columns = ready.prepared.plan.target_columns().iter().map(storable).collect();
-        }
-        let columns = columns_of(&ready.prepared);
-        // Mistakes show before the query runs.
-        let prepared =
-            load_of(&target, &columns, language).map_err(|unprepared| match unprepared {
-                Unprepared::Wrong(error) => {
-                    turn.script.mistake(&SqlError { place: query.place, ..error })
-                }
-                _ => not_planned(),
-            })?;
-        let rows = self.rows(Turn { listener: &Unresumable(turn.listener), ..turn }, ready).await?;
-        let staging = Staging::new(&self.options.temporary)?;
-        staging.write(PASSAGE, rows, self.backend.port()).await?;
-        Job::staged(prepared, staging, &*self.finder).await
-    }
 }
 
-fn warning(table: &str, column: &StoredColumn, misfit: Misfit) -> String {
-    let (name, ty) = (&column.name, column.type_name());
-    let what = match misfit {
-        Misfit::Widened(_) => {
-            "records no declared scale, and now keeps the further digits of the new values"
-                .to_owned()
+/// The `ON CONFLICT` of a statement, if it can apply.
+fn conflict_of<'i>(table: &Table, insert: &'i Insert) -> Result<Option<&'i OnConflict>, Error> {
+    let (Some(conflict), key) = (&insert.on_conflict, table.key()) else { return Ok(None) };
+    let named: Vec<_> = conflict
+        .key
+        .iter()
+        .map(|name| Ok(&*table.columns[table.place(name)?].name))
+        .collect::<Result<_, Error>>()?;
+    let advice = match key.is_empty() {
+        true if named.is_empty() && conflict.assignments.is_empty() => return Ok(None),
+        true => "has none; add one with ALTER TABLE … ADD PRIMARY KEY".to_owned(),
+        false
+            if named.is_empty()
+                || named.len() == key.len() && key.iter().all(|name| named.contains(name)) =>
+        {
+            return Ok(Some(conflict));
         }
-        Misfit::Rounded => {
-            format!("is {ty}, so some values were rounded; a cast in the query ends this warning")
-        }
-        Misfit::TooLong => format!("is {ty}, and has got longer texts; they are stored whole"),
-        Misfit::LostTime => {
-            "has dates, so the times of day were left out; a cast in the query ends this warning"
-                .to_owned()
-        }
+        false => format!("has ({})", key.join(", ")),
     };
-    format!("the column '{name}' of the table '{table}' {what}")
-}
-
-/// Months and halves of years become texts in a [`PASSAGE`].
-fn storable(column: &StoredColumn) -> StoredColumn {
-    let is_period = matches!(column.ty, Type::YearMonth | Type::YearHalf);
-    StoredColumn { ty: if is_period { Type::Text } else { column.ty }, ..column.clone() }
-}
-
-/// Plans the load of a [`PASSAGE`] with these columns.
-fn load_of(
-    target: &Target,
-    columns: &[(String, Type)],
-    language: Language,
-) -> Result<Prepared, Unprepared> {
-    let (file, mut values) = (staging::table(PASSAGE, columns), Vec::new());
-    for (at, (name, ty)) in columns.iter().enumerate() {
-        let value = if *ty == Type::Time { format!("CAST({} AS time)", key(at)) } else { key(at) };
-        values.push(format!("{value} AS \"{}\"", name.replace('"', "\"\"")));
-    }
-    let query =
-        Query { text: format!("SELECT {} FROM '{PASSAGE}'", values.join(", ")), place: None };
-    let catalog =
-        Catalog { files: [(PASSAGE.to_owned(), file)].into(), language, ..Catalog::default() };
-    sql::prepare(&target.name, &Work::Load(target.clone(), query), &catalog)
+    Err(Error::coded(
+        SqlState::NO_SUCH_KEY,
+        format!("ON CONFLICT takes the primary key, and the table '{}' {advice}", table.name),
+    ))
 }

@@ -1,11 +1,12 @@
 //! Checks the names of tables, streams and views, and words what is wrong with them.
 
 use cortado_engine::sql::{SqlState, nearest};
+use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
+use cortado_protocol::rights::Right;
 
 use super::{Session, Turn};
 use crate::Error;
 use crate::answer::Answer;
-use crate::backend::Backend;
 use crate::kind::Kind;
 use crate::listener::Event;
 
@@ -19,12 +20,16 @@ impl Session {
         if_not_exists: bool,
     ) -> Result<bool, Error> {
         let Some(found) = self.backend.kind_of(name).await? else { return Ok(true) };
-        if let (Kind::Table, Backend::Remote(remote)) = (found, &mut self.backend)
-            && let Some(owner) = remote.other_owner(name).await?
-        {
-            turn.listener.tell(Event::Warning(&format!("the table '{name}' belongs to '{owner}'")));
-            if kind != Kind::Table || !if_not_exists && remote.has_catalog().await? {
-                return Ok(true);
+        if let Some(object) = self.backend.named(name).await?.filter(|of| found == of.kind.into()) {
+            self.backend.transaction().await?.read(object.id, Stripes::NONE);
+            if object.name == name && object.owner != self.backend.me() {
+                turn.listener.tell(Event::Warning(&format!(
+                    "the {found} '{name}' belongs to '{}'",
+                    object.owner
+                )));
+                if kind != found || !if_not_exists && self.backend.has_catalog().await? {
+                    return Ok(true);
+                }
             }
         }
         let exists = format!("the {found} '{name}' exists");
@@ -37,11 +42,73 @@ impl Session {
             Kind::Table => format!("add rows with INSERT INTO {name}"),
             Kind::Stream => format!("change its columns with ALTER STREAM {name}"),
             Kind::View => "choose another name".to_owned(),
+            Kind::PlainView => "write CREATE OR REPLACE VIEW".to_owned(),
         };
         Err(Error::Conflict(
             SqlState::DUPLICATE_TABLE
                 .tag(format!("{exists}; {advice}, or DROP {} {name} first", found.keywords())),
         ))
+    }
+
+    /// The same for a table or a plain view. [`Session::take_name`] has to follow.
+    pub(super) async fn make_room(
+        &mut self,
+        turn: Turn<'_>,
+        kind: ObjectKind,
+        name: &str,
+        if_not_exists: bool,
+        replaces: bool,
+    ) -> Result<bool, Error> {
+        let is_own = self
+            .backend
+            .named(name)
+            .await?
+            .is_some_and(|of| of.kind == kind && of.owner == self.backend.me());
+        Ok(replaces && is_own || self.may_create(turn, kind.into(), name, if_not_exists).await?)
+    }
+
+    /// Drops what has a name: an object that is replaced, or a load that has failed to create one. Returns its full name.
+    pub(super) async fn take_name(&mut self, name: &str) -> Result<Vec<String>, Error> {
+        let Some(old) = self
+            .backend
+            .named(name)
+            .await?
+            .filter(|of| of.name != name || of.owner == self.backend.me())
+        else {
+            return Ok(Vec::new());
+        };
+        if !old.exists
+            && self
+                .backend
+                .remote()?
+                .await_job(old.id)
+                .await?
+                .is_some_and(|state| !state.is_final())
+        {
+            return Err(Error::being_created(&old));
+        }
+        self.backend.transaction().await?.remove(old.id);
+        Ok(vec![old.full_name()])
+    }
+
+    /// Checks that the caller may change an object, and says so if a bare name has reached that of another owner.
+    pub(super) fn check_owner(
+        &self,
+        turn: Turn<'_>,
+        name: &str,
+        object: &Object,
+    ) -> Result<(), Error> {
+        self.backend
+            .port()
+            .map_or(Ok(()), |port| port.caller().may_with(Right::Change, &object.owner))?;
+        if object.name == name && object.owner != self.backend.me() {
+            turn.listener.tell(Event::Note(&format!(
+                "the {} '{name}' belongs to '{}'",
+                Kind::from(object.kind),
+                object.owner
+            )));
+        }
+        Ok(())
     }
 
     /// The outcome of a `DROP` that has found nothing of its kind.
@@ -54,13 +121,14 @@ impl Session {
     ) -> Result<Answer, Error> {
         if let Some(other) = self.backend.kind_of(name).await?.filter(|found| *found != kind) {
             let message = format!("'{name}' is a {other}; write DROP {} {name}", other.keywords());
-            return Err(Error::BadInput(message));
+            return Err(Error::coded(SqlState::WRONG_KIND, message));
         }
         if !if_exists {
             return Err(Error::BadInput(
                 SqlState::UNDEFINED_TABLE.tag(self.missing(kind, name).await?),
             ));
         }
+        self.backend.transaction().await?.read_names();
         turn.listener.tell(Event::Note(&format!("there is no {kind} '{name}'")));
         Ok(Answer::Unchanged)
     }
@@ -68,8 +136,8 @@ impl Session {
     /// The message for a name that nothing of this kind has.
     pub(super) async fn missing(&mut self, kind: Kind, name: &str) -> Result<String, Error> {
         const FILES: &str = "Files stand in single quotes: FROM 'sales.csv'";
-        if let (Kind::Table, Backend::Remote(remote)) = (kind, &mut self.backend)
-            && let Some(job) = remote.unfinished(name).await?
+        if kind == Kind::Table
+            && let Some(job) = self.backend.unfinished(name).await?
         {
             return Ok(format!(
                 "there is no table '{name}' yet: job {job} has not finished creating it. If its client was \
@@ -92,7 +160,7 @@ impl Session {
                 format!("SHOW TABLES, SHOW STREAMS and SHOW VIEWS list yours. {FILES}")
             }
             (.., Kind::Stream) => "SHOW STREAMS lists yours".to_owned(),
-            (.., Kind::View) => "SHOW VIEWS lists yours".to_owned(),
+            (.., Kind::View | Kind::PlainView) => "SHOW VIEWS lists yours".to_owned(),
         };
         Ok(format!("there is no {kind} '{name}'; {advice}"))
     }

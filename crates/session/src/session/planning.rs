@@ -6,10 +6,10 @@ use cortado_dataset::{Depth, Survey};
 use cortado_engine::sql::{
     Catalog, Language, SqlError, Statement, StreamCut, StreamTable, Unprepared,
 };
+use cortado_protocol::catalog::{ObjectKind, Stripes};
 
 use super::{Lookup, Session, Turn};
 use crate::Error;
-use crate::backend::Backend;
 use crate::files::Files;
 use crate::kind::Kind;
 use crate::listener::Event;
@@ -26,7 +26,11 @@ impl Session {
         prepare: impl Fn(&Catalog) -> Result<T, Unprepared>,
     ) -> Result<Option<(T, Sources)>, Error> {
         let (options, finder) = (self.options.clone(), Arc::clone(&self.finder));
-        let catalog = Catalog { parameters: options.parameters.clone(), ..Catalog::default() };
+        let catalog = Catalog {
+            parameters: options.parameters.clone(),
+            stored: turn.sources.cloned().unwrap_or_default(),
+            ..Catalog::default()
+        };
         let mut sources = Sources { catalog, ..Sources::default() };
         let mut files = Files::new(&options, &*finder);
         let is_query = !options.detach
@@ -71,7 +75,7 @@ impl Session {
         // How the files were read may explain a mistake.
         files.tell(&mut self.seen, turn.listener);
         let planned = planned?;
-        match self.seen.unused(&options) {
+        match self.seen.unused(&options).filter(|_| !turn.is_aside) {
             Some(unused) if self.is_open_ended && !files.is_empty() => {
                 turn.listener.tell(Event::Warning(&unused));
             }
@@ -104,12 +108,22 @@ impl Session {
                 _ => self.views.forget(port.caller(), name),
             }
         }
-        if let Some(table) = self.backend.table(name).await? {
-            sources.catalog.stored.insert(name.to_owned(), table);
+        if let Some(object) = self.backend.resolve(name).await?.filter(|of| of.exists) {
+            let Catalog { stored, queries, .. } = &mut sources.catalog;
+            match object.kind {
+                ObjectKind::Table => drop(stored.insert(
+                    name.to_owned(),
+                    self.backend.table(object.id, Stripes::ALL).await?.stored(),
+                )),
+                ObjectKind::View => {
+                    drop(queries.insert(name.to_owned(), self.backend.query(object.id).await?))
+                }
+            }
+            sources.full_names.insert(name.to_owned(), object.full_name());
             return Ok(true);
         }
-        let Backend::Remote(remote) = &mut self.backend else { return Ok(false) };
-        let (directory, port) = (remote.directory().await?, &*remote.port);
+        let Some(port) = self.backend.port() else { return Ok(false) };
+        let (port, (_, directory)) = (&*port, self.backend.streams().await?);
         if let Some(stream) = directory.stream(name) {
             let (schema, schema_set) = stream.typed_schema(port).await?;
             let table = StreamTable {
@@ -121,6 +135,7 @@ impl Session {
                 time: schema.columns.time().map(str::to_owned),
                 cut: StreamCut::default(),
             };
+            sources.full_names.insert(name.to_owned(), stream.listed.plan.clone());
             sources.catalog.streams.insert(name.to_owned(), table);
             let source =
                 StreamSource { stream, schema_set, retention_ms: schema.plan.retention_ms() };
@@ -129,6 +144,7 @@ impl Session {
         }
         let Some(named) = directory.view(name).await? else { return Ok(false) };
         let Some(view) = named.open(port).await? else { return Ok(false) };
+        sources.full_names.insert(name.to_owned(), named.full_name());
         if view.stream.is_running() {
             self.views.insert(port.caller(), name, Arc::clone(&view));
         }
@@ -137,7 +153,7 @@ impl Session {
     }
 
     fn learn_columns(&mut self, Catalog { stored, streams, views, .. }: &Catalog) {
-        let of_tables = stored.values().flat_map(|table| &table.columns).map(|of| &of.name);
+        let of_tables = stored.values().flat_map(|table| table.visible()).map(|of| &of.name);
         let typed =
             streams.values().map(|of| &of.columns).chain(views.values().map(|of| &of.columns));
         self.stored_columns.extend(of_tables.chain(typed.flatten().map(|of| &of.name)).cloned());

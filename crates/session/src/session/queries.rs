@@ -1,16 +1,18 @@
-//! Runs queries. One that names only views is computed in this process. Any other one is a job, which uploads the
-//! rows that it needs of views like files.
+//! Runs queries. This process computes those that name only views, those of readers, and the small ones of changes and
+//! transactions. Any other one is a job, which uploads the rows that it needs of views like files.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use cortado_engine::sql::{self, Catalog, FileTable, Prepared, Query, Unprepared, Work};
-use cortado_protocol::rights::Right;
+use cortado_protocol::rights::{Right, Role};
 
 use super::views::outdated;
 use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned, unrounded, work_of};
 use crate::answer::Answer;
 use crate::job::{Done, Job, Purpose};
+use crate::remote::blocks;
 use crate::rows::Rows;
 use crate::sources::Sources;
 use crate::staging::{self, Staging};
@@ -19,6 +21,9 @@ use crate::{Error, local};
 
 /// How often a query begins, while snapshots expire or definitions change under it.
 const ATTEMPTS: usize = 6;
+/// A plan that reads more bytes of tables, or computes for longer, is left to the nodes.
+const SMALL_BYTES: u64 = 4 << 20;
+const SMALL_TIME: Duration = Duration::from_secs(5);
 /// The name under which the user's files appear beside the rows of views.
 const FILES: &str = "files";
 
@@ -67,11 +72,9 @@ impl Session {
             else {
                 return Ok(Ready { prepared, work, sources, pages: BTreeMap::new() });
             };
-            if !sources.has_only_views() {
+            if sources.needs_job() {
                 port.caller().may(Right::Submit).map_err(|refusal| {
-                    Error::Forbidden(format!(
-                        "a query that names more than views is a job: {refusal}"
-                    ))
+                    Error::Forbidden(format!("a query over files or events is a job: {refusal}"))
                 })?;
             }
             let read = sources.read(&*port, &prepared.plan, &self.options.temporary, turn.listener);
@@ -101,14 +104,59 @@ impl Session {
     pub(super) async fn compute(
         &mut self,
         turn: Turn<'_>,
-        ready: Ready,
+        mut ready: Ready,
     ) -> Result<(Prepared, Done), Error> {
-        if let Some(port) = self.backend.port().filter(|_| ready.sources.has_only_views()) {
-            let done = local::over_pages(port, ready.prepared.clone(), ready.pages, &self.options);
-            return Ok((ready.prepared, done.await?));
+        if let Some(done) = self.in_place(turn, &mut ready).await? {
+            return Ok((ready.prepared, done));
         }
         let job = self.job_of(turn, ready).await?;
-        Ok((job.prepared.clone(), self.backend.run(job, Purpose::Query, turn.listener).await?))
+        Ok((
+            job.prepared.clone(),
+            self.backend.run(job, Purpose::Query, &self.options, turn.listener).await?,
+        ))
+    }
+
+    /// Computes a query in this process, unless it is to be a job.
+    async fn in_place(&mut self, turn: Turn<'_>, ready: &mut Ready) -> Result<Option<Done>, Error> {
+        let (Ready { prepared, sources, pages, .. }, Some(port)) = (ready, self.backend.port())
+        else {
+            return Ok(None);
+        };
+        let writes = prepared.plan.write().is_some();
+        if sources.needs_job() || writes && self.options.detach && !turn.is_aside {
+            return Ok(None);
+        }
+        let is_reader = port.caller().role == Role::Reader && !port.caller().name.is_empty();
+        let must = sources.has_only_views() || is_reader && self.backend.has_catalog().await?;
+        if !(must
+            || writes
+            || turn.is_aside
+            || self.block.is_some() && !port.caller().name.is_empty())
+        {
+            return Ok(None);
+        }
+        let most = if must { u64::MAX } else { SMALL_BYTES };
+        let fetched = blocks::fetch(
+            &port,
+            &prepared.plan,
+            self.backend.blocks(),
+            most,
+            &self.options.temporary,
+        );
+        let Some(blocks) = fetched.await? else { return Ok(None) };
+        let has_no_way_back = must || !pages.is_empty();
+        let computing =
+            local::in_place(port, prepared.clone(), std::mem::take(pages), blocks, &self.options);
+        if has_no_way_back {
+            return computing.await.map(Some);
+        }
+        let fits = |done: &Done| {
+            done.blocks
+                .values()
+                .flat_map(BTreeMap::values)
+                .all(|block| block.len() <= blocks::PUT_BYTES)
+        };
+        Ok(tokio::time::timeout(SMALL_TIME, computing).await.ok().transpose()?.filter(fits))
     }
 
     pub(super) async fn job_of(&mut self, turn: Turn<'_>, ready: Ready) -> Result<Job, Error> {
@@ -124,13 +172,13 @@ impl Session {
             table.pattern = format!("{FILES}/{}", table.pattern);
         }
         for (number, (view, pages)) in pages.into_iter().enumerate() {
-            let all =
-                Query { text: format!("FROM \"{}\"", view.replace('"', "\"\"")), place: None };
+            let all = Query::generated(format!("FROM {}", sql::quoted(&view)));
             let all = prepare_again(turn, PLAN, &unrounded(all), &catalog)?;
             let (columns, pages) = (columns_of(&all), [(view.clone(), pages)].into());
-            let rows = local::over_pages(Arc::clone(&port), all, pages, &self.options)
-                .await?
-                .into_rows(columns);
+            let rows =
+                local::in_place(Arc::clone(&port), all, pages, Default::default(), &self.options)
+                    .await?
+                    .into_rows(columns);
             // No pattern that a query may write has `://`.
             let (key, file) = (format!("view://{view}"), format!("view-{number}.ndjson"));
             let table = FileTable { rows: rows.count, ..staging::table(&file, &rows.columns) };

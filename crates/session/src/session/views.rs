@@ -7,6 +7,7 @@ use bytes::Bytes;
 use cortado_engine::Type;
 use cortado_engine::sql::NewView;
 use cortado_engine::view::{Draft, View};
+use cortado_protocol::catalog::ObjectKind;
 use cortado_protocol::rights::Right;
 use cortado_protocol::view::{ViewRequest, ViewSpec};
 use cortado_stream::time_text;
@@ -102,7 +103,34 @@ impl Session {
         Ok(Answer::Dropped { kind: Kind::View, name: name.to_owned() })
     }
 
-    pub(super) async fn show_views(&mut self) -> Result<Answer, Error> {
+    pub(super) async fn show_views(&mut self, with_plain: bool) -> Result<Answer, Error> {
+        let mut rows = if with_plain && self.backend.port().is_none() {
+            Vec::new()
+        } else {
+            self.materialized_views().await?
+        };
+        self.backend.transaction().await?.read_names();
+        for (name, id) in
+            if with_plain { self.backend.all(ObjectKind::View).await? } else { Vec::new() }
+        {
+            let known = [
+                ("name", name),
+                ("state", "plain".to_owned()),
+                ("query", self.backend.query(id).await?.text),
+            ];
+            rows.push(
+                COLUMNS
+                    .map(|(column, _)| {
+                        known.iter().find(|(of, _)| *of == column).map(|(_, value)| value.clone())
+                    })
+                    .to_vec(),
+            );
+        }
+        rows.sort();
+        Rows::of(&self.options.temporary, &COLUMNS, rows).map(Answer::Rows)
+    }
+
+    async fn materialized_views(&mut self) -> Result<Vec<Vec<Option<String>>>, Error> {
         let (port, directory) = self.backend.streams().await?;
         let mut rows = Vec::new();
         for named in directory.views().await? {
@@ -115,8 +143,7 @@ impl Session {
             };
             rows.extend(open.map(|open| row_of(named, &open.view)));
         }
-        rows.sort();
-        Rows::of(&self.options.temporary, &COLUMNS, rows).map(Answer::Rows)
+        Ok(rows)
     }
 }
 

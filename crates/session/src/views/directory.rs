@@ -124,6 +124,11 @@ impl NamedView {
         self.stream.name_of(&self.status.name)
     }
 
+    /// The name that means it to all callers.
+    pub(crate) fn full_name(&self) -> String {
+        format!("{}{}", prefix(&self.stream.listed.plan), self.status.name)
+    }
+
     /// Drops it. A view that is gone already is no error.
     pub(crate) async fn delete(&self, cluster: &dyn Requests) -> Result<(), Error> {
         match views::record(cluster, self.stream.job(), ViewRequest::Drop(self.status.id)).await {

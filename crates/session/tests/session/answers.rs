@@ -114,3 +114,21 @@ fn the_reference_and_the_registry_have_the_same_functions() {
         called.filter(|name| *name != "decimal" && !function_names().any(|known| known == *name));
     assert_eq!(Vec::from_iter(unknown), [""; 0]);
 }
+
+#[test]
+fn a_long_list_of_values_is_one_statement_with_one_key() {
+    let rows =
+        Vec::from_iter((0..2_000).map(|n| format!("({n}, 'é'');(') /* ) */ -- '\n"))).join(",");
+    let script = |rest| {
+        format!(
+            "CREATE TABLE t (k int PRIMARY KEY, v text); INSERT INTO t VALUES {rows}, (0, 'x'){rest}"
+        )
+    };
+    let bench = Bench::with(&[]);
+    bench.expect(
+        &script(" ON CONFLICT DO NOTHING; SELECT v, count(*), sum(k) FROM t GROUP BY v"),
+        "é');(,2000,1999000",
+        None,
+    );
+    assert_eq!(bench.answer(&script("")).unwrap_err().code().to_string(), "23505");
+}

@@ -28,9 +28,10 @@ impl<F: AsyncFnMut(&str) -> Result<Answer, String>> DB for Database<F> {
                     rows: rows.map(|row| row.into_iter().map(shown).collect()).collect(),
                 }
             }
-            Answer::Created { rows, .. } | Answer::Inserted { rows, .. } => {
-                DBOutput::StatementComplete(rows)
-            }
+            Answer::Created { rows, .. }
+            | Answer::Inserted { rows, .. }
+            | Answer::Updated { rows, .. }
+            | Answer::Deleted { rows, .. } => DBOutput::StatementComplete(rows),
             _ => DBOutput::StatementComplete(0),
         })
     }

@@ -82,7 +82,7 @@ impl Replica {
                 "{node} and {0} have the catalogs of two clusters, which never merge: stop the \
                  nodes of one, or give them empty data folders. That of {0} has {1} tables",
                 self.me,
-                self.state().map_or(0, |state| state.list(|_| true).len())
+                self.state().map_or(0, |state| state.list(|_| true, &[]).len())
             );
         }
         if self.needs_recovery() {

@@ -1,7 +1,12 @@
+use cortado_protocol::catalog::{Commit, Edit, Heading};
+use cortado_protocol::part::{Part, PartKind};
+
+use super::loads::REMEMBERED;
 use super::*;
+use crate::Table;
 
 fn begin(state: &State, name: &str, creates: bool, random: u64) -> (JobId, Change) {
-    let load = PartId { version: state.version(), creates, random }.job();
+    let load = PartId { version: state.version(), creates, random, ..PartId::default() }.job();
     (load, Change::Begin { load, table: Table { name: name.into(), owner: "ann".into() }, spec: 1 })
 }
 
@@ -19,7 +24,10 @@ fn of_two_creators_one_gets_the_name() {
     let [(first, one), (_, other)] = [1, 2].map(|random| begin(&state, "t", true, random));
     [&one, &other, &one].into_iter().for_each(|change| state.apply(change));
     assert_eq!((state.has(&one), state.has(&other)), (Ok(true), Err(Conflict::Taken("t".into()))));
-    assert_eq!((state.version(), Vec::from_iter(state.pending())), (1, vec![first]));
+    assert_eq!(
+        (state.version(), Vec::from_iter(state.loads())),
+        (1, vec![(first, Phase::Pending)])
+    );
 }
 
 #[test]
@@ -32,7 +40,7 @@ fn an_insert_never_goes_into_a_later_table_of_its_name() {
     let (new, _) = load(&mut state, "t", true);
     assert_eq!(state.has(&late), Err(Conflict::Dropped("t".into())));
     assert_eq!(state.has(&Change::Commit(begun)), Err(Conflict::Closed(begun)));
-    assert_eq!(state.list(|_| true)[0].loads, [new]);
+    assert_eq!(content(&state).loads, [new]);
     assert_eq!(state.garbage(), &BTreeSet::from([head, begun]));
 }
 
@@ -41,10 +49,10 @@ fn an_abort_spares_a_committed_load_and_a_removal_spares_its_table() {
     let mut state = State::default();
     let [head, insert] = [true, false].map(|creates| load(&mut state, "t", creates).0);
     state.apply(&Change::Abort(head));
-    assert_eq!(state.list(|_| true)[0].loads, [head, insert]);
+    assert_eq!(content(&state).loads, [head, insert]);
     state.apply(&Change::Remove(insert));
-    assert_eq!(state.list(|_| true)[0].loads, [head]);
-    assert_eq!(state.list(|owner| owner == "bob"), []);
+    assert_eq!(content(&state).loads, [head]);
+    assert_eq!(state.list(|owner| owner == "bob", &[]), []);
 }
 
 #[test]
@@ -58,4 +66,63 @@ fn no_dropped_table_returns_and_none_takes_room() {
     }
     assert!(all.iter().all(|(head, change)| state.has(change) == Err(Conflict::Closed(*head))));
     assert_eq!((state.removed.len(), state.loads.len(), state.garbage.len()), (REMEMBERED, 0, 0));
+}
+
+fn content(state: &State) -> cortado_protocol::catalog::Content {
+    state.list(|_| true, &[]).remove(0).content.unwrap()
+}
+
+fn commit_of_a_part(state: &State, id: u64) -> Commit {
+    let part = PartId { version: state.version(), random: id, ..PartId::default() };
+    let edit = Edit {
+        object: part.with(PartKind::Writer),
+        creates: true,
+        heading: Some(Heading { name: format!("t{id}"), ..Heading::default() }),
+        added: vec![Part { id: part.with(PartKind::Rows), ..Part::default() }],
+        ..Edit::default()
+    };
+    Commit {
+        id,
+        snapshot: part.version,
+        sent_after: part.version,
+        edits: vec![edit],
+        ..Commit::default()
+    }
+}
+
+fn send(state: &mut State, commit: &Commit) -> Option<Verdict> {
+    state.apply(&Change::Transaction { commit: commit.clone().into(), client: None });
+    state.verdict(commit)
+}
+
+#[test]
+fn a_late_copy_of_a_commit_has_no_effect_even_when_its_verdict_is_forgotten() {
+    let mut state = State::default();
+    let commit = commit_of_a_part(&state, 0);
+    assert_eq!([0; 2].map(|_| send(&mut state, &commit)), [Some(Verdict::Committed); 2]);
+    for id in 1..=transactions::VERDICTS as u64 {
+        let drop = Commit {
+            id,
+            sent_after: state.version(),
+            drops: vec![commit.edits[0].object],
+            ..Commit::default()
+        };
+        send(&mut state, &drop);
+    }
+    assert_eq!((send(&mut state, &commit), state.parts().count()), (Some(Verdict::Unknown), 0));
+}
+
+#[test]
+fn an_old_part_is_committed_only_under_a_lease_that_came_in_time() {
+    for (lease_after, verdict) in [(1, Verdict::Committed), (2, Verdict::Stale)] {
+        let mut state = State::default();
+        let commit = commit_of_a_part(&state, 0);
+        for period in 0..3 {
+            if period == lease_after {
+                state.apply(&Change::Hold(Lease { version: 0, session: 0 }));
+            }
+            state.apply(&Change::EndPeriod(state.leases().period()));
+        }
+        assert_eq!(send(&mut state, &commit), Some(verdict));
+    }
 }

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_catalog::{Change, Output, Released, Replica, State, Table, View};
-use cortado_protocol::catalog::{CatalogStatus, PartId};
+use cortado_protocol::catalog::CatalogStatus;
+use cortado_protocol::part::PartId;
 use cortado_protocol::{JobId, NodeId};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -117,7 +118,7 @@ impl Cluster {
         let ticket = self.count;
         let version =
             self.nodes[node].replica.as_ref().and_then(Replica::state).map_or(0, State::version);
-        let load = PartId { version, creates: true, random: ticket }.job();
+        let load = PartId { version, creates: true, random: ticket, ..PartId::default() }.job();
         let change = Change::Begin {
             load,
             table: Table { name: ticket.to_string(), owner: String::new() },
@@ -224,7 +225,10 @@ impl Cluster {
     }
 
     fn check(&mut self, ticket: u64, state: &State) {
-        let (due, has) = (self.open.remove(&ticket).unwrap(), BTreeSet::from_iter(state.pending()));
+        let (due, has) = (
+            self.open.remove(&ticket).unwrap(),
+            BTreeSet::from_iter(state.loads().map(|(load, _)| load)),
+        );
         assert!(due.is_subset(&has), "a read lacks {:?}", Vec::from_iter(due.difference(&has)));
         assert!(
             self.states.entry(state.version()).or_insert_with(|| state.clone()) == state,

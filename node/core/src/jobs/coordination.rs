@@ -32,6 +32,7 @@ use crate::jobs::purpose::Purpose;
 use crate::jobs::sources::TableBatches;
 use crate::jobs::task::{Ending, Task, TaskOutput};
 use crate::outbox::Outbox;
+use crate::storage::record::block_entry;
 
 mod copies;
 mod dispatch;
@@ -276,7 +277,7 @@ impl Coordination {
         }
         match output {
             TaskOutput::Results(manifest, chunks) => {
-                let waiting: VecDeque<_> = (0..).zip(chunks).collect();
+                let waiting = VecDeque::from(chunks);
                 let in_flight = BTreeSet::new();
                 let phase = Phase::Write { manifest, waiting, in_flight };
                 self.open(facts.now, job).phase = phase;
@@ -318,29 +319,25 @@ impl Coordination {
         }
         let room = chunks_in_flight(facts).saturating_sub(in_flight.len()).min(waiting.len());
         let mut entries = Vec::new();
-        for (number, run) in waiting.drain(..room) {
-            in_flight.insert(number);
+        for (key, run) in waiting.drain(..room) {
+            in_flight.insert(key);
             match run.in_memory() {
-                Some(bytes) => entries.push(chunk(job, number, bytes)),
-                None => out.run(Task::Load(run), Purpose::Result(job, number)),
+                Some(bytes) => entries.extend(chunk(facts, key, bytes)),
+                None => out.run(Task::Load(run), Purpose::Result(key)),
             }
         }
         Next::Replicate(entries)
     }
 
     /// A chunk of the result was read from scratch files, or could not be.
-    pub(crate) fn on_loaded(
-        &mut self,
-        facts: &Facts,
-        (job, number): (JobId, u64),
-        output: TaskOutput,
-    ) -> Next {
+    pub(crate) fn on_loaded(&mut self, facts: &Facts, key: EntryKey, output: TaskOutput) -> Next {
+        let job = key.job.writer();
         let phase = self.rounds.get(&job).map(|round| &round.phase);
         let is_wanted =
-            matches!(phase, Some(Phase::Write { in_flight, .. }) if in_flight.contains(&number));
+            matches!(phase, Some(Phase::Write { in_flight, .. }) if in_flight.contains(&key));
         match output {
             TaskOutput::Loaded(bytes) if is_wanted => {
-                Next::Replicate(vec![chunk(job, number, bytes)])
+                Next::Replicate(Vec::from_iter(chunk(facts, key, bytes)))
             }
             TaskOutput::Failed(message) if is_wanted => self.fail(facts, job, message),
             _ => Next::Nothing,
@@ -363,11 +360,12 @@ impl Coordination {
 
     /// An entry this node wrote as a coordinator is durable on W nodes.
     pub(crate) fn entry_durable(&mut self, facts: &Facts, out: &mut Outbox, key: EntryKey) -> Next {
-        let Some(round) = self.rounds.get_mut(&key.job) else { return Next::Nothing };
+        let job = key.job.writer();
+        let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
         match &mut round.phase {
-            Phase::Write { in_flight, .. } if key.edge == Edge::RESULT => {
-                in_flight.remove(&key.number);
-                return self.write_chunks(facts, out, key.job);
+            Phase::Write { in_flight, .. } if key.edge != Edge::JOB => {
+                in_flight.remove(&key);
+                return self.write_chunks(facts, out, job);
             }
             Phase::Close if key.edge == Edge::JOB && JobEntry::is_outcome(key.number) => {
                 round.phase = Phase::Collect { gather: None };
@@ -384,7 +382,7 @@ impl Coordination {
         key: EntryKey,
         error: &ClientError,
     ) -> Next {
-        let job = key.job;
+        let job = key.job.writer();
         let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
         if key.edge == Edge::JOB && !JobEntry::is_outcome(key.number) {
             return Next::Nothing;
@@ -474,8 +472,12 @@ fn chunks_in_flight(facts: &Facts) -> usize {
     (facts.config.memory.link / CHUNK_BYTES / 3).max(1)
 }
 
-fn chunk(job: JobId, number: u64, bytes: Bytes) -> Entry {
-    Entry::meta(EntryKey { job, edge: Edge::RESULT, number }, bytes)
+/// A chunk of a result, or a block of a part.
+fn chunk(facts: &Facts, key: EntryKey, bytes: Bytes) -> Option<Entry> {
+    if key.edge == Edge::RESULT {
+        return Some(Entry::meta(key, bytes));
+    }
+    Some(block_entry(key, facts.plan_of(key.job.writer())?.plan.write()?.slots, bytes))
 }
 
 /// Whether the meta slot is complete here up to these ends.

@@ -12,6 +12,7 @@ use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobEntry, JobSpec, Manifest, TableFiles};
+use cortado_protocol::part::PartKind;
 use cortado_protocol::stream::Floors;
 use cortado_protocol::table::LoadId;
 use cortado_protocol::{
@@ -121,7 +122,7 @@ impl BoundPlan {
 
     fn of_stream(spec: JobSpec, rules: Rules) -> Result<Self, ClientError> {
         let bad = |message: String| ClientError::new(ErrorKind::BadInput, message);
-        if spec.job.is_load() {
+        if spec.job.is_load() || spec.job.part_kind().is_some() {
             return Err(bad(format!("{} is the id of a load, not of a stream", spec.job)));
         }
         let stream = StreamPlan::parse_under(&spec.plan_toml, rules)
@@ -138,8 +139,12 @@ impl BoundPlan {
 /// Checks that exactly the loads of a table have its ids, and that the loads which a plan reads fit the job.
 fn check_stored(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
     let JobSpec { job, plan_name, .. } = spec;
+    let writer = plan.write().map(|write| write.writer.with(PartKind::Writer));
+    if writer != Some(*job).filter(|job| job.part_kind() == Some(PartKind::Writer)) {
+        return Err(format!("the id {job} does not fit the parts that the plan writes"));
+    }
     match (LoadId::of(*job), plan.target()) {
-        (_, None) if !job.is_load() => {}
+        (_, None) if !job.is_part() => {}
         (id, Some(table))
             if job.is_load() && id.is_none_or(|id| id.is_of(table)) && table == plan_name => {}
         (_, None) => return Err(format!("{job} is the id of a load: choose another id")),
@@ -148,7 +153,7 @@ fn check_stored(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
         }
     }
     let fits = |load: &Load| {
-        load.job.is_load()
+        load.job.is_part()
             && (1..=spec.slots).contains(&load.slots)
             && load.batches <= limits::BATCHES
     };

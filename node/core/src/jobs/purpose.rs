@@ -78,13 +78,15 @@ pub(crate) enum Purpose {
     /// The input or the output of a task moves to scratch files.
     Evict(WorkKey),
     /// The job's coordinator reads this chunk of the result, to replicate it.
-    Result(JobId, u64),
+    Result(EntryKey),
     /// The job's coordinator computes the result.
     Coordinate(JobId),
     /// A peer wants entries.
     Fetch(Fetch),
     /// A client wants a part of a result.
     Chunk(Origin),
+    /// A client wants blocks of parts.
+    Blocks(Origin),
     /// A client wants the specification of a job that is done.
     Spec { origin: Origin, is_whole: bool },
     /// A client wants rejected rows.

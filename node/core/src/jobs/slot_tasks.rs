@@ -32,7 +32,7 @@ use crate::facts::Facts;
 use crate::jobs::log::BoundPlan;
 use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Purpose, WorkKey};
-use crate::jobs::sources::{Lack, of_log};
+use crate::jobs::sources::{Lack, of_log, outrun};
 use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::numbers;
@@ -310,10 +310,13 @@ impl SlotTasks {
             None => self.run(facts, out, key),
             Some(Lack::Pending(_)) => {}
             Some(Lack::Gaps(job, gaps)) => self.fetch(facts, out, key, job, gaps),
-            Some(Lack::Lost(message)) => {
-                out.send(key.0, PeerMessage::WorkFailed { job: work.job, attempt: key.1, message });
-                self.all.remove(&key);
-            }
+            Some(Lack::Lost(message)) => self.fail(out, key, message),
+        }
+    }
+
+    fn fail(&mut self, out: &mut Outbox, key: WorkKey, message: String) {
+        if let Some(SlotWork { job, .. }) = self.all.remove(&key) {
+            out.send(key.0, PeerMessage::WorkFailed { job, attempt: key.1, message });
         }
     }
 
@@ -344,6 +347,10 @@ impl SlotTasks {
         let now = facts.now;
         let Some(work) = self.all.get_mut(&key) else { return };
         let Some(source) = work.sources.pop_front() else {
+            if let Some(plan) = work.plan(facts).filter(|_| job.is_part() && facts.is_garbage(job))
+            {
+                return self.fail(out, key, outrun(plan.table_of(job)));
+            }
             return self.give_back(out, key, job, gaps);
         };
         work.asking = Some(Asking { source, round, since: now, missing });

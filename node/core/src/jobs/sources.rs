@@ -1,6 +1,7 @@
 //! The batches that stages read: those of the job's own tables, and those of loads. This file says which slots store
 //! them, and which of them this node lacks.
 
+use cortado_engine::sql::SqlState;
 use cortado_engine::stages::Source;
 use cortado_protocol::limits::BATCHES;
 use cortado_protocol::peer::EdgeCoverage;
@@ -19,6 +20,13 @@ pub(crate) enum Lack {
     Pending(JobId),
     /// No node will ever have its input. The sentence is for the user.
     Lost(String),
+}
+
+/// Why a query fails that needs a deleted part. Its session begins again.
+pub(crate) fn outrun(table: &str) -> String {
+    SqlState::SERIALIZATION.tag(format!(
+        "the table '{table}' was dropped, or a part of it was deleted, before the query had read it"
+    ))
 }
 
 /// Some entries of the job log.

@@ -4,6 +4,7 @@
 //! returns as [`crate::Input::TaskDone`]. A task reads only this node's own log.
 
 mod batches;
+mod blocks;
 mod finish;
 mod planning;
 #[cfg(test)]
@@ -22,6 +23,7 @@ use cortado_protocol::{EntryKey, JobId, META_SLOT, Slot, SlotSet, client_key, fr
 use cortado_stream::{SchemaSet, StreamPlan, map_events};
 
 use self::batches::LoggedBatches;
+pub use self::blocks::BlockReading;
 pub use self::finish::Ending;
 use self::finish::summarise;
 pub(crate) use self::planning::{PlanKey, Text};
@@ -105,6 +107,8 @@ pub enum Task {
     Stream(JobId, StreamTask),
     /// Read entries, restricted to some slots each.
     Read(Vec<Located>),
+    /// Read blocks of parts for a client.
+    Blocks(BlockReading),
     /// Read for a peer only the deltas that it wants.
     Excerpts(Vec<Excerpt>),
     /// Read the rejected rows of a table of a job that is done: all their chunks, in order.
@@ -146,7 +150,7 @@ impl Task {
                 StreamTask::Publish(_) | StreamTask::Late(_) | StreamTask::Views(_),
             ) => "publish",
             Self::Stream(..) => READ_STREAM,
-            Self::Read(_) | Self::Excerpts(_) => "read",
+            Self::Read(_) | Self::Blocks(_) | Self::Excerpts(_) => "read",
             Self::KeptRejects(_) | Self::Rejects { .. } => "rejects",
             Self::Plan(_) => "plan",
         }
@@ -165,9 +169,11 @@ impl Task {
                 Some((*job, None))
             }
             Self::Evict(..) | Self::Load(_) | Self::Plan(_) => None,
-            Self::ReadEvents { .. } | Self::Read(_) | Self::Excerpts(_) | Self::KeptRejects(_) => {
-                None
-            }
+            Self::ReadEvents { .. }
+            | Self::Read(_)
+            | Self::Blocks(_)
+            | Self::Excerpts(_)
+            | Self::KeptRejects(_) => None,
         }
     }
 
@@ -187,6 +193,7 @@ impl Task {
                 Self::Plan(_)
                     | Self::Stream(..)
                     | Self::Read(_)
+                    | Self::Blocks(_)
                     | Self::Excerpts(_)
                     | Self::KeptRejects(_)
             )
@@ -205,12 +212,12 @@ pub enum TaskOutput {
     Abandoned,
     /// Of [`Task::Evict`].
     Evicted,
-    /// Of [`Task::Load`].
+    /// Of [`Task::Load`] and [`Task::Blocks`].
     Loaded(Bytes),
     /// Of [`Task::Fold`] and [`Task::ReadEvents`]: the output of each slot.
     Outputs(Vec<(Slot, Bytes)>),
-    /// Of [`Task::End`]: the result, cut into chunks.
-    Results(Manifest, Vec<Run>),
+    /// Of [`Task::End`]: the chunks of the result, and the blocks of a job that writes.
+    Results(Manifest, Vec<(EntryKey, Run)>),
     /// Of [`Task::Stream`].
     Stream(StreamOutput),
     /// Of [`Task::Read`] and [`Task::Excerpts`].
@@ -293,6 +300,7 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
             map_events(&plan, &schemas, slots, &header, key.number, &payload),
         )),
         Task::Stream(_, task) => task::execute(task, records).map(TaskOutput::Stream),
+        Task::Blocks(reading) => reading.run(records).map(TaskOutput::Loaded),
         Task::Read(wanted) => read_whole(&wanted, records).map(TaskOutput::Entries),
         Task::Excerpts(wanted) => excerpt::read(&wanted, records).map(TaskOutput::Entries),
         Task::KeptRejects(chunks) => kept_rejects(&chunks, records),

@@ -14,6 +14,7 @@ use super::Core;
 use crate::clients::answers::{self, answer};
 use crate::config::PlantedBug;
 use crate::effect::StateFile;
+use crate::jobs::purpose::Origin;
 use crate::storage::state_files::Then;
 use crate::tables::upkeep::Duty;
 use crate::tables::waiting::Waiter;
@@ -75,18 +76,20 @@ impl Core {
         let is_wanted = self.facts.catalog.is_in_force() || surroundings::may_found(&self.facts);
         let is_stale = self.facts.config.planted == Some(PlantedBug::StaleRead)
             && self.facts.catalog.state().is_some();
-        let waiter = Waiter::Client(ticket, caller, request);
-        match request {
-            CatalogRequest::Tables if !is_wanted => {
-                return self.out.reply(ticket, ClientResponse::Tables(None), Bytes::new());
-            }
-            CatalogRequest::Tables if is_stale => return self.on_catalog_ready(waiter),
-            CatalogRequest::Recover if self.facts.catalog.is_in_force() => {
-                self.facts.catalog.recover(&surroundings::view(&self.facts))
-            }
-            _ => {}
+        let lists = matches!(request, CatalogRequest::List(_));
+        if lists && !is_wanted {
+            return self.out.reply(ticket, ClientResponse::Objects(None), Bytes::new());
         }
-        self.ask_catalog(None, waiter);
+        if request == CatalogRequest::Recover && self.facts.catalog.is_in_force() {
+            self.facts.catalog.recover(&surroundings::view(&self.facts));
+        }
+        let (change, waiter) =
+            (requests::change(&caller, &request), Waiter::Client(ticket, caller, request));
+        if lists && is_stale {
+            self.on_catalog_ready(waiter)
+        } else {
+            self.ask_catalog(change, waiter)
+        }
     }
 
     /// Begins a change, or without one a read.
@@ -152,23 +155,29 @@ impl Core {
             && self.answers.submitted().chain(self.expiry.open()).any(JobId::is_load)
     }
 
+    fn delete_removed(&mut self, origin: Origin, load: JobId) {
+        let next = self.answers.delete(&self.facts, origin, load);
+        self.lead_answers(next);
+    }
+
     fn on_catalog_ready(&mut self, waiter: Waiter) {
         let Some(state) = self.facts.catalog.state() else { return };
         match waiter {
-            Waiter::Client(ticket, ref caller, request) => {
+            Waiter::Client(ticket, ref caller, ref request) => {
                 match requests::answer(state, caller, request) {
                     Ok(response) => self.out.reply(ticket, response, Bytes::new()),
                     Err(change) => self.ask_catalog(Some(change), waiter),
                 }
             }
-            Waiter::Coordinator(origin, _, Change::Remove(load)) => {
-                let next = self.answers.delete(&self.facts, origin, load);
-                self.lead_answers(next);
+            Waiter::Coordinator(origin, asked, change) => {
+                match (requests::refusal(state, &change), change) {
+                    (Some(refused), _) => {
+                        answer(&mut self.out, origin, ClientResponse::Error(refused))
+                    }
+                    (None, Change::Remove(load)) => self.delete_removed(origin, load),
+                    (None, _) => self.on_ask(origin, *asked),
+                }
             }
-            Waiter::Coordinator(origin, asked, change) => match requests::refusal(state, &change) {
-                Some(refused) => answer(&mut self.out, origin, ClientResponse::Error(refused)),
-                None => self.on_ask(origin, *asked),
-            },
             Waiter::Upkeep(load) => self.tell_clients(load),
         }
     }

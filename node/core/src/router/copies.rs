@@ -56,7 +56,7 @@ impl Core {
     fn release(&mut self, job: JobId, slots: SlotSet) {
         let needed = slots.and(self.slot_tasks.needed(&self.facts, job));
         if slots != needed {
-            self.facts.ledger.job_mut(job).drop_slots(slots.minus(needed));
+            self.facts.ledger.release(&mut self.out, job, slots.minus(needed));
         }
         self.handoff.offer_slots(&self.facts, job, needed);
     }

@@ -47,7 +47,7 @@ impl Core {
         let key = offered.entry.head.key;
         if !moved {
             self.handoff.give_way(facts);
-        } else if facts.ledger.job(key.job).is_none() {
+        } else if facts.ledger.job(key.job).is_none() && !key.job.is_written() {
             self.completion.receives(key.job);
         }
         match facts.ledger.store(&facts.config, out, offered) {
@@ -197,7 +197,7 @@ impl Core {
         }
         let next = self.streams.entry_durable(&self.facts, &mut self.out, key);
         self.lead_streams(next);
-        if !self.coordination.has(key.job) {
+        if !self.coordination.has(key.job.writer()) {
             return;
         }
         let next = self.coordination.entry_durable(&self.facts, &mut self.out, key);

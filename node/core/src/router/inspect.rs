@@ -22,6 +22,7 @@ impl Core {
             || self.forwarding.is_busy()
             || self.listings.is_busy()
             || self.waiters.is_busy()
+            || self.fetching.is_busy()
             || self.facts.catalog.is_busy(self.facts.now)
             || self.answers.is_busy()
             || self.slot_tasks.is_busy()
@@ -91,7 +92,7 @@ impl Core {
     #[must_use]
     pub fn metrics(&self) -> Metrics {
         let mut metrics = Metrics {
-            held: self.facts.ledger.jobs().count() as u64,
+            held: self.facts.ledger.jobs().filter(|(job, _)| !job.is_written()).count() as u64,
             replicating: self.replicator.waiting(),
             mapping: self.mapper.waiting(),
             tasks: self.tasks.len() as u64,

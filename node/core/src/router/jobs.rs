@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
+use cortado_protocol::client::ClientRequest;
 use cortado_protocol::client::ClientResponse;
+use cortado_protocol::part::BlockRequest;
 use cortado_protocol::{JobId, NodeId, SlotSet};
 
 use super::Core;
@@ -13,6 +16,7 @@ use crate::jobs::notices;
 use crate::jobs::purpose::{Asked, Origin};
 use crate::jobs::slot_tasks::{Kind, SlotRequest};
 use crate::storage::replicate::Asker;
+use crate::tables::blocks;
 use crate::tables::upkeep;
 use crate::tables::waiting::Waiter;
 
@@ -84,9 +88,25 @@ impl Core {
 
     /// A client of some node asks this coordinator.
     pub(super) fn on_ask(&mut self, origin: Origin, asked: Asked) {
+        if let ClientRequest::Blocks(BlockRequest::Read(wanted)) = asked.request {
+            return blocks::serve(&self.facts, &mut self.out, origin, &asked.caller, wanted);
+        }
         let progress = |job| self.coordination.progress(&self.facts, job);
         let next = self.answers.on_ask(&self.facts, &mut self.out, &progress, origin, asked);
         self.lead_answers(next);
+    }
+
+    /// A node answers a request of a client of this one. One of three components has passed it on.
+    pub(super) fn on_answer(
+        &mut self,
+        from: NodeId,
+        id: u64,
+        response: ClientResponse,
+        tail: Bytes,
+    ) {
+        self.listings.on_answer(&self.facts, &mut self.out, from, id, &tail);
+        self.fetching.on_answer(&self.facts, &mut self.out, id, &response, &tail);
+        self.forwarding.on_answer(&self.facts, &mut self.out, from, (id, response, tail));
     }
 
     /// Carries out what answers returned.

@@ -44,10 +44,7 @@ impl Core {
             PeerMessage::Ask { id, caller, request } => {
                 self.on_ask((from, id), Asked { caller, request: *request });
             }
-            PeerMessage::Answer { id, response } => {
-                self.listings.on_answer(&self.facts, &mut self.out, from, id, &tail);
-                self.forwarding.on_answer(&self.facts, &mut self.out, from, (id, *response, tail));
-            }
+            PeerMessage::Answer { id, response } => self.on_answer(from, id, *response, tail),
             PeerMessage::JobWanted { job, client } => self.on_job_wanted(from, job, client, &tail),
             PeerMessage::JobIs { job, admission } => {
                 self.mapper.on_job_is(&self.facts, &mut self.out, job, admission, &tail);

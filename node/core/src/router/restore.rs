@@ -17,6 +17,7 @@ use crate::jobs::log::{JobLog, drops_batches, job_entry};
 use crate::storage::ledger::Restored;
 use crate::storage::record::{Group, RecordRef};
 use crate::streams::retention::Retention;
+use crate::tables::collector;
 
 impl Core {
     /// Restores a file as it was saved last. Call this before [`Core::restore`].
@@ -81,6 +82,31 @@ impl Core {
         bytes: &[u8],
     ) -> Result<(), frame::FrameError> {
         let head = EntryHead::decode(bytes)?;
+        if head.key.job.is_written() {
+            self.restore_block(&head, record);
+            return Ok(());
+        }
+        self.restore_of_job(&head, record, wall_ms, bytes)
+    }
+
+    fn restore_block(&mut self, head: &EntryHead, record: RecordRef) {
+        let is_needless = self.facts.catalog.state().is_some_and(|state| {
+            let listed = self.restoring.listed.get_or_insert_with(|| state.parts().collect());
+            !listed.contains(&head.key.job) && collector::is_needless(state, head.key.job)
+        });
+        match is_needless {
+            true => self.restored_in_vain(Group::of(&head.key)),
+            false => _ = self.facts.ledger.restore(head, record),
+        }
+    }
+
+    fn restore_of_job(
+        &mut self,
+        head: &EntryHead,
+        record: RecordRef,
+        wall_ms: u64,
+        bytes: &[u8],
+    ) -> Result<(), frame::FrameError> {
         let job = head.key.job;
         let mut says = match head.key.edge {
             Edge::JOB => job_entry(&Entry::decode(&Bytes::copy_from_slice(bytes))?),
@@ -90,7 +116,7 @@ impl Core {
             self.restored_in_vain(Group::of(&head.key));
             return Ok(());
         }
-        match self.facts.ledger.restore(&head, record) {
+        match self.facts.ledger.restore(head, record) {
             Restored::Conflict => says = None,
             Restored::Retired(Some(group)) => self.restored_in_vain(group),
             Restored::Held | Restored::Retired(None) => {}

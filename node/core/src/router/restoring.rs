@@ -45,6 +45,8 @@ pub(super) struct Restoring {
     pub(super) dropped: BTreeSet<Group>,
     /// Whether an earlier process wrote down which members are in doubt.
     pub(super) knows_doubts: bool,
+    /// The parts that the catalog lists.
+    pub(super) listed: Option<BTreeSet<JobId>>,
 }
 
 impl Restoring {

@@ -12,6 +12,7 @@ use crate::clients::answers::{self, answer};
 use crate::jobs::purpose::{Purpose, WorkKey};
 use crate::jobs::slot_tasks::{self, SlotRequest};
 use crate::jobs::task::TaskOutput;
+use crate::tables::blocks;
 
 impl Core {
     /// A coordinator requests work on slots. If the batches are dropped, it receives the reason instead.
@@ -129,8 +130,8 @@ impl Core {
             Purpose::Evict(key) => {
                 self.slot_tasks.exchange.on_evicted(&self.facts, &mut self.out, key, output)
             }
-            Purpose::Result(job, chunk) => {
-                let next = self.coordination.on_loaded(&self.facts, (job, chunk), output);
+            Purpose::Result(key) => {
+                let next = self.coordination.on_loaded(&self.facts, key, output);
                 self.lead_coordination(next);
             }
             Purpose::Coordinate(job) => {
@@ -138,6 +139,7 @@ impl Core {
                 self.lead_coordination(next);
             }
             Purpose::Fetch(fetch) => self.on_read(fetch, output),
+            Purpose::Blocks(origin) => blocks::on_read(&mut self.out, origin, output),
             Purpose::Chunk(origin) => answers::on_chunk(&mut self.out, origin, output),
             Purpose::Spec { origin, is_whole } => {
                 answers::on_spec(&mut self.out, origin, is_whole, output)

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use cortado_protocol::entry::{Entry, EntryHead, Part, Source};
 use cortado_protocol::{SlotSet, content_hash};
 use cortado_stream::delta_identity;
+use std::ops::Range;
 
 use crate::storage::reading::{Records, Stop, read_whole};
 use crate::storage::record::{Located, RecordRef};
@@ -92,13 +93,33 @@ impl Excerpt {
 }
 
 /// The head of a record, unchecked, and its length.
-pub(crate) fn read_head(record: RecordRef, records: &dyn Records) -> Option<(EntryHead, usize)> {
+fn read_head(record: RecordRef, records: &dyn Records) -> Option<(EntryHead, usize)> {
     let mut prefix = [0; 4];
     records.read_unchecked(record, 0, &mut prefix)?;
     let len = u32::from_le_bytes(prefix).saturating_add(4).min(record.len) as usize;
     let mut bytes = vec![0; len];
     records.read_unchecked(record, 0, &mut bytes)?;
     Some((EntryHead::decode(&bytes).ok()?, len))
+}
+
+/// Unchecked reads of the home delta of a part's entry. The engine checks them by its own hashes.
+pub(crate) fn home_of<'r>(
+    located: &Located,
+    records: &'r dyn Records,
+) -> Option<impl Fn(Range<usize>) -> Option<Bytes> + use<'r>> {
+    let (key, record, slots) = *located;
+    let (head, start) = read_head(record, records)?;
+    // The home slot comes before the meta slot.
+    let home = head.parts.first().filter(|part| head.key == key && slots.contains(part.slot))?;
+    let len = home.len.min(record.len) as usize;
+    Some(move |range: Range<usize>| {
+        if range.start > range.end || range.end > len {
+            return None;
+        }
+        let mut bytes = vec![0; range.len()];
+        records.read_unchecked(record, start + range.start, &mut bytes)?;
+        Some(Bytes::from(bytes))
+    })
 }
 
 fn len_of(parts: &[Part]) -> usize {

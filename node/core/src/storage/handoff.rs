@@ -587,6 +587,13 @@ impl Handoff {
         self.open.retain(|(other, _), _| *other != job);
     }
 
+    /// These parts are gone.
+    pub(crate) fn forget_parts(&mut self, parts: &BTreeSet<JobId>) {
+        parts.iter().for_each(|part| self.incoming.forget(*part));
+        self.confirmed.retain(|(part, _), _| !parts.contains(part));
+        self.open.retain(|(part, _), _| !parts.contains(part));
+    }
+
     /// Entries still to move, per job and owner.
     pub(crate) fn moves(&self, facts: &Facts) -> Vec<(JobId, NodeId, u64)> {
         let me = facts.config.node;

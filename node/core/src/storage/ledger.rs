@@ -10,6 +10,7 @@ use cortado_protocol::entry::{Entry, EntryHead};
 use cortado_protocol::expiry::Forgotten;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::CHUNK_BYTES;
+use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::peer::{NotStored, PeerMessage};
 use cortado_protocol::stream::Floors;
 use cortado_protocol::table::LoadId;
@@ -190,6 +191,33 @@ impl Ledger {
         news
     }
 
+    /// The parts that are no jobs.
+    pub(crate) fn written(&self) -> impl Iterator<Item = JobId> {
+        let [from, to] = [PartKind::Mask, PartKind::Load].map(|kind| PartId::default().with(kind));
+        self.jobs.range(from..to).map(|(job, _)| *job).filter(|job| job.is_written())
+    }
+
+    /// Drops such a part, unless a block of it is on its way into the log. It needs no tombstone, because the catalog
+    /// says that it is garbage.
+    pub(crate) fn collect(&mut self, out: &mut Outbox, part: JobId) {
+        if self.pending.values().all(|of| of.key.job != part)
+            && let Some(held) = self.jobs.remove(&part)
+        {
+            self.index_bytes -= held.counted();
+            held.block_groups(part).for_each(|group| out.effect(Effect::Forget(group)));
+        }
+    }
+
+    /// Drops the slots of a job that their owners have.
+    pub(crate) fn release(&mut self, out: &mut Outbox, job: JobId, slots: SlotSet) {
+        let held = self.job_mut(job);
+        let before = BTreeSet::from_iter(held.block_groups(job));
+        held.drop_slots(slots);
+        before
+            .difference(&held.block_groups(job).collect())
+            .for_each(|group| out.effect(Effect::Forget(*group)));
+    }
+
     /// The tombstone that gives way to the one of `newest`, if a limit is exceeded.
     fn surplus_tombstone(&self, newest: JobId) -> Option<JobId> {
         if self.undated.len() > UNDATED_TOMBSTONES {
@@ -315,7 +343,10 @@ impl Ledger {
 
     /// Jobs of which batches are held.
     pub(crate) fn with_batches(&self) -> impl Iterator<Item = JobId> {
-        self.jobs.iter().filter(|(_, held)| held.has_batches()).map(|(job, _)| *job)
+        self.jobs
+            .iter()
+            .filter(|(job, held)| held.has_batches() && !job.is_written())
+            .map(|(job, _)| *job)
     }
 
     /// Changes the place of a record that was copied. If a start read both copies of a record, the

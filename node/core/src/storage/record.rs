@@ -1,8 +1,11 @@
 //! Places of records in the log, and the groups in which records are dropped.
 
 use bytes::Bytes;
+use cortado_engine::whole;
 pub use cortado_protocol::RecordRef;
 use cortado_protocol::entry::Entry;
+use cortado_protocol::entry::Source;
+use cortado_protocol::home_slot;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::{Edge, EntryKey, JobId, SlotSet, wide_hash};
 
@@ -13,6 +16,14 @@ pub const ENTRY_RECORD: u8 = 1;
 #[must_use]
 pub fn head_len(key: &EntryKey, bytes: &[u8]) -> usize {
     if key.edge == Edge::JOB { bytes.len() } else { Entry::head_len(bytes) }
+}
+
+/// The entry of a block of a part with so many slots.
+pub(crate) fn block_entry(key: EntryKey, slots: u8, block: Bytes) -> Entry {
+    let (home, identity) = (home_slot(key.job, 0, key.number, slots), whole::identity(&block));
+    let mut entry = Entry::new(key, Source::default(), SlotSet::one(home), &[(home, block)]);
+    entry.head.parts.iter_mut().for_each(|part| part.hash = identity.unwrap_or(part.hash));
+    entry
 }
 
 /// An entry, its place in this node's log, and the slots for which it is read. The record may
@@ -57,8 +68,13 @@ impl Group {
         Self(wide_hash(&bytes))
     }
 
-    /// An entry of the job log about a publisher, which is dropped when the publisher has left the stream.
-    fn of_publisher(job: JobId, number: u64) -> Self {
+    /// Whether each block of a part has its own group, so that a node frees those that it has handed off.
+    pub(crate) fn is_by_block(job: JobId) -> bool {
+        job.is_part() && job.part_kind().is_some()
+    }
+
+    /// Such a block; or an entry of the job log about a publisher, which is dropped when the publisher has left the stream.
+    pub(crate) fn of_entry(job: JobId, number: u64) -> Self {
         let bytes = [&job.0.to_le_bytes()[..], &number.to_le_bytes()].concat();
         Self(wide_hash(&bytes))
     }
@@ -71,15 +87,18 @@ impl Group {
     pub fn of(key: &EntryKey) -> Self {
         match key.edge {
             edge if edge.is_of_stream() => Self::of_stream(key.job, edge, key.number),
+            edge if edge.is_upload() && Self::is_by_block(key.job) => {
+                Self::of_entry(key.job, key.number)
+            }
             edge if edge.is_upload() => Self::batches(key.job),
             Edge::JOB if JobEntry::is_of_publisher(key.number) => {
-                Self::of_publisher(key.job, key.number)
+                Self::of_entry(key.job, key.number)
             }
             _ => Self::kept(key.job),
         }
     }
 
-    /// All groups of a job except those of a stream's batches and publishers.
+    /// All groups of a job except those of blocks, and of a stream's batches and publishers.
     #[must_use]
     pub fn all(job: JobId) -> [Self; 2] {
         [Self::kept(job), Self::batches(job)]

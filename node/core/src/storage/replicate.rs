@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::mebi;
-use cortado_protocol::client::{BatchOutcome, ClientError, ErrorKind};
+use cortado_protocol::client::{BatchOutcome, ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::JobEntry;
@@ -32,6 +32,8 @@ const RESEND_AFTER: Duration = Duration::from_secs(2);
 pub(crate) enum Asker {
     /// A client's batch: its tickets and the number of rejected rows.
     Batch { tickets: Vec<u64>, rejected: u32 },
+    /// A client's block: the tickets of its requests.
+    Block(Vec<u64>),
     /// The coordinator that wrote the entry.
     Coordinator,
 }
@@ -121,11 +123,9 @@ impl Replicator {
         }
         if let Some(outstanding) = self.outstanding.get_mut(&key) {
             if outstanding.entry.head != entry.head {
-                let error = conflict(key);
-                if let Asker::Batch { tickets, .. } = &asker {
-                    out.refuse_batches(key, tickets, &error);
-                }
-            } else if let (Asker::Batch { tickets, .. }, Asker::Batch { tickets: more, .. }) =
+                failed(out, key, asker, conflict(key));
+            } else if let (Asker::Batch { tickets, .. }, Asker::Batch { tickets: more, .. })
+            | (Asker::Block(tickets), Asker::Block(more)) =
                 (&mut outstanding.asker, asker)
             {
                 tickets.extend(more);
@@ -191,6 +191,9 @@ impl Replicator {
             let (replicas, rejected) = (facts.config.replicas, *rejected);
             let outcome = BatchOutcome::Durable { copies, replicas, rejected };
             out.settle_batches(key, tickets, &outcome);
+        }
+        if let Asker::Block(tickets) = &done.asker {
+            reply(out, tickets, &ClientResponse::Accepted);
         }
         Some((done.entry, matches!(done.asker, Asker::Coordinator)))
     }
@@ -338,8 +341,16 @@ fn failed(out: &mut Outbox, key: EntryKey, asker: Asker, error: ClientError) -> 
             out.refuse_batches(key, &tickets, &error);
             None
         }
+        Asker::Block(tickets) => {
+            reply(out, &tickets, &ClientResponse::Error(error));
+            None
+        }
         Asker::Coordinator => Some((key, error)),
     }
+}
+
+fn reply(out: &mut Outbox, tickets: &[u64], response: &ClientResponse) {
+    tickets.iter().for_each(|ticket| out.reply(*ticket, response.clone(), Bytes::new()));
 }
 
 /// Refuses an entry that is too long for a record or a message. The error says what the entry was

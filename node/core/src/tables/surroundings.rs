@@ -1,7 +1,7 @@
 //! What the replica of the catalog is told about this node and its cluster.
 
 use cortado_catalog::{Released, Table, View};
-use cortado_protocol::catalog::PartId;
+use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::table::LoadId;
 use cortado_protocol::{content_hash, frame};
 
@@ -9,7 +9,7 @@ use crate::facts::Facts;
 
 pub(crate) fn view(facts: &Facts) -> View {
     let config = &facts.config;
-    let first_part = facts.ledger.jobs_from(PartId::default().job()).next();
+    let first_part = facts.ledger.jobs_from(PartId::default().with(PartKind::Mask)).next();
     View {
         now: facts.now,
         entropy: content_hash(&frame::to_postcard(&(config.log, config.boot))),
@@ -17,7 +17,7 @@ pub(crate) fn view(facts: &Facts) -> View {
         reachable: facts.members.reachable.clone(),
         live: facts.members.live.clone(),
         may_found: may_found(facts),
-        has_parts: first_part.is_some_and(|(job, _)| PartId::of(job).is_some()),
+        has_parts: first_part.is_some_and(|(job, _)| job.part_kind().is_some()),
         min_copies: config.min_copies.into(),
     }
 }

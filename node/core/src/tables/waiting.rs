@@ -68,10 +68,10 @@ impl Waiters {
         let mut tickets = Vec::new();
         for (ticket, (waiter, _)) in self.0.extract_if(.., is_over) {
             match waiter {
-                Waiter::Client(client, _, CatalogRequest::Tables)
+                Waiter::Client(client, _, CatalogRequest::List(_))
                     if !facts.catalog.is_in_force() =>
                 {
-                    out.reply(client, ClientResponse::Tables(None), Bytes::new())
+                    out.reply(client, ClientResponse::Objects(None), Bytes::new())
                 }
                 Waiter::Client(client, ..) => out.reply(client, unavailable(), Bytes::new()),
                 Waiter::Coordinator(origin, ..) => out.answer(origin, unavailable(), Bytes::new()),

@@ -15,8 +15,8 @@ use cortado_protocol::rights::{Caller, Role};
 use tempfile::TempDir;
 use tokio::runtime::Handle;
 
-use super::patience;
 use crate::network::clients::Inside;
+use crate::session;
 
 const FOLDER: &str = "statements";
 const JOB: &str = "job";
@@ -51,7 +51,7 @@ pub(in super::super) fn take_over(data: &Path, inside: &Inside, runtime: &Handle
 async fn cancel(inside: Inside, job: JobId) {
     // After a restart this node learns of jobs from others.
     let passing = [ErrorKind::Unavailable, ErrorKind::NotFound];
-    if let Err(error) = patience::ask(&inside, ClientRequest::Cancel(job), &passing).await {
+    if let Err(error) = session::ask(&inside, ClientRequest::Cancel(job), &passing).await {
         tracing::warn!(%job, error = error.message, "the job of an earlier statement can't be cancelled");
     }
 }

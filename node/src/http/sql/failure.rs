@@ -46,6 +46,12 @@ impl From<Refused> for SqlProblem {
     }
 }
 
+impl From<SqlProblem> for Refused {
+    fn from(problem: SqlProblem) -> Self {
+        Self::new(problem.status, problem.error)
+    }
+}
+
 impl From<Error> for SqlProblem {
     fn from(error: Error) -> Self {
         Self { code: Some(error.code().to_string().into()), ..Self::without_code(error) }

@@ -13,6 +13,8 @@ pub(super) struct Notes {
     pub(super) remarks: Mutex<Remarks>,
     /// Why the statement counts as failed although its job is done.
     pub(super) failure: Mutex<Option<Error>>,
+    /// The notes, the warnings and the rejected rows of the statements before.
+    earlier: Mutex<(usize, usize, u64)>,
 }
 
 impl Notes {
@@ -21,6 +23,7 @@ impl Notes {
         let mut remarks = lock(&self.remarks);
         (remarks.job, remarks.receipt) = (None, None);
         remarks.cuts.clear();
+        *lock(&self.earlier) = (remarks.notes.len(), remarks.warnings.len(), remarks.rejected_rows);
     }
 }
 
@@ -36,6 +39,13 @@ impl Listener for Notes {
             Event::Note(note) => remarks.notes.push(note.to_owned()),
             Event::Warning(warning) => remarks.warnings.push(warning.to_owned()),
             Event::Submitted(job) => remarks.job = Some(job.to_string()),
+            Event::Again => {
+                let (notes, warnings, rejected) = *lock(&self.earlier);
+                remarks.notes.truncate(notes);
+                remarks.warnings.truncate(warnings);
+                remarks.cuts.clear();
+                (remarks.job, remarks.receipt, remarks.rejected_rows) = (None, None, rejected);
+            }
             Event::Done { receipt, .. } => {
                 remarks.receipt = Some(receipt.sentence());
                 remarks.rejected_rows +=

@@ -87,7 +87,14 @@ impl Outcome {
             Answer::Created { table, rows } => changed("created", Some(table), Some(rows))?,
             Answer::Inserted { table, rows } => changed("inserted", Some(table), Some(rows))?,
             Answer::Defined { name, .. } => changed("created", Some(name), None)?,
-            Answer::Altered(name) => changed("altered", Some(name), None)?,
+            Answer::Updated { table, rows } => changed("updated", Some(table), Some(rows))?,
+            Answer::Deleted { table, rows } => changed("deleted", Some(table), Some(rows))?,
+            Answer::Vacuumed => changed("vacuumed", None, None)?,
+            Answer::Committed => changed("committed", None, None)?,
+            Answer::RolledBack => changed("rolled back", None, None)?,
+            Answer::Altered(name) | Answer::AlteredTable(name) => {
+                changed("altered", Some(name), None)?
+            }
             Answer::Dropped { name, .. } => changed("dropped", Some(name), None)?,
             _ => changed("unchanged", None, None)?,
         };

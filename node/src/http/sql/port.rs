@@ -6,24 +6,21 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView, ErrorKind};
+use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
-use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, Rules};
-use cortado_session::{Allowance, Error, Observer, Port, Reply, Requests, terms};
+use cortado_session::{Allowance, Error, Observer, Port, Reply, Requests};
 
 use super::abandoned;
-use super::patience::{self, PATIENCE};
+use crate::session::WAIT_MS;
+
 use super::turns::Turns;
 use crate::http::datasets::queried::{Hold, Queried};
 use crate::http::datasets::sending::{End, Sending};
 use crate::http::datasets::store::Datasets;
 use crate::network::clients::Inside;
 use crate::system::lock::lock;
-
-/// How long a request for a job's state waits for news. It is below the time that an answer may take.
-const WAIT_MS: u32 = 1_000;
 
 /// See the module's description.
 pub(super) struct SessionPort {
@@ -46,19 +43,11 @@ impl SessionPort {
 
 impl Requests for SessionPort {
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
-        Box::pin(async {
-            Ok(patience::ask(&self.inside, request, &[ErrorKind::Unavailable]).await?)
-        })
+        Requests::ask(&self.inside, request)
     }
 
     fn terms(&self) -> Reply<'_, (ClusterView, Rules)> {
-        let look = move || async move {
-            match self.ask(ClientRequest::Cluster).await? {
-                (ClientResponse::Cluster(view), tail) => Ok((view, Versions::decode(&tail))),
-                _ => Err(Error::unexpected()),
-            }
-        };
-        Box::pin(terms::for_new_work(look, PATIENCE, Error::Unreachable))
+        self.inside.terms()
     }
 
     fn caller(&self) -> &Caller {
@@ -66,7 +55,7 @@ impl Requests for SessionPort {
     }
 
     fn patience(&self) -> Duration {
-        PATIENCE
+        self.inside.patience()
     }
 }
 

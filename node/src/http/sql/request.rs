@@ -3,16 +3,19 @@
 use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
-use cortado_engine::sql::Parameter;
+use cortado_engine::sql::{Parameter, bytes_beside_rows};
 use cortado_session::{Options, Reading};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
+use super::super::body::BODY_BYTES;
 use crate::http::answer::Refused;
 
-/// Most bytes of all statements of a request. Their tokens take a hundred times as much memory.
+/// Most bytes of all statements of a request, beside rows. Their tokens take a hundred times as much memory.
 const SQL_BYTES: usize = 128 << 10;
+/// Most bytes of a body with 16 MiB of rows, which JSON may have escaped.
+pub(super) const LONG_BYTES: usize = 20 << 20;
 
 /// What the URL says.
 #[derive(Deserialize, IntoParams)]
@@ -47,6 +50,19 @@ pub(in super::super) struct SqlRequest {
     read: toml::Table,
 }
 
+/// The same without all that takes memory.
+#[derive(Deserialize)]
+struct RawSql<'t> {
+    #[serde(borrow, alias = "statement", alias = "query")]
+    sql: &'t RawValue,
+}
+
+pub(super) fn too_long() -> Refused {
+    let message = "a request has at most 128 KiB of SQL and 512 KiB in all, beside 16 MiB of rows of INSERT … \
+                   VALUES; send long lists as files";
+    Refused::new(StatusCode::PAYLOAD_TOO_LARGE, message)
+}
+
 impl SqlRequest {
     /// Reads a body: the statements, and the options for them. The content decides on its form, because `curl -d`
     /// calls everything a form, and no statement begins with a brace.
@@ -54,18 +70,20 @@ impl SqlRequest {
         let text = str::from_utf8(body).map_err(|_| Refused::bad("the body is no UTF-8 text"))?;
         let text = text.trim_start_matches('\u{feff}');
         let Self { sql, parameters, types, read } = if text.trim_start().starts_with('{') {
+            if text.len() > BODY_BYTES
+                && serde_json::from_str(text)
+                    .map_or(true, |RawSql { sql }| text.len() - sql.get().len() > BODY_BYTES)
+            {
+                return Err(too_long());
+            }
             let expected = r#"expected {"sql": "…", "parameters": […]}"#;
             serde_json::from_str(text)
                 .map_err(|error| Refused::bad(format!("{expected}: {error}")))?
         } else {
             Self { sql: text.to_owned(), ..Self::default() }
         };
-        if sql.len() > SQL_BYTES {
-            let message = format!(
-                "a request has at most {} KiB of SQL; send long lists as files",
-                SQL_BYTES >> 10
-            );
-            return Err(Refused::new(StatusCode::PAYLOAD_TOO_LARGE, message));
+        if sql.len() > SQL_BYTES && bytes_beside_rows(&sql) > SQL_BYTES {
+            return Err(too_long());
         }
         let parameters = (1..).zip(parameters).map(|(number, json)| {
             let wrong = || Refused::bad(format!("${number} is no text, number, boolean or null"));

@@ -32,6 +32,7 @@ pub(super) struct Running {
     pub(super) caller: Caller,
     pub(super) choices: Choices,
     pub(super) format: Format,
+    pub(super) idempotency_key: Option<String>,
     /// Takes the response. It closes when the caller goes away.
     pub(super) respond: oneshot::Sender<Response>,
 }
@@ -56,6 +57,7 @@ impl Running {
     fn run(&mut self, sql: &str, options: Options) -> Result<(Outcome, TempDir), SqlProblem> {
         let script = Script::parse(sql)?;
         check(&script, &self.caller)?;
+        script.check_closed()?;
         let runtime = Builder::new_current_thread().enable_time().build().map_err(Refused::from)?;
         let folder = abandoned::new_folder(self.site.data()?).map_err(Refused::from)?;
         let mut session = self.session(options, folder.path())?;
@@ -63,7 +65,7 @@ impl Running {
         for at in 0..script.statements().len() {
             notes.begin_statement();
             let ran = runtime.block_on(self.execute(&mut session, (&script, at), &notes));
-            answer = ran.map_err(|error| {
+            let next = ran.map_err(|error| {
                 let mut problem = match error {
                     Error::Forbidden(_) if self.caller.name.is_empty() => needs_token().into(),
                     error => SqlProblem::from(error),
@@ -71,6 +73,7 @@ impl Running {
                 (problem.statement, problem.job) = (Some(at + 1), lock(&notes.remarks).job.take());
                 problem
             })?;
+            answer = answer.then(next);
         }
         let remarks = std::mem::take(&mut *lock(&notes.remarks));
         Ok((Outcome::of(answer, remarks, folder.path())?, folder))
@@ -88,7 +91,9 @@ impl Running {
             folder: folder.to_owned(),
             hold: Mutex::default(),
         };
-        Ok(Session::new(Arc::new(port), queried, options).sharing(self.site.views.clone()))
+        Ok(Session::new(Arc::new(port), queried, options)
+            .sharing(self.site.views.clone())
+            .idempotent(self.idempotency_key.clone()))
     }
 
     /// Runs one statement. Nobody could continue its job, so that is cancelled unless it is done.
@@ -106,20 +111,11 @@ impl Running {
         if let Err(error) = session.cancel().await {
             tracing::warn!(%error, "the job of a statement can't be cancelled");
         }
-        if is_change(&script.statements()[at]) || lock(&notes.remarks).job.is_some() {
+        if script.statements()[at].is_change() || lock(&notes.remarks).job.is_some() {
             self.site.cache.job_changed();
         }
         lock(&notes.failure).take().map_or(answer, Err)
     }
-}
-
-/// Whether a statement changes a table, a stream or a view. Only the plan of a query shows whether it needs a job.
-fn is_change(statement: &Statement) -> bool {
-    use Statement::{Describe, Explain, Query, ShowStreams, ShowTables, ShowViews};
-    !matches!(
-        statement,
-        Query(_) | Explain { .. } | Describe(_) | ShowTables | ShowStreams | ShowViews
-    )
 }
 
 fn needs_token() -> Refused {
@@ -143,7 +139,7 @@ fn check(script: &Script, caller: &Caller) -> Result<(), Refused> {
              save the response",
         ));
     }
-    if !statements.iter().any(is_change) {
+    if !statements.iter().any(Statement::is_change) {
         return Ok(());
     }
     if caller.name.is_empty() {

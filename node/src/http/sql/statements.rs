@@ -7,22 +7,27 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Extension, Query, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
+use bytes::BytesMut;
 use cortado_protocol::rights::Caller;
+use cortado_protocol::rights::Right;
 use tokio::sync::oneshot;
 
+use super::super::body::{BODY_BYTES, BODY_TIME};
 use super::failure::SqlProblem;
 use super::format::Format;
 use super::outcome::SqlResult;
-use super::request::{Choices, SqlRequest};
+use super::request::{Choices, LONG_BYTES, SqlRequest, too_long};
 use super::running::Running;
+use super::turns::Turn;
 use crate::http::answer::Refused;
 use crate::http::body;
 use crate::http::site::{Shown, Site};
 
 /// Runs SQL over stored tables, streams, views and the caller's datasets on this node, and returns the rows of the last
-/// statement. A query is a job unless it names only views. It is cancelled if the connection closes.
+/// statement. A statement is cancelled if the connection closes.
 #[utoipa::path(post, path = "/api/v1/sql", tag = "sql",
-    params(Choices),
+    params(Choices,
+        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 255, description = "a request that is repeated with it within a day changes its tables once")),
     request_body(content((String = "text/plain"), (SqlRequest = "application/json"))),
     security((), ("token" = [])),
     responses(
@@ -37,12 +42,12 @@ use crate::http::site::{Shown, Site};
             )),
         (status = 400, body = SqlProblem, description = "a statement or its files have a mistake"),
         (status = 401, body = SqlProblem, description = "no token, or it was revoked"),
-        (status = 403, body = SqlProblem, description = "a reader submits no jobs"),
+        (status = 403, body = SqlProblem, description = "a reader changes nothing, and reads no files or events"),
         (status = 404, body = SqlProblem, description = "there is no such dataset on this node"),
         (status = 406, body = SqlProblem, description = "`Accept` allows none of the formats"),
         (status = 408, body = SqlProblem, description = "the body came too slowly"),
-        (status = 409, body = SqlProblem, description = "the job has failed, the name is taken, or a file is incomplete"),
-        (status = 413, body = SqlProblem, description = "more than 128 KiB of SQL, or 512 KiB in all"),
+        (status = 409, body = SqlProblem, description = "the job has failed, a name or a key is taken, transactions conflict, or a file is incomplete"),
+        (status = 413, body = SqlProblem, description = "more than 128 KiB of SQL or 512 KiB in all, beside 16 MiB of rows of VALUES"),
         (status = 503, body = SqlProblem, description = "the cluster takes no jobs now, or an answer might lack events"),
         (status = 507, body = SqlProblem, description = "this node's disk has no room for the rows"),
     )
@@ -55,7 +60,9 @@ pub(in super::super) async fn sql(
     mut body: Body,
 ) -> Result<Response, Refused> {
     let turn = site.turns.take(&caller.name).await;
-    let text = body::read(&headers, &mut body).await.inspect_err(|_| body::drop_meanwhile(body))?;
+    let (text, long_turn) = read(&site, &caller, &headers, &mut body)
+        .await
+        .inspect_err(|_| body::drop_meanwhile(body))?;
     let Query(choices) = choices.map_err(|error| Refused::bad(error.body_text()))?;
     let format = Format::accepted(&headers)?;
     if choices.max_rows.is_some() && format != Format::Json {
@@ -65,11 +72,18 @@ pub(in super::super) async fn sql(
     }
     let (sql, options) = SqlRequest::read(&text)?;
     let (respond, response) = oneshot::channel();
-    let running = Running { site: Arc::clone(&site), caller, choices, format, respond };
+    let idempotency_key = headers
+        .get("idempotency-key")
+        .map(|key| str::from_utf8(key.as_bytes()).map(str::to_owned))
+        .transpose();
+    let idempotency_key =
+        idempotency_key.map_err(|_| Refused::bad("the Idempotency-Key is no UTF-8 text"))?;
+    let running =
+        Running { site: Arc::clone(&site), caller, choices, format, idempotency_key, respond };
     let span = tracing::Span::current();
     tokio::task::spawn_blocking(move || {
         span.in_scope(|| running.answer(&sql, options));
-        drop(turn);
+        drop((turn, long_turn));
     });
     let stops = || Refused::new(StatusCode::SERVICE_UNAVAILABLE, "the node stops");
     tokio::select! {
@@ -80,4 +94,25 @@ pub(in super::super) async fn sql(
         }),
         response = response => response.map_err(|_| stops()),
     }
+}
+
+/// Reads a body. Only rows make it long, and one such body is in memory at a time.
+async fn read(
+    site: &Site,
+    caller: &Caller,
+    headers: &HeaderMap,
+    body: &mut Body,
+) -> Result<(BytesMut, Option<Turn>), Refused> {
+    let most = if caller.may(Right::Change).is_ok() { LONG_BYTES } else { BODY_BYTES };
+    let (mut text, fits) = (BytesMut::new(), body::declared_len(headers) <= most);
+    if fits && body::read_on(body, &mut text, (BODY_BYTES, BODY_TIME)).await? {
+        return Ok((text, None));
+    }
+    if fits && most > BODY_BYTES {
+        let turn = site.turns.take_long(&caller.name).await;
+        if body::read_on(body, &mut text, (most, BODY_TIME)).await? {
+            return Ok((text, Some(turn)));
+        }
+    }
+    Err(too_long())
 }

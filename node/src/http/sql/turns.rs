@@ -12,7 +12,9 @@ use crate::system::lock::lock;
 
 /// Requests. Each has a thread, and takes a place for requests to the cluster.
 const REQUESTS: Limits = Limits { of_a_client: 8, of_all: 24 };
-/// Queries that compute over at most [`SMALL_BYTES`] of views. They never wait for larger ones.
+/// Those of them whose bodies are long.
+const LONG: Limits = Limits { of_a_client: 1, of_all: 1 };
+/// Queries that compute over at most [`SMALL_BYTES`] of views and tables. They never wait for larger ones.
 const SMALL: Limits = Limits { of_a_client: 2, of_all: 4 };
 /// Queries that compute over more.
 const LARGE: Limits = Limits { of_a_client: 1, of_all: 2 };
@@ -25,6 +27,7 @@ const TIME: Duration = Duration::from_secs(60);
 /// See the module's description.
 pub(in super::super) struct Turns {
     requests: Queue,
+    long: Queue,
     small: Queue,
     large: Queue,
 }
@@ -49,8 +52,8 @@ pub(super) struct Turn {
 
 impl Default for Turns {
     fn default() -> Self {
-        let [requests, small, large] = [REQUESTS, SMALL, LARGE].map(Queue::new);
-        Self { requests, small, large }
+        let [requests, long, small, large] = [REQUESTS, LONG, SMALL, LARGE].map(Queue::new);
+        Self { requests, long, small, large }
     }
 }
 
@@ -58,6 +61,11 @@ impl Turns {
     /// Waits until a request of a client may run.
     pub(super) async fn take(&self, client: &str) -> Turn {
         self.requests.take(client).await
+    }
+
+    /// Waits until a request may read a long body.
+    pub(super) async fn take_long(&self, client: &str) -> Turn {
+        self.long.take(client).await
     }
 
     /// Waits until a request may compute over so many bytes of views.

@@ -114,7 +114,7 @@ pub(crate) fn run(corpus: &Corpus) -> Run {
                 )
             }
             TaskOutput::Results(manifest, chunks) => {
-                return Run { manifest, chunks: chunks.iter().map(read).collect() };
+                return Run { manifest, chunks: chunks.iter().map(|(_, run)| read(run)).collect() };
             }
             other => panic!("expected a stage or results, found {other:?}"),
         };

@@ -2,8 +2,12 @@
 //!
 //! The nodes of one job must plan its text alike, so the stages are recorded for each version of the language.
 
-use cortado_engine::sql::{self, Catalog, FileTable, Language, Query, StoredTable, Target, Work};
-use cortado_engine::{Durability, LocalTables, Outcome, Plan, Recompute};
+use cortado_engine::blocks::Blocks;
+use cortado_engine::sql::{
+    self, Catalog, Constraints, Duplicates, FileTable, Language, Origin, Query, StoredTable,
+    Target, Work, Write,
+};
+use cortado_engine::{Durability, Outcome, Plan, Recompute};
 use cortado_protocol::job::{FileSpec, JobSpec, TableFiles};
 use golden::{Format, Golden};
 
@@ -27,7 +31,7 @@ fn run(
     golden: &mut Golden,
     name: &str,
     work: &Work,
-    (catalog, stored): (&Catalog, &LocalTables),
+    (catalog, stored): (&Catalog, &Blocks),
 ) -> Outcome {
     let text = sql::prepare(name, work, catalog).expect("the statement is right").text;
     let (plan, rows) = (Plan::parse(&text).expect("it is a plan"), ROWS.repeat(4));
@@ -44,7 +48,7 @@ fn run(
         slots: 16,
         tables,
     };
-    let mut job = Recompute::new(&plan, &spec).expect("the file fits").reading(stored);
+    let mut job = Recompute::new(&plan, &spec).expect("the file fits").reading(stored.clone());
     job.add(&hostile::only_batch(0), rows.as_bytes()).expect("few rows");
     job.run(Durability { replicas: 3, min_copies: 2 }).expect("all rows can be computed")
 }
@@ -65,18 +69,17 @@ fn check(rules: u32, language: Language, query: &str) {
     let columns = COLUMNS.map(|(name, ty)| (name.to_owned(), ty.into())).to_vec();
     let file =
         FileTable { pattern: "rows.csv".to_owned(), columns, rows: 8, ..FileTable::default() };
-    let (mut catalog, mut stored) =
-        (Catalog { language, ..Catalog::default() }, LocalTables::default());
+    let mut catalog = Catalog { language, ..Catalog::default() };
     catalog.files.insert(file.pattern.clone(), file);
 
     let load =
         Work::Load(Target { name: "kept".to_owned(), ..Target::default() }, Query::new(query));
-    let Outcome { reports, loaded, .. } = run(&mut golden, "kept", &load, (&catalog, &stored));
+    let Outcome { reports, blocks: stored, .. } =
+        run(&mut golden, "kept", &load, (&catalog, &Blocks::new()));
     let table = reports[0].load().unwrap().bytes;
     golden.text("kept: table", table.escape_ascii());
-    golden.bytes("kept: batch", &loaded[0]);
+    golden.bytes("kept: batch", &stored[&JOB][&0].read().unwrap());
     catalog.stored.insert("kept".to_owned(), StoredTable::parse(&table).unwrap());
-    stored.insert(JOB, loaded);
 
     let query = Work::Reports(vec![("result.csv".to_owned(), Query::new(QUERY))]);
     let result =
@@ -85,5 +88,29 @@ fn check(rules: u32, language: Language, query: &str) {
         result,
         "k,t,d,f,b,day,at,n,rank\n1,a,-0.25,1000.0,true,2024-02-29,2024-02-29 10:06:50.5,4,1\n"
     );
+    if language >= Language::V2 {
+        let mut columns = catalog.stored["kept"].columns.clone();
+        columns[0].constraints =
+            Constraints { not_null: true, key: Some(0), default: Some("1".into()) };
+        let (target, origin) = (
+            Target { name: "kept".to_owned(), columns, ..Target::default() },
+            Origin::New(Default::default()),
+        );
+        let (rows, mask) =
+            (Some(Query::new("FROM 'rows.csv'")), Some(Query::new("VALUES (3), (1)")));
+        let write = Write {
+            target,
+            origin,
+            rows,
+            mask,
+            slots: 4,
+            duplicates: Duplicates::KeepFirst,
+            ..Write::default()
+        };
+        let Outcome { reports, blocks, .. } =
+            run(&mut golden, "write", &Work::Write(write.into()), (&catalog, &stored));
+        golden.text("write: parts", reports[0].load().unwrap().bytes.escape_ascii());
+        blocks.values().for_each(|part| golden.bytes("write: block", &part[&0].read().unwrap()));
+    }
     golden.check();
 }

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{ListedTable, PartId};
+use cortado_protocol::catalog::Object;
 use cortado_protocol::job::JobSpec;
+use cortado_protocol::part::PartId;
 use cortado_protocol::rights::Caller;
 
 use super::model::Row;
@@ -154,10 +155,11 @@ impl History {
         &mut self,
         (asked_at, now): (Duration, Duration),
         caller: &Caller,
-        list: &[ListedTable],
+        list: &[Object],
     ) -> Result<(), String> {
         let mut done = Vec::new();
-        for ListedTable { head: job, owner, loads, .. } in list {
+        for Object { id: job, owner, content, .. } in list {
+            let loads = &content.as_ref().ok_or("a short list lacks a content")?.loads;
             let deleted_at = self.deletions.get(job).copied().flatten();
             if deleted_at.is_some_and(|at| at < asked_at) {
                 return Err(format!("the head {job} is listed after its deletion"));

@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::sql::StoredTable;
-use cortado_protocol::catalog::{CatalogRequest, ListedTable, PartId, Tables};
+use cortado_protocol::catalog::{CatalogRequest, Commit, Object, Objects, Verdict};
 use cortado_protocol::client::{BatchReply, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::job::{JobSpec, JobState, JobStatus, Manifest};
+use cortado_protocol::part::PartId;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::table::{self, LoadId};
 use cortado_protocol::{JobId, NodeId, Rules};
@@ -163,11 +164,19 @@ impl Session {
         }
         let rules = self.rules();
         let request = match &mut self.step {
-            Step::List => ClientRequest::Catalog(CatalogRequest::Tables),
+            Step::List => ClientRequest::Catalog(CatalogRequest::List(Vec::new())),
             Step::Census => ClientRequest::Loads { table: None, after: None },
             Step::Remove(head) => {
                 self.history.borrow_mut().deletes(*head, None);
-                ClientRequest::Catalog(CatalogRequest::Remove(*head))
+                let (id, snapshot) = (self.rng.random(), self.version.unwrap_or_default());
+                let commit = Commit {
+                    id,
+                    snapshot,
+                    sent_after: snapshot,
+                    drops: vec![*head],
+                    ..Commit::default()
+                };
+                ClientRequest::Catalog(CatalogRequest::Commit(commit.into()))
             }
             Step::Describe(loads) => ClientRequest::Result { job: loads[0], chunk: 0 },
             Step::Delete(loads) => {
@@ -239,9 +248,9 @@ impl Session {
         }
 
         match (&mut self.step, response) {
-            (Step::List, ClientResponse::Tables(None)) => self.go_to(Step::Census),
-            (Step::List, ClientResponse::Tables(Some(Tables { version, tables }))) => {
-                let is_adopted = tables.iter().any(|of| LoadId::of(of.head).is_some());
+            (Step::List, ClientResponse::Objects(None)) => self.go_to(Step::Census),
+            (Step::List, ClientResponse::Objects(Some(Objects { version, objects: tables }))) => {
+                let is_adopted = tables.iter().any(|of| LoadId::of(of.id).is_some());
                 self.history.borrow_mut().statements.adopted += usize::from(is_adopted);
                 self.version = Some(version);
                 self.begin((asked_at, now), tables)?;
@@ -254,7 +263,7 @@ impl Session {
                     table::states(&list).into_iter().map(Into::into).collect(),
                 )?;
             }
-            (Step::Remove(head), ClientResponse::Accepted) => {
+            (Step::Remove(head), ClientResponse::Verdict(Verdict::Committed)) => {
                 self.history.borrow_mut().deletes(*head, Some(now));
                 self.history.borrow_mut().statements.drops += 1;
                 self.next_statement();
@@ -292,15 +301,15 @@ impl Session {
     fn begin(
         &mut self,
         (asked_at, now): (Duration, Duration),
-        mut states: Vec<ListedTable>,
+        mut states: Vec<Object>,
     ) -> Result<(), String> {
         self.history.borrow_mut().listed((asked_at, now), &self.caller, &states)?;
         let statement = &self.script[0];
         let names = statement.tables();
-        states.retain(|state| state.exists() && names.contains(&state.name.as_str()));
+        states.retain(|state| state.exists && names.contains(&state.name.as_str()));
         // An admin takes the table of any one owner.
         states.dedup_by(|a, b| a.name == b.name);
-        let loads = |state: &ListedTable| state.loads.clone();
+        let loads = |state: &Object| state.content.clone().unwrap_or_default().loads;
         let loads: VecDeque<_> = states.iter().flat_map(loads).collect();
         match statement {
             Statement::Create(..) if states.is_empty() => self.run(0),
@@ -324,9 +333,13 @@ impl Session {
         let (statement, number) = (&self.script[0], self.rng.random_range(1..u32::MAX));
         let head = self.tables.first().map(|table| table.loads[0].job);
         let job = match (statement, self.version, head.and_then(LoadId::of)) {
-            (Statement::Create(..) | Statement::Insert(..), Some(version), _) => {
-                PartId { version, creates: head.is_none(), random: number.into() }.job()
+            (Statement::Create(..) | Statement::Insert(..), Some(version), _) => PartId {
+                version,
+                creates: head.is_none(),
+                random: number.into(),
+                ..PartId::default()
             }
+            .job(),
             (Statement::Create(table, _), ..) => LoadId::new(table, generation, 0).job(),
             (Statement::Insert(..), _, Some(head)) => LoadId { number, ..head }.job(),
             _ => JobId::v7(1_800_000_000_000, number),

@@ -22,7 +22,13 @@ impl Vector {
         }
     }
 
-    pub(crate) fn nulls(ty: Type, rows: usize) -> Self {
+    /// One text in all rows.
+    pub fn repeated(text: String, rows: usize) -> Self {
+        let values = Values::Texts(vec![(0, text.len() as u32); rows]);
+        Self { column: Column { values, states: Vec::new() }, texts: text.into() }
+    }
+
+    pub fn nulls(ty: Type, rows: usize) -> Self {
         let values = if ty.is_bytes() {
             Values::Texts(vec![(0, 0); rows])
         } else {

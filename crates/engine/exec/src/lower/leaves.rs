@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cortado_expr::NodeId;
 use cortado_logical::{ColumnId, Table, Upload};
 use cortado_protocol::client_key;
+use cortado_protocol::part::Span;
 
 use super::flow::{Flow, Reads};
 use super::lowering::{Lowering, Mapped, Needed};
@@ -32,20 +33,19 @@ impl Lowering<'_> {
             Table::Stream(_) => vec![Source::Stream(place)],
             Table::View(_) => vec![Source::View(place)],
         };
-        let scan = self.dataflow.add_scan(Scan {
-            stage: 0,
-            table: table.name().to_owned(),
-            sources,
-            section: 0,
-        });
-        let range = |condition: &NodeId| {
-            let (column, range) = self.scalars.range(*condition)?;
-            Some((all.iter().find(|(id, _)| *id == column)?.1, range))
-        };
-        let ranges = conditions.iter().filter_map(range).collect();
+        let mut scan = Scan { table: table.name().to_owned(), sources, ..Scan::default() };
+        if let Table::Stored(table) = table {
+            let placed = |condition: &NodeId| {
+                let span = self.scalars.span(*condition)?;
+                Some(Span { column: all.iter().find(|(id, _)| *id == span.column)?.1, ..span })
+            };
+            scan.spans = conditions.iter().filter_map(placed).chain(table.within.clone()).collect();
+            scan.columns = table.columns.len();
+        }
+        let scan = self.dataflow.add_scan(scan);
         let (ids, columns) = all.iter().copied().filter(|(id, _)| needed.contains(id)).unzip();
         let does = match table {
-            Table::Stored(_) => Does::Stored { scan, columns, ranges },
+            Table::Stored(_) => Does::Stored { scan, columns },
             Table::Stream(_) | Table::View(_) => Does::Rows { scan },
         };
         Flow::new(self.scalars, ids, does, Reads::scans(vec![scan]))

@@ -1,10 +1,11 @@
 //! Order, limit and CSV: the rows of a query become its result file. Each task sorts its lines, and the last one merges
 //! them.
 
-use cortado_logical::SortKey;
+use cortado_logical::{Packing, SortKey};
 use cortado_types::wire::Cell;
 use cortado_types::{Field, Type};
 
+use super::pack::{Packed, pack};
 use crate::chunk::{Chunk, Feed};
 use crate::error::FinalError;
 use crate::report::Report;
@@ -20,6 +21,8 @@ pub struct Lines {
     pub(crate) limit: Option<u64>,
     /// Whether the empty text has quotes, which tell it from null. Otherwise only an empty line has them.
     pub(crate) marks_empty: bool,
+    /// With it, a line is an encoded row.
+    pub packing: Option<Packing>,
 }
 
 impl Lines {
@@ -28,17 +31,36 @@ impl Lines {
         let (mut sorter, mut key, mut line) = (Sorter::default(), Vec::new(), Vec::new());
         let selected: Vec<_> = self.select.iter().map(|(_, column)| *column).collect();
         input(&mut |chunk| {
-            chunk.pick(&selected).check_width()?;
+            let picked = chunk.pick(&selected);
+            picked.check_width()?;
             for row in 0..chunk.rows {
                 key.clear();
                 line.clear();
                 chunk.put_sort_key(&self.order, row, &mut key)?;
-                self.write_line(&chunk, row, &mut line);
+                match self.packing {
+                    Some(_) => picked.put_row(row, &mut line),
+                    None => self.write_line(&chunk, row, &mut line),
+                }
                 sorter.push(space, &key, &line)?;
             }
             Ok(())
         })?;
         sorter.finish(space)
+    }
+
+    /// The blocks of the rows.
+    pub fn pack(
+        &self,
+        packing: &Packing,
+        rows: Merge,
+        space: &Space<'_>,
+    ) -> Result<Packed, FinalError> {
+        pack(
+            packing,
+            &Vec::from_iter(self.select.iter().map(|(field, _)| field.clone())),
+            rows,
+            space,
+        )
     }
 
     /// The file with the header and the wanted lines.

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use cortado_expr::suggestion::nearest;
+use cortado_logical::HIDDEN;
 use cortado_types::SqlState;
 use sqlparser::ast::Expr;
 use sqlparser::tokenizer::Span;
@@ -52,6 +53,7 @@ pub(super) fn refuse(constructs: &[(bool, &str)], at: impl FnOnce() -> Span) -> 
 
 /// The error for a name that is not known. It suggests the nearest one, or lists some.
 pub(super) fn unknown(kind: &str, name: &str, known: &[&str], at: Span) -> Unprepared {
+    let known = Vec::from_iter(known.iter().copied().filter(|name| !name.starts_with(HIDDEN)));
     let hint = match nearest(name, known.iter().copied()) {
         Some(near) => format!("; did you mean '{near}'?"),
         None if known.is_empty() => String::new(),

@@ -189,7 +189,11 @@ impl Binder<'_> {
             return self.files(name);
         }
         let key = catalog_key(&name.value);
-        let Catalog { stored, streams, views, .. } = self.catalog;
+        let key = self.inside.and_then(|view| view.sources.get(&key)).cloned().unwrap_or(key);
+        let Catalog { stored, streams, views, queries, .. } = self.catalog;
+        if let Some(view) = queries.get(&key) {
+            return Ok(Source::of(self.named_query(name, view)?).named(&name.value));
+        }
         let found = stored.get(&key).cloned().map(Table::Stored);
         let found = found.or_else(|| streams.get(&key).cloned().map(Table::Stream));
         let Some(found) = found.or_else(|| views.get(&key).cloned().map(Table::View)) else {
@@ -205,18 +209,18 @@ impl Binder<'_> {
                 other => other,
             });
         };
-        let tables = &mut self.plan.tables;
-        let table = tables.iter().position(|of| *of == found).unwrap_or_else(|| {
-            tables.push(found.clone());
-            tables.len() - 1
-        });
+        let table = self.place_of(&found);
         if let Table::View(view @ ViewTable { file: Some(file), .. }) = &found {
             return Ok(self
                 .view_in_file(view, &Ident::with_span(name.span, file))?
                 .named(&name.value));
         }
-        let (scope, columns) = self.scan(found.fields().iter().map(|of| (&of.name, of.ty)));
-        Ok(Source::new(Relation::Stored { table, columns }, scope).named(&name.value))
+        let (mut scope, columns) = self.scan(found.fields().iter().map(|of| (&of.name, of.ty)));
+        let relation = match &found {
+            Table::Stored(stored) => self.stored(stored, (table, columns), &mut scope),
+            _ => Relation::Stored { table, columns },
+        };
+        Ok(Source::new(relation, scope).named(&name.value))
     }
 
     /// The rows of a file, with the names and types of a view's columns.

@@ -2,17 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use cortado_expr::Declared;
+use cortado_expr::{Declared, NodeId};
 use cortado_logical::StoredColumn;
 use cortado_types::{SqlState, Type};
 use sqlparser::ast::{Expr, Ident, Query, SelectItem, SetExpr};
 use sqlparser::tokenizer::Span;
 
 use super::Binder;
-use super::assignment::{carrier, is_assignable};
-use super::error::{Binding, coded, mismatch, unknown, wrong};
-use super::scope::{Column, Env, Rows, matching};
+use super::assignment::is_assignable;
+use super::error::{Binding, coded, mismatch, refuse, unknown, wrong};
+use super::expression::Block;
+use super::scope::{Column, Env, Rows, Scope, matching};
 use crate::Target;
+use crate::syntax;
 
 impl Binder<'_> {
     /// Binds a query whose rows a table is going to get, and finds the columns of that table.
@@ -20,7 +22,7 @@ impl Binder<'_> {
         let given: Vec<_> =
             places(target)?.into_iter().map(|place| &target.columns[place]).collect();
         if self.is_corrected() && matches!(*query.body, SetExpr::Values(_)) {
-            self.inserted = given.iter().map(|column| carrier(column)).collect();
+            self.inserted = given.iter().copied().cloned().collect();
         }
         let rows = self.query(query, &Env::Root)?;
         let new = |Column { name, id, .. }: &Column| {
@@ -70,8 +72,22 @@ impl Binder<'_> {
 
     /// The rows with the columns of the table, and then with [the checks](super::Findings::checks).
     pub(super) fn load(&mut self, target: &Target, query: &Query) -> Binding<Rows> {
-        let (rows, at) = (self.rows_for(target, query)?, Span::empty());
-        let mut names = BTreeSet::new();
+        let rows = self.rows_for(target, query)?;
+        if target.columns.is_empty() {
+            return self.check_names().map(|()| Rows { order: Vec::new(), ..rows.cut() });
+        }
+        let values = self.fitted(target, &rows, usize::MAX)?;
+        Ok(self.projected(rows, values))
+    }
+
+    fn check_names(&self) -> Binding<()> {
+        let (mut names, at) = (BTreeSet::new(), Span::empty());
+        if self.found.columns.iter().any(StoredColumn::is_dropped) {
+            return Err(wrong(
+                "the name of a column can't begin with a zero byte; rename it with AS",
+                at,
+            ));
+        }
         if let Some(StoredColumn { name, .. }) =
             self.found.columns.iter().find(|column| !names.insert(&column.name))
         {
@@ -81,10 +97,26 @@ impl Binder<'_> {
                 at,
             ));
         }
+        Ok(())
+    }
+
+    /// The values of the table's columns, and then the checks. Only the first `assigned` columns of the rows are converted.
+    pub(super) fn fitted(
+        &mut self,
+        target: &Target,
+        rows: &Rows,
+        assigned: usize,
+    ) -> Binding<Vec<(String, NodeId)>> {
         if target.columns.is_empty() {
-            return Ok(Rows { order: Vec::new(), ..rows.cut() });
+            return self.first_values(rows);
         }
-        let places = places(target)?;
+        let (mut places, at) = (places(target)?, Span::empty());
+        // As in PostgreSQL, rows may leave out the last columns. Here these need defaults, so that no value is forgotten.
+        let has_default = |place: &mut usize| target.columns[*place].constraints.default.is_some();
+        while target.given.is_empty()
+            && places.len() > rows.columns.len()
+            && places.pop_if(has_default).is_some()
+        {}
         if places.len() != rows.columns.len() {
             let (table, wanted, found) = (&target.name, places.len(), rows.columns.len());
             return Err(coded(
@@ -97,8 +129,12 @@ impl Binder<'_> {
         for (place, column) in target.columns.iter().enumerate() {
             let (name, to) = (&column.name, column.ty);
             let node = match places.iter().position(|given| *given == place) {
+                Some(at) if at >= assigned => {
+                    values.push((name.clone(), self.value_of(&rows.columns[at])));
+                    continue;
+                }
                 Some(at) => self.value_of(&rows.columns[at]),
-                None => self.compiler().null(to),
+                None => self.default_of(column)?,
             };
             let from = self.ty(node);
             if !is_assignable(from, to) {
@@ -116,7 +152,39 @@ impl Binder<'_> {
                 checks.push((name.clone(), holds));
             }
         }
-        Ok(self.projected(rows, [values, checks].concat()))
+        Ok([values, checks].concat())
+    }
+
+    /// The values of a new table. Months and halves of years become texts.
+    fn first_values(&mut self, rows: &Rows) -> Binding<Vec<(String, NodeId)>> {
+        self.check_names()?;
+        let mut values = Vec::new();
+        for (at, column) in rows.columns.iter().enumerate() {
+            if matches!(self.found.columns[at].ty, Type::YearMonth | Type::YearHalf) {
+                self.found.columns[at].ty = Type::Text;
+            }
+            let node = self.value_of(column);
+            let node = self
+                .converted(node, self.found.columns[at].ty)
+                .map_err(|why| wrong(why, Span::empty()))?;
+            values.push((column.name.clone(), node));
+        }
+        Ok(values)
+    }
+
+    pub(super) fn default_of(&mut self, column: &StoredColumn) -> Binding<NodeId> {
+        match &column.constraints.default {
+            Some(text) => self.value_of_text(text),
+            None => Ok(self.compiler().null(column.ty)),
+        }
+    }
+
+    /// Binds an expression that reads nothing.
+    pub(super) fn value_of_text(&mut self, text: &str) -> Binding<NodeId> {
+        let (expr, scope) = (syntax::expression(text)?, Scope::default());
+        let mut block = Block::new(self, &scope, &Env::Root, "DEFAULT");
+        let node = block.value(&expr)?;
+        refuse(&[(!block.joins.is_empty(), "a subquery in DEFAULT")], Span::empty).map(|()| node)
     }
 }
 
@@ -137,7 +205,7 @@ fn declared(query: &Query, name: &str, ty: Type) -> Declared {
 /// A warning, if a column of the query has the name of one column of the table, and goes into another.
 fn misplaced(target: &Target, rows: &Rows) -> Option<String> {
     let is_named = |from: &Column, to: &StoredColumn| from.name.eq_ignore_ascii_case(&to.name);
-    let mut pairs = rows.columns.iter().zip(&target.columns);
+    let mut pairs = rows.columns.iter().zip(target.columns.iter().filter(|of| !of.is_dropped()));
     let (from, to) = pairs.find(|(from, to)| {
         !is_named(from, to) && target.columns.iter().any(|other| is_named(from, other))
     })?;
@@ -151,7 +219,9 @@ fn misplaced(target: &Target, rows: &Rows) -> Option<String> {
 /// For each column that the query gives, its place in the table.
 fn places(target: &Target) -> Binding<Vec<usize>> {
     if target.given.is_empty() {
-        return Ok((0..target.columns.len()).collect());
+        return Ok((0..target.columns.len())
+            .filter(|at| !target.columns[*at].is_dropped())
+            .collect());
     }
     let names: Vec<_> = target.columns.iter().map(|column| column.name.as_str()).collect();
     let mut places = Vec::new();

@@ -3,9 +3,9 @@
 use cortado_expr::{AggregateKind, NodeId, Op};
 use cortado_logical::{ColumnId, Frame, Relation, Window, WindowCall, WindowFunction};
 use cortado_types::Type;
-use sqlparser::ast::{SetExpr, SetOperator, SetQuantifier, Spanned, Values};
+use sqlparser::ast::{Expr, SetExpr, SetOperator, SetQuantifier, Spanned, Values};
 
-use super::assignment::is_assignable;
+use super::assignment::{carrier, is_assignable};
 use super::error::{Binding, mismatch, unsupported, wrong};
 use super::expression::Block;
 use super::grouping::{Grouping, distinct};
@@ -46,18 +46,23 @@ impl Binder<'_> {
             if found != width {
                 return Err(wrong(format!("this row has {found} values; expected {width}"), at));
             }
-            rows.push(row.content.iter().map(|expr| block.value(expr)).collect::<Binding<_>>()?);
+            let value = |(at, expr)| match inserted.get(at) {
+                Some(column) if is_default(expr) => block.binder.default_of(column),
+                _ => block.value(expr),
+            };
+            rows.push(row.content.iter().enumerate().map(value).collect::<Binding<_>>()?);
             if !block.joins.is_empty() {
                 return Err(wrong("a subquery in VALUES is not supported; write SELECT", at));
             }
         }
-        for (at, ty) in inserted.into_iter().enumerate().take(width) {
+        for (at, ty) in inserted.iter().map(carrier).enumerate().take(width) {
             let types: Vec<_> = rows
                 .iter()
                 .filter(|row| *self.plan.scalars.op(row[at]) != Op::Null)
                 .map(|row| self.ty(row[at]))
                 .collect();
-            if types.iter().any(|own| *own != types[0])
+            let has_default = values.rows.iter().any(|row| is_default(&row.content[at]));
+            if (has_default || types.iter().any(|own| *own != types[0]))
                 && types.iter().all(|own| is_assignable(*own, ty))
             {
                 for row in &mut rows {
@@ -187,4 +192,8 @@ impl Binder<'_> {
         };
         grouping.over(union, self.plan.scalars.passed(keys)).filter(conditions)
     }
+}
+
+fn is_default(expr: &Expr) -> bool {
+    matches!(expr, Expr::Identifier(name) if name.quote_style.is_none() && name.value.eq_ignore_ascii_case("default"))
 }

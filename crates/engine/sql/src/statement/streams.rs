@@ -9,13 +9,12 @@ use sqlparser::keywords::Keyword::{
     ZONE,
 };
 use sqlparser::parser::IsOptional;
-use sqlparser::tokenizer::{Location, Token};
+use sqlparser::tokenizer::Token;
 
-use super::{NAME_BYTES, Problem, Reader, Statement};
+use super::{Problem, Reader, Statement};
 use crate::catalog::Parameter;
 use crate::definitions::{NewStream, NewView, Setting, StreamChange, StreamColumn};
 use crate::error::Place;
-use crate::syntax::catalog_key;
 
 impl Reader<'_> {
     /// `None` if the statement is about something else.
@@ -43,53 +42,16 @@ impl Reader<'_> {
                 if_exists: self.takes(&[IF, EXISTS]),
                 name: self.known_name("view")?,
             }
-        } else if self.takes(&[SHOW, VIEWS]) || self.takes(&[SHOW, MATERIALIZED, VIEWS]) {
+        } else if self.takes(&[SHOW, VIEWS]) {
             Statement::ShowViews
+        } else if self.takes(&[SHOW, MATERIALIZED, VIEWS]) {
+            Statement::ShowMaterializedViews
         } else if is_of_streams && self.takes(&[SHOW]) {
             self.parser.advance_token();
             Statement::ShowStreams
         } else {
             return Ok(None);
         }))
-    }
-
-    fn here(&self) -> Location {
-        self.parser.peek_token_ref().span.start
-    }
-
-    fn expected<T>(&self, what: &str) -> Result<T, Problem> {
-        Ok(self.parser.expected_ref(what, self.parser.peek_token_ref())?)
-    }
-
-    /// The name of something that exists. In double quotes it may have its owner in front: `"alice:usage"`.
-    pub(super) fn known_name(&mut self, kind: &str) -> Result<String, Problem> {
-        match self.parser.peek_token().token {
-            Token::Word(word)
-                if word.quote_style.is_some() && word.value.len() <= 2 * NAME_BYTES + 1 =>
-            {
-                self.parser.advance_token();
-                Ok(catalog_key(&word.value))
-            }
-            _ => self.name(kind),
-        }
-    }
-
-    /// Reads a list in parentheses.
-    fn list(
-        &mut self,
-        mut item: impl FnMut(&mut Self) -> Result<(), Problem>,
-    ) -> Result<(), Problem> {
-        self.parser.expect_token(&Token::LParen)?;
-        loop {
-            item(self)?;
-            let has_comma = self.parser.consume_token(&Token::Comma);
-            if self.parser.consume_token(&Token::RParen) {
-                return Ok(());
-            }
-            if !has_comma {
-                return self.expected("',' or ')'");
-            }
-        }
     }
 
     fn new_stream(&mut self) -> Result<NewStream, Problem> {

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use cortado_engine::blocks::Blocks;
 use cortado_engine::sql::{self, Catalog, FileTable, Query, StoredTable, Target, Work};
-use cortado_engine::{LocalTables, MemoryScratch, Outcome, Recompute};
+use cortado_engine::{MemoryScratch, Outcome, Recompute};
 use cortado_protocol::JobId;
 use cortado_protocol::job::TableFiles;
 
@@ -40,7 +41,7 @@ impl Way {
 
 /// The result file of a query, or why there is none.
 pub(super) fn result(text: &str, tables: &Tables, way: Way) -> Result<Vec<u8>, String> {
-    let mut job = Job { tables, way, catalog: Catalog::default(), local: LocalTables::default() };
+    let mut job = Job { tables, way, catalog: Catalog::default(), local: Blocks::default() };
     for (name, rows) in NAMES.iter().zip(way.estimates) {
         let file = FileTable {
             pattern: format!("{name}.csv"),
@@ -68,7 +69,7 @@ struct Job<'a> {
     tables: &'a Tables,
     way: Way,
     catalog: Catalog,
-    local: LocalTables,
+    local: Blocks,
 }
 
 impl Job<'_> {
@@ -81,7 +82,7 @@ impl Job<'_> {
         let outcome =
             self.run(name, &Work::Load(target, Query::new(format!("select * from '{name}.csv'"))))?;
         let table = StoredTable::parse(&outcome.reports[0].load().unwrap().bytes).unwrap();
-        self.local.insert(self.id(), outcome.loaded);
+        self.local.extend(outcome.blocks);
         self.catalog.stored.insert(name.to_owned(), table);
         Ok(())
     }
@@ -103,7 +104,7 @@ impl Job<'_> {
         if spec.tables.is_empty() {
             spec.tables.push(TableFiles::none());
         }
-        let mut recompute = Recompute::new(&plan, &spec).unwrap().reading(&self.local);
+        let mut recompute = Recompute::new(&plan, &spec).unwrap().reading(self.local.clone());
         if let Some(memory) = self.way.memory {
             recompute = recompute.within(memory, Arc::new(MemoryScratch::new(usize::MAX)));
         }

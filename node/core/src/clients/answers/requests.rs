@@ -272,6 +272,7 @@ impl Answers {
             | ClientRequest::JobStates { .. }
             | ClientRequest::Loads { .. }
             | ClientRequest::Catalog(_)
+            | ClientRequest::Blocks(_)
             | ClientRequest::Ring
             | ClientRequest::Log { .. }
             | ClientRequest::Chaos(_)

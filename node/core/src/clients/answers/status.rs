@@ -171,7 +171,7 @@ fn waits_for(
             "waits for copies of its batches: {left} slots are on fewer than {} nodes",
             facts.config.min_copies
         )),
-        Some(Step::Stages(_, Some(MissingLoad { table, load, .. }))) if !load.is_load() => {
+        Some(Step::Stages(_, Some(MissingLoad { table, load, .. }))) if !load.is_part() => {
             Some(format!("waits for entries of the stream '{table}' that no live node has"))
         }
         Some(Step::Stages(_, Some(MissingLoad { table, load, batches }))) => Some(format!(

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use cortado_catalog::{Change, Table};
 use cortado_engine::{Budget, mebi};
-use cortado_protocol::catalog::PartId;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::limits::NAME_BYTES;
+use cortado_protocol::part::PartId;
 use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::table::LoadId;
 use cortado_protocol::{JobId, Rules};
@@ -122,7 +122,7 @@ fn submitted(
         let message = "the nil UUID stands for no job; choose another id".to_owned();
         return refuse(ErrorKind::BadInput, message);
     }
-    if JobId(!job.0).is_load() {
+    if JobId(!job.0).is_load() || JobId(!job.0).part_kind().is_some() {
         // Its records would share their groups with those of a load.
         return refuse(ErrorKind::BadInput, format!("the id {job} is reserved; choose another id"));
     }
@@ -138,6 +138,7 @@ fn submitted(
     let spec = JobSpec { owner: owner_of(caller, &spec)?, ..spec };
     let bound = facts.plans.job(out, Arc::new(spec.clone()), rules, Budget::NEW)?;
     check_webhooks(facts, &bound)?;
+    bound.plan.write().map_or(Ok(()), |write| caller.may_with(Right::Change, &write.owner))?;
     let tables = bound.plan.stored().iter().map(|of| ("table", &of.name, &of.owner));
     let streams = bound.plan.streams().iter().map(|of| ("stream", &of.name, &of.owner));
     for (kind, name, owner) in tables.chain(streams) {
@@ -154,7 +155,7 @@ fn submitted(
 /// The owner of a new job: the caller, or for an `INSERT` the table's owner, which the specification names.
 fn owner_of(caller: &Caller, spec: &JobSpec) -> Result<String, ClientError> {
     let is_insert = LoadId::of(spec.job).is_some_and(|load| !load.is_head())
-        || PartId::of(spec.job).is_some_and(|part| !part.creates);
+        || PartId::of(spec.job).is_some_and(|part| spec.job.is_load() && !part.creates);
     let owner = if is_insert && !spec.owner.is_empty() { &spec.owner } else { &caller.name };
     if owner.len() > caller.name.len().max(NAME_BYTES) {
         let message = format!("the name of an owner has at most {NAME_BYTES} bytes");

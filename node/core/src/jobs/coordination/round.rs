@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cortado_engine::Run;
 use cortado_protocol::NodeId;
+use cortado_protocol::entry::EntryKey;
 use cortado_protocol::job::Manifest;
 use cortado_protocol::peer::{EdgeCoverage, NotStored};
 
@@ -29,7 +30,7 @@ pub(crate) enum Phase {
     /// A task runs here.
     Compute,
     /// The result's chunks are replicated.
-    Write { manifest: Manifest, waiting: VecDeque<(u64, Run)>, in_flight: BTreeSet<u64> },
+    Write { manifest: Manifest, waiting: VecDeque<(EntryKey, Run)>, in_flight: BTreeSet<EntryKey> },
     /// The manifest is replicated.
     Close,
     /// Nothing is left to do.

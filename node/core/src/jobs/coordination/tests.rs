@@ -82,7 +82,7 @@ impl Bench {
             );
         }
         let [(_, merge, _)] = self.asked()[..] else { panic!("one task merges") };
-        let merged = Merged { reports: Vec::new(), scanned: Vec::new() };
+        let merged = Merged::default();
         self.coordination.on_merged(&self.facts, &mut self.out, (self.job, merge), merged);
         assert!(matches!(self.out.next(), Some(Out::Run(_, _, Purpose::Coordinate(_)))));
         self.coordination.on_task(&self.facts, &mut self.out, self.job, output)
@@ -137,7 +137,12 @@ fn the_scan_begins_once_the_job_has_a_place_and_this_node_all_summaries() {
 fn the_manifest_is_written_after_all_chunks_and_published_once_it_is_durable_too() {
     let mut bench = Bench::scanning();
     let chunks = chunks_in_flight(&bench.facts) + 4;
-    let result = TaskOutput::Results(done(chunks as u64), vec![Run::default(); chunks]);
+    let result = TaskOutput::Results(
+        done(chunks as u64),
+        (0..chunks as u64)
+            .map(|number| (EntryKey { job: bench.job, edge: Edge::RESULT, number }, Run::default()))
+            .collect(),
+    );
     let mut written = VecDeque::from(replicated(bench.compute(result)));
     assert_eq!(written.len(), chunks_in_flight(&bench.facts));
     for _ in 0..chunks {

@@ -9,7 +9,7 @@ use cortado_protocol::{JobId, SlotSet};
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::BoundPlan;
-use crate::jobs::sources::{Lack, TableBatches};
+use crate::jobs::sources::{Lack, TableBatches, outrun};
 use crate::jobs::stream_source::StreamBatches;
 use crate::jobs::task::Task;
 
@@ -54,10 +54,7 @@ impl StageTask {
     pub(super) fn lack(&self, facts: &Facts) -> Option<Lack> {
         let sources: Vec<_> = self.sources().into_iter().map(|(_, batches)| batches).collect();
         if let Some(dropped) = sources.iter().find(|of| facts.ledger.is_forgotten(of.job)) {
-            let table = self.plan.table_of(dropped.job);
-            return Some(Lack::Lost(format!(
-                "the table '{table}' was dropped, or a load of it was deleted, before the query had read it"
-            )));
+            return Some(Lack::Lost(outrun(self.plan.table_of(dropped.job))));
         }
         if let Some(lack) = self.streams().iter().find_map(|(_, of)| of.lack(facts)) {
             return Some(lack);

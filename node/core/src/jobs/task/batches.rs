@@ -1,10 +1,9 @@
 //! The batches of a task, read from this node's log for the engine.
 
 use std::cell::RefCell;
-use std::ops::Range;
 
-use bytes::Bytes;
 use cortado_engine::FinalError;
+use cortado_engine::blocks::in_memory;
 use cortado_engine::stages::{Batches, Held, Source};
 use cortado_engine::view::{EventColumn, VisitEvents};
 use cortado_protocol::SlotSet;
@@ -14,7 +13,7 @@ use cortado_stream::rekey::Rekeying;
 use cortado_stream::{Columns, Scan, StreamPlan, VisitDelta, scan_slot};
 
 use crate::jobs::log::{BoundPlan, job_entry};
-use crate::storage::excerpt::read_head;
+use crate::storage::excerpt::home_of;
 use crate::storage::reading::{ScratchOf, read_entry};
 use crate::storage::record::Located;
 
@@ -38,8 +37,12 @@ impl Batches for LoggedBatches<'_> {
         let are_whole = self.plan.plan.rules().stores_whole();
         let mut unreadable = Vec::new();
         for located in self.records_of(source) {
-            if unreadable.is_empty() && matches!(source, Source::Load { .. }) {
-                match self.visit_parts(located, visit) {
+            let (number, is_part) = (located.0.number, matches!(source, Source::Load { .. }));
+            if unreadable.is_empty()
+                && is_part
+                && let Some(parts) = home_of(located, self.scratch.records)
+            {
+                match visit(Held::Parts(number, &parts)) {
                     // The log's checksum decides whether the record is damaged.
                     Err(FinalError::Damaged) => {}
                     Err(error) => return Err(error),
@@ -53,7 +56,11 @@ impl Batches for LoggedBatches<'_> {
             };
             let wanted = entry.deltas().filter(|(slot, _)| located.2.contains(*slot));
             for (slot, delta) in wanted.filter(|_| unreadable.is_empty()) {
-                visit(if are_whole { Held::Whole(delta) } else { Held::Partition(slot, delta) })?;
+                match (is_part, are_whole) {
+                    (true, _) => visit(Held::Parts(number, &in_memory(&delta)))?,
+                    (false, true) => visit(Held::Whole(delta))?,
+                    (false, false) => visit(Held::Partition(slot, delta))?,
+                }
             }
         }
         self.report(unreadable)
@@ -147,22 +154,5 @@ impl LoggedBatches<'_> {
         let untyped = || FinalError::Spec("only a stream with columns can be queried".to_owned());
         let (plan, files) = plan.filter(StreamPlan::has_columns).zip(set).ok_or_else(untyped)?;
         plan.columns_in(&files).map(|columns| (plan, columns)).map_err(FinalError::Spec)
-    }
-
-    /// Lets the engine read the parts of a load's batch that it needs. The engine checks them by its own hashes.
-    fn visit_parts(&self, located: &Located, visit: Visit<'_>) -> Result<(), FinalError> {
-        let (key, record, slots) = *located;
-        let (head, start) = read_head(record, self.scratch.records).ok_or(FinalError::Damaged)?;
-        // The home slot comes before the meta slot.
-        let home = head.parts.first().filter(|part| head.key == key && slots.contains(part.slot));
-        let len = home.ok_or(FinalError::Damaged)?.len.min(record.len) as usize;
-        visit(Held::Parts(&|range: Range<usize>| {
-            if range.start > range.end || range.end > len {
-                return None;
-            }
-            let mut bytes = vec![0; range.len()];
-            self.scratch.records.read_unchecked(record, start + range.start, &mut bytes)?;
-            Some(Bytes::from(bytes))
-        }))
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cortado_engine::stages::Merged;
 use cortado_engine::{Durability, Report, Run, SummaryFold, hash_of};
 use cortado_protocol::client::Reject;
+use cortado_protocol::entry::{Edge, EntryKey};
 use cortado_protocol::job::{Manifest, ResultFile, TableTotal};
 use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::{META_SLOT, frame};
@@ -32,18 +33,27 @@ impl Ending {
         &self,
         mut merged: Merged,
         records: &dyn Records,
-    ) -> Result<(Manifest, Vec<Run>), Stop> {
+    ) -> Result<(Manifest, Vec<(EntryKey, Run)>), Stop> {
         let Self { plan, ends, durability, summaries } = self;
         let summary = summarise(plan, summaries, records)?;
         summary.complete(&plan.spec, &mut merged)?;
-        let Merged { mut reports, scanned } = merged;
+        let Merged { mut reports, scanned, packed } = merged;
         let receipt = summary.receipt(&plan.spec, ends, *durability, &reports, &scanned)?;
         reports.push(receipt.to_file().into());
         let of = |table| match plan.uploads() {
             true => (summary.total(table), summary.rejects(table, &plan.spec)),
             false => Default::default(),
         };
-        package(reports, (0..ends.len()).map(of))
+        let (manifest, chunks) = package(reports, (0..ends.len()).map(of))?;
+        let chunks = (0..).zip(chunks).map(|(number, run)| {
+            (EntryKey { job: plan.spec.job, edge: Edge::RESULT, number }, run)
+        });
+        let blocks = plan.plan.written_blocks(packed).into_iter().flat_map(|(job, blocks)| {
+            blocks.into_iter().map(move |(number, block)| {
+                (EntryKey { job, edge: Edge::table(0), number }, Run::from_iter([block]))
+            })
+        });
+        Ok((manifest, blocks.chain(chunks).collect()))
     }
 }
 

@@ -574,6 +574,15 @@ impl JobIndex {
         edges
             .flat_map(move |(edge, held)| groups_of(job, *edge, held))
             .chain(entries.map(move |(number, ..)| entry(number)))
+            .chain(self.block_groups(job))
+    }
+
+    /// The groups of a part's blocks, if each has its own.
+    pub(crate) fn block_groups(&self, job: JobId) -> impl Iterator<Item = Group> + '_ {
+        let blocks = self.edge(Edge::table(0)).into_iter().filter(move |_| Group::is_by_block(job));
+        blocks
+            .flat_map(|blocks| blocks.within(0..u64::MAX))
+            .map(move |(number, ..)| Group::of_entry(job, number))
     }
 
     /// All slots of which anything is held.

@@ -1,0 +1,105 @@
+//! Binds what the catalog stores: a table without its deleted rows and dropped columns, and the query of a view.
+
+use cortado_expr::{Comparison, Op};
+use cortado_logical::{
+    ColumnId, HIDDEN, Join, JoinKind, LOAD_COLUMN, ROW_COLUMN, Relation, StoredTable, Table,
+};
+use cortado_types::{SqlState, Type};
+use sqlparser::ast::Ident;
+
+use super::Binder;
+use super::error::{Binding, coded, refuse};
+use super::scope::{Column, Entry, Env, Rows, Scope};
+use crate::catalog::NamedQuery;
+use crate::error::{Place, SqlError, Unprepared};
+use crate::syntax;
+
+/// How the message of a mistake in a view begins.
+const IN_VIEW: &str = "in the view";
+
+impl<'c> Binder<'c> {
+    /// The place of a table in the plan.
+    pub(super) fn place_of(&mut self, table: &Table) -> usize {
+        let tables = &mut self.plan.tables;
+        tables.iter().position(|of| of == table).unwrap_or_else(|| {
+            tables.push(table.clone());
+            tables.len() - 1
+        })
+    }
+
+    /// The rows of a table, given its place and the columns of its scan. A mask is an anti-join on the ids of rows.
+    pub(super) fn stored(
+        &mut self,
+        stored: &StoredTable,
+        (table, mut columns): (usize, Vec<(ColumnId, usize)>),
+        scope: &mut Scope,
+    ) -> Relation {
+        scope.0.retain(|entry| !entry.name.starts_with(HIDDEN));
+        if stored.masks.is_empty() && !stored.shows_ids {
+            return Relation::Stored { table, columns };
+        }
+        let scalars = &mut self.plan.scalars;
+        let (load, row) = (scalars.declare("load", Type::Text), scalars.declare("row", Type::Int));
+        columns.extend([load, row].into_iter().zip(stored.columns.len()..));
+        if stored.shows_ids {
+            scope.0.extend([Entry::new(LOAD_COLUMN, load), Entry::new(ROW_COLUMN, row)]);
+        }
+        let all = Relation::Stored { table, columns };
+        if stored.masks.is_empty() {
+            return all;
+        }
+        let id = scalars.declare("deleted", Type::Int);
+        let is_deleted = Op::Compare(Comparison::Equal, scalars.read(row), scalars.read(id));
+        let conditions = vec![scalars.logic(is_deleted)];
+        let deleted = Relation::Stored {
+            table: self.place_of(&Table::Stored(stored.deleted())),
+            columns: vec![(id, 0)],
+        };
+        Relation::Join(Box::new(Join::new(JoinKind::Anti, all, deleted, conditions)))
+    }
+
+    pub(super) fn named_query(&mut self, name: &Ident, view: &'c NamedQuery) -> Binding<Rows> {
+        refuse(&[(self.is_view, "a view in a materialized view")], || name.span)?;
+        let outer = (self.inside.replace(view), std::mem::take(&mut self.parameters));
+        let rows = self.rows_of(name, view);
+        (self.inside, self.parameters) = outer;
+        let place = Place::of(name.span.start);
+        rows.map_err(|error| match error {
+            Unprepared::Wrong(error) if error.message.starts_with(IN_VIEW) => {
+                SqlError { place, ..error }.into()
+            }
+            Unprepared::Wrong(error) => coded(
+                error.code,
+                format!("{IN_VIEW} '{}': {}", name.value, error.message),
+                name.span,
+            ),
+            Unprepared::NeedsTable(table, error) => {
+                Unprepared::NeedsTable(table, SqlError { place, ..error })
+            }
+            other => other,
+        })
+    }
+
+    fn rows_of(&mut self, name: &Ident, view: &NamedQuery) -> Binding<Rows> {
+        let language = self.catalog.language;
+        let tree = syntax::query(syntax::tokens(&view.text, language)?, language)?;
+        let rows = self.query(&tree, &Env::Root)?.cut();
+        let column = |(inner, outer): &(String, String)| match Vec::from_iter(
+            rows.columns.iter().filter(|of| of.name == *inner),
+        )[..]
+        {
+            [column] => Ok(Column { name: outer.clone(), ..column.clone() }),
+            [] => Err(coded(
+                SqlState::UNDEFINED_COLUMN,
+                format!("unknown column '{inner}'"),
+                name.span,
+            )),
+            _ => Err(coded(
+                SqlState::DUPLICATE_COLUMN,
+                format!("two columns are named '{inner}'; rename one with AS"),
+                name.span,
+            )),
+        };
+        Ok(Rows { columns: view.columns.iter().map(column).collect::<Binding<_>>()?, ..rows })
+    }
+}

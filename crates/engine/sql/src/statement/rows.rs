@@ -1,0 +1,122 @@
+//! Reads the statements that change rows, and those that begin and end transactions.
+
+use sqlparser::ast::{TransactionAccessMode, TransactionMode};
+use sqlparser::keywords::Keyword::{
+    ABORT, AS, BEGIN, BY, COMMIT, CONFLICT, DEFAULT, DELETE, DO, END, FROM, INSERT, INTO, NAME,
+    NOTHING, NoKeyword, ON, RETURNING, ROLLBACK, SET, START, TABLE, TRANSACTION, TRUNCATE, UPDATE,
+    USING, VALUES, WHERE, WORK,
+};
+use sqlparser::parser::Parser;
+use sqlparser::tokenizer::Token;
+
+use super::{Problem, Reader, Statement};
+use crate::changes::{Assignment, Change, Insert, OnConflict};
+
+impl Reader<'_> {
+    /// `None` if the statement is about something else.
+    pub(super) fn about_rows(&mut self) -> Result<Option<Statement>, Problem> {
+        let statement = if self.takes(&[INSERT, INTO]) {
+            Statement::Insert(self.insert()?)
+        } else if self.takes(&[UPDATE]) {
+            Statement::Change(self.update_or_delete(true)?)
+        } else if self.takes(&[DELETE, FROM]) {
+            Statement::Change(self.update_or_delete(false)?)
+        } else if self.takes(&[TRUNCATE]) {
+            self.takes(&[TABLE]);
+            Statement::Truncate(self.several(|reader| reader.known_name("table"))?)
+        } else {
+            return self.about_transactions();
+        };
+        self.refuse(&[RETURNING], "write a SELECT in the same transaction")
+            .map(|()| Some(statement))
+    }
+
+    /// Every level of isolation is serializable.
+    fn about_transactions(&mut self) -> Result<Option<Statement>, Problem> {
+        let Some(word) =
+            self.parser.parse_one_of_keywords(&[BEGIN, START, COMMIT, END, ROLLBACK, ABORT])
+        else {
+            return Ok(None);
+        };
+        let _ = self.parser.parse_one_of_keywords(&[TRANSACTION, WORK]);
+        Ok(Some(match word {
+            COMMIT | END => Statement::Commit,
+            ROLLBACK | ABORT => Statement::Rollback,
+            _ => {
+                let read_only = TransactionMode::AccessMode(TransactionAccessMode::ReadOnly);
+                Statement::Begin {
+                    is_read_only: self.parser.parse_transaction_modes()?.contains(&read_only),
+                }
+            }
+        }))
+    }
+
+    /// The name of a table, and that by which the expressions know it.
+    fn target(&mut self) -> Result<(String, String), Problem> {
+        let name = self.known_name("table")?;
+        let is_bare = matches!(&self.parser.peek_token_ref().token, Token::Word(word) if word.keyword == NoKeyword);
+        let alias = if is_bare || self.takes(&[AS]) {
+            self.parser.parse_identifier()?.value
+        } else {
+            name.clone()
+        };
+        Ok((name, alias))
+    }
+
+    fn insert(&mut self) -> Result<Insert, Problem> {
+        let ((name, alias), by_name) = (self.target()?, self.takes(&[BY, NAME]));
+        let columns = if by_name { Vec::new() } else { self.column_names()? };
+        let query = if self.takes(&[DEFAULT, VALUES]) { None } else { Some(self.query()?) };
+        let on_conflict = self.takes(&[ON, CONFLICT]).then(|| self.on_conflict()).transpose()?;
+        Ok(Insert {
+            name,
+            alias,
+            columns,
+            by_name,
+            query,
+            pieces: self.pieces.to_vec(),
+            on_conflict,
+        })
+    }
+
+    fn on_conflict(&mut self) -> Result<OnConflict, Problem> {
+        let key = self.column_names()?;
+        if self.takes(&[DO, NOTHING]) {
+            return Ok(OnConflict { key, assignments: Vec::new(), condition: None });
+        }
+        if !self.takes(&[DO, UPDATE]) {
+            return self.expected("DO NOTHING or DO UPDATE");
+        }
+        Ok(OnConflict { key, assignments: self.assignments()?, condition: self.condition()? })
+    }
+
+    fn update_or_delete(&mut self, is_update: bool) -> Result<Change, Problem> {
+        let (name, alias) = self.target()?;
+        let assignments = if is_update { self.assignments()? } else { Vec::new() };
+        let tables =
+            |parser: &mut Parser<'_>| parser.parse_comma_separated(Parser::parse_table_and_joins);
+        let others = self
+            .takes(&[if is_update { FROM } else { USING }])
+            .then(|| self.fragment(tables))
+            .transpose()?;
+        Ok(Change { name, alias, assignments, others, condition: self.condition()? })
+    }
+
+    fn assignments(&mut self) -> Result<Vec<Assignment>, Problem> {
+        self.parser.expect_keyword_is(SET)?;
+        self.several(|reader| {
+            let column = reader.parser.parse_identifier()?.value;
+            reader.parser.expect_token(&Token::Eq)?;
+            let value = if reader.takes(&[DEFAULT]) {
+                None
+            } else {
+                Some(reader.fragment(Parser::parse_expr)?)
+            };
+            Ok(Assignment { column, value })
+        })
+    }
+
+    fn condition(&mut self) -> Result<Option<String>, Problem> {
+        self.takes(&[WHERE]).then(|| self.fragment(Parser::parse_expr)).transpose()
+    }
+}

@@ -1,0 +1,203 @@
+//! Reads the statements that define tables and plain views.
+
+use cortado_logical::Constraints;
+use cortado_protocol::catalog::ObjectKind;
+use sqlparser::keywords::Keyword::{
+    ADD, ALTER, AS, CASCADE, CHECK, COLLATE, COLUMN, CONSTRAINT, CREATE, DEFAULT, DROP, EXISTS,
+    FOREIGN, FULL, GENERATED, IF, KEY, MATERIALIZED, NOT, NULL, OR, PRIMARY, REFERENCES, RENAME,
+    REPLACE, RESTRICT, SET, SHOW, STREAM, TABLE, TABLES, TO, TYPE, UNIQUE, VACUUM, VIEW,
+};
+use sqlparser::parser::Parser;
+use sqlparser::tokenizer::Token;
+
+use super::{Problem, Reader, Statement};
+use crate::changes::{Assignment, NewTable, TableChange};
+use crate::query::{Query, quoted};
+
+const CONSTRAINTS: &str = "a table can have PRIMARY KEY, NOT NULL and DEFAULT";
+
+/// A column in a list.
+struct Listed {
+    name: String,
+    /// An item of `SELECT` with its name and its type.
+    item: String,
+    constraints: Constraints,
+}
+
+impl Reader<'_> {
+    /// `None` if the statement is about something else.
+    pub(super) fn about_tables(&mut self) -> Result<Option<Statement>, Problem> {
+        let mut creates = |what| {
+            let replaces = self.takes(&[CREATE, OR, REPLACE, what]);
+            (replaces || self.takes(&[CREATE, what])).then_some(replaces)
+        };
+        Ok(Some(if let Some(replaces) = creates(TABLE) {
+            Statement::CreateTable(self.new_table(replaces)?)
+        } else if let Some(replaces) = creates(VIEW) {
+            let if_not_exists = !replaces && self.takes(&[IF, NOT, EXISTS]);
+            let (name, columns) = (self.name("view")?, self.column_names()?);
+            self.parser.expect_keyword_is(AS)?;
+            Statement::CreateQuery { name, if_not_exists, replaces, columns, query: self.query()? }
+        } else if self.takes(&[ALTER, TABLE]) {
+            let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.known_name("table")?);
+            Statement::AlterTable { name, if_exists, changes: self.several(Self::table_change)? }
+        } else if self.takes(&[DROP, TABLE]) {
+            self.drop(ObjectKind::Table, "table")?
+        } else if self.takes(&[DROP, VIEW]) {
+            self.drop(ObjectKind::View, "view")?
+        } else if self.takes(&[SHOW, TABLES]) {
+            Statement::ShowTables
+        } else if self.takes(&[SHOW, CREATE]) {
+            self.takes(&[MATERIALIZED]);
+            self.parser.expect_one_of_keywords(&[TABLE, STREAM, VIEW])?;
+            Statement::ShowCreate(self.known_name("table")?)
+        } else if self.takes(&[VACUUM]) {
+            self.takes(&[FULL]);
+            let has_name = self.parser.peek_token_ref().token != Token::EOF;
+            Statement::Vacuum(has_name.then(|| self.known_name("table")).transpose()?)
+        } else {
+            return Ok(None);
+        }))
+    }
+
+    fn drop(&mut self, kind: ObjectKind, word: &str) -> Result<Statement, Problem> {
+        let (if_exists, names) =
+            (self.takes(&[IF, EXISTS]), self.several(|reader| reader.known_name(word))?);
+        Ok(Statement::Drop {
+            kind,
+            names,
+            if_exists,
+            cascade: !self.takes(&[RESTRICT]) && self.takes(&[CASCADE]),
+        })
+    }
+
+    fn new_table(&mut self, replaces: bool) -> Result<NewTable, Problem> {
+        let (if_not_exists, name) =
+            (!replaces && self.takes(&[IF, NOT, EXISTS]), self.name("table")?);
+        if self.takes(&[AS]) {
+            return Ok(NewTable {
+                name,
+                if_not_exists,
+                replaces,
+                query: self.query()?,
+                constraints: Vec::new(),
+            });
+        }
+        if self.parser.peek_token_ref().token != Token::LParen {
+            return self.expected("AS or a list of columns");
+        }
+        let (at, mut columns, mut keys) = (self.here(), Vec::new(), Vec::new());
+        self.list(|reader| {
+            match reader.table_key()? {
+                Some(key) => keys.push(key),
+                None => columns.push(reader.listed()?),
+            }
+            Ok(())
+        })?;
+        if keys.len() + columns.iter().filter(|of| of.constraints.key.is_some()).count() > 1 {
+            return Err(Problem::Other(
+                "a table has one primary key; write PRIMARY KEY (a, b)".to_owned(),
+                at,
+            ));
+        }
+        for (place, name) in keys.iter().flatten().enumerate() {
+            let alike =
+                columns.iter_mut().filter(|of| of.name.to_lowercase() == name.to_lowercase());
+            let column =
+                alike.max_by_key(|of| of.name == *name).filter(|of| of.constraints.key.is_none());
+            let wrong = || {
+                Problem::Other(
+                    format!("PRIMARY KEY names '{name}' twice, or no column has that name"),
+                    at,
+                )
+            };
+            let constraints = &mut column.ok_or_else(wrong)?.constraints;
+            (constraints.key, constraints.not_null) = (Some(place), true);
+        }
+        let (items, constraints): (Vec<_>, _) =
+            columns.into_iter().map(|of| (of.item, of.constraints)).unzip();
+        Ok(NewTable {
+            name,
+            if_not_exists,
+            replaces,
+            query: without_rows(&items.join(", ")),
+            constraints,
+        })
+    }
+
+    /// The columns of `PRIMARY KEY (…)`, if that follows.
+    fn table_key(&mut self) -> Result<Option<Vec<String>>, Problem> {
+        if self.takes(&[CONSTRAINT]) {
+            self.parser.parse_identifier()?;
+        }
+        self.refuse(&[UNIQUE, CHECK, FOREIGN], CONSTRAINTS)?;
+        match self.takes(&[PRIMARY, KEY]).then(|| self.column_names()).transpose()? {
+            Some(key) if key.is_empty() => self.expected("a list of columns"),
+            key => Ok(key),
+        }
+    }
+
+    fn listed(&mut self) -> Result<Listed, Problem> {
+        let (name, ty) = (self.parser.parse_identifier()?.value, self.parser.parse_data_type()?);
+        let (item, mut constraints) =
+            (format!("CAST(NULL AS {ty}) AS {}", quoted(&name)), Constraints::default());
+        loop {
+            self.refuse(&[UNIQUE, CHECK, REFERENCES, GENERATED, COLLATE], CONSTRAINTS)?;
+            if self.takes(&[PRIMARY, KEY]) {
+                (constraints.key, constraints.not_null) = (Some(0), true);
+            } else if self.takes(&[NOT, NULL]) {
+                constraints.not_null = true;
+            } else if self.takes(&[CONSTRAINT]) {
+                self.parser.parse_identifier()?;
+            } else if self.parser.peek_keyword(DEFAULT) {
+                // As an option of a column, the expression ends before `NOT NULL`.
+                let option = self.fragment(Parser::parse_optional_column_option)?;
+                constraints.default =
+                    option.get("DEFAULT".len()..).map(|text| text.trim_start().to_owned());
+            } else if !self.takes(&[NULL]) {
+                return Ok(Listed { name, item, constraints });
+            }
+        }
+    }
+
+    fn table_change(&mut self) -> Result<TableChange, Problem> {
+        if self.takes(&[RENAME, TO]) {
+            return self.name("table").map(TableChange::Rename);
+        }
+        let verb = self.parser.expect_one_of_keywords(&[ADD, DROP, RENAME, ALTER])?;
+        if verb == ADD
+            && let Some(key) = self.table_key()?
+        {
+            return Ok(TableChange::AddKey(key));
+        }
+        self.takes(&[COLUMN]);
+        if verb == ADD {
+            let (if_not_exists, Listed { item, constraints, .. }) =
+                (self.takes(&[IF, NOT, EXISTS]), self.listed()?);
+            return Ok(TableChange::Add { query: without_rows(&item), constraints, if_not_exists });
+        }
+        let (if_exists, column) =
+            (verb == DROP && self.takes(&[IF, EXISTS]), self.parser.parse_identifier()?.value);
+        self.refuse(&[TYPE], "add a column, fill it with UPDATE, and drop the old one")?;
+        Ok(if verb == DROP {
+            TableChange::Drop { column, if_exists }
+        } else if verb == RENAME {
+            self.parser.expect_keyword_is(TO)?;
+            TableChange::RenameColumn { column, to: self.parser.parse_identifier()?.value }
+        } else {
+            let is_set = self.parser.expect_one_of_keywords(&[SET, DROP])? == SET;
+            if self.takes(&[NOT, NULL]) {
+                return Ok(TableChange::NotNull { column, is_set });
+            }
+            self.parser.expect_keyword_is(DEFAULT)?;
+            TableChange::Default(Assignment {
+                column,
+                value: is_set.then(|| self.fragment(Parser::parse_expr)).transpose()?,
+            })
+        })
+    }
+}
+
+fn without_rows(items: &str) -> Query {
+    Query::generated(format!("SELECT {items} WHERE false"))
+}

@@ -1,0 +1,240 @@
+//! Cuts the long lists of `INSERT … VALUES` out of a script, and into short queries. Tokens and trees take a hundred times
+//! the memory of their text, so this runs before the tokenizer. It knows only quotes, comments and parentheses.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use cortado_types::SqlState;
+
+use crate::error::{Place, SqlError};
+use crate::query::Query;
+
+/// Most bytes of one list.
+pub(crate) const LIST_BYTES: usize = 16 << 20;
+/// A shorter list stays in its statement.
+const SHORT_BYTES: usize = 2 << 10;
+/// A piece ends before the row that would exceed these bytes, or these lexemes.
+const PIECE_BYTES: usize = 256 << 10;
+const PIECE_LEXEMES: usize = 4_000;
+/// Most lexemes and blanks of one piece.
+const TOKENS: usize = 128 << 10;
+const KEYWORD: &str = "VALUES ";
+/// What stands in the place of a list.
+const PLACEHOLDER: &str = "(0)";
+
+/// A script without its long lists.
+#[derive(Default)]
+pub(crate) struct Cut {
+    /// All else has the lines and the columns that it has in the script.
+    pub(crate) text: String,
+    /// The pieces of each list, by the bytes that it has in the script.
+    pub(crate) lists: BTreeMap<(usize, usize), Vec<Query>>,
+}
+
+/// The words, literals and signs of a text, as their ranges.
+#[derive(Clone)]
+struct Lexemes<'t> {
+    text: &'t str,
+    at: usize,
+    /// The lexemes and the blanks so far.
+    tokens: usize,
+}
+
+impl Lexemes<'_> {
+    /// The length of what begins here, and whether it is more than a blank or a comment.
+    fn measure(&self) -> Option<(usize, bool)> {
+        let rest = &self.text[self.at..];
+        let is_word =
+            |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$' | 0x80..);
+        let word = rest.as_bytes().iter().take_while(is_word).count();
+        let until = |from: usize, end: &str| {
+            rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len())
+        };
+        Some(match rest.as_bytes() {
+            [] => return None,
+            [b'-', b'-', ..] => (rest.find(['\n', '\r']).unwrap_or(rest.len()), false),
+            bytes @ [b'/', b'*', ..] => (comment(bytes), false),
+            bytes @ [b'e' | b'E', b'\'', ..] => (escaped(bytes), true),
+            [b'\'' | b'"', ..] => (until(1, &rest[..1]), true),
+            [b'$', ..] => {
+                (rest[1..word].find('$').map_or(word, |tag| until(tag + 2, &rest[..tag + 2])), true)
+            }
+            [first, ..] => (word.max(1), !first.is_ascii_whitespace()),
+        })
+    }
+
+    /// Takes the next lexeme if it is this one.
+    fn takes(&mut self, word: &str) -> bool {
+        let mut ahead = self.clone();
+        let is_next = ahead.next().map_or("", |next| &self.text[next]).eq_ignore_ascii_case(word);
+        if is_next {
+            *self = ahead;
+        }
+        is_next
+    }
+
+    /// Goes behind the parenthesis that closes an open one. Returns the number of lexemes up to there.
+    fn close(&mut self) -> Option<usize> {
+        let (mut depth, mut count) = (1_usize, 1);
+        while depth > 0 {
+            count += 1;
+            match &self.text[self.next()?] {
+                "(" => depth += 1,
+                ")" => depth -= 1,
+                ";" => return None,
+                _ => {}
+            }
+        }
+        Some(count)
+    }
+
+    /// Goes behind `INSERT INTO name … VALUES`.
+    fn before_rows(&mut self) -> Option<()> {
+        (self.takes("insert") && self.takes("into")).then(|| self.next())?;
+        if self.takes("as") {
+            self.next();
+        }
+        if self.takes("(") {
+            self.close()?;
+        }
+        self.takes("values").then_some(())
+    }
+
+    /// The pieces of the list that begins here, if it is all of its query.
+    fn pieces(&mut self) -> Option<Vec<Range<usize>>> {
+        let (mut pieces, mut lexemes, mut tokens) = (Vec::<Range<usize>>::new(), 0, 0);
+        while pieces.is_empty() || self.takes(",") {
+            let (start, before) = self.takes("(").then(|| (self.at - 1, self.tokens))?;
+            let own = self.close().filter(|_| self.tokens - before <= TOKENS)?;
+            match pieces.last_mut() {
+                Some(last)
+                    if lexemes + own <= PIECE_LEXEMES
+                        && self.at - last.start <= PIECE_BYTES
+                        && self.tokens - tokens <= TOKENS =>
+                {
+                    (last.end, lexemes) = (self.at, lexemes + own);
+                }
+                _ => {
+                    pieces.push(start..self.at);
+                    (lexemes, tokens) = (own, before);
+                }
+            }
+        }
+        ["", ";", "on"].into_iter().any(|end| self.clone().takes(end)).then_some(pieces)
+    }
+}
+
+impl Iterator for Lexemes<'_> {
+    type Item = Range<usize>;
+
+    fn next(&mut self) -> Option<Range<usize>> {
+        loop {
+            let (len, counts) = self.measure()?;
+            (self.at, self.tokens) = (self.at + len, self.tokens + 1);
+            if counts {
+                return Some(self.at - len..self.at);
+            }
+        }
+    }
+}
+
+/// The length of a comment, which may hold others.
+fn comment(bytes: &[u8]) -> usize {
+    let (mut depth, mut at) = (1_usize, 2);
+    while depth > 0 && at < bytes.len() {
+        (depth, at) = match bytes[at..] {
+            [b'/', b'*', ..] => (depth + 1, at + 2),
+            [b'*', b'/', ..] => (depth - 1, at + 2),
+            _ => (depth, at + 1),
+        };
+    }
+    at
+}
+
+/// The length of `E'…'`.
+fn escaped(bytes: &[u8]) -> usize {
+    let mut at = 2;
+    loop {
+        match bytes[at..] {
+            [] => return at,
+            [b'\\', _, ..] | [b'\'', b'\'', ..] => at += 2,
+            [b'\'', ..] => return at + 1,
+            _ => at += 1,
+        }
+    }
+}
+
+/// The pieces of each long list.
+fn long_lists(script: &str) -> Vec<Vec<Range<usize>>> {
+    let (mut lexemes, mut lists) = (Lexemes { text: script, at: 0, tokens: 0 }, Vec::new());
+    loop {
+        let mut ahead = lexemes.clone();
+        let pieces = ahead.before_rows().and_then(|()| ahead.pieces());
+        lists.extend(
+            pieces.filter(|pieces| pieces.iter().map(Range::len).sum::<usize>() > SHORT_BYTES),
+        );
+        if !lexemes.any(|next| &script[next] == ";") {
+            return lists;
+        }
+    }
+}
+
+/// The bytes of a script that are no rows of a long list. They decide how much memory its parsing takes.
+pub fn bytes_beside_rows(script: &str) -> usize {
+    script.len() - long_lists(script).iter().map(|pieces| whole(pieces).len()).sum::<usize>()
+}
+
+fn whole(pieces: &[Range<usize>]) -> Range<usize> {
+    pieces.first().zip(pieces.last()).map_or(0..0, |(first, last)| first.start..last.end)
+}
+
+pub(crate) fn cut(script: &str) -> Result<Cut, SqlError> {
+    let (mut cut, mut copied, mut counted, mut place) = (Cut::default(), 0, 0, Place::START);
+    let mut place_of = |offset: usize| {
+        for next in script[std::mem::replace(&mut counted, offset)..offset].chars() {
+            place = match next {
+                '\n' => Place { line: place.line + 1, column: 1 },
+                _ => Place { column: place.column + 1, ..place },
+            };
+        }
+        place
+    };
+    for pieces in long_lists(script) {
+        let list = whole(&pieces);
+        let start = place_of(list.start);
+        if list.len() > LIST_BYTES {
+            let message = format!(
+                "VALUES has at most {} MiB; use several statements, or a file",
+                LIST_BYTES >> 20
+            );
+            return Err(SqlError::new(message, Some(start)).coded(SqlState::LIMIT));
+        }
+        let queries = Vec::from_iter(pieces.into_iter().map(|piece| {
+            let at = place_of(piece.start);
+            let place =
+                Some(Place { column: at.column.saturating_sub(KEYWORD.len()).max(1), ..at });
+            Query { text: [KEYWORD, &script[piece]].concat(), place }
+        }));
+        cut.text.extend([&script[copied..list.start], &filler(start, place_of(list.end))]);
+        copied = list.end;
+        cut.lists.insert((list.start, list.end), queries);
+    }
+    cut.text.push_str(&script[copied..]);
+    Ok(cut)
+}
+
+/// One row that reaches from one place to another. Its blanks are comments, each of which is one token.
+fn filler(start: Place, end: Place) -> String {
+    let blanks = |count: usize| match count.checked_sub("/**/".len()) {
+        Some(inner) => format!("/*{}*/", " ".repeat(inner)),
+        None => " ".repeat(count),
+    };
+    match end.line - start.line {
+        0 => {
+            format!("(0{})", blanks((end.column - start.column).saturating_sub(PLACEHOLDER.len())))
+        }
+        lines => {
+            format!("(0/*{}*/\n{})", "\n".repeat(lines - 1), blanks(end.column.saturating_sub(2)))
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! The blocks of tables: those that a plan reads, and those that it writes.
+
+use std::collections::BTreeMap;
+
+use cortado_exec::dataflow::Source;
+use cortado_exec::operators::pack::Packed;
+use cortado_exec::spill::Block;
+pub use cortado_exec::stored::{StoredBatch, in_memory};
+use cortado_logical::{Misfit, StoredColumn};
+use cortado_protocol::catalog::Stripes;
+use cortado_protocol::part::{Part, PartKind, Span, Wanted};
+use cortado_protocol::{Coverage, JobId};
+use cortado_sql::Write;
+use cortado_sql::binder::Findings;
+use serde::{Deserialize, Serialize};
+
+use crate::plan::Plan;
+
+/// The blocks of some parts, by part and number. Cloning copies no bytes.
+pub type Blocks = BTreeMap<JobId, BTreeMap<u64, Block>>;
+
+/// The result of a job that writes. No table has its parts until they are committed.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Written {
+    /// The columns of the table, with the types and the ranges of the new rows.
+    pub columns: Vec<StoredColumn>,
+    /// With the places of their columns.
+    pub misfits: Vec<(usize, Misfit)>,
+    /// The new rows.
+    pub rows: Part,
+    /// The ids of deleted rows.
+    pub mask: Part,
+    /// The stripes of the new keys.
+    pub stripes: Stripes,
+    /// The values that the columns of these keys have.
+    pub spans: Vec<Span>,
+    /// A hash of the new rows that does not depend on their load.
+    pub fingerprint: i64,
+}
+
+impl Written {
+    pub(crate) fn of(write: &Write, found: &Findings, all: &[Packed]) -> Self {
+        let mut written = Self { columns: found.columns.clone(), ..Self::default() };
+        for ((kind, _), Packed { blocks, tally, ranges, spans, stripes, fingerprint, flags }) in
+            write.queries().zip(all)
+        {
+            let part = Part {
+                id: write.writer.with(kind),
+                slots: write.slots,
+                blocks: tally.sections,
+                rows: tally.entries,
+                bytes: blocks.iter().map(|block| block.len() as u64).sum(),
+                hash: tally.hash.cast_signed(),
+                width: 1,
+                first_row: 0,
+            };
+            if kind == PartKind::Mask {
+                written.mask = part;
+                continue;
+            }
+            written.rows = Part { width: found.columns.len() as u16, ..part };
+            written.fingerprint = fingerprint.cast_signed();
+            (written.stripes, written.spans) = (*stripes, spans.clone());
+            written
+                .columns
+                .iter_mut()
+                .zip(ranges)
+                .for_each(|(column, range)| column.range = *range);
+            written.misfits.extend(
+                found.checks.iter().zip(flags).filter(|(_, any)| **any).map(|(check, _)| check),
+            );
+        }
+        widen(&mut written.columns, &written.misfits);
+        written
+    }
+}
+
+pub(crate) fn widen(columns: &mut [StoredColumn], misfits: &[(usize, Misfit)]) {
+    for (place, misfit) in misfits {
+        if let Misfit::Widened(ty) = misfit {
+            columns[*place].ty = *ty;
+        }
+    }
+}
+
+impl Plan {
+    /// The parts that it writes, if it does.
+    #[must_use]
+    pub fn write(&self) -> Option<&Write> {
+        self.compiled().write.as_deref()
+    }
+
+    /// The blocks that its merge has made.
+    #[must_use]
+    pub fn written_blocks(&self, packed: Vec<Packed>) -> Blocks {
+        let ids = self
+            .write()
+            .into_iter()
+            .flat_map(|of| of.queries().map(|(kind, _)| of.writer.with(kind)));
+        ids.zip(packed).map(|(id, of)| (id, (0..).zip(of.blocks).collect())).collect()
+    }
+
+    /// What it reads of each part, with the bytes of the whole part.
+    #[must_use]
+    pub fn wanted_blocks(&self) -> Vec<(Wanted, u64)> {
+        let mut all = BTreeMap::new();
+        for scan in &self.dataflow().scans {
+            for source in &scan.sources {
+                let Source::Load { load, .. } = source else { continue };
+                let (part, slots, numbers) =
+                    (load.job, load.slots, Coverage::range(0, load.batches));
+                let whole = Wanted { part, slots, numbers, offset: 0, scans: Vec::new() };
+                all.entry(part).or_insert((whole, load.bytes)).0.scans.push(scan.spans_in(load));
+            }
+        }
+        all.into_values().filter(|(wanted, _)| !wanted.numbers.is_empty()).collect()
+    }
+}

@@ -1,0 +1,130 @@
+//! What has a name in the catalog.
+
+use serde::{Deserialize, Serialize};
+
+use crate::JobId;
+use crate::part::Part;
+use crate::table::TableState;
+
+/// An object, or a table whose first load has not ended.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Object {
+    /// The id of the load or the statement that creates it.
+    pub id: JobId,
+    /// Its name.
+    pub name: String,
+    /// The client that it belongs to.
+    pub owner: String,
+    /// What it is.
+    pub kind: ObjectKind,
+    /// Whether queries can read it.
+    pub exists: bool,
+    /// The last version that has changed its name, its definition or its rows.
+    pub changed: u64,
+    /// `None` if a long list has left it out.
+    pub content: Option<Content>,
+}
+
+impl Object {
+    /// `OWNER:NAME`.
+    #[must_use]
+    pub fn full_name(&self) -> String {
+        format!("{}:{}", self.owner, self.name)
+    }
+}
+
+/// What an object is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ObjectKind {
+    /// It has rows.
+    #[default]
+    Table,
+    /// It is a query with a name.
+    View,
+}
+
+/// What an object consists of.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Content {
+    /// JSON that only sessions read. It is empty while the first load describes the table.
+    pub definition: String,
+    /// Its rows, and its masks.
+    pub parts: Vec<Part>,
+    /// Committed loads that only their results describe, the oldest first. The next writer turns them into parts.
+    pub loads: Vec<JobId>,
+    /// Loads that hold none of its rows: unfinished ones, and those that were merged.
+    pub other_loads: Vec<JobId>,
+    /// The least and the greatest number that each column has had. They guide the order of joins.
+    pub ranges: Vec<Option<(i64, i64)>>,
+    /// What its parts have added up to.
+    pub counters: Counters,
+}
+
+impl Content {
+    /// About its encoded length.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        let loads = self.loads.len() + self.other_loads.len();
+        self.definition.len() + 64 * self.parts.len() + 20 * (loads + self.ranges.len())
+    }
+
+    /// Widens the ranges of the columns.
+    pub fn widen(&mut self, ranges: &[Option<(i64, i64)>]) {
+        self.ranges.resize(self.ranges.len().max(ranges.len()), None);
+        for (own, other) in self.ranges.iter_mut().zip(ranges) {
+            *own = own.iter().chain(other).copied().reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
+        }
+    }
+}
+
+/// Sums over all that was written to a table. Compaction changes none of them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Counters {
+    /// The ids of rows that are given out.
+    pub row_ids: u64,
+    /// The `CREATE TABLE`, and each `INSERT`.
+    pub loads: u64,
+    /// It changes with the rows.
+    pub fingerprint: i64,
+}
+
+impl Counters {
+    /// Adds what another copy has gained between two moments.
+    pub const fn advance(&mut self, from: Self, to: Self) {
+        self.row_ids = self.row_ids.wrapping_add(to.row_ids.wrapping_sub(from.row_ids));
+        self.loads = self.loads.wrapping_add(to.loads.wrapping_sub(from.loads));
+        self.fingerprint =
+            self.fingerprint.wrapping_add(to.fingerprint.wrapping_sub(from.fingerprint));
+    }
+}
+
+/// Some of the 64 classes into which hashing divides the keys of a table. Two inserts conflict only if they share one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stripes(pub u64);
+
+impl Stripes {
+    /// No row.
+    pub const NONE: Self = Self(0);
+    /// Any row.
+    pub const ALL: Self = Self(u64::MAX);
+
+    /// The stripe of a key with this hash.
+    #[must_use]
+    pub const fn of(hash: u64) -> Self {
+        Self(1 << (hash >> 58))
+    }
+}
+
+impl std::ops::BitOrAssign for Stripes {
+    fn bitor_assign(&mut self, other: Self) {
+        self.0 |= other.0;
+    }
+}
+
+impl From<TableState> for Object {
+    fn from(TableState { name, owner, head, loads, others }: TableState) -> Self {
+        let exists = !loads.is_empty();
+        let content = Some(Content { loads, other_loads: others, ..Content::default() });
+        Self { id: head.job, name, owner, exists, content, ..Self::default() }
+    }
+}

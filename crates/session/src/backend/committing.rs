@@ -1,0 +1,89 @@
+//! Ends a transaction. Its small parts stay in this process until then, or until a job reads them.
+
+use std::collections::BTreeSet;
+
+use cortado_engine::Block;
+use cortado_engine::blocks::Blocks;
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::Object;
+
+use super::Backend;
+use crate::error::Error;
+use crate::remote::blocks;
+use crate::tables::{Transaction, compaction};
+
+/// Most bytes of the blocks that wait for the commit.
+const UNSENT_BYTES: usize = 16 << 20;
+
+impl Backend {
+    /// The blocks that no cluster has.
+    pub(crate) const fn blocks(&self) -> &Blocks {
+        &self.blocks
+    }
+
+    /// Takes the blocks that a job in this process has made.
+    pub(crate) async fn keep(&mut self, blocks: Blocks) -> Result<(), Error> {
+        self.blocks.extend(blocks);
+        let bytes: usize =
+            self.blocks.values().flat_map(|part| part.values()).map(Block::len).sum();
+        if bytes > UNSENT_BYTES {
+            self.send(self.blocks.keys().copied().collect()).await
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Puts these parts on W disks, unless they are there.
+    pub(super) async fn send(&mut self, parts: BTreeSet<JobId>) -> Result<(), Error> {
+        let Some(remote) = &mut self.remote else { return Ok(()) };
+        let (slots, _) = remote.terms().await?;
+        blocks::put(
+            &*remote.port,
+            slots,
+            self.blocks.extract_if(.., |part, _| parts.contains(part)).collect(),
+        )
+        .await
+    }
+
+    /// Drops the blocks that no table has.
+    pub(crate) fn drop_unlisted(&mut self) {
+        if !self.blocks.is_empty() {
+            let objects =
+                self.kept.iter().chain(self.transaction.iter().flat_map(Transaction::objects));
+            let listed = BTreeSet::from_iter(
+                objects.flat_map(|of| &of.content).flat_map(|of| &of.parts).map(|part| part.id),
+            );
+            self.blocks.retain(|part, _| listed.contains(part));
+        }
+    }
+
+    /// Makes the changes of the transaction durable. Returns those of its tables whose compaction is behind.
+    pub(crate) async fn commit(&mut self) -> Result<Vec<JobId>, Error> {
+        let Some((transaction, commit)) =
+            self.transaction.as_ref().and_then(|of| Some((of, of.commit()?)))
+        else {
+            return Ok(Vec::new());
+        };
+        let is_crowded = |of: &&Object| {
+            of.content.iter().any(|content| !compaction::crowd(&content.parts).is_empty())
+        };
+        let edited = commit.edits.iter().filter_map(|edit| transaction.object(edit.object));
+        let crowded = edited.filter(is_crowded).map(|of| of.id).collect();
+        if self.remote.is_none() {
+            self.kept = transaction.objects().cloned().collect();
+            return Ok(crowded);
+        }
+        self.require_catalog().await?;
+        self.send(commit.edits.iter().flat_map(|edit| &edit.added).map(|part| part.id).collect())
+            .await?;
+        self.remote()?.catalog.commit(commit).await.map(|()| crowded)
+    }
+
+    /// Forgets the transaction, committed or not. Returns the objects that it has touched.
+    pub(crate) fn end(&mut self) -> Vec<JobId> {
+        let ended = self.transaction.take();
+        self.drop_unlisted();
+        self.remote.iter_mut().for_each(|remote| remote.catalog.end_lease());
+        ended.iter().flat_map(Transaction::touched).collect()
+    }
+}

@@ -1,0 +1,155 @@
+//! The requests of one session to the catalog: lists, leases, reservations and commits.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use cortado_engine::sql::SqlState;
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{CatalogRequest, Commit, Lease, Objects, Verdict};
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use tokio::task::JoinSet;
+
+use crate::error::Error;
+use crate::port::Port;
+use crate::terms;
+
+/// A shorter transaction needs no lease.
+const RENEW_EVERY: Duration = Duration::from_secs(2);
+/// The catalog remembers only its last commits, so a commit names a version that is at most so old.
+const FRESH_FOR: Duration = Duration::from_millis(100);
+/// The longest pause while another session has reserved a table.
+const LONGEST_PAUSE: Duration = Duration::from_millis(100);
+/// Most contents that a list asks for.
+const WANTED: usize = 32;
+
+pub(crate) struct CatalogClient {
+    port: Arc<dyn Port>,
+    session: u64,
+    /// The latest version that was listed, and when.
+    seen: Option<(u64, Instant)>,
+    /// The objects whose contents a list has lacked.
+    wanted: Vec<JobId>,
+    /// Renews the lease of the transaction.
+    lease: JoinSet<()>,
+    has_reserved: bool,
+    /// Whether a commit of the present statement may have taken effect.
+    pub(crate) has_sent: bool,
+}
+
+impl CatalogClient {
+    pub(super) fn new(port: Arc<dyn Port>) -> Self {
+        let (seen, wanted, lease, has_reserved, has_sent) = Default::default();
+        Self { port, session: terms::random(), seen, wanted, lease, has_reserved, has_sent }
+    }
+
+    pub(crate) const fn has_begun(&self) -> bool {
+        self.seen.is_some()
+    }
+
+    pub(crate) async fn ask(&self, request: CatalogRequest) -> Result<ClientResponse, Error> {
+        Ok(self.port.ask(ClientRequest::Catalog(request)).await?.0)
+    }
+
+    /// `None` before the catalog has begun.
+    pub(super) async fn list(&mut self) -> Result<Option<Objects>, Error> {
+        let ClientResponse::Objects(listed) =
+            self.ask(CatalogRequest::List(self.wanted.clone())).await?
+        else {
+            return Err(Error::unexpected());
+        };
+        self.seen = listed.as_ref().map(|of| (of.version, Instant::now())).or(self.seen);
+        Ok(listed)
+    }
+
+    /// A list with the content of an object. The next lists have it, too.
+    pub(crate) async fn list_with(&mut self, object: JobId) -> Result<Objects, Error> {
+        self.wanted.push(object);
+        self.wanted.drain(..self.wanted.len().saturating_sub(WANTED));
+        self.list().await?.ok_or_else(Error::unexpected)
+    }
+
+    /// Keeps a version until [`CatalogClient::end_lease`].
+    pub(super) fn begin_lease(&mut self, version: u64) {
+        let (port, hold) = (
+            Arc::clone(&self.port),
+            CatalogRequest::Hold(Lease { version, session: self.session }),
+        );
+        self.lease.spawn(async move {
+            loop {
+                tokio::time::sleep(RENEW_EVERY).await;
+                // A transaction whose lease ends begins again.
+                let _ = port.ask(ClientRequest::Catalog(hold.clone())).await;
+            }
+        });
+    }
+
+    pub(crate) fn end_lease(&mut self) {
+        self.lease = JoinSet::new();
+    }
+
+    /// Keeps other sessions from changing these tables until the next commit.
+    pub(crate) async fn reserve(&mut self, tables: Vec<JobId>) -> Result<(), Error> {
+        let Some((snapshot, _)) = self.seen.filter(|_| self.has_reserved || !tables.is_empty())
+        else {
+            return Ok(());
+        };
+        self.commit(Commit { snapshot, reserves: tables, ..Commit::default() }).await
+    }
+
+    pub(crate) async fn commit(&mut self, commit: Commit) -> Result<(), Error> {
+        let (began, had_sent) = (Instant::now(), self.has_sent);
+        loop {
+            if self.seen.is_none_or(|(_, at)| at.elapsed() > FRESH_FOR) {
+                self.list().await?;
+            }
+            let (id, sent_after) = (terms::random(), self.seen.map_or(0, |(version, _)| version));
+            let request = CatalogRequest::Commit(Box::new(Commit {
+                id,
+                session: self.session,
+                sent_after,
+                ..commit.clone()
+            }));
+            (self.has_sent, self.has_reserved) = (had_sent || commit.reserves.is_empty(), false);
+            let verdict = match self.ask(request).await {
+                Ok(ClientResponse::Verdict(verdict)) => verdict,
+                Ok(_) => return Err(Error::unexpected()),
+                Err(Error::Unreachable(why)) => return Err(unknown_outcome(&why)),
+                Err(refused) => return Err(refused),
+            };
+            if verdict == Verdict::Committed {
+                self.has_reserved = !commit.reserves.is_empty();
+                return Ok(());
+            }
+            self.has_sent = had_sent;
+            if verdict != Verdict::Busy || began.elapsed() >= self.port.patience() {
+                return Err(refusal(verdict));
+            }
+            tokio::time::sleep(
+                (4 * began.elapsed()).min(LONGEST_PAUSE) * u32::from(id as u8) / 256,
+            )
+            .await;
+        }
+    }
+}
+
+fn refusal(verdict: Verdict) -> Error {
+    match verdict {
+        Verdict::Committed | Verdict::Stale => Error::stale(),
+        Verdict::Busy => Error::Conflict(SqlState::LOCKED.tag(
+            "a long transaction is changing the table; nothing was stored, so try again later",
+        )),
+        Verdict::Forbidden => Error::Forbidden(
+            "the table belongs to another client: this takes the role admin".to_owned(),
+        ),
+        Verdict::Full => Error::coded(
+            SqlState::LIMIT,
+            "the catalog is full; drop tables or views, or merge the parts of tables with VACUUM",
+        ),
+        Verdict::Unknown => unknown_outcome("the answer to a commit was lost"),
+    }
+}
+
+pub(super) fn unknown_outcome(why: &str) -> Error {
+    Error::Unreachable(SqlState::OUTCOME_UNKNOWN.tag(format!(
+        "{why}. The change may have taken effect: look before you run it again, unless it has an idempotency key")))
+}

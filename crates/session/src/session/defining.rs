@@ -1,0 +1,192 @@
+//! `CREATE VIEW`, `DROP TABLE` and `DROP VIEW`. No statement may leave a plain view that can't be read.
+
+use std::collections::BTreeMap;
+
+use cortado_engine::sql::{
+    self, Catalog, HIDDEN, NamedQuery, Query, SqlError, SqlState, Unprepared, quoted,
+};
+use cortado_protocol::catalog::{Content, Object, ObjectKind, Stripes};
+
+use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned, work_of};
+use crate::answer::Answer;
+use crate::error::Error;
+use crate::kind::Kind;
+use crate::listener::Event;
+use crate::remote::compat;
+
+impl Session {
+    pub(super) async fn create_query(
+        &mut self,
+        turn: Turn<'_>,
+        name: &str,
+        names: &[String],
+        query: &Query,
+    ) -> Result<Answer, Error> {
+        self.backend.require_catalog().await?;
+        let prepare = |catalog: &Catalog| match sql::prepare(
+            PLAN,
+            &work_of(query),
+            &Catalog { parameters: Vec::new(), ..catalog.clone() },
+        ) {
+            Err(Unprepared::NeedsFiles(pattern)) => {
+                let message = format!(
+                    "a view can't read the files '{pattern}'; store them with CREATE TABLE first"
+                );
+                Err(SqlError::new(message, query.place).coded(SqlState::UNSUPPORTED).into())
+            }
+            prepared => prepared,
+        };
+        let (prepared, sources) =
+            self.plan(turn, Lookup::Fresh, prepare).await?.ok_or_else(not_planned)?;
+        turn.warn(prepared.plan.warnings());
+        let own = columns_of(&prepared).into_iter().map(|(name, _)| name).enumerate();
+        let columns = Vec::from_iter(
+            own.map(|(at, own)| (own.clone(), names.get(at).cloned().unwrap_or(own))),
+        );
+        if names.len() > columns.len() {
+            return Err(Error::coded(
+                SqlState::SYNTAX,
+                format!("the query has {} columns, but {} are named", columns.len(), names.len()),
+            ));
+        }
+        if let Some(twice) =
+            (0..columns.len()).find(|at| columns[..*at].iter().any(|of| of.1 == columns[*at].1))
+        {
+            return Err(Error::coded(
+                SqlState::DUPLICATE_COLUMN,
+                format!("two columns are named '{}'; rename one with AS", columns[twice].1),
+            ));
+        }
+        let view = NamedQuery { text: query.text.clone(), columns, sources: sources.full_names };
+        let content =
+            Some(Content { definition: serde_json::json!(view).to_string(), ..Content::default() });
+        let (id, owner, kind) =
+            (self.backend.new_id().await?.job(), self.backend.me(), ObjectKind::View);
+        let object =
+            Object { id, name: name.to_owned(), owner, kind, exists: true, changed: 0, content };
+        if view.sources.values().any(|source| *source == object.full_name()) {
+            return Err(Error::coded(
+                SqlState::INVALID_DEFINITION,
+                format!("the view '{name}' would read itself"),
+            ));
+        }
+        let replaced = self.take_name(name).await?;
+        self.backend.transaction().await?.put(object);
+        self.check_readable(turn, name).await?;
+        self.check_views(turn, replaced, false).await?;
+        Ok(Answer::Defined { kind: Kind::PlainView, name: name.to_owned() })
+    }
+
+    pub(super) async fn drop(
+        &mut self,
+        turn: Turn<'_>,
+        kind: ObjectKind,
+        names: &[String],
+        if_exists: bool,
+        cascade: bool,
+    ) -> Result<Answer, Error> {
+        let (mut dropped, mut gone) = (Vec::new(), Vec::new());
+        for name in names {
+            let found = self.backend.resolve(name).await?.filter(|of| of.kind == kind);
+            match &found {
+                Some(object) if object.exists || self.backend.unfinished(name).await?.is_some() => {
+                    dropped.push(name.as_str())
+                }
+                _ => drop(self.nothing_to_drop(turn, kind.into(), name, if_exists).await?),
+            }
+            let Some(object) = found else { continue };
+            self.check_owner(turn, name, &object)?;
+            if self.backend.has_catalog().await? {
+                self.backend.transaction().await?.remove(object.id);
+                gone.push(object.full_name());
+            } else {
+                let table = self.backend.object(object.id, Stripes::NONE).await?;
+                compat::drop_table(&*self.backend.remote()?.port, &table, turn.listener).await?;
+            }
+        }
+        self.check_views(turn, gone, cascade).await?;
+        Ok(if dropped.is_empty() {
+            Answer::Unchanged
+        } else {
+            Answer::Dropped { kind: kind.into(), name: dropped.join(", ") }
+        })
+    }
+
+    async fn check_readable(&mut self, turn: Turn<'_>, view: &str) -> Result<(), Error> {
+        self.plan_query(turn.aside(), &Query::generated(format!("FROM {}", quoted(view))))
+            .await
+            .map(drop)
+    }
+
+    /// A view is bound whenever it is read. So a table gets no column that could change what one of its views means.
+    pub(super) async fn check_meanings(&mut self, table: &str, column: &str) -> Result<(), Error> {
+        for (name, id) in self.backend.all(ObjectKind::View).await? {
+            let view = self.backend.query(id).await?;
+            if view.sources.values().any(|of| of == table) && may_see(&view.text, column) {
+                return Err(Error::Conflict(SqlState::DEPENDENTS.tag(format!("this could change what the view '{name}' means; drop the view, alter the table, and \
+                     create the view again, all in one transaction"))));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the views that read the objects with these full names. With `cascade`, the broken ones are dropped.
+    pub(super) async fn check_views(
+        &mut self,
+        turn: Turn<'_>,
+        mut changed: Vec<String>,
+        cascade: bool,
+    ) -> Result<(), Error> {
+        if changed.is_empty() {
+            return Ok(());
+        }
+        self.backend.transaction().await?.read_names();
+        let mut views = BTreeMap::new();
+        for (name, id) in self.backend.all(ObjectKind::View).await? {
+            views.insert(id, (name, self.backend.query(id).await?.sources));
+        }
+        while let Some(source) = changed.pop() {
+            let readers = Vec::from_iter(
+                views.extract_if(.., |_, (_, sources)| sources.values().any(|of| *of == source)),
+            );
+            for (id, (name, _)) in readers {
+                let full_name = self.backend.object(id, Stripes::NONE).await?.full_name();
+                match self.check_readable(turn, &full_name).await {
+                    Err(Error::Mistake { .. }) if cascade => {
+                        turn.listener
+                            .tell(Event::Note(&format!("the view '{name}' is dropped, too")));
+                        self.backend.transaction().await?.remove(id);
+                    }
+                    Err(Error::Mistake { error, .. }) => {
+                        let why = error.message.split(';').next().unwrap_or_default();
+                        let message = format!(
+                            "the view '{name}' could not be read any more ({why}); replace or drop it first"
+                        );
+                        return Err(Error::Conflict(SqlState::DEPENDENTS.tag(message)));
+                    }
+                    checked => checked?,
+                }
+                changed.push(full_name);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether a query may name a column, or may depend on all columns of a table. It errs toward yes.
+fn may_see(query: &str, column: &str) -> bool {
+    let words = |text: &str| {
+        Vec::from_iter(
+            text.to_lowercase()
+                .split(|c: char| !c.is_alphanumeric() && c != '_')
+                .map(str::to_owned),
+        )
+    };
+    let all = words(query);
+    let count = |word: &str| all.iter().filter(|of| *of == word).count();
+    let has_wildcard = query.replace("(*)", "").contains('*') || count("from") > count("select");
+    let compares_rows =
+        ["distinct", "union", "intersect", "except", "all"].iter().any(|word| count(word) > 0);
+    let is_named = !column.starts_with(HIDDEN) && words(column).iter().all(|word| count(word) > 0);
+    is_named || count("natural") > 0 || has_wildcard && compares_rows
+}

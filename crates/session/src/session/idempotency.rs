@@ -1,0 +1,148 @@
+//! Idempotency keys. Each transaction that has one adds a row to a hidden table of its caller, in the same commit. So a
+//! day of keys takes disk, and no room in the catalog.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, SystemTime};
+
+use cortado_engine::Type;
+use cortado_engine::sql::{Query, SqlState, Statement, StoredColumn, quoted};
+use cortado_protocol::catalog::Stripes;
+use cortado_protocol::{content_hash, wide_hash};
+use serde_json::{Value, json};
+
+use super::{PLAN, Session, Turn, work_of};
+use crate::answer::Answer;
+use crate::error::Error;
+use crate::listener::Event;
+use crate::tables::Table;
+
+const TABLE: &str = "\0requests";
+/// Hashes of the key and of the script, the first statement of the transaction, Unix seconds, and JSON.
+const COLUMNS: [(&str, Type); 5] = [
+    ("id", Type::Text),
+    ("script", Type::Text),
+    ("place", Type::Int),
+    ("made", Type::Int),
+    ("answers", Type::Text),
+];
+const KEPT_FOR: Duration = Duration::from_secs(24 * 3_600);
+/// Most bytes of a key.
+const KEY_BYTES: usize = 255;
+/// The answers of so many of a transaction's last changes are kept.
+const ANSWERS: usize = 1_000;
+
+impl Session {
+    /// Checks before a script begins that its key can keep its promise.
+    pub(super) fn check_repeatable(&self, turn: Turn<'_>) -> Result<(), Error> {
+        let Some(key) = self.idempotency_key.as_ref().filter(|_| turn.at == 0) else {
+            return Ok(());
+        };
+        if !(1..=KEY_BYTES).contains(&key.len()) {
+            return Err(Error::BadInput(format!("an idempotency key has 1 to {KEY_BYTES} bytes")));
+        }
+        let mut from_copy =
+            turn.script.statements().iter().skip_while(|of| !matches!(of, Statement::Copy { .. }));
+        if from_copy.any(Statement::is_change) {
+            let message = "a repeated COPY would overwrite its file with the rows after the change; run it without the key";
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
+        if turn.script.statements().iter().any(Statement::changes_streams) {
+            let message = "an idempotency key covers tables and plain views; send statements about streams without one";
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
+        Ok(())
+    }
+
+    /// The hashes of the key and of the script, and the caller's table of keys.
+    async fn request(&mut self, turn: Turn<'_>) -> Result<Option<([String; 2], Table)>, Error> {
+        let Some(key) = &self.idempotency_key else { return Ok(None) };
+        let script = json!([content_hash(turn.script.text().as_bytes()), self.options.parameters])
+            .to_string();
+        let hashes = [
+            format!("{:032x}", wide_hash(key.as_bytes())),
+            format!("{:x}", content_hash(script.as_bytes())),
+        ];
+        self.backend.require_catalog().await?;
+        let owner = self.backend.me();
+        let listed = self
+            .backend
+            .transaction()
+            .await?
+            .objects()
+            .find(|of| of.name == TABLE && of.owner == owner)
+            .map(|of| of.id);
+        if let Some(id) = listed {
+            return Ok(Some((hashes, self.backend.table(id, Stripes::NONE).await?)));
+        }
+        let mut columns = COLUMNS.map(|(name, ty)| StoredColumn::new(name, ty)).to_vec();
+        columns[0].constraints.key = Some(0);
+        let id = self.backend.new_id().await?.job();
+        Ok(Some((hashes, Table { id, name: TABLE.to_owned(), owner, columns, ..Table::default() })))
+    }
+
+    /// The answers of the transaction that begins with this statement, if it is committed already.
+    pub(super) async fn recall(
+        &mut self,
+        turn: Turn<'_>,
+        at: usize,
+    ) -> Result<Option<BTreeMap<usize, Answer>>, Error> {
+        let Some(([id, script], table)) = self.request(turn).await? else { return Ok(None) };
+        let query = Query::generated(format!(
+            "SELECT script, answers FROM {} WHERE id = '{id}' AND (place = {at} OR script <> '{script}') AND {} LIMIT 1",
+            quoted(TABLE),
+            kept_of(&table)
+        ));
+        let sources = [(TABLE.to_owned(), table.stored())].into();
+        let aside = Turn { sources: Some(&sources), ..turn.aside() };
+        let ready = self.ready(aside, PLAN, work_of(&query)).await?;
+        let row = self.rows(aside, ready).await?.values(1)?.pop();
+        let Some([Some(earlier), Some(answers)]) = row.as_deref() else { return Ok(None) };
+        if *earlier != script {
+            return Err(Error::Conflict("this idempotency key was used for other statements or parameters; choose a new key".to_owned()));
+        }
+        turn.listener.tell(Event::Note("an earlier request with this idempotency key has made the change; its files are not read again, and \
+             queries see the tables as they are now"));
+        Ok(Some(serde_json::from_str(answers).unwrap_or_default()))
+    }
+
+    /// Adds the key to the transaction. Of two that add the same key at once, one begins again and recalls the other.
+    pub(super) async fn remember(
+        &mut self,
+        turn: Turn<'_>,
+        at: usize,
+        answers: Vec<(usize, Value)>,
+    ) -> Result<(), Error> {
+        let Some(([id, script], mut table)) =
+            self.request(turn).await?.filter(|_| !answers.is_empty())
+        else {
+            return Ok(());
+        };
+        let answers = json!(BTreeMap::from_iter(answers.into_iter().rev().take(ANSWERS)))
+            .to_string()
+            .replace('\'', "''");
+        let row = Query::generated(format!(
+            "VALUES ('{id}', '{script}', {at}, {}, '{answers}')",
+            now().as_secs()
+        ));
+        let step = table.new_rows(Default::default(), Vec::new(), row);
+        let written = self.write(turn.aside(), &mut table, step).await?;
+        table.append(written.rows);
+        let transaction = self.backend.transaction().await?;
+        transaction.write(&table, written.stripes);
+        transaction.read(table.id, written.stripes);
+        Ok(())
+    }
+}
+
+/// The condition for the rows of a table that still count.
+pub(super) fn kept_of(table: &Table) -> String {
+    if table.name == TABLE {
+        format!("made >= {}", now().saturating_sub(KEPT_FOR).as_secs())
+    } else {
+        "true".to_owned()
+    }
+}
+
+fn now() -> Duration {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
+}

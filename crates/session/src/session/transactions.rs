@@ -1,0 +1,235 @@
+//! Runs statements in transactions, and runs them again after a conflict.
+//!
+//! The statements since `BEGIN` run again at `COMMIT`. If each gives the answer that the caller has seen, the caller can't
+//! tell. From the third attempt on, a transaction reserves its tables, so that short ones can't starve it.
+
+use std::fs::File;
+use std::hash::Hasher;
+use std::io::{BufRead, BufReader};
+use std::time::Instant;
+
+use cortado_engine::sql::{SqlState, Statement};
+use cortado_protocol::{ContentHasher, JobId};
+use serde_json::{Value, json};
+
+use super::{Block, Intake, Ran, Session, Turn};
+use crate::answer::Answer;
+use crate::error::Error;
+use crate::listener::Event;
+
+/// The attempts without a reservation.
+const OPTIMISTIC: usize = 2;
+/// So many attempts are made however long they take.
+const ATTEMPTS: usize = 5;
+
+/// The attempts of one transaction.
+pub(super) struct Attempts {
+    made: usize,
+    began: Instant,
+    may_reserve: bool,
+}
+
+impl Attempts {
+    pub(super) fn new(may_reserve: bool) -> Self {
+        Self { made: 0, began: Instant::now(), may_reserve }
+    }
+}
+
+impl Session {
+    /// Whether `BEGIN` waits for its end.
+    #[must_use]
+    pub const fn is_in_transaction(&self) -> bool {
+        self.block.is_some()
+    }
+
+    /// A script could not be parsed. So a transaction that has begun can only be rolled back.
+    pub fn fail_transaction(&mut self) {
+        self.block.iter_mut().for_each(|block| block.has_failed = true);
+    }
+
+    pub(super) async fn transact(&mut self, turn: Turn<'_>) -> Result<Answer, Error> {
+        let Some(statement) = turn.script.statements().get(turn.at) else {
+            return Ok(Answer::Unchanged);
+        };
+        let in_vain = |why| {
+            turn.listener.tell(Event::Warning(why));
+            Ok(Answer::Unchanged)
+        };
+        self.end_unless_in_block();
+        self.check_repeatable(turn)?;
+        match (statement, &self.block) {
+            (Statement::Begin { .. }, Some(_)) => in_vain("a transaction has begun already"),
+            (Statement::Commit | Statement::Rollback, None) => in_vain("no transaction has begun"),
+            (Statement::Begin { is_read_only }, None) => self.begin(turn, *is_read_only).await,
+            (Statement::Commit, Some(block)) if !block.has_failed => self.commit(turn).await,
+            (Statement::Commit | Statement::Rollback, Some(_)) => {
+                self.block = None;
+                self.backend.end();
+                let failed = "a statement has failed, so the transaction is rolled back";
+                (*statement == Statement::Rollback)
+                    .then_some(Answer::RolledBack)
+                    .ok_or_else(|| Error::coded(SqlState::FAILED_TRANSACTION, failed))
+            }
+            (_, Some(_)) => self.in_block(turn, statement).await,
+            (Statement::Vacuum(name), None) => self.vacuum(turn, name.as_deref()).await,
+            (_, None) => self.alone(turn, statement.is_change()).await,
+        }
+    }
+
+    /// Ends an attempt. Returns whether another one follows.
+    pub(super) async fn again(
+        &mut self,
+        attempts: &mut Attempts,
+        error: Option<&Error>,
+    ) -> Result<bool, Error> {
+        let touched = self.backend.end();
+        let Some(remote) = self.backend.cluster() else { return Ok(false) };
+        attempts.made += 1;
+        let has_time =
+            attempts.made < ATTEMPTS || attempts.began.elapsed() < remote.port.patience();
+        if !(has_time && error.is_some_and(Error::is_stale)) {
+            // A reservation also ends by itself.
+            let _ = remote.catalog.reserve(Vec::new()).await;
+            return Ok(false);
+        }
+        if attempts.may_reserve && attempts.made >= OPTIMISTIC {
+            remote.catalog.reserve(touched).await?;
+        }
+        Ok(true)
+    }
+
+    async fn alone(&mut self, turn: Turn<'_>, is_change: bool) -> Result<Answer, Error> {
+        let mut attempts = Attempts::new(is_change);
+        loop {
+            let outcome = self.run_and_commit(turn, is_change).await;
+            if !self.again(&mut attempts, outcome.as_ref().err()).await? {
+                let (answer, crowded) = outcome?;
+                self.relieve(turn, crowded).await;
+                return Ok(answer);
+            }
+            turn.listener.tell(Event::Again);
+        }
+    }
+
+    async fn run_and_commit(
+        &mut self,
+        turn: Turn<'_>,
+        is_change: bool,
+    ) -> Result<(Answer, Vec<JobId>), Error> {
+        self.intake = Intake::default();
+        if !is_change {
+            return Ok((self.run(turn).await?, Vec::new()));
+        }
+        if let Some(mut answers) = self.recall(turn, turn.at).await? {
+            return Ok((answers.remove(&turn.at).unwrap_or(Answer::Unchanged), Vec::new()));
+        }
+        let answer = self.run(turn).await?;
+        self.remember(turn, turn.at, vec![(turn.at, seen(&answer)?)]).await?;
+        Ok((answer, self.backend.commit().await?))
+    }
+
+    async fn begin(&mut self, turn: Turn<'_>, is_read_only: bool) -> Result<Answer, Error> {
+        self.begin_statement();
+        self.backend.require_catalog().await?;
+        let repeats = self.recall(turn, turn.at).await?;
+        self.block = Some(Block { is_read_only, at: turn.at, repeats, ..Block::default() });
+        Ok(Answer::Began)
+    }
+
+    /// The transaction counts as failed until the statement has ended well, since its caller may give it up.
+    async fn in_block(&mut self, turn: Turn<'_>, statement: &Statement) -> Result<Answer, Error> {
+        let block = self.block.get_or_insert_default();
+        if std::mem::replace(&mut block.has_failed, true) {
+            return Err(Error::coded(
+                SqlState::FAILED_TRANSACTION,
+                "a statement of this transaction has failed; end it with ROLLBACK",
+            ));
+        }
+        if statement.changes_streams() || matches!(statement, Statement::Vacuum(_)) {
+            return Err(Error::coded(
+                SqlState::IN_TRANSACTION,
+                "ROLLBACK could not take this statement back; run it outside of the transaction",
+            ));
+        }
+        if statement.is_change() && block.is_read_only {
+            return Err(Error::coded(SqlState::READ_ONLY, "this transaction is READ ONLY"));
+        }
+        self.intake = Intake::default();
+        let answer = match block.repeats.as_mut().filter(|_| statement.is_change()) {
+            Some(answers) => answers.remove(&turn.at).unwrap_or(Answer::Unchanged),
+            None => self.run(turn).await?,
+        };
+        self.backend.drop_unlisted();
+        let block = self.block.get_or_insert_default();
+        block.ran.push(Ran {
+            script: turn.script.clone(),
+            at: turn.at,
+            intake: self.intake,
+            answer: seen(&answer)?,
+        });
+        block.has_failed = false;
+        Ok(answer)
+    }
+
+    async fn commit(&mut self, turn: Turn<'_>) -> Result<Answer, Error> {
+        let block =
+            self.block.replace(Block { has_failed: true, ..Block::default() }).unwrap_or_default();
+        let crowded = self.commit_block(turn, &block).await;
+        self.block = None;
+        self.relieve(turn, crowded?).await;
+        Ok(Answer::Committed)
+    }
+
+    async fn commit_block(&mut self, turn: Turn<'_>, block: &Block) -> Result<Vec<JobId>, Error> {
+        let mut attempts = Attempts::new(true);
+        loop {
+            let outcome = self.try_commit(turn, block, attempts.made > 0).await;
+            if !self.again(&mut attempts, outcome.as_ref().err()).await? {
+                return outcome?.ok_or_else(Error::stale);
+            }
+        }
+    }
+
+    /// `None` if a statement gives another answer now.
+    async fn try_commit(
+        &mut self,
+        turn: Turn<'_>,
+        block: &Block,
+        replays: bool,
+    ) -> Result<Option<Vec<JobId>>, Error> {
+        if block.repeats.is_some() || replays && self.recall(turn, block.at).await?.is_some() {
+            return Ok(Some(Vec::new()));
+        }
+        for ran in if replays { &block.ran[..] } else { &[] } {
+            self.intake = Intake { files: 0, ..ran.intake };
+            match self.run(Turn::new(&ran.script, ran.at, &())).await {
+                Ok(answer) if seen(&answer)? == ran.answer && self.intake == ran.intake => {
+                    self.backend.drop_unlisted()
+                }
+                Err(error) if error.is_stale() || matches!(error, Error::Unreachable(_)) => {
+                    return Err(error);
+                }
+                _ => return Ok(None),
+            }
+        }
+        let changes = block.ran.iter().filter(|ran| ran.script.statements()[ran.at].is_change());
+        let answers = changes.map(|ran| (ran.at, ran.answer.clone())).collect();
+        self.remember(turn, block.at, answers).await?;
+        self.backend.commit().await.map(Some)
+    }
+}
+
+/// What tells an answer from another one.
+fn seen(answer: &Answer) -> Result<Value, Error> {
+    let (Answer::Rows(rows) | Answer::Copy { rows, .. }) = answer else {
+        return Ok(serde_json::to_value(answer).unwrap_or_default());
+    };
+    let (failed, mut hash) =
+        (|source| Error::io("read", rows.path(), source), ContentHasher::new());
+    let mut file = BufReader::new(File::open(rows.path()).map_err(failed)?);
+    while !file.fill_buf().map_err(failed)?.is_empty() {
+        hash.write(file.buffer());
+        file.consume(file.buffer().len());
+    }
+    Ok(json!(hash.finish()))
+}

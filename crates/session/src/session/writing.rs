@@ -1,0 +1,144 @@
+//! Computes the parts of a statement.
+
+use cortado_engine::blocks::Written;
+use cortado_engine::sql::{Declared, Misfit, Origin, SqlState, StoredColumn, Work};
+use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_protocol::content_hash;
+use cortado_protocol::part::PartId;
+
+use super::{PLAN, Session, Turn};
+use crate::error::Error;
+use crate::kind::Kind;
+use crate::listener::{Event, Unresumable};
+use crate::rejects::check_accepted;
+use crate::tables::{Step, Table};
+
+impl Session {
+    /// The table that a statement changes. The transaction depends on these of its rows.
+    pub(super) async fn target(
+        &mut self,
+        turn: Turn<'_>,
+        name: &str,
+        rows: Stripes,
+    ) -> Result<Table, Error> {
+        if let Some(found) =
+            self.backend.resolve(name).await?.filter(|of| of.exists && of.kind == ObjectKind::Table)
+        {
+            self.check_owner(turn, name, &found)?;
+            return self.backend.table(found.id, rows).await;
+        }
+        let message = match self.backend.kind_of(name).await? {
+            Some(Kind::Stream) => format!(
+                "'{name}' is a stream; send its events with `cortado events publish --stream {name} --from FILE`, \
+                 or POST /api/v1/streams/{name}/events"
+            ),
+            Some(Kind::View) => {
+                format!("'{name}' is a view; only the events of its stream change its rows")
+            }
+            Some(Kind::PlainView) => format!("'{name}' is a view; change the tables that it reads"),
+            _ => {
+                return Err(Error::coded(
+                    SqlState::UNDEFINED_TABLE,
+                    self.missing(Kind::Table, name).await?,
+                ));
+            }
+        };
+        Err(Error::coded(SqlState::WRONG_KIND, message))
+    }
+
+    /// The id of the statement's new rows.
+    pub(super) async fn load_id(&mut self) -> Result<PartId, Error> {
+        match self.intake.load {
+            Some(load) => Ok(load),
+            None => self.backend.new_id().await,
+        }
+    }
+
+    /// Computes a step, and widens the columns of its table. The first step with new rows has the id of their load.
+    pub(super) async fn write(
+        &mut self,
+        turn: Turn<'_>,
+        table: &mut Table,
+        Step { mut write, sources }: Step,
+    ) -> Result<Written, Error> {
+        self.backend.require_catalog().await?;
+        let first = match write.origin {
+            Origin::New(load) if !turn.is_aside && self.intake.load.is_none() => {
+                Some(*self.intake.load.insert(load))
+            }
+            _ => None,
+        };
+        write.writer = first.unwrap_or(self.backend.new_id().await?);
+        write.slots = self.backend.terms().await?.0;
+        let turn = Turn { sources: Some(&sources), listener: &Unresumable(turn.listener), ..turn };
+        let name = match write.origin {
+            Origin::New(_) => &table.name,
+            Origin::Changed(_) => PLAN,
+            Origin::Merged => "compaction",
+        };
+        let ready = self.ready(turn, name, Work::Write(Box::new(write))).await?;
+        let (prepared, done) =
+            self.compute(turn, ready).await.map_err(|error| with_digits(error, table))?;
+        check_accepted(&done.receipt)?;
+        for files in done.receipt.tables.iter().take(prepared.plan.tables().len()) {
+            self.intake.files =
+                self.intake.files.wrapping_add(content_hash(files.content_hash.as_bytes()));
+        }
+        if let Some(load) = first.filter(|_| done.job.is_none() && self.backend.port().is_some()) {
+            turn.listener.tell(Event::Submitted(load.job()));
+            turn.listener.tell(Event::Done { job: None, receipt: &done.receipt });
+        }
+        let written: Written = done.loaded()?;
+        self.backend.keep(done.blocks).await?;
+        table.widen(&written.columns).map(|()| written)
+    }
+}
+
+/// Warns of the values that did not fit their columns.
+pub(super) fn warn(turn: Turn<'_>, table: &Table, misfits: &[(usize, Misfit)]) {
+    for (column, misfit) in
+        misfits.iter().filter_map(|(at, misfit)| Some((table.columns.get(*at)?, *misfit)))
+    {
+        turn.listener.tell(Event::Warning(&warning(&table.name, column, misfit)));
+    }
+}
+
+fn warning(table: &str, column: &StoredColumn, misfit: Misfit) -> String {
+    let (name, ty) = (&column.name, column.type_name());
+    let what = match misfit {
+        Misfit::Widened(_) => {
+            "records no declared scale, and now keeps the further digits of the new values"
+                .to_owned()
+        }
+        Misfit::Rounded => {
+            format!("is {ty}, so some values were rounded; a cast in the query ends this warning")
+        }
+        Misfit::TooLong => format!("is {ty}, and has got longer texts; they are stored whole"),
+        Misfit::LostTime => {
+            "has dates, so the times of day were left out; a cast in the query ends this warning"
+                .to_owned()
+        }
+    };
+    format!("the column '{name}' of the table '{table}' {what}")
+}
+
+/// Adds the declared digits of a table to the error for a number that is too large.
+fn with_digits(error: Error, table: &Table) -> Error {
+    let limited = table
+        .columns
+        .iter()
+        .filter(|of| !of.is_dropped() && matches!(of.declared, Some(Declared::Digits(_))));
+    let limits = Vec::from_iter(
+        limited.map(|of| format!("{} for the column '{}'", of.type_name(), of.name)),
+    );
+    match error
+        .to_string()
+        .strip_suffix(&SqlState::OUT_OF_RANGE.tag(""))
+        .filter(|_| !limits.is_empty())
+    {
+        Some(why) => Error::Ended(
+            SqlState::OUT_OF_RANGE.tag(format!("{why}. The table has {}", limits.join(", "))),
+        ),
+        None => error,
+    }
+}

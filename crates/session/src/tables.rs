@@ -1,0 +1,14 @@
+//! What a session decides about tables, without I/O.
+//!
+//! A statement opens a [`Table`] in a [`Transaction`], computes the [`Step`]s that make its new parts, and appends them.
+//! The transaction then gives the commit.
+
+pub mod compaction;
+mod steps;
+mod table;
+mod transaction;
+
+pub use self::steps::Step;
+pub use self::table::Table;
+pub(crate) use self::table::definition_of;
+pub use self::transaction::Transaction;

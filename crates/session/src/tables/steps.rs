@@ -1,0 +1,232 @@
+//! Every change of rows is a query whose result is a new part. This file writes these queries.
+
+use std::collections::BTreeMap;
+
+use cortado_engine::blocks::Written;
+use cortado_engine::sql::{
+    Assignment, Change, Duplicates, LOAD_COLUMN, OnConflict, Origin, Query, ROW_COLUMN, SqlState,
+    StoredTable, Write, quoted,
+};
+use cortado_protocol::part::{Part, PartId};
+
+use super::table::Table;
+use crate::error::Error;
+
+/// The names under which the queries read the table, rows that are on their way into it, and masks.
+const OLD: &str = "\0old";
+const NEW: &str = "\0new";
+const MASKS: &str = "\0masks";
+
+/// The making of a part, a mask, or both.
+#[derive(Clone, Debug)]
+pub struct Step {
+    /// Its queries. The ids and the slots of its parts are not set yet.
+    pub write: Write,
+    /// The tables that they read under hidden names.
+    pub sources: BTreeMap<String, StoredTable>,
+}
+
+impl Step {
+    fn reading(mut self, name: &str, table: StoredTable) -> Self {
+        self.sources.insert(name.to_owned(), StoredTable { shows_ids: true, ..table });
+        self
+    }
+
+    /// The same with another rule for equal keys.
+    #[must_use]
+    pub const fn with(mut self, duplicates: Duplicates) -> Self {
+        self.write.duplicates = duplicates;
+        self
+    }
+}
+
+impl Table {
+    fn step(&self, origin: Origin, given: Vec<String>, rows: Option<Query>) -> Step {
+        let write = Write {
+            target: self.target(given),
+            owner: self.owner.clone(),
+            rows,
+            origin,
+            ..Write::default()
+        };
+        Step { write, sources: BTreeMap::new() }
+    }
+
+    /// All columns of a source, and the load of its rows.
+    fn all_of(&self, source: &str) -> String {
+        Vec::from_iter(self.names().chain([LOAD_COLUMN]).map(|name| column(source, name)))
+            .join(", ")
+    }
+
+    fn same_key(&self, left: &str, right: &str) -> String {
+        Vec::from_iter(
+            self.key()
+                .iter()
+                .map(|name| format!("{} = {}", column(left, name), column(right, name))),
+        )
+        .join(" AND ")
+    }
+
+    /// The rows of a query that gives these columns.
+    #[must_use]
+    pub fn new_rows(&self, load: PartId, given: Vec<String>, query: Query) -> Step {
+        self.step(Origin::New(load), given, Some(query))
+    }
+
+    /// All its rows in their order, as new ones. The last column gets its default if it `is_added`.
+    pub(crate) fn copy(&self, is_added: bool) -> Step {
+        let before = Self {
+            columns: self.columns[..self.columns.len() - usize::from(is_added)].to_vec(),
+            ..Self::default()
+        };
+        let text = format!(
+            "SELECT {} FROM {} ORDER BY {}",
+            before.all_of(OLD),
+            quoted(OLD),
+            column(OLD, ROW_COLUMN)
+        );
+        let given = before.names().map(str::to_owned).collect();
+        self.step(Origin::Changed(0), given, Some(Query::generated(text)))
+            .reading(OLD, self.stored())
+    }
+
+    /// Fails if it has the key of a new row.
+    #[must_use]
+    pub fn check_keys(&self, new: &Written) -> Step {
+        self.matched(new, "SEMI").with(Duplicates::RefuseAll)
+    }
+
+    /// The new rows whose keys it lacks.
+    pub(crate) fn unmatched(&self, new: &Written) -> Step {
+        self.matched(new, "ANTI")
+    }
+
+    fn matched(&self, new: &Written, join: &str) -> Step {
+        let (all, on) = (self.all_of(NEW), self.same_key(NEW, OLD));
+        let text = format!("SELECT {all} FROM {} {join} JOIN {} ON {on}", quoted(NEW), quoted(OLD));
+        self.beside(new, self.step(Origin::Changed(0), Vec::new(), Some(Query::generated(text))))
+    }
+
+    /// Lets a step read new rows, and the blocks that may have their keys.
+    fn beside(&self, new: &Written, step: Step) -> Step {
+        step.reading(NEW, self.stored_in(&[new.rows]))
+            .reading(OLD, StoredTable { within: new.spans.clone(), ..self.stored() })
+    }
+
+    /// The update of the rows that have the keys of new ones.
+    pub(crate) fn upsert(
+        &self,
+        new: &Written,
+        alias: &str,
+        conflict: &OnConflict,
+    ) -> Result<Step, Error> {
+        let condition = format!(
+            "{} AND ({})",
+            self.same_key(alias, "excluded"),
+            conflict.condition.as_deref().unwrap_or("true")
+        );
+        let from = format!(
+            "FROM {} AS {}, {} AS excluded WHERE {condition}",
+            quoted(OLD),
+            quoted(alias),
+            quoted(NEW)
+        );
+        Ok(self.beside(new, self.update([alias, "excluded"], &conflict.assignments, &from, false)?))
+    }
+
+    /// The mask of `UPDATE` or `DELETE`, and the new rows of `UPDATE`.
+    ///
+    /// # Errors
+    /// If an assignment names no column, or that of another one.
+    pub fn change(
+        &self,
+        Change { alias, assignments, others, condition, .. }: &Change,
+    ) -> Result<Step, Error> {
+        let joined = others.as_ref().map(|others| format!(", {others}")).unwrap_or_default();
+        let from = format!(
+            "FROM {} AS {}{joined} WHERE {}",
+            quoted(OLD),
+            quoted(alias),
+            condition.as_deref().unwrap_or("true")
+        );
+        Ok(self
+            .update([alias, alias], assignments, &from, others.is_some())?
+            .reading(OLD, self.stored()))
+    }
+
+    /// If a row `may_repeat` in the join, it has to get the same values each time. It gets the load of `loader`.
+    fn update(
+        &self,
+        [alias, loader]: [&str; 2],
+        assignments: &[Assignment],
+        from: &str,
+        may_repeat: bool,
+    ) -> Result<Step, Error> {
+        let (mut kept, mut given, mut values) =
+            (Vec::from_iter(self.names()), Vec::new(), Vec::new());
+        for Assignment { column, value } in assignments {
+            let column = &self.columns[self.place(column)?];
+            let twice = || {
+                Error::coded(SqlState::SYNTAX, format!("the column '{}' is set twice", column.name))
+            };
+            given.push(
+                kept.remove(kept.iter().position(|name| *name == column.name).ok_or_else(twice)?)
+                    .to_owned(),
+            );
+            values.push(
+                value
+                    .as_ref()
+                    .or(column.constraints.default.as_ref())
+                    .map_or_else(|| "NULL".to_owned(), |value| format!("({value})")),
+            );
+        }
+        given.extend(kept.iter().map(|name| (*name).to_owned()));
+        values.extend(kept.into_iter().map(|name| column(alias, name)));
+        values.push(column(loader, LOAD_COLUMN));
+        let id = column(alias, ROW_COLUMN);
+        let (mut rows, mut mask) =
+            (format!("SELECT {} {from}", values.join(", ")), format!("SELECT {id} {from}"));
+        if may_repeat && !assignments.is_empty() {
+            let names = Vec::from_iter((0..values.len()).map(|at| format!("value{at}"))).join(", ");
+            let from = format!(
+                "FROM (SELECT DISTINCT {id}, {} {from}) AS changed (id, {names})",
+                values.join(", ")
+            );
+            (rows, mask) = (format!("SELECT {names} {from}"), format!("SELECT id {from}"));
+        }
+        let rows = (!assignments.is_empty()).then(|| Query::generated(rows));
+        let mut step = self.step(Origin::Changed(assignments.len()), given, rows);
+        step.write.mask = Some(Query::generated(mask));
+        Ok(step)
+    }
+
+    /// Merges some parts and masks. The rows that these masks name go, and so do those that fail a condition. What the
+    /// masks say about other parts stays.
+    #[must_use]
+    pub fn merge(&self, parts: &[Part], condition: &str) -> Step {
+        let (merged, id) = (self.stored_in(parts), quoted(ROW_COLUMN));
+        let rows =
+            format!("SELECT {}, {id} FROM {} WHERE {condition}", self.all_of(OLD), quoted(OLD));
+        let mut step = self
+            .step(Origin::Merged, Vec::new(), Some(Query::generated(rows)))
+            .with(Duplicates::Keep);
+        if !merged.masks.is_empty()
+            && merged.loads.len() < self.content.parts.iter().filter(|of| !of.is_mask()).count()
+        {
+            let mask = format!(
+                "SELECT m.id FROM {} AS m ANTI JOIN {} AS r ON m.id = r.{id}",
+                quoted(MASKS),
+                quoted(NEW)
+            );
+            step.write.mask = Some(Query::generated(mask));
+            step = step
+                .reading(MASKS, merged.deleted())
+                .reading(NEW, StoredTable { masks: Vec::new(), ..merged.clone() });
+        }
+        step.reading(OLD, merged)
+    }
+}
+
+fn column(source: &str, name: &str) -> String {
+    format!("{}.{}", quoted(source), quoted(name))
+}

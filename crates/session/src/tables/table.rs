@@ -1,0 +1,215 @@
+//! A table as a transaction sees it.
+
+use cortado_engine::blocks::Written;
+use cortado_engine::sql::{
+    Assignment, Declared, Load, SqlState, StoredColumn, StoredTable, Target, key_of, nearest,
+};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Content, Object};
+use cortado_protocol::part::Part;
+use serde::{Deserialize, Serialize};
+
+use crate::error::Error;
+
+/// The definition of a table in the catalog.
+#[derive(Serialize, Deserialize)]
+struct Definition {
+    columns: Vec<StoredColumn>,
+    began_empty: bool,
+}
+
+/// A table whose definition is read, and all of whose loads are parts.
+#[derive(Clone, Debug, Default)]
+pub struct Table {
+    /// Its id.
+    pub id: JobId,
+    /// Its name.
+    pub name: String,
+    /// The client that it belongs to.
+    pub owner: String,
+    /// Its columns, without their ranges.
+    pub columns: Vec<StoredColumn>,
+    /// [`Target::began_empty`].
+    pub began_empty: bool,
+    /// Its parts.
+    pub content: Content,
+}
+
+impl Table {
+    /// Reads an object, given the result of each of its [`Content::loads`].
+    ///
+    /// # Errors
+    /// If these do not fit each other.
+    pub fn of(object: &Object, loads: &[StoredTable]) -> Result<Self, Error> {
+        let Object { id, name, owner, content, .. } = object.clone();
+        let mut table =
+            Self { id, name, owner, content: content.unwrap_or_default(), ..Self::default() };
+        match loads.first().filter(|_| table.content.definition.is_empty()) {
+            Some(head) => table.began_empty = head.rows() == 0,
+            None => {
+                Definition { columns: table.columns, began_empty: table.began_empty } =
+                    definition_of(object)?
+            }
+        }
+        table.content.loads.clear();
+        loads.iter().try_for_each(|load| table.adopt(load)).map(|()| table)
+    }
+
+    /// Turns a load into a part, given its result.
+    pub(crate) fn adopt(&mut self, described: &StoredTable) -> Result<(), Error> {
+        self.widen(&described.columns)?;
+        described
+            .loads
+            .iter()
+            .for_each(|load| self.append(load.part(described.columns.len() as u16)));
+        self.content.counters.loads += 1;
+        Ok(())
+    }
+
+    /// The same for the catalog.
+    pub(super) fn object(&self) -> Object {
+        let Self { id, name, owner, columns, began_empty, content } = self.clone();
+        let definition = serde_json::json!(Definition { columns, began_empty }).to_string();
+        Object {
+            id,
+            name,
+            owner,
+            exists: true,
+            content: Some(Content { definition, ..content }),
+            ..Object::default()
+        }
+    }
+
+    /// Gives its columns the types and the ranges that also hold some new rows.
+    ///
+    /// # Errors
+    /// If those rows have other columns.
+    pub fn widen(&mut self, new: &[StoredColumn]) -> Result<(), Error> {
+        if self.columns.is_empty() {
+            self.columns
+                .extend(new.iter().map(|column| StoredColumn { range: None, ..column.clone() }));
+        }
+        for (at, new) in new.iter().enumerate() {
+            self.columns[at].ty = self.columns.get(at).and_then(|own| own.widest(new)).ok_or_else(|| {
+                Error::Incomplete(format!("the loads of the table '{}' have different columns: drop it, and create it again", self.name))
+            })?;
+        }
+        self.content.widen(&Vec::from_iter(new.iter().map(|column| column.range)));
+        Ok(())
+    }
+
+    /// Adds new rows, which get the next ids, or a mask.
+    pub fn append(&mut self, mut part: Part) {
+        let counters = &mut self.content.counters;
+        if !part.is_mask() {
+            part.first_row = counters.row_ids;
+            counters.row_ids = Load::from(&part).first_row(part.blocks);
+        }
+        counters.fingerprint = counters.fingerprint.wrapping_add(part.fingerprint());
+        self.content.parts.extend(Some(part).filter(|part| part.rows > 0 || part.id.is_load()));
+    }
+
+    /// Adds the rows of a load. Equal rows give equal fingerprints, whichever load has them.
+    pub fn append_load(&mut self, load: &Written) {
+        let fingerprint = self.content.counters.fingerprint.wrapping_add(load.fingerprint);
+        self.append(load.rows);
+        self.content.counters.fingerprint = fingerprint;
+        self.content.counters.loads += 1;
+    }
+
+    /// Puts the outcome of a compaction in the place of its input.
+    pub fn replace(&mut self, old: &[Part], new: [Part; 2]) {
+        self.content.parts.retain(|part| old.iter().all(|merged| merged.id != part.id));
+        self.content.parts.extend(new.into_iter().filter(|part| part.rows > 0));
+    }
+
+    /// What queries know of it.
+    #[must_use]
+    pub fn stored(&self) -> StoredTable {
+        self.stored_in(&self.content.parts)
+    }
+
+    /// The same with other parts.
+    pub(super) fn stored_in(&self, parts: &[Part]) -> StoredTable {
+        let mut columns = self.columns.clone();
+        columns
+            .iter_mut()
+            .zip(&self.content.ranges)
+            .for_each(|(column, range)| column.range = *range);
+        let [loads, masks] = [false, true]
+            .map(|masks| parts.iter().filter(|of| of.is_mask() == masks).map(Load::from).collect());
+        let (name, owner, fingerprint) =
+            (self.name.clone(), self.owner.clone(), self.content.counters.fingerprint);
+        StoredTable { name, owner, columns, loads, masks, fingerprint, ..StoredTable::default() }
+    }
+
+    /// What a query knows of it that gives these columns.
+    #[must_use]
+    pub fn target(&self, given: Vec<String>) -> Target {
+        Target {
+            name: self.name.clone(),
+            columns: self.columns.clone(),
+            given,
+            began_empty: self.began_empty,
+        }
+    }
+
+    /// The names of the columns that are not dropped.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.columns.iter().filter(|column| !column.is_dropped()).map(|column| &*column.name)
+    }
+
+    /// The names of the primary key's columns.
+    pub(crate) fn key(&self) -> Vec<&str> {
+        key_of(&self.columns).into_iter().map(|at| &*self.columns[at].name).collect()
+    }
+
+    /// Whether one of these assignments changes the key.
+    pub(crate) fn is_key_among(&self, assignments: &[Assignment]) -> bool {
+        assignments
+            .iter()
+            .flat_map(|of| self.place(&of.column))
+            .any(|at| self.columns[at].constraints.key.is_some())
+    }
+
+    /// Whether equal keys have equal stripes. A column that can widen has its values in two forms.
+    pub(crate) fn has_stripes(&self) -> bool {
+        let can_widen = |of: &StoredColumn| {
+            of.declared.is_none_or(|of| of == Declared::Nothing) && of.ty.shown_scale().is_some()
+        };
+        let key = key_of(&self.columns);
+        !key.is_empty() && key.into_iter().all(|at| !can_widen(&self.columns[at]))
+    }
+
+    /// The place of a column. If none has exactly this name, case does not count.
+    pub(crate) fn place(&self, name: &str) -> Result<usize, Error> {
+        let is_alike = |at: &usize| {
+            !self.columns[*at].is_dropped()
+                && self.columns[*at].name.to_lowercase() == name.to_lowercase()
+        };
+        let alike = Vec::from_iter((0..self.columns.len()).filter(is_alike));
+        alike
+            .iter()
+            .copied()
+            .find(|at| alike.len() == 1 || self.columns[*at].name == name)
+            .ok_or_else(|| {
+                let hint = nearest(name, self.names())
+                    .map_or(String::new(), |near| format!("; did you mean '{near}'?"));
+                Error::coded(
+                    SqlState::UNDEFINED_COLUMN,
+                    format!("the table '{}' has no column '{name}'{hint}", self.name),
+                )
+            })
+    }
+}
+
+/// Reads the definition of an object.
+pub(crate) fn definition_of<T: serde::de::DeserializeOwned>(object: &Object) -> Result<T, Error> {
+    let text = object.content.as_ref().map_or("", |content| &content.definition);
+    serde_json::from_str(text).map_err(|why| {
+        Error::Incomplete(format!(
+            "the definition of '{}' can't be read; is it of a newer version? {why}",
+            object.name
+        ))
+    })
+}

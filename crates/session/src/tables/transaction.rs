@@ -1,0 +1,178 @@
+//! One version of the catalog with the changes of a session, and what that session has read of it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Commit, Content, Edit, Heading, Object, Objects, Stripes};
+use cortado_protocol::part::Part;
+
+use super::table::Table;
+
+/// Nobody else sees its changes before the commit.
+#[derive(Debug, Default)]
+pub struct Transaction {
+    version: u64,
+    objects: BTreeMap<JobId, Object>,
+    /// The changed objects as they were listed; `None` for a new one.
+    listed: BTreeMap<JobId, Option<Object>>,
+    /// What the comparison with those does not tell.
+    edits: BTreeMap<JobId, Edit>,
+    reads: BTreeMap<JobId, Stripes>,
+    reads_names: bool,
+}
+
+impl Transaction {
+    /// A transaction that has done nothing yet.
+    #[must_use]
+    pub fn new(Objects { version, objects }: Objects) -> Self {
+        Self {
+            version,
+            objects: objects.into_iter().map(|of| (of.id, of)).collect(),
+            ..Self::default()
+        }
+    }
+
+    /// The version that it has listed.
+    #[must_use]
+    pub const fn version(&self) -> u64 {
+        self.version
+    }
+
+    /// All objects.
+    pub fn objects(&self) -> impl Iterator<Item = &Object> {
+        self.objects.values()
+    }
+
+    /// The object with an id.
+    #[must_use]
+    pub fn object(&self, id: JobId) -> Option<&Object> {
+        self.objects.get(&id)
+    }
+
+    /// Takes the contents that it lacks from a later list, as far as they are unchanged.
+    pub(crate) fn complete(&mut self, later: Objects) {
+        for Object { id, changed, content, .. } in later.objects {
+            if let Some(own) = self
+                .objects
+                .get_mut(&id)
+                .filter(|own| own.content.is_none() && own.changed == changed)
+            {
+                own.content = content;
+            }
+        }
+    }
+
+    /// It depends on the definition of an object, and on these of its rows.
+    pub fn read(&mut self, id: JobId, rows: Stripes) {
+        if !matches!(self.listed.get(&id), Some(None)) {
+            *self.reads.entry(id).or_default() |= rows;
+        }
+    }
+
+    /// It depends on which objects exist.
+    pub const fn read_names(&mut self) {
+        self.reads_names = true;
+    }
+
+    /// Takes a new state of a table, in which these rows have changed.
+    pub fn write(&mut self, table: &Table, rows: Stripes) -> &mut Edit {
+        let edit = self.put(table.object());
+        edit.written |= rows;
+        edit
+    }
+
+    /// Removes all rows of a table.
+    pub fn truncate(&mut self, table: &mut Table) {
+        (table.content.parts, table.content.ranges, table.content.counters.fingerprint) =
+            Default::default();
+        let edit = self.write(table, Stripes::ALL);
+        (edit.truncates, edit.frees_loads) = (true, true);
+        self.read(table.id, Stripes::ALL);
+    }
+
+    /// Takes a new object, or a new state of one.
+    pub(crate) fn put(&mut self, object: Object) -> &mut Edit {
+        let id = object.id;
+        self.listed.entry(id).or_insert(self.objects.insert(id, object));
+        self.read(id, Stripes::NONE);
+        self.edits.entry(id).or_default()
+    }
+
+    /// Drops an object.
+    pub fn remove(&mut self, id: JobId) {
+        self.listed.entry(id).or_insert(self.objects.remove(&id));
+        self.read(id, Stripes::NONE);
+    }
+
+    /// The parts of a table that it has written itself.
+    pub(crate) fn own_parts(&self, table: &Table) -> Vec<Part> {
+        let listed = self.listed.get(&table.id).map_or(self.objects.get(&table.id), Option::as_ref);
+        let others = ids(&content_of(listed));
+        table
+            .content
+            .parts
+            .iter()
+            .filter(|part| part.id.is_written() && !others.contains(&part.id))
+            .copied()
+            .collect()
+    }
+
+    /// The objects that it has read or changed.
+    pub fn touched(&self) -> impl Iterator<Item = JobId> {
+        self.reads.keys().copied()
+    }
+
+    /// Its commit, without the numbers that name it; `None` if it has changed nothing.
+    #[must_use]
+    pub fn commit(&self) -> Option<Commit> {
+        let reads = Vec::from_iter(self.reads.clone());
+        let mut commit = Commit {
+            snapshot: self.version,
+            reads,
+            reads_names: self.reads_names,
+            ..Commit::default()
+        };
+        for (id, listed) in &self.listed {
+            match self.objects.get(id) {
+                Some(now) => commit.edits.push(self.edit(listed.as_ref(), now)),
+                None => commit.drops.extend(listed.as_ref().map(|_| id)),
+            }
+        }
+        Some(commit).filter(|commit| !commit.edits.is_empty() || !commit.drops.is_empty())
+    }
+
+    fn edit(&self, listed: Option<&Object>, now: &Object) -> Edit {
+        let (old, new) = (content_of(listed), content_of(Some(now)));
+        let (old_ids, new_ids) = (ids(&old), ids(&new));
+        let edit = self.edits.get(&now.id).cloned().unwrap_or_default();
+        let is_same =
+            listed.is_some_and(|of| of.name == now.name) && old.definition == new.definition;
+        let heading = Heading {
+            name: now.name.clone(),
+            owner: now.owner.clone(),
+            kind: now.kind,
+            definition: new.definition,
+        };
+        Edit {
+            object: now.id,
+            creates: listed.is_none(),
+            heading: (!is_same).then_some(heading),
+            removed: old_ids.difference(&new_ids).copied().filter(|_| !edit.truncates).collect(),
+            added: new.parts.into_iter().filter(|part| !old_ids.contains(&part.id)).collect(),
+            // The rows of loads get their ids now, so the masks of other transactions may name the wrong ones.
+            written: if old.loads.is_empty() { edit.written } else { Stripes::ALL },
+            ranges: new.ranges,
+            counted_from: old.counters,
+            counted_to: new.counters,
+            ..edit
+        }
+    }
+}
+
+fn content_of(object: Option<&Object>) -> Content {
+    object.and_then(|of| of.content.clone()).unwrap_or_default()
+}
+
+fn ids(content: &Content) -> BTreeSet<JobId> {
+    content.parts.iter().map(|part| part.id).collect()
+}

@@ -1,0 +1,75 @@
+//! The commands of the log.
+
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Commit, Lease};
+use serde::{Deserialize, Serialize};
+
+/// The name of a table.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Table {
+    /// Its name.
+    pub name: String,
+    /// The client that it belongs to.
+    pub owner: String,
+}
+
+/// A command of the log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Change {
+    /// A load is submitted.
+    Begin {
+        /// Its job.
+        load: JobId,
+        /// The table that it creates or fills.
+        table: Table,
+        /// The hash of its specification.
+        spec: u64,
+    },
+    /// All of a pending load is on W disks.
+    Commit(JobId),
+    /// Removes a load, unless it is committed.
+    Abort(JobId),
+    /// Removes a load. The first one takes its table along.
+    Remove(JobId),
+    /// The records of a removed load are deleted.
+    Collected(JobId),
+    /// Nobody needs the job of a retired load any more.
+    Expire(JobId),
+    /// A transaction ends.
+    Transaction {
+        /// Its changes.
+        commit: Box<Commit>,
+        /// The only owner whose objects it may change; `None` for an admin.
+        client: Option<String>,
+    },
+    /// Takes or renews a lease.
+    Hold(Lease),
+    /// Ends the [period](crate::Leases) that has begun with this version.
+    EndPeriod(u64),
+    /// The unlisted parts that a recovery has kept may go, if that recovery is no later than this version.
+    FreeUnlisted(u64),
+}
+
+/// Why a change has no effect.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Conflict {
+    /// Another table of the owner has the name.
+    #[error("another statement has begun to create the table '{0}'")]
+    Taken(String),
+    /// The table is not the one that the client has seen.
+    #[error("the table '{0}' was dropped or altered")]
+    Dropped(String),
+    /// The load has another specification.
+    #[error("job {0} was submitted before with another plan or file list")]
+    OtherPlan(JobId),
+    /// The load can't begin or end any more.
+    #[error(
+        "no table has the load {0}: its table was dropped or altered, or it was given up; run the statement again"
+    )]
+    Closed(JobId),
+    /// Other parts have rows of the load, or may name them.
+    #[error(
+        "the rows of the load {0} have been changed or merged; `cortado delete` of release 0.2 removes them"
+    )]
+    Merged(JobId),
+}

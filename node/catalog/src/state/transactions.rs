@@ -1,0 +1,161 @@
+//! Optimistic transactions: a commit takes effect if all that its transaction has read is unchanged. So the order of the
+//! log is a serial order (H. T. Kung, J. T. Robinson, ACM TODS 6(2), 1981).
+
+use std::collections::BTreeSet;
+
+use cortado_protocol::catalog::{Commit, Edit, Heading, Stripes, Verdict};
+use cortado_protocol::limits::NAME_BYTES;
+use cortado_protocol::part::{Part, PartKind};
+
+use super::{Decided, Phase, State};
+use crate::change::Table;
+use crate::entry::{Entry, Reservation};
+use crate::leases::PERIODS;
+
+/// The verdicts that are kept for commits that are sent again.
+pub(super) const VERDICTS: usize = 1_024;
+/// Most objects. Their names fit one answer.
+const OBJECTS: usize = 8_000;
+/// Most bytes of all contents. The state fits one file and one message.
+const BYTES: usize = 12 << 20;
+/// Most bytes of one content.
+const OBJECT_BYTES: usize = 512 << 10;
+
+impl State {
+    /// What has become of a commit; `None` if it has not arrived.
+    #[must_use]
+    pub fn verdict(&self, commit: &Commit) -> Option<Verdict> {
+        let mut later = self.decided.iter().rev().take_while(|of| of.version > commit.sent_after);
+        let known = later.find(|of| of.commit == commit.id).map(|of| of.verdict);
+        known.or((!(self.forgotten..=self.version).contains(&commit.sent_after))
+            .then_some(Verdict::Unknown))
+    }
+
+    /// A refusal is remembered, too, so that no late copy of the commit takes effect.
+    pub(super) fn decide(&mut self, commit: &Commit, client: Option<&str>) {
+        let verdict = self.judge(commit, client);
+        self.decided.push_back(Decided { commit: commit.id, version: self.version, verdict });
+        if self.decided.len() > VERDICTS
+            && let Some(oldest) = self.decided.pop_front()
+        {
+            self.forgotten = self.forgotten.max(oldest.version);
+        }
+        for (id, entry) in &mut self.objects {
+            entry.reserved.take_if(|of| of.session == commit.session);
+            if verdict == Verdict::Committed && commit.reserves.contains(id) {
+                entry.reserved =
+                    Some(Reservation { session: commit.session, periods_left: PERIODS });
+            }
+        }
+        if verdict == Verdict::Committed {
+            commit.drops.iter().for_each(|id| self.drop_object(*id));
+            commit.edits.iter().for_each(|edit| self.edit(edit));
+        }
+    }
+
+    fn judge(&self, commit: &Commit, client: Option<&str>) -> Verdict {
+        let Commit { snapshot, reads, drops, edits, reserves, .. } = commit;
+        let entries = |which: fn(&&Edit) -> bool| {
+            let edited = edits.iter().filter(which).map(|edit| &edit.object);
+            edited.chain(drops).chain(reserves).filter_map(|id| self.objects.get(id))
+        };
+        let headings = edits.iter().filter_map(|edit| edit.heading.as_ref());
+        let mut owners =
+            entries(|_| true).map(|of| &of.named.owner).chain(headings.map(|of| &of.owner));
+        let mut reserved = entries(|edit| edit.written != Stripes::NONE || edit.heading.is_some())
+            .flat_map(|of| of.reserved);
+        let is_current = || {
+            *snapshot >= self.recovered
+                && reads.iter().all(|(id, read)| {
+                    self.objects.get(id).is_some_and(|of| of.is_as_of(*snapshot, *read))
+                })
+                && !(commit.reads_names && self.named > *snapshot)
+                && edits.iter().all(|edit| self.fits(edit))
+                && self.has_free_names(commit)
+        };
+        if client.is_some_and(|client| owners.any(|owner| owner != client))
+            || !edits.iter().all(is_well_formed)
+        {
+            Verdict::Forbidden
+        } else if !is_current() {
+            Verdict::Stale
+        } else if reserved.any(|of| of.session != commit.session) {
+            Verdict::Busy
+        } else if !self.has_room(edits) {
+            Verdict::Full
+        } else {
+            Verdict::Committed
+        }
+    }
+
+    /// Whether the parts of an edit are where it expects them.
+    fn fits(&self, edit: &Edit) -> bool {
+        let entry = self.objects.get(&edit.object);
+        let is_kept = |Part { id, .. }: &Part| match id.is_written() {
+            true => self.leases.is_open(id.version()),
+            false => entry.is_some_and(|of| of.content.loads.contains(id)),
+        };
+        entry.is_none() == edit.creates
+            && edit.added.iter().all(is_kept)
+            && edit.removed.iter().all(|id| entry.is_some_and(|of| of.has_part(*id)))
+    }
+
+    fn has_free_names(&self, Commit { drops, edits, .. }: &Commit) -> bool {
+        let renamed = Vec::from_iter(edits.iter().filter_map(|edit| {
+            let had = |new: &&Heading| {
+                self.objects.get(&edit.object).is_some_and(|of| of.named.name == new.name)
+            };
+            Some((&edit.object, edit.heading.as_ref().filter(|new| !had(new))?))
+        }));
+        let leaving = BTreeSet::from_iter(renamed.iter().map(|(id, _)| *id).chain(drops));
+        let names = BTreeSet::from_iter(renamed.iter().map(|(_, new)| (&new.owner, &new.name)));
+        let mut staying = self.objects.iter().filter(|(id, _)| !leaving.contains(id));
+        names.len() == renamed.len()
+            && staying.all(|(_, of)| !names.contains(&(&of.named.owner, &of.named.name)))
+    }
+
+    /// What shrinks an object always has room.
+    fn has_room(&self, edits: &[Edit]) -> bool {
+        let mut bytes: usize = self.objects.values().map(|of| of.content.bytes()).sum();
+        let mut objects = self.objects.len();
+        edits.iter().all(|edit| {
+            let old =
+                self.objects.get(&edit.object).map(|of| of.content.clone()).unwrap_or_default();
+            let before = old.bytes();
+            let after = edit.applied_to(old).bytes();
+            (bytes, objects) =
+                (bytes + after.saturating_sub(before), objects + usize::from(edit.creates));
+            !(edit.creates && objects > OBJECTS)
+                && (after <= before || after <= OBJECT_BYTES && bytes <= BYTES)
+        })
+    }
+
+    fn edit(&mut self, edit: &Edit) {
+        if let Some(Heading { name, owner, kind, .. }) = &edit.heading {
+            let named = Table { name: name.clone(), owner: owner.clone() };
+            let entry = self.objects.entry(edit.object).or_insert_with(|| Entry::new(named));
+            entry.named.name.clone_from(name);
+            (entry.kind, entry.defined, self.named) = (*kind, Some(self.version), self.version);
+        }
+        let Some(entry) = self.objects.get_mut(&edit.object) else { return };
+        entry.content = edit.applied_to(std::mem::take(&mut entry.content));
+        entry.write(self.version, edit.written);
+        for id in &entry.content.other_loads {
+            match self.loads.get_mut(id).map(|load| &mut load.phase) {
+                Some(phase @ Phase::Committed) => {
+                    *phase = Phase::Retired { since: self.version, keeps_job: !edit.frees_loads }
+                }
+                Some(Phase::Retired { keeps_job, .. }) => *keeps_job &= !edit.frees_loads,
+                Some(Phase::Pending) | None => {}
+            }
+        }
+        if edit.ends_loads {
+            self.remove_loads_of(edit.object, |phase| phase == Phase::Pending);
+        }
+    }
+}
+
+fn is_well_formed(Edit { object, creates, heading, .. }: &Edit) -> bool {
+    heading.as_ref().map_or(!creates, |of| of.name.len() <= NAME_BYTES)
+        && (!creates || object.part_kind() == Some(PartKind::Writer))
+}

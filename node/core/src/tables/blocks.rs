@@ -1,0 +1,90 @@
+//! Answers requests about the blocks of parts from this node's log.
+
+use bytes::Bytes;
+use cortado_engine::blocks::{StoredBatch, in_memory};
+use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::entry::{Edge, Entry, EntryKey};
+use cortado_protocol::limits::{BATCHES, SLOTS};
+use cortado_protocol::part::Wanted;
+use cortado_protocol::rights::{Caller, Role};
+use cortado_protocol::{JobId, SlotSet, client_key};
+
+use crate::facts::Facts;
+use crate::jobs::purpose::{Origin, Purpose};
+use crate::jobs::task::{BlockReading, Task, TaskOutput};
+use crate::outbox::Outbox;
+use crate::storage::record::block_entry;
+
+/// How far a client may be ahead of this node's catalog. No node deletes a part before its version has come.
+const VERSIONS_AHEAD: u64 = 1 << 12;
+/// Most blocks of one answer.
+const BLOCKS: usize = 4_096;
+
+/// The key of the only owner whose blocks a caller may touch.
+fn only_owner(caller: &Caller) -> Option<u64> {
+    (caller.role == Role::Client).then(|| client_key(&caller.name))
+}
+
+/// Checks a block that a client sends.
+pub(crate) fn entry(
+    facts: &Facts,
+    caller: &Caller,
+    (part, slots): (JobId, u8),
+    number: u64,
+    bytes: Bytes,
+) -> Result<Entry, ClientError> {
+    let owner = StoredBatch::open(&in_memory(&bytes)).ok().map(|batch| batch.owner);
+    if owner.is_none()
+        || !part.is_written()
+        || number >= BATCHES
+        || !(1..=SLOTS).contains(&slots.into())
+    {
+        return Err(ClientError::new(ErrorKind::BadInput, "this is no block of a part"));
+    }
+    if only_owner(caller).is_some_and(|own| Some(own) != owner) {
+        return Err(ClientError::new(ErrorKind::Forbidden, "the block belongs to another client"));
+    }
+    if facts.catalog.state().is_none_or(|state| part.version() > state.version() + VERSIONS_AHEAD) {
+        return Err(ClientError::new(ErrorKind::Unavailable, "the catalog of this node is behind"));
+    }
+    facts.replicas_suffice().map_err(|why| ClientError::new(ErrorKind::Unavailable, why))?;
+    Ok(block_entry(EntryKey { job: part, edge: Edge::table(0), number }, slots, bytes))
+}
+
+/// Reads those of the wanted blocks that are here, if the first one is.
+pub(crate) fn serve(
+    facts: &Facts,
+    out: &mut Outbox,
+    origin: Origin,
+    caller: &Caller,
+    wanted: Vec<Wanted>,
+) {
+    let first = wanted.first().and_then(|of| Some((of.part, of.first()?.0)));
+    let located =
+        wanted.iter().enumerate().filter(|(_, of)| of.part.is_part()).flat_map(|(at, of)| {
+            let numbers = [(Edge::table(0), of.numbers.clone())];
+            facts
+                .located(of.part, numbers.iter(), SlotSet::first(SLOTS))
+                .into_iter()
+                .map(move |located| (at, located))
+        });
+    let blocks = Vec::from_iter(located.take(BLOCKS));
+    if blocks.first().map(|(_, (key, ..))| (key.job, key.number)) != first {
+        return on_read(out, origin, TaskOutput::Unreadable(Vec::new()));
+    }
+    out.run(
+        Task::Blocks(BlockReading { owner: only_owner(caller), wanted, blocks }),
+        Purpose::Blocks(origin),
+    );
+}
+
+pub(crate) fn on_read(out: &mut Outbox, origin: Origin, output: TaskOutput) {
+    let (response, tail) = match output {
+        TaskOutput::Loaded(pieces) => (ClientResponse::Chunk, pieces),
+        TaskOutput::Failed(why) => (ClientResponse::error(ErrorKind::Forbidden, why), Bytes::new()),
+        _ => {
+            (ClientResponse::error(ErrorKind::NotFound, "this node lacks the block"), Bytes::new())
+        }
+    };
+    out.answer(origin, response, tail);
+}

@@ -1,0 +1,129 @@
+//! Finds a node that has the blocks which a client of this node wants. The router calls it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_engine::sql::SqlState;
+use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::part::{BlockRequest, Wanted};
+use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::rights::Caller;
+use cortado_protocol::{JobId, NodeId};
+
+use crate::facts::Facts;
+use crate::outbox::Outbox;
+
+/// The time that a node has before the next one is asked. Its answer still counts then.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// The time after which the client hears that nobody has answered.
+const GIVE_UP_AFTER: Duration = Duration::from_secs(4);
+
+struct Search {
+    ticket: u64,
+    caller: Caller,
+    request: ClientRequest,
+    part: JobId,
+    /// The nodes that are still to be asked, the next one last.
+    sources: Vec<NodeId>,
+    unanswered: usize,
+    asked_at: Duration,
+    since: Duration,
+}
+
+/// The searches under way, by the number of their questions.
+#[derive(Default)]
+pub(crate) struct Fetching(BTreeMap<u64, Search>);
+
+impl Fetching {
+    pub(crate) fn is_busy(&self) -> bool {
+        !self.0.is_empty()
+    }
+
+    /// Asks this node, then the owners of the first block, and then all others.
+    pub(crate) fn begin(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        ticket: u64,
+        caller: Caller,
+        wanted: Vec<Wanted>,
+    ) {
+        let Some((part, (_, slot))) = wanted
+            .first()
+            .filter(|of| of.part.is_part())
+            .and_then(|of| Some((of.part, of.first()?)))
+        else {
+            return out.reply(
+                ticket,
+                ClientResponse::error(ErrorKind::BadInput, "the request names no block"),
+                Bytes::new(),
+            );
+        };
+        let (placement, mut sources) = (facts.placement(part), Vec::from_iter(facts.others()));
+        sources.sort_by_key(|node| placement.slots_of(*node).contains(slot));
+        sources.push(facts.config.node);
+        let (id, request) = (out.fresh_id(), ClientRequest::Blocks(BlockRequest::Read(wanted)));
+        self.0.insert(
+            id,
+            Search {
+                ticket,
+                caller,
+                request,
+                part,
+                sources,
+                unanswered: 0,
+                asked_at: facts.now,
+                since: facts.now,
+            },
+        );
+        self.ask_next(facts, out, id);
+    }
+
+    pub(crate) fn on_answer(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        id: u64,
+        response: &ClientResponse,
+        tail: &Bytes,
+    ) {
+        let Some(search) = self.0.get_mut(&id) else { return };
+        if matches!(response, ClientResponse::Error(error) if error.kind != ErrorKind::Forbidden) {
+            search.unanswered = search.unanswered.saturating_sub(1);
+            return self.ask_next(facts, out, id);
+        }
+        out.reply(search.ticket, response.clone(), tail.clone());
+        self.0.remove(&id);
+    }
+
+    pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
+        let late = self.0.iter().filter(|(_, search)| facts.now >= search.asked_at + PATIENCE);
+        Vec::from_iter(late.map(|(id, _)| *id))
+            .into_iter()
+            .for_each(|id| self.ask_next(facts, out, id));
+    }
+
+    fn ask_next(&mut self, facts: &Facts, out: &mut Outbox, id: u64) {
+        let Some(search) = self.0.get_mut(&id) else { return };
+        let has_time = facts.now < search.since + GIVE_UP_AFTER;
+        if let Some(node) = search.sources.pop().filter(|_| has_time) {
+            (search.asked_at, search.unanswered) = (facts.now, search.unanswered + 1);
+            let (caller, request) = (search.caller.clone(), Box::new(search.request.clone()));
+            out.send(node, PeerMessage::Ask { id, caller, request });
+        } else if search.unanswered == 0 || !has_time {
+            out.reply(search.ticket, not_found(facts, search.part), Bytes::new());
+            self.0.remove(&id);
+        }
+    }
+}
+
+fn not_found(facts: &Facts, part: JobId) -> ClientResponse {
+    if facts.is_garbage(part) {
+        let message = "a part of a table was deleted before the statement had read it";
+        return ClientResponse::error(ErrorKind::Conflict, SqlState::SERIALIZATION.tag(message));
+    }
+    let message =
+        format!("no live node has all blocks of the part {part}; start the nodes that are down");
+    ClientResponse::error(ErrorKind::Unavailable, message)
+}

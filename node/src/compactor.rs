@@ -1,0 +1,97 @@
+//! Compacts the tables while this node leads the catalog. It is a client like any other: it merges small parts itself, and
+//! submits jobs for large ones. So two compactors at once only waste work.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+use std::{fs, io};
+
+use cortado_protocol::catalog::CatalogStatus;
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::rights::{Caller, Role};
+use cortado_protocol::{JobId, NodeId};
+use cortado_session::{Error, Session};
+use tokio::sync::oneshot;
+
+use crate::network::clients::Inside;
+use crate::session;
+
+/// The owner of its jobs. No client can have this name.
+const NAME: &str = "(compactor)";
+/// Its folder for temporary files, in the data folder.
+const FOLDER: &str = "compaction";
+/// The pause after a merge. It doubles with each look in vain.
+const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+/// A table is left alone for so long after a failure.
+const RETRY_AFTER: Duration = Duration::from_secs(300);
+/// Planning in an unoptimized build needs more than the usual stack.
+const STACK_BYTES: usize = 8 << 20;
+
+struct Compactor {
+    me: NodeId,
+    inside: Inside,
+    folder: PathBuf,
+    /// The version of the catalog at which no table was due.
+    idle_at: Option<u64>,
+    settled: BTreeMap<JobId, u64>,
+    failed: BTreeMap<JobId, Instant>,
+}
+
+/// Starts the thread. It ends when the sender is dropped.
+pub(crate) fn start(me: NodeId, inside: &Inside, data: &Path) -> io::Result<oneshot::Sender<()>> {
+    let (inside, folder) = (inside.of(Caller::new(NAME, Role::Admin)), data.join(FOLDER));
+    let ((stop, stopped), (idle_at, settled, failed)) = (oneshot::channel(), Default::default());
+    let compactor =
+        Compactor { me, inside: inside.clone(), folder: folder.clone(), idle_at, settled, failed };
+    let work =
+        async |session| tokio::select! { _ = stopped => {}, () = compactor.run(session) => {} };
+    std::thread::Builder::new().name("compactor".into()).stack_size(STACK_BYTES).spawn(
+        move || {
+            // It exists only if an earlier process has compacted.
+            let _ = fs::remove_dir_all(&folder);
+            if let Err(error) = session::run(inside, &folder, work) {
+                tracing::error!(%error, "this node can't compact tables");
+            }
+        },
+    )?;
+    Ok(stop)
+}
+
+impl Compactor {
+    async fn run(mut self, mut session: Session) {
+        let mut pause = LONGEST_PAUSE;
+        loop {
+            tokio::time::sleep(pause).await;
+            let looked = self
+                .look(&mut session)
+                .await
+                .inspect_err(|error| tracing::debug!(%error, "can't list the tables"));
+            pause =
+                if looked.unwrap_or(false) { SHORTEST_PAUSE } else { LONGEST_PAUSE.min(2 * pause) };
+        }
+    }
+
+    /// Returns whether a table was due.
+    async fn look(&mut self, session: &mut Session) -> Result<bool, Error> {
+        let status = CatalogStatus::decode(&self.inside.ask(ClientRequest::Cluster).await?.1);
+        let Some(status) =
+            status.filter(|of| of.leader == Some(self.me) && self.idle_at != Some(of.version))
+        else {
+            return Ok(false);
+        };
+        let mut due = session.due_tables(&mut self.settled).await?;
+        self.idle_at = due.is_empty().then_some(status.version);
+        self.failed.retain(|_, at| at.elapsed() < RETRY_AFTER);
+        due.retain(|table| !self.failed.contains_key(table));
+        for table in &due {
+            fs::create_dir_all(&self.folder)
+                .map_err(|source| Error::io("create", &self.folder, source))?;
+            if let Err(error) = session.compact(*table).await {
+                tracing::warn!(%error, %table, "a compaction has failed");
+                self.failed.insert(*table, Instant::now());
+            }
+        }
+        Ok(!due.is_empty())
+    }
+}
