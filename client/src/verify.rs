@@ -81,6 +81,12 @@ pub fn recompute(
             spec.job, table.name
         )));
     }
+    if plan.write().is_some() && plan.tables().is_empty() {
+        return Err(Error::BadInput(format!(
+            "job {} has read no files: verify it without --recompute",
+            spec.job
+        )));
+    }
     let streams = plan.streams().iter().map(|stream| &stream.name);
     if let Some(name) = streams.chain(plan.views().iter().map(|view| &view.name)).next() {
         return Err(Error::BadInput(format!(

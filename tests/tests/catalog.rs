@@ -241,3 +241,42 @@ fn the_rows_of_a_load_can_be_deleted_after_they_were_updated_and_merged() {
     cluster.cortado(&["delete", load.as_str().unwrap()]).run().ok();
     assert_eq!(sql(&cluster, "SELECT sum(n) FROM t"), "17");
 }
+
+#[test]
+fn the_id_of_a_small_insert_works_like_that_of_a_load() {
+    let cluster = Cluster::up(4);
+    let token = cluster.token("ann", "client");
+    let ask = |sql: &str| {
+        cluster
+            .http("node-1")
+            .send("POST", "/api/v1/sql", &[("Authorization", &token)], sql.as_bytes())
+            .json()
+    };
+    let created = ask("CREATE TABLE t AS SELECT 7 AS n");
+    let inserted = ask("INSERT INTO t VALUES (1), (2), (3)");
+    assert_eq!(
+        inserted["receipt"],
+        "complete: 3 rows, 0 rejected, 0 lost, 0 twice, acknowledged by fsync on 2 of 3"
+    );
+    let [head, job] = [&created, &inserted].map(|answer| answer["job"].as_str().unwrap());
+    let coordinator = cluster.json(&["status", job])["coordinator"].take();
+    let all = ["node-1", "node-2", "node-3", "node-4"];
+    cluster.kill_together(&all);
+    all.into_iter().filter(|node| coordinator != *node).for_each(|node| cluster.start(node));
+
+    assert_eq!(cluster.json(&["status", job])["state"], "done");
+    assert_eq!(
+        cluster.json(&["result", job, "--out", cluster.path("out").to_str().unwrap()])["receipt"],
+        inserted["receipt"]
+    );
+    cluster.cortado(&["verify", job]).run().ok();
+    for command in ["status", "delete"] {
+        Cortado::at(&cluster.profile(command, "client"), &[command, job])
+            .run()
+            .exits(2, &["another client"]);
+    }
+    cluster.cortado(&["delete", job]).run().ok();
+    cluster.cortado(&["status", job]).run().exits(3, &["deleted"]);
+    assert_eq!(sql(&cluster, "CREATE VIEW v AS SELECT sum(n) FROM t; FROM v"), "7");
+    cluster.cortado(&["delete", head]).run().exits(2, &["the view 'v'"]);
+}

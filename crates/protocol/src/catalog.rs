@@ -1,11 +1,13 @@
 //! What clients ask the catalog, and what it answers.
 
 mod commit;
+mod name;
 mod object;
 
 use serde::{Deserialize, Serialize};
 
 pub use self::commit::{Commit, Edit, Heading, Verdict};
+pub use self::name::{Name, NameId, NameState};
 pub use self::object::{Content, Counters, Object, ObjectKind, Stripes};
 use crate::version::Versions;
 use crate::{JobId, NodeId, frame};
@@ -38,12 +40,14 @@ pub struct Lease {
 }
 
 /// The objects at one moment.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Objects {
     /// The version of the catalog.
     pub version: u64,
     /// Ordered by name.
     pub objects: Vec<Object>,
+    /// The streams and their views, ordered by id.
+    pub names: Vec<Name>,
 }
 
 /// The catalog as one node knows it.

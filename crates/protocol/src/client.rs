@@ -15,9 +15,11 @@ use crate::catalog::{CatalogRequest, Objects, Verdict};
 use crate::chaos;
 use crate::event::Event;
 use crate::job::{JobSpec, JobStatus, ListedJob};
+use crate::kept::KeptResult;
 use crate::part::BlockRequest;
 use crate::stream::{StreamRequest, StreamResponse};
 use crate::version::Protocols;
+use crate::view::ViewRequest;
 use crate::{Coverage, JobId, NodeId, Rules, Slot, frame};
 
 /// How long a client waits for an answer, beyond the wait that it asks for. Nodes give up earlier,
@@ -138,6 +140,10 @@ pub enum ClientRequest {
     Catalog(CatalogRequest),
     /// Stores or reads blocks of tables.
     Blocks(BlockRequest),
+    /// Stores the result of a statement that was no job. Answered by [`ClientResponse::Accepted`] once it is on W disks.
+    Keep(Box<KeptResult>),
+    /// Deletes the job or the kept result of a statement that has written rows. The rows stay.
+    Discard(JobId),
 }
 
 impl ClientRequest {
@@ -162,6 +168,11 @@ impl ClientRequest {
     #[must_use]
     pub const fn since(&self) -> u32 {
         match self {
+            Self::Catalog(_)
+            | Self::Blocks(_)
+            | Self::Keep(_)
+            | Self::Discard(_)
+            | Self::Stream(_, StreamRequest::View(ViewRequest::Options(_))) => 24,
             Self::SubmitUnder(..)
             | Self::Rules(_)
             | Self::Loads { .. }
@@ -174,7 +185,7 @@ impl ClientRequest {
                 | StreamRequest::Resume
                 | StreamRequest::View(_),
             ) => 23,
-            Self::Catalog(_) | Self::Blocks(_) => 24,
+
             _ => 22,
         }
     }
@@ -191,6 +202,7 @@ impl ClientRequest {
             | Self::Upload(job)
             | Self::Cancel(job)
             | Self::Delete(job)
+            | Self::Discard(job)
             | Self::Stream(job, _)
             | Self::EndTable { job, .. }
             | Self::Status { job, .. }
@@ -204,6 +216,7 @@ impl ClientRequest {
             | Self::Log { .. }
             | Self::Chaos(_)
             | Self::Forget(_)
+            | Self::Keep(_)
             | Self::Catalog(_)
             | Self::Blocks(_)
             | Self::Access(_)

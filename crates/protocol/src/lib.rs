@@ -34,6 +34,7 @@ mod hash;
 pub mod health;
 mod id;
 pub mod job;
+pub mod kept;
 pub mod limits;
 pub mod listing;
 pub mod part;

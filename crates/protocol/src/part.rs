@@ -98,10 +98,16 @@ impl JobId {
         PartId::of(self).map_or(0, |id| id.version)
     }
 
+    /// Whether it is the id of a statement whose session commits its parts.
+    #[must_use]
+    pub fn is_writer(self) -> bool {
+        self.part_kind() == Some(PartKind::Writer)
+    }
+
     /// Whether it is the id of a load, or of another statement that writes parts.
     #[must_use]
     pub fn writes_table(self) -> bool {
-        self.is_load() || self.part_kind() == Some(PartKind::Writer)
+        self.is_load() || self.is_writer()
     }
 
     /// Whether it is the id of a load or of another part.

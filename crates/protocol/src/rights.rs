@@ -135,7 +135,9 @@ impl ClientRequest {
             Self::Catalog(CatalogRequest::List(_) | CatalogRequest::Hold(_)) => Right::Any,
             Self::Catalog(CatalogRequest::Abort(_) | CatalogRequest::Commit(_)) => Right::Change,
             Self::Catalog(CatalogRequest::Recover | CatalogRequest::FreeUnlisted) => Right::Operate,
-            Self::Blocks(BlockRequest::Put { .. }) => Right::Change,
+            Self::Blocks(BlockRequest::Put { .. }) | Self::Keep(_) | Self::Discard(_) => {
+                Right::Change
+            }
             Self::Blocks(BlockRequest::Read(_)) => Right::Look,
             Self::Stream(_, request) => match request {
                 StreamRequest::Status
@@ -149,6 +151,7 @@ impl ClientRequest {
                 | StreamRequest::View(
                     ViewRequest::List
                     | ViewRequest::Definition(_)
+                    | ViewRequest::Options(_)
                     | ViewRequest::Snapshot { .. }
                     | ViewRequest::Page(_),
                 )

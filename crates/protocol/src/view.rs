@@ -41,7 +41,7 @@ pub struct ViewSpec {
     pub retention_ms: Option<i64>,
     /// The least time between two publications of its changed rows.
     pub refresh_ms: u64,
-    /// The keys of a `[[webhooks]]` table without `output`, as TOML. No node returns them.
+    /// The keys of a `[[webhooks]]` table without `output`, as TOML. No node returns their secrets.
     pub webhook: Option<String>,
 }
 
@@ -70,6 +70,8 @@ pub enum ViewRequest {
     },
     /// Answered by [`ViewResponse::Page`] or [`ViewResponse::Expired`].
     Page(PageRequest),
+    /// Answered by [`ViewResponse::Options`].
+    Options(ViewId),
 }
 
 /// Asks for the next rows of a view.
@@ -118,6 +120,8 @@ pub enum ViewResponse {
     },
     /// The coordinator does not have the snapshot any more. The query begins again with a new one.
     Expired,
+    /// A view without its definition, and without the secrets of its webhook.
+    Options(ViewSpec),
 }
 
 /// The state of a view.

@@ -56,7 +56,6 @@ impl Backend {
 
     /// The way to the cluster, and its streams.
     pub(crate) async fn streams(&mut self) -> Result<(Arc<dyn Port>, Arc<Directory>), Error> {
-        // The list of tables waits for a cluster that forms, and says best why nodes are missed.
         self.transaction().await?;
         let remote = self.remote()?;
         Ok((Arc::clone(&remote.port), remote.directory().await?))
@@ -70,7 +69,7 @@ impl Backend {
     /// The slots and the rules of new work.
     pub(crate) async fn terms(&mut self) -> Result<(u8, Rules), Error> {
         match self.cluster() {
-            Some(remote) => remote.terms().await,
+            Some(remote) => remote.terms().await.map(|terms| (terms.slots, terms.rules)),
             None => Ok((local::SLOTS, Rules::NEWEST)),
         }
     }
@@ -83,7 +82,9 @@ impl Backend {
         let transaction = match (self.transaction.take(), &mut self.remote) {
             (Some(transaction), _) => transaction,
             (None, Some(remote)) => Transaction::new(remote.begin().await?),
-            (None, None) => Transaction::new(Objects { version: 0, objects: self.kept.clone() }),
+            (None, None) => {
+                Transaction::new(Objects { objects: self.kept.clone(), ..Objects::default() })
+            }
         };
         Ok(self.transaction.insert(transaction))
     }

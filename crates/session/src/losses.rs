@@ -6,7 +6,7 @@ use cortado_stream::time_text;
 
 use crate::backend::Backend;
 use crate::requests::Requests;
-use crate::views::directory::NamedView;
+use crate::views::named::NamedView;
 use crate::views::requests as views;
 use crate::{Error, streams};
 
@@ -47,13 +47,11 @@ pub(crate) async fn of_statement(
     match statement {
         Statement::DropStream { name, cascade: true, .. } => {
             let (_, directory) = backend.streams().await?;
-            let views: Vec<_> =
-                directory.views_under(name).await?.iter().map(NamedView::name).collect();
-            Ok(of_deleting(name, &views))
+            Ok(of_deleting(name, &directory.views_under(name)))
         }
         Statement::DropView { name, .. } => {
             let (port, directory) = backend.streams().await?;
-            match directory.view(name).await?.filter(|view| view.stream.is_running()) {
+            match directory.view(name).filter(|view| view.stream.is_running()) {
                 Some(view) => of_dropping(&*port, &view).await,
                 None => Ok(None),
             }
@@ -64,8 +62,9 @@ pub(crate) async fn of_statement(
 
 /// What a view has of retired events.
 async fn of_dropping(cluster: &dyn Requests, view: &NamedView) -> Result<Option<String>, Error> {
+    let Some(status) = view.status(cluster).await? else { return Ok(None) };
     let retired = streams::status(cluster, view.stream.job()).await?.retired;
-    let retired = retired.filter(|of| of.counted > 0 && view.status.from_ms < Some(of.before_ms));
+    let retired = retired.filter(|of| of.counted > 0 && status.from_ms < Some(of.before_ms));
     Ok(retired.map(|retired| {
         format!(
             "This deletes the view '{}'. The events before {} are retired, so no new view can count them again.",

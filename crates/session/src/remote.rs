@@ -10,8 +10,9 @@ use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use cortado_engine::Durability;
 use cortado_engine::sql::StoredTable;
-use cortado_protocol::catalog::Objects;
+use cortado_protocol::catalog::{Name, Objects};
 use cortado_protocol::client::{ClientRequest, ClientResponse, StageProfile};
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::{JobId, Rules};
@@ -27,6 +28,14 @@ use crate::staging::Staging;
 use crate::terms;
 use crate::views::directory::Directory;
 
+/// What a cluster gives new work.
+#[derive(Clone, Copy)]
+pub(crate) struct Terms {
+    pub(crate) slots: u8,
+    pub(crate) rules: Rules,
+    pub(crate) durability: Durability,
+}
+
 /// A cluster, and what the present statement knows of it.
 pub(crate) struct Remote {
     pub(crate) port: Arc<dyn Port>,
@@ -35,8 +44,7 @@ pub(crate) struct Remote {
     pub(crate) catalog: CatalogClient,
     /// What loads say about themselves. That never changes, so each is asked once.
     descriptions: HashMap<JobId, StoredTable>,
-    /// The slots and the rules of a new job.
-    terms: Option<(u8, Rules)>,
+    terms: Option<Terms>,
     /// The streams. A statement lists them once.
     directory: Option<Arc<Directory>>,
     /// A submission under way. It goes on if the statement is given up, so that its job can be cancelled.
@@ -55,7 +63,7 @@ impl Remote {
     /// Forgets what an earlier statement has seen.
     pub(crate) fn begin_statement(&mut self) {
         (self.submission, self.running) = (None, None);
-        self.terms.take_if(|(_, rules)| *rules < Rules::NEWEST);
+        self.terms.take_if(|terms| terms.rules < Rules::NEWEST);
         self.forget_streams();
     }
 
@@ -68,22 +76,30 @@ impl Remote {
         if let Some(directory) = &self.directory {
             return Ok(Arc::clone(directory));
         }
-        let directory = Directory::list(Arc::<dyn Port>::clone(&self.port)).await?;
-        Ok(Arc::clone(self.directory.insert(Arc::new(directory))))
+        let names = match self.catalog.has_begun() {
+            true => self.list().await?.names,
+            false => compat::names(&*self.port).await?,
+        };
+        Ok(self.learn(names))
     }
 
-    pub(crate) async fn terms(&mut self) -> Result<(u8, Rules), Error> {
+    fn learn(&mut self, names: Vec<Name>) -> Arc<Directory> {
+        Arc::clone(self.directory.insert(Arc::new(Directory::new(self.port.caller(), names))))
+    }
+
+    pub(crate) async fn terms(&mut self) -> Result<Terms, Error> {
         if let Some(terms) = self.terms {
             return Ok(terms);
         }
         let (view, rules) = self.port.terms().await?;
         terms::check_sql(rules)?;
-        Ok(*self.terms.insert((view.slots, rules)))
+        let durability = Durability { replicas: view.replicas, min_copies: view.min_copies };
+        Ok(*self.terms.insert(Terms { slots: view.slots, rules, durability }))
     }
 
     /// The objects that the caller may see.
     async fn list(&mut self) -> Result<Objects, Error> {
-        if self.terms().await?.1 >= Rules::V3
+        if self.terms().await?.rules >= Rules::V3
             && let Some(listed) = self.catalog.list().await?
         {
             return Ok(listed);
@@ -94,14 +110,15 @@ impl Remote {
                 self.terms = None;
                 self.catalog.list().await?.ok_or(error)
             }
-            objects => Ok(Objects { version: 0, objects: objects? }),
+            objects => Ok(Objects { objects: objects?, ..Objects::default() }),
         }
     }
 
     /// The same, for a new transaction.
     pub(crate) async fn begin(&mut self) -> Result<Objects, Error> {
-        let listed = self.list().await?;
+        let mut listed = self.list().await?;
         if self.catalog.has_begun() {
+            self.learn(std::mem::take(&mut listed.names));
             self.catalog.begin_lease(listed.version);
         }
         Ok(listed)
@@ -134,7 +151,7 @@ impl Remote {
     }
 
     async fn submit(&mut self, job: &Job, id: JobId) -> Result<JobSpec, Error> {
-        let (slots, rules) = self.terms().await?;
+        let Terms { slots, rules, .. } = self.terms().await?;
         let spec = job.spec(id, slots);
         let request = ClientRequest::submit(rules, spec.clone());
         let port = Arc::clone(&self.port);

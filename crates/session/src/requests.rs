@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
-use cortado_protocol::job::{JobSpec, JobStatus, ListedJob};
+use cortado_protocol::job::{JobSpec, JobState, JobStatus, ListedJob};
 use cortado_protocol::listing::Listing;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::{JobId, Rules};
@@ -38,6 +38,14 @@ pub(crate) async fn status_after(
     match cluster.ask(request).await? {
         (ClientResponse::Status(status), _) => Ok(status),
         _ => Err(Error::unexpected()),
+    }
+}
+
+/// The state of a job, if there is such a job.
+pub(crate) async fn state(cluster: &dyn Requests, job: JobId) -> Result<Option<JobState>, Error> {
+    match status_after(cluster, ClientRequest::Status { job, wait_ms: 0 }).await {
+        Err(Error::NotFound(_)) => Ok(None),
+        status => Ok(Some(status?.state)),
     }
 }
 

@@ -8,6 +8,7 @@ mod defining;
 mod describing;
 mod idempotency;
 mod joins;
+mod keeping;
 mod loading;
 mod misfits;
 mod names;
@@ -24,13 +25,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use cortado_dataset::Depth;
-use cortado_engine::Type;
 use cortado_engine::sql::{
     Prepared, Query, RESULT_FILE, SqlError, SqlState, Statement, StoredTable, Target, Unprepared,
     Work,
 };
+use cortado_engine::{Receipt, Type};
 use cortado_protocol::catalog::ObjectKind;
-use cortado_protocol::job::{JobStatus, TableFiles};
+use cortado_protocol::job::{JobSpec, JobStatus, TableFiles};
 use cortado_protocol::part::PartId;
 
 use crate::answer::Answer;
@@ -39,11 +40,10 @@ use crate::files::{Options, Seen};
 use crate::finder::{Finder, OwnFiles};
 use crate::job::Job;
 use crate::listener::{Event, Listener};
-use crate::requests::Reply;
-
 use crate::pipes::Pipes;
 use crate::port::Port;
 use crate::remote::Remote;
+use crate::requests::Reply;
 use crate::script::Script;
 use crate::staging::Staging;
 use crate::views::cache::ViewCache;
@@ -70,6 +70,8 @@ pub struct Session {
     idempotency_key: Option<String>,
     /// What the present statement has taken in.
     intake: Intake,
+    /// The load of the present statement, if this process has computed it.
+    own_load: Option<OwnLoad>,
 }
 
 /// The statements of a transaction.
@@ -99,6 +101,14 @@ struct Intake {
     load: Option<PartId>,
     /// A hash of the files that it has written into tables.
     files: u64,
+}
+
+/// A load that is no job, and is to leave a kept result.
+struct OwnLoad {
+    spec: JobSpec,
+    receipt: Receipt,
+    /// The description of its rows.
+    result: Vec<u8>,
 }
 
 /// A job that is ready to be submitted.
@@ -181,6 +191,7 @@ impl Session {
             block,
             idempotency_key,
             intake,
+            own_load: None,
         }
     }
 
@@ -263,7 +274,7 @@ impl Session {
             }
             Some(Statement::Describe(query)) => self.describe(turn, query).await,
             Some(Statement::ShowTables) => self.show_tables(turn).await,
-            Some(Statement::ShowCreate(name)) => self.show_create(name).await,
+            Some(Statement::ShowCreate(name)) => self.show_create(turn, name).await,
             Some(Statement::CreateTable(new)) => self.create(turn, new).await,
             Some(Statement::Insert(insert)) => self.insert(turn, insert).await,
             Some(Statement::Change(change)) => self.change(turn, change).await,
@@ -291,13 +302,13 @@ impl Session {
                 }
                 self.drop_stream(turn, name, *if_exists).await
             }
-            Some(Statement::ShowStreams) => self.show_streams().await,
+            Some(Statement::ShowStreams) => self.show_streams(turn).await,
             Some(Statement::CreateView(new)) => self.create_view(turn, new).await,
             Some(Statement::DropView { name, if_exists }) => {
                 self.drop_view(turn, name, *if_exists).await
             }
-            Some(Statement::ShowViews) => self.show_views(true).await,
-            Some(Statement::ShowMaterializedViews) => self.show_views(false).await,
+            Some(Statement::ShowViews) => self.show_views(turn, true).await,
+            Some(Statement::ShowMaterializedViews) => self.show_views(turn, false).await,
         }
     }
 

@@ -13,7 +13,7 @@ use cortado_protocol::view::{PageRequest, Snapshot};
 use crate::Error;
 use crate::listener::{Event, Listener};
 use crate::port::Port;
-use crate::views::directory::{NamedStream, OpenView};
+use crate::views::named::{NamedStream, OpenView};
 use crate::views::pages::Pages;
 use crate::views::{gaps, late, snapshots};
 

@@ -1,7 +1,10 @@
 //! Starts streams and changes their schemas, for `cortado events` and for SQL.
 
+mod compat;
+
 use std::time::Duration;
 
+use cortado_engine::sql::SqlState;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobState, JobStatus, ListedJob};
 use cortado_protocol::stream::{SchemaFile, StreamRequest, StreamResponse, StreamStatus};
@@ -45,7 +48,12 @@ pub enum Started {
 /// # Errors
 /// [`Error::BadInput`] if one of this name was stopped and waits for publishers; otherwise like [`Requests::ask`].
 pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started, Error> {
-    let before = running(cluster, new.name).await?;
+    let found = find(cluster, new.name).await?;
+    if let Some(ended) = found.as_ref().filter(|found| found.state != JobState::Running) {
+        // Its coordinator tells the catalog of the end before it answers.
+        requests::state(cluster, ended.job).await?;
+    }
+    let before = found.filter(|found| found.state == JobState::Running).map(|found| found.job);
     if let Some(job) = before
         && !has_ended(cluster, new.name, job).await?
     {
@@ -65,13 +73,17 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
         slots,
         tables: Vec::new(),
     };
-    status_after(cluster, ClientRequest::submit(rules, spec)).await?;
-    // Another client may have started one at the same time: all use the oldest.
-    let oldest = running(cluster, new.name).await?;
-    if let Some(other) = oldest.filter(|other| *other != job && Some(*other) != before) {
-        status_after(cluster, ClientRequest::Cancel(job)).await?;
-        // As the newer job, it would hide the other stream once that has ended. If this fails, the job expires.
-        let _ = requests::delete(cluster, job, true).await;
+    let has_catalog = compat::has_catalog(cluster, rules).await?;
+    let is_rival = |other: &JobId| *other != job && Some(*other) != before;
+    match status_after(cluster, ClientRequest::submit(rules, spec)).await {
+        Err(taken) if taken.code() == SqlState::DUPLICATE_TABLE => {
+            let other = running(cluster, new.name).await?.filter(is_rival).ok_or(taken)?;
+            return adopt(cluster, other, new).await;
+        }
+        submitted => drop(submitted?),
+    }
+    if !has_catalog && let Some(other) = running(cluster, new.name).await?.filter(is_rival) {
+        compat::give_way(cluster, job).await?;
         return adopt(cluster, other, new).await;
     }
     put_first_set(cluster, job, new.schemas).await?;

@@ -80,3 +80,8 @@ pub fn check_sql(rules: Rules) -> Result<(), Error> {
 pub(crate) fn random() -> u64 {
     content_hash(&new_job_id().0.to_le_bytes())
 }
+
+/// The time since the Unix epoch.
+pub(crate) fn now() -> Duration {
+    std::time::UNIX_EPOCH.elapsed().unwrap_or_default()
+}

@@ -4,6 +4,7 @@ pub(crate) mod cache;
 pub(crate) mod directory;
 pub(crate) mod gaps;
 pub(crate) mod late;
+pub(crate) mod named;
 pub(crate) mod options;
 pub(crate) mod pages;
 pub(crate) mod requests;

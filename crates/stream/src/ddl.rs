@@ -1,6 +1,6 @@
-//! What `CREATE STREAM` and `ALTER STREAM` make: a plan, and the files of a schema set.
+//! What `CREATE STREAM` and `ALTER STREAM` make: a plan, and the files of a schema set. And the way back.
 
-use cortado_engine::sql::{NewStream, Parameter, Setting, StreamChange, StreamColumn};
+use cortado_engine::sql::{NewStream, Parameter, Setting, StreamChange, StreamColumn, quoted};
 use cortado_engine::view::EventColumn;
 use cortado_protocol::stream::SchemaFile;
 use serde::Serialize;
@@ -74,6 +74,64 @@ pub fn plan_of(new: &NewStream) -> Result<String, String> {
     let text = text.map_err(|error| error.to_string())?;
     StreamPlan::parse(&text).map_err(|error| error.message)?;
     Ok(text)
+}
+
+/// The `CREATE STREAM` that gives the text of a plan again, with the columns that the stream has now. `None` if only a
+/// plan can say that.
+#[must_use]
+pub fn statement_of(name: &str, plan: &str, columns: &Columns) -> Option<String> {
+    let (mut plan, file) = (plan.parse::<Table>().ok()?, columns.to_file());
+    let mut options: Table = plan.remove("stream")?.try_into().ok()?;
+    let time: Table = options.remove("time")?.try_into().ok()?;
+    let id = options.remove("id")?;
+    let is_option = |key: &String| TEXTS.contains(&&**key) || SIZES.contains(&&**key);
+    if plan.keys().any(|key| key != "name" && key != "columns") || !options.keys().all(is_option) {
+        return None;
+    }
+    let mut items = Vec::from_iter(file.columns.iter().map(column_text));
+    if id == Value::Boolean(false) {
+        options.insert("id".to_owned(), id);
+    } else {
+        let key: Vec<String> = id.try_into().ok()?;
+        let key = key.iter().map(|name| place_of(&file.columns, name).ok().map(|_| quoted(name)));
+        items.push(format!("PRIMARY KEY ({})", key.collect::<Option<Vec<_>>>()?.join(", ")));
+    }
+    options.extend(time.into_iter().map(|(key, value)| (key.replace("field", "time"), value)));
+    options.extend(
+        file.quota_bytes.map(|bytes| ("quota_bytes".to_owned(), bytes.cast_signed().into())),
+    );
+    Some(format!("CREATE STREAM {} ({}){}", quoted(name), items.join(", "), with_options(&options)))
+}
+
+fn column_text(ColumnTable { name, ty, path, required, format, zone }: &ColumnTable) -> String {
+    let ty = match &**ty {
+        "int" => "bigint",
+        "float" => "double",
+        other => other,
+    };
+    let details = [
+        path.as_ref().map(|path| format!(" AS ({})", literal(path))),
+        format.as_ref().map(|format| format!(" FORMAT {}", literal(format))),
+        zone.as_ref().map(|zone| format!(" ZONE {}", literal(zone))),
+        required.then(|| " NOT NULL".to_owned()),
+    ];
+    format!("{} {ty}{}", quoted(name), String::from_iter(details.into_iter().flatten()))
+}
+
+/// ` WITH (…)`, or nothing if there are no options.
+#[must_use]
+pub fn with_options(options: &Table) -> String {
+    let option = |(key, value): (_, &Value)| {
+        format!("{key} = {}", value.as_str().map_or_else(|| value.to_string(), literal))
+    };
+    match Vec::from_iter(options.iter().map(option)).join(", ") {
+        all if all.is_empty() => all,
+        all => format!(" WITH ({all})"),
+    }
+}
+
+fn literal(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
 }
 
 /// The files of the schema set that follows `files` with a change. `views` has the name and the

@@ -59,7 +59,7 @@ pub use batch_set::Batch;
 pub use compressed::Compressed;
 pub use counting::Counting;
 pub use cut::Cut;
-pub use ddl::{alter, plan_of, slots_of_stream};
+pub use ddl::{alter, plan_of, slots_of_stream, statement_of, with_options};
 pub use decoder::{Decoder, misfit_marker};
 pub use dedup::SlotIds;
 pub use defect::Defect;
@@ -77,7 +77,7 @@ pub use packed_rows::PackedRows;
 pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
 pub use plan::{
     Column, Columns, Field, Json, PlanError, Retry, StreamPlan, Webhook, WindowKey, parse_span,
-    without_secrets,
+    span_text, without_secrets,
 };
 pub use publish::{Fresh, Known, Made, Mismatch, Touch, publish};
 pub use reason::Reason;

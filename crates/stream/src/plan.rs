@@ -33,8 +33,8 @@ pub(crate) use parts::{
     AlertRule, DEAD_PROCESSING, DEAD_VALIDATION, Payload, Piece, Rollup, Window, start_of,
 };
 use retention::Retention;
-pub use span::parse_span;
 use span::span_ms;
+pub use span::{parse_span, span_text};
 pub(crate) use webhook::without_path;
 pub use webhook::{Retry, Webhook, without_secrets};
 

@@ -1,23 +1,26 @@
-//! Adopts the tables of a cluster that has had no catalog. Their loads stay where they are.
+//! Adopts the tables, streams and views of a cluster that has had no catalog. Their data stays where it is.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_protocol::JobId;
+use cortado_protocol::catalog::Name;
 use cortado_protocol::table::LoadId;
 use serde::{Deserialize, Serialize};
 
 use crate::change::Table;
 use crate::state::{Phase, State};
 
-/// What members know of loads with a [`LoadId`], once they finish none of them without the catalog.
+/// What members know of streams and of loads with a [`LoadId`], once they finish none of them without the catalog.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Released {
-    /// What their specifications say.
+    /// What the specifications of the loads say.
     pub named: BTreeMap<JobId, Table>,
     /// Those with a manifest that says done. All their batches were on W disks before that.
     pub done: BTreeSet<JobId>,
     /// Those with a tombstone.
     pub deleted: BTreeSet<JobId>,
+    /// The streams, each before its views. Their coordinators report which of them are dropped.
+    pub names: Vec<Name>,
 }
 
 impl Released {
@@ -25,11 +28,13 @@ impl Released {
         self.named.extend(other.named);
         self.done.extend(other.done);
         self.deleted.extend(other.deleted);
+        self.names.extend(other.names);
     }
 
     /// The first state of the catalog.
     pub(crate) fn state(&self) -> State {
         let mut state = State::default();
+        self.names.iter().for_each(|name| state.report(name));
         for load in self.named.keys().chain(&self.done) {
             let Some(head) = LoadId::of(*load).map(|id| id.head().job()) else { continue };
             let Some(table) = self.named.get(&head) else { continue };
@@ -61,12 +66,13 @@ mod tests {
                 .map(|load| (load, table("ann")))
                 .into(),
             done: [id(0, 0), id(0, 1), head, deleted].into(),
-            deleted: [].into(),
+            ..Released::default()
         };
         all.merge(Released {
             named: [(foreign, table("bob"))].into(),
             done: [done, foreign, unnamed].into(),
             deleted: [id(0, 0), deleted].into(),
+            names: Vec::new(),
         });
         let [only] = &all.state().list(|_| true, &[])[..] else { panic!("one table") };
         let only = only.content.as_ref().unwrap();

@@ -1,7 +1,7 @@
 //! The commands of the log.
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Commit, Lease};
+use cortado_protocol::catalog::{Commit, Lease, Name};
 use serde::{Deserialize, Serialize};
 
 /// The name of a table.
@@ -48,6 +48,15 @@ pub enum Change {
     EndPeriod(u64),
     /// The unlisted parts that a recovery has kept may go, if that recovery is no later than this version.
     FreeUnlisted(u64),
+    /// A coordinator is about to write the definition of a stream or a view.
+    Reserve {
+        /// Its name.
+        name: Name,
+        /// Whether SQL can read it. A stream without columns competes only with other streams.
+        is_of_sql: bool,
+    },
+    /// What a stream's log says of the stream and of its views.
+    Report(Vec<Name>),
 }
 
 /// Why a change has no effect.
@@ -72,4 +81,15 @@ pub enum Conflict {
         "the rows of the load {0} have been changed or merged; `cortado delete` of release 0.2 removes them"
     )]
     Merged(JobId),
+    /// Something else has the name of a new stream or view.
+    #[error(
+        "a table, a stream or a view has the name '{0}'; choose another name, or drop it first"
+    )]
+    Exists(String),
+    /// Something else is about to get it.
+    #[error("another statement is creating '{0}'")]
+    Reserved(String),
+    /// There are so many streams and views.
+    #[error("a cluster has at most {0} streams and materialized views; drop some")]
+    Crowded(usize),
 }

@@ -2,9 +2,10 @@
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{
-    Commit, Counters, Edit, Heading, Lease, ObjectKind, Stripes, Verdict,
+    Commit, Counters, Edit, Heading, Lease, Name, NameId, NameState, ObjectKind, Stripes, Verdict,
 };
 use cortado_protocol::part::{Part, PartId, PartKind};
+use cortado_protocol::view::ViewId;
 use golden::{Format, Golden};
 
 use crate::log::StoredLog;
@@ -22,6 +23,19 @@ const AT: Position = Position { term: 5, index: 6 };
 
 fn table(name: &str) -> Table {
     Table { name: name.into(), owner: "ci".into() }
+}
+
+fn names() -> Vec<Name> {
+    use NameState::{Cancelled, Dropped, Ended, Live};
+    let stream = |(job, state)| Name {
+        id: NameId::of(JobId(job)),
+        full: "ci:s".into(),
+        owner: "ci".into(),
+        state,
+    };
+    let mut names = Vec::from_iter((1..).zip([Live, Cancelled, Ended, Dropped]).map(stream));
+    names.push(names[0].of_view(ViewId(2), "v", Live));
+    names
 }
 
 fn changes() -> Vec<Change> {
@@ -124,6 +138,8 @@ fn details(golden: &mut Golden) {
     let mut all = changes()[..4].to_vec();
     all.extend(commits.map(|commit| Change::Transaction { commit: commit.into(), client: None }));
     all.extend([HOLD, Change::EndPeriod(0), Change::EndPeriod(1)]);
+    let name = names()[0].of_view(ViewId(3), "w", NameState::Reserved);
+    all.extend([Change::Report(names()), Change::Reserve { name, is_of_sql: true }]);
     let mut state = State::default();
     all.iter().for_each(|change| state.apply(change));
     golden.value("Change", &all);
@@ -169,6 +185,7 @@ fn messages_keep_their_bytes() {
         named: [(JobId(1), table("a"))].into(),
         done: [JobId(2)].into(),
         deleted: [JobId(3)].into(),
+        names: names(),
     };
     for message in [
         Message::Hello,

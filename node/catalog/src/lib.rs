@@ -3,9 +3,9 @@
 //!
 //! | file | holds |
 //! |---|---|
-//! | `state`, `entry`, `change` | the objects, their parts and loads, and the changes to them |
+//! | `state`, `entry`, `change` | the objects, their parts and loads, the names of streams, and the changes to them |
 //! | `leases` | the versions that are still in use |
-//! | `adoption` | the first state, from the loads of a released cluster |
+//! | `adoption` | the first state, from the loads and streams of a released cluster |
 //! | `replica` | one node's inputs and outputs |
 //! | `requests` | the reads and changes that wait at this node |
 //! | `storage` | the file, and the messages that wait for it |

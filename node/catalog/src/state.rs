@@ -1,9 +1,10 @@
-//! The state machine: objects, their parts, and their loads.
+//! The state machine: objects, their parts and their loads, and the names of streams.
 //!
 //! Every change may be applied twice, and at any later time. So a node repeats a change until it hears the outcome,
 //! and reads the outcome from the state.
 
 mod loads;
+mod names;
 #[cfg(test)]
 mod tests;
 mod transactions;
@@ -11,10 +12,11 @@ mod transactions;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Lease, Object, Verdict};
+use cortado_protocol::catalog::{Lease, NameId, NameState, Object, Verdict};
 use cortado_protocol::part::PartId;
 use serde::{Deserialize, Serialize};
 
+use self::names::NameEntry;
 use crate::change::{Change, Conflict};
 use crate::entry::Entry;
 use crate::leases::{Leases, PERIODS};
@@ -29,6 +31,7 @@ const LIST_BYTES: usize = 128 << 10;
 pub struct State {
     version: u64,
     objects: BTreeMap<JobId, Entry>,
+    names: BTreeMap<NameId, NameEntry>,
     /// The last version that has created, renamed, redefined or dropped an object.
     named: u64,
     loads: BTreeMap<JobId, Load>,
@@ -43,7 +46,7 @@ pub struct State {
     /// The version of the last commit that is not among them any more.
     forgotten: u64,
     leases: Leases,
-
+    /// See [`State::recovery`].
     recovered: u64,
 }
 
@@ -99,6 +102,7 @@ impl State {
         self.leases.are_held(0..u64::MAX)
             || self.objects.values().any(|entry| entry.reserved.is_some())
             || self.loads.values().any(|load| is_read(load.phase))
+            || self.names.values().any(|entry| entry.periods_left > 0)
     }
 
     /// The parts of all tables.
@@ -148,6 +152,8 @@ impl State {
             Change::Hold(lease) => lease.version > self.version,
             Change::EndPeriod(period) => self.leases.period() != *period,
             Change::FreeUnlisted(version) => !(1..=*version).contains(&self.recovered),
+            Change::Reserve { name, is_of_sql } => self.has_reserved(name, *is_of_sql)?,
+            Change::Report(names) => !names.iter().any(|name| self.is_news(name)),
         })
     }
 
@@ -171,6 +177,8 @@ impl State {
             Change::Hold(lease) => self.hold(*lease),
             Change::EndPeriod(_) => self.begin_period(),
             Change::FreeUnlisted(_) => self.recovered = 0,
+            Change::Reserve { name, is_of_sql } => self.reserve(name, *is_of_sql),
+            Change::Report(names) => names.iter().for_each(|name| self.report(name)),
         }
     }
 
@@ -179,6 +187,8 @@ impl State {
         self.version += SKIPPED;
         (self.floor, self.forgotten, self.recovered) = (self.version, self.version, self.version);
         self.leases = Leases::starting_at(self.version);
+        // Their reports may be among the lost changes.
+        self.names.retain(|_, entry| entry.name.state != NameState::Reserved);
     }
 
     /// The tables with changes that a state may lack, if that state comes from a later recovery.
@@ -203,6 +213,7 @@ impl State {
 
     fn begin_period(&mut self) {
         self.leases.begin_period(self.version);
+        self.names.values_mut().for_each(|of| of.periods_left = of.periods_left.saturating_sub(1));
         for entry in self.objects.values_mut() {
             entry.reserved.take_if(|of| {
                 of.periods_left -= 1;

@@ -468,6 +468,15 @@ impl Facts {
         self.protocol() >= 24
     }
 
+    /// The jobs of which this node holds anything. Written parts and kept results are no jobs.
+    pub(crate) fn held_jobs(&self) -> impl Iterator<Item = JobId> {
+        let is_kept = |job: JobId| job.is_writer() && self.jobs.get(job).is_none();
+        self.ledger
+            .jobs()
+            .map(|(job, _)| job)
+            .filter(move |job| !job.is_written() && !is_kept(*job))
+    }
+
     /// Whether the job's specification is known.
     pub(crate) fn knows(&self, job: JobId) -> bool {
         self.jobs.get(job).is_some_and(|log| log.brief.is_some())

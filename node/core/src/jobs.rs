@@ -7,6 +7,7 @@ pub(crate) mod coordination;
 pub(crate) mod crashes;
 pub(crate) mod ends;
 pub(crate) mod expiry;
+pub(crate) mod kept;
 pub(crate) mod log;
 pub(crate) mod notices;
 pub(crate) mod plan_cache;

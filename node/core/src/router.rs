@@ -24,6 +24,7 @@ use crate::cluster::refill::Refill;
 use crate::cluster::standing::Standings;
 use crate::cluster::state_transfer::StateTransfers;
 use crate::compat::listing::Listings;
+use crate::compat::refusal::outdated;
 use crate::config::{Config, PlantedBug};
 use crate::effect::{Effect, StateFile};
 use crate::facts::Facts;
@@ -33,6 +34,7 @@ use crate::jobs::completion::Completion;
 use crate::jobs::coordination::Coordination;
 use crate::jobs::crashes::Crashes;
 use crate::jobs::expiry::Expiry;
+use crate::jobs::kept::KeptResults;
 use crate::jobs::notices::Notices;
 use crate::jobs::purpose::{Asked, Purpose};
 use crate::jobs::slot_tasks::SlotTasks;
@@ -60,6 +62,7 @@ mod forgetting;
 mod golden_tests;
 mod inspect;
 mod jobs;
+mod kept;
 mod members;
 mod messages;
 mod planning;
@@ -100,6 +103,7 @@ pub struct Core {
     collector: Collector,
     fetching: Fetching,
     expiry: Expiry,
+    kept: KeptResults,
     state_files: StateFiles,
     keeping: Keeping,
     refill: Refill,
@@ -144,6 +148,7 @@ impl Core {
             collector: Collector::default(),
             fetching: Fetching::default(),
             expiry: Expiry::default(),
+            kept: KeptResults::default(),
             state_files: StateFiles::default(),
             keeping: Keeping::default(),
             refill: Refill::default(),
@@ -265,25 +270,38 @@ impl Core {
     }
 
     fn lead_request(&mut self, ticket: u64, asked: Asked) {
-        let response = match asked.request {
-            ClientRequest::Cluster => return self.show_cluster(ticket),
-            ClientRequest::Ring => ClientResponse::Ring(self.ring_view()),
-            ClientRequest::Forget(node) => return self.forget_member(ticket, node),
-            ClientRequest::Access(request) => return self.on_access_request(ticket, request),
-            ClientRequest::Catalog(of) => return self.on_catalog_request(ticket, asked.caller, of),
-            ClientRequest::Blocks(of) => return self.on_block_request(ticket, asked.caller, of),
+        match asked.request {
+            ClientRequest::Cluster => self.show_cluster(ticket),
+            ClientRequest::Ring => self.reply(ticket, ClientResponse::Ring(self.ring_view())),
+            ClientRequest::Forget(node) => self.forget_member(ticket, node),
+            ClientRequest::Access(request) => self.on_access_request(ticket, request),
+            ClientRequest::Catalog(of) => self.on_catalog_request(ticket, asked.caller, of),
+            ClientRequest::Blocks(of) => self.on_block_request(ticket, asked.caller, of),
+            ClientRequest::Keep(result) => self.keep_result(ticket, &asked.caller, &result),
+            // Such a client expects the rows to go, too.
+            ClientRequest::Delete(job) if job.is_writer() => {
+                self.reply(ticket, ClientResponse::Error(outdated()))
+            }
+            ClientRequest::Discard(job) => {
+                let asked = Asked { request: ClientRequest::Delete(job), ..asked };
+                self.forwarding.request(&self.facts, &mut self.out, ticket, asked);
+            }
             ClientRequest::Jobs { .. } | ClientRequest::JobStates { .. } => {
-                return self.forwarding.list(&self.facts, &mut self.out, ticket, &asked);
+                self.forwarding.list(&self.facts, &mut self.out, ticket, &asked)
             }
             ClientRequest::Loads { .. } => {
-                return self.listings.list(&self.facts, &mut self.out, ticket, asked);
+                self.listings.list(&self.facts, &mut self.out, ticket, asked)
             }
             // The shell answers these itself.
             ClientRequest::Upload(_) | ClientRequest::Log { .. } | ClientRequest::Chaos(_) => {
-                ClientResponse::error(ErrorKind::BadInput, "not a request for the core")
+                let message = "not a request for the core";
+                self.reply(ticket, ClientResponse::error(ErrorKind::BadInput, message));
             }
-            _ => return self.forwarding.request(&self.facts, &mut self.out, ticket, asked),
-        };
+            _ => self.forwarding.request(&self.facts, &mut self.out, ticket, asked),
+        }
+    }
+
+    fn reply(&mut self, ticket: u64, response: ClientResponse) {
         self.out.reply(ticket, response, Bytes::new());
     }
 
@@ -299,6 +317,7 @@ impl Core {
         self.listings.tick(&self.facts, &mut self.out);
         self.tick_catalog();
         self.tick_blocks();
+        self.tick_kept();
         self.tick_catch_up();
         self.tick_coordination();
         self.slot_tasks.tick(&self.facts, &mut self.out);

@@ -41,3 +41,112 @@ fn the_object_of_another_owner_never_answers_for_the_callers_own() {
     assert_eq!(meter.rows(&total("totals")), json!([[5]]));
     assert_ne!(meter.send("GET", "streams/usage/status", "").json()["job"], meter.job());
 }
+
+#[test]
+fn of_tables_streams_and_views_that_take_one_name_at_once_one_gets_it() {
+    let meter = Meter::up(
+        3,
+        &[&usage("retention = '90d'"), &usage("retention = '90d'").replace("usage", "other")],
+    );
+    for round in 0..6 {
+        let name = format!("x{round}");
+        let mut rivals = [
+            format!("CREATE TABLE {name} AS SELECT 1 AS c0"),
+            format!("CREATE STREAM {name} (c1 timestamp) WITH (time = 'c1')"),
+            format!("CREATE STREAM {name} (c2 timestamp) WITH (time = 'c2')"),
+            format!("CREATE MATERIALIZED VIEW {name} AS SELECT count(*) AS c3 FROM usage"),
+            format!("CREATE MATERIALIZED VIEW {name} AS SELECT count(*) AS c4 FROM other"),
+        ];
+        let rivals = &mut rivals[round / 2 * 3 / 2..];
+        rivals.rotate_left(round % 2);
+        let running = Vec::from_iter(rivals.iter().map(|create| meter.sql(create).spawn()));
+        let ended = rivals.iter().zip(running).map(|(create, running)| (create, running.wait()));
+        let (won, lost): (Vec<_>, Vec<_>) = ended.partition(|(_, ended)| ended.code == Some(0));
+        assert_eq!(won.len(), 1, "round {round}");
+        assert!(won[0].0.contains(&meter.csv(&format!("DESCRIBE {name}"))[0][..2]));
+        for (_, ended) in lost {
+            ended.exits(2, &["42P07"]);
+        }
+    }
+    assert_eq!(
+        ["TABLES", "STREAMS", "VIEWS"]
+            .map(|kind| meter.csv(&format!("SHOW {kind}")).len())
+            .iter()
+            .sum::<usize>(),
+        8
+    );
+}
+
+#[test]
+fn the_job_of_a_stream_names_the_stream_and_its_views() {
+    let meter = Meter::up(1, &[&usage("retention = '90d'"), TOTALS, "CREATE TABLE events (n int)"]);
+    meter.post(&[prompt(1, "11-05T10:00", "acme", 77)]);
+    let job = meter.job();
+    assert_eq!(
+        meter.csv(&format!(r#"SELECT a.tokens + b.tokens FROM "{job}" a, "{job}:totals" b"#)),
+        ["154"]
+    );
+    meter.cluster.cortado(&["events", "start"]).run().ok();
+    meter.sql("SHOW STREAMS").run().exits(0, &["several objects have the name 'events'"]);
+    assert_eq!(meter.csv("CREATE OR REPLACE TABLE events AS SELECT 5; FROM events"), ["5"]);
+    assert_eq!(
+        meter.csv(&format!(
+            r#"DROP STREAM "{job}" CASCADE; CREATE TABLE totals AS SELECT 6; FROM totals"#
+        )),
+        ["6"]
+    );
+}
+
+#[test]
+fn show_create_gives_statements_that_make_a_stream_and_a_view_again_without_secrets() {
+    let meter = Meter::up(
+        1,
+        &[
+            &usage("retention = '90d', horizon = '2d'"),
+            r#"ALTER STREAM usage ADD COLUMN "it's" date AS (data."a.b") FORMAT '%d.%m.%Y'"#,
+            "ALTER STREAM usage ADD COLUMN share double; ALTER STREAM usage SET (quota_bytes = 900000000)",
+            &TOTALS.replace(" AS\n", " WITH (retention = '400d', refresh = '90s') AS "),
+        ],
+    );
+    let shown =
+        |what: &str| meter.rows(&format!("SHOW CREATE {what}"))[0][0].as_str().unwrap().to_owned();
+    let (before, columns) =
+        (["STREAM usage", "VIEW totals"].map(shown), meter.csv("DESCRIBE usage"));
+    for part in [
+        r#""it's" date AS ('data."a.b"') FORMAT '%d.%m.%Y'"#,
+        r#"KEY ("source", "id")"#,
+        "horizon = '2d'",
+        "quota_bytes = 900000000",
+        "'400d'",
+        "'90s'",
+    ] {
+        assert!(before.concat().contains(part), "{part} is not in {before:?}");
+    }
+    meter.csv(&format!("DROP STREAM usage CASCADE; {}", before.join(";")));
+    assert_eq!(
+        (["STREAM usage", "VIEW totals"].map(shown), meter.csv("DESCRIBE usage")),
+        (before, columns)
+    );
+
+    let webhook = tests::cluster::Webhook::start();
+    let url = webhook.url();
+    meter.csv(&format!(
+        "CREATE MATERIALIZED VIEW sent WITH (webhook = '{url}/private', headers.key = 'private', attempts = 3) AS \
+         SELECT subject, count(*) FROM usage GROUP BY ALL"
+    ));
+    assert!(shown("VIEW sent").contains("attempts = 3") && !shown("VIEW sent").contains("private"));
+}
+
+#[test]
+fn either_of_two_nodes_reads_a_view_without_the_other() {
+    let meter = Meter::up(2, &[&usage("retention = '90d'"), TOTALS]);
+    meter.post(&[prompt(1, "11-05T10:00", "acme", 77)]);
+    for node in ["node-1", "node-2"] {
+        assert_eq!(meter.csv("FROM totals"), ["acme,77"]);
+        meter.cluster.kill(node);
+        assert_eq!(meter.csv("SHOW STREAMS").len(), 1);
+        assert_eq!(meter.csv("FROM totals"), ["acme,77"]);
+        meter.cluster.start(node);
+        meter.cluster.await_members();
+    }
+}

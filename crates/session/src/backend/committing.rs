@@ -6,6 +6,9 @@ use cortado_engine::Block;
 use cortado_engine::blocks::Blocks;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::Object;
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::kept::KeptResult;
+use futures_util::future::{try_join, try_join_all};
 
 use super::Backend;
 use crate::error::Error;
@@ -36,7 +39,7 @@ impl Backend {
     /// Puts these parts on W disks, unless they are there.
     pub(super) async fn send(&mut self, parts: BTreeSet<JobId>) -> Result<(), Error> {
         let Some(remote) = &mut self.remote else { return Ok(()) };
-        let (slots, _) = remote.terms().await?;
+        let slots = remote.terms().await?.slots;
         blocks::put(
             &*remote.port,
             slots,
@@ -59,6 +62,14 @@ impl Backend {
 
     /// Makes the changes of the transaction durable. Returns those of its tables whose compaction is behind.
     pub(crate) async fn commit(&mut self) -> Result<Vec<JobId>, Error> {
+        self.commit_with(None).await
+    }
+
+    /// The same. A result goes to its disks beside the blocks.
+    pub(crate) async fn commit_with(
+        &mut self,
+        result: Option<KeptResult>,
+    ) -> Result<Vec<JobId>, Error> {
         let Some((transaction, commit)) =
             self.transaction.as_ref().and_then(|of| Some((of, of.commit()?)))
         else {
@@ -74,8 +85,10 @@ impl Backend {
             return Ok(crowded);
         }
         self.require_catalog().await?;
-        self.send(commit.edits.iter().flat_map(|edit| &edit.added).map(|part| part.id).collect())
-            .await?;
+        let port = self.remote()?.port.clone();
+        let kept = try_join_all(result.map(|result| port.ask(ClientRequest::Keep(result.into()))));
+        let added = commit.edits.iter().flat_map(|edit| &edit.added).map(|part| part.id).collect();
+        try_join(self.send(added), kept).await?;
         self.remote()?.catalog.commit(commit).await.map(|()| crowded)
     }
 

@@ -7,7 +7,8 @@ use cortado_protocol::catalog::{Object, ObjectKind};
 use super::Backend;
 use crate::error::Error;
 use crate::kind::Kind;
-use crate::views::directory::NamedView;
+use crate::requests;
+use crate::views::named::NamedView;
 
 impl Backend {
     /// The objects that statements can name.
@@ -66,7 +67,7 @@ impl Backend {
         if directory.stream(name).is_some() {
             return Ok(Some(Kind::Stream));
         }
-        Ok(directory.view(name).await?.map(|_| Kind::View).or(kind))
+        Ok(directory.view(name).map(|_| Kind::View).or(kind))
     }
 
     /// The objects of a kind, ordered by name, each with its shortest name.
@@ -96,7 +97,7 @@ impl Backend {
         if self.remote.is_some() {
             let (_, directory) = self.streams().await?;
             names.extend(directory.streams().into_iter().map(|stream| stream.name));
-            names.extend(directory.views().await?.iter().map(NamedView::name));
+            names.extend(directory.views().iter().map(NamedView::name));
         }
         Ok(names)
     }
@@ -104,9 +105,7 @@ impl Backend {
     /// The load that has begun to create a table, and has not ended.
     pub(crate) async fn unfinished(&mut self, name: &str) -> Result<Option<JobId>, Error> {
         let Some(table) = self.named(name).await?.filter(|of| !of.exists) else { return Ok(None) };
-        Ok(self
-            .remote()?
-            .progress(table.id)
+        Ok(requests::state(&*self.remote()?.port, table.id)
             .await?
             .filter(|state| !state.is_final())
             .map(|_| table.id))

@@ -5,15 +5,13 @@ use std::time::{Duration, Instant};
 use cortado_engine::sql::{SqlState, StoredTable};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Object};
-use cortado_protocol::client::ClientRequest;
 use cortado_protocol::job::{JobSpec, JobState};
 use cortado_protocol::part::PartId;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::{Remote, compat};
 use crate::job::{Job, loaded};
-use crate::requests::{self, status_after};
-use crate::{Error, terms};
+use crate::{Error, requests, terms};
 
 /// Descriptions that are fetched at the same time.
 const AT_ONCE: usize = 8;
@@ -57,14 +55,6 @@ impl Remote {
              table. The first load takes the table along",
             table.name
         )))
-    }
-
-    /// The state of a load's job, if there is such a job.
-    pub(crate) async fn progress(&self, job: JobId) -> Result<Option<JobState>, Error> {
-        match status_after(&*self.port, ClientRequest::Status { job, wait_ms: 0 }).await {
-            Err(Error::NotFound(_)) => Ok(None),
-            status => Ok(Some(status?.state)),
-        }
     }
 
     pub(super) async fn submit_insert(
@@ -134,7 +124,7 @@ impl Remote {
     pub(crate) async fn await_job(&self, load: JobId) -> Result<Option<JobState>, Error> {
         let until = Instant::now() + GRACE;
         loop {
-            match self.progress(load).await? {
+            match requests::state(&*self.port, load).await? {
                 None if Instant::now() < until => tokio::time::sleep(ASK_EVERY).await,
                 state => return Ok(state),
             }

@@ -129,7 +129,8 @@ impl Session {
         transaction.truncate(table);
         table.widen(&written.columns)?;
         table.append(written.rows);
-        transaction.write(table, Stripes::ALL).ends_loads = true;
+        let edit = transaction.write(table, Stripes::ALL);
+        (edit.ends_loads, edit.frees_loads) = (true, false);
         Ok(())
     }
 

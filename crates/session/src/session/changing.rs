@@ -3,7 +3,7 @@
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{Assignment, Change, LOAD_COLUMN, quoted};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Right;
 
@@ -14,6 +14,14 @@ use crate::answer::Answer;
 use crate::error::Error;
 use crate::script::Script;
 use crate::tables::{Step, Table, compaction};
+
+/// What goes with a load.
+#[derive(Clone, Copy)]
+enum Removal {
+    /// The table that it has created.
+    Table,
+    Rows,
+}
 
 impl Session {
     pub(super) async fn change(
@@ -109,7 +117,17 @@ impl Session {
     pub async fn delete_job(&mut self, job: JobId) -> Result<(), Error> {
         let port = self.backend.remote()?.port.clone();
         port.caller().may(Right::Change)?;
-        let deleted = port.ask(ClientRequest::Delete(job)).await.map(drop);
+        let request = if job.is_writer() { ClientRequest::Discard } else { ClientRequest::Delete };
+        if job.writes_table()
+            && self.backend.has_catalog().await?
+            && self.remove(job, Removal::Table).await?
+        {
+            return match port.ask(request(job)).await {
+                Ok(_) | Err(Error::NotFound(_)) => Ok(()),
+                Err(error) => Err(error),
+            };
+        }
+        let deleted = port.ask(request(job)).await.map(drop);
         let may_have_rows = job.writes_table()
             && matches!(
                 deleted,
@@ -118,22 +136,37 @@ impl Session {
         if !may_have_rows || !self.backend.has_catalog().await? {
             return deleted;
         }
-        let mut attempts = Attempts::new(true);
+        self.backend.end();
+        if self.remove(job, Removal::Rows).await? { Ok(()) } else { deleted }
+    }
+
+    /// Runs a step in a transaction of its own. Returns whether it has found anything of a load.
+    async fn remove(&mut self, load: JobId, step: Removal) -> Result<bool, Error> {
+        let (mut attempts, script) = (Attempts::new(true), Script::default());
+        let turn = Turn::new(&script, 0, &()).aside();
         loop {
-            let found = self.remove_load(Turn::new(&Script::default(), 0, &()).aside(), job).await;
+            let found = match step {
+                Removal::Table => self.remove_table(turn, load).await,
+                Removal::Rows => self.remove_rows(turn, load).await,
+            };
             if !self.again(&mut attempts, found.as_ref().err()).await? {
-                return if found? { Ok(()) } else { deleted };
+                return found;
             }
         }
     }
 
-    /// Returns whether a table had rows of the load.
-    async fn remove_load(&mut self, turn: Turn<'_>, load: JobId) -> Result<bool, Error> {
+    async fn remove_table(&mut self, turn: Turn<'_>, load: JobId) -> Result<bool, Error> {
         let transaction = self.backend.transaction().await?;
-        if transaction.object(load).is_some_and(|of| of.exists) {
-            transaction.remove(load);
-            return self.backend.commit().await.map(|_| true);
-        }
+        let Some(name) = transaction.object(load).filter(|of| of.exists).map(Object::full_name)
+        else {
+            return Ok(false);
+        };
+        transaction.remove(load);
+        self.check_views(turn, vec![name], false).await?;
+        self.backend.commit().await.map(|_| true)
+    }
+
+    async fn remove_rows(&mut self, turn: Turn<'_>, load: JobId) -> Result<bool, Error> {
         let condition = Some(format!("{} = '{load}'", quoted(LOAD_COLUMN)));
         let delete = Change { alias: "t".to_owned(), condition, ..Change::default() };
         // No part has rows that are newer than itself.

@@ -2,7 +2,7 @@
 //! day of keys takes disk, and no room in the catalog.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use cortado_engine::Type;
 use cortado_engine::sql::{Query, SqlState, Statement, StoredColumn, quoted};
@@ -15,6 +15,7 @@ use crate::answer::Answer;
 use crate::error::Error;
 use crate::listener::Event;
 use crate::tables::Table;
+use crate::terms::now;
 
 const TABLE: &str = "\0requests";
 /// Hashes of the key and of the script, the first statement of the transaction, Unix seconds, and JSON.
@@ -102,7 +103,9 @@ impl Session {
         }
         turn.listener.tell(Event::Note("an earlier request with this idempotency key has made the change; its files are not read again, and \
              queries see the tables as they are now"));
-        Ok(Some(serde_json::from_str(answers).unwrap_or_default()))
+        serde_json::from_str(answers).map(Some).map_err(|why| {
+            Error::Incomplete(format!("the change was made, but its answer can't be read: {why}"))
+        })
     }
 
     /// Adds the key to the transaction. Of two that add the same key at once, one begins again and recalls the other.
@@ -141,8 +144,4 @@ pub(super) fn kept_of(table: &Table) -> String {
     } else {
         "true".to_owned()
     }
-}
-
-fn now() -> Duration {
-    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
 }

@@ -44,6 +44,7 @@ impl Session {
             .zip(constraints)
             .for_each(|(column, own)| column.constraints = own.clone());
         self.check_defaults(turn, &table).await?;
+        self.describe_own_load(&table, &new);
         table.append_load(&new);
         let replaced = self.take_name(name).await?;
         self.backend.transaction().await?.write(&table, Stripes::ALL);
@@ -87,6 +88,7 @@ impl Session {
         let queries =
             if insert.pieces.is_empty() { std::slice::from_ref(query) } else { &insert.pieces };
         let new = self.stage(turn, &mut table, given, queries, duplicates).await?;
+        self.describe_own_load(&table, &new);
         let rows = self.add(turn, &mut table, &new, &insert.alias, conflict).await?;
         Ok(self.detached_or(Answer::Inserted { table: table.name, rows }))
     }
@@ -120,11 +122,12 @@ impl Session {
         }
         warn(turn, table, &misfits);
         if pieces.len() == 1 {
-            return Ok(pieces.remove(0));
+            return Ok(Written { misfits, ..pieces.remove(0) });
         }
         let mut staged = Table { content: Content::default(), ..table.clone() };
         pieces.into_iter().for_each(|piece| staged.append(piece.rows));
-        self.write(turn.aside(), table, staged.copy(false).with(duplicates)).await
+        let all = self.write(turn.aside(), table, staged.copy(false).with(duplicates)).await?;
+        Ok(Written { misfits, ..all })
     }
 
     /// Puts staged rows into their table. Returns the number of rows that are inserted or updated.

@@ -20,7 +20,7 @@ use crate::listener::Event;
 use crate::requests::Requests;
 use crate::rows::type_name;
 use crate::sources::Sources;
-use crate::views::directory::NamedStream;
+use crate::views::named::NamedStream;
 use crate::{Error, streams};
 
 impl Session {

@@ -1,7 +1,7 @@
 //! Checks the names of tables, streams and views, and words what is wrong with them.
 
 use cortado_engine::sql::{SqlState, nearest};
-use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
+use cortado_protocol::catalog::{Name, NameId, Object, ObjectKind, Stripes};
 use cortado_protocol::rights::Right;
 
 use super::{Session, Turn};
@@ -50,7 +50,55 @@ impl Session {
         ))
     }
 
-    /// The same for a table or a plain view. [`Session::take_name`] has to follow.
+    /// The outcome of a `CREATE` that has failed. If another statement was faster, it is that of a `CREATE` that comes later.
+    pub(super) async fn not_created(
+        &mut self,
+        turn: Turn<'_>,
+        kind: Kind,
+        name: &str,
+        if_not_exists: bool,
+        error: Error,
+    ) -> Result<Answer, Error> {
+        self.backend.end();
+        self.begin_statement();
+        if error.code() != SqlState::DUPLICATE_TABLE
+            || self.may_create(turn, kind, name, if_not_exists).await?
+        {
+            return Err(error);
+        }
+        Ok(Answer::Unchanged)
+    }
+
+    /// Says how to reach a stream or a view whose name stands for something else.
+    pub(super) async fn warn_if_hidden(
+        &mut self,
+        turn: Turn<'_>,
+        name: &str,
+        id: NameId,
+    ) -> Result<(), Error> {
+        let (_, directory) = self.backend.streams().await?;
+        let found = match self.backend.kind_of(name).await? {
+            Some(Kind::Stream) => directory.stream(name).map(|of| of.listed.id),
+            Some(Kind::View) => {
+                directory.view(name).map(|of| NameId { stream: of.stream.job(), view: Some(of.id) })
+            }
+            _ => None,
+        };
+        if found != Some(id) {
+            let view = id
+                .view
+                .map(|_| format!(":{}", &name[Name::prefix(name).len()..]))
+                .unwrap_or_default();
+            let warning = format!(
+                "several objects have the name '{name}'; \"{}{view}\" names a hidden one",
+                id.stream
+            );
+            turn.listener.tell(Event::Warning(&warning));
+        }
+        Ok(())
+    }
+
+    /// Like [`Session::may_create`], for a table or a plain view. [`Session::take_name`] has to follow.
     pub(super) async fn make_room(
         &mut self,
         turn: Turn<'_>,
@@ -89,6 +137,18 @@ impl Session {
         }
         self.backend.transaction().await?.remove(old.id);
         Ok(vec![old.full_name()])
+    }
+
+    /// The same for a stream or a materialized view, which no transaction creates.
+    pub(super) async fn free_name(&mut self, name: &str) -> Result<(), Error> {
+        if self.backend.has_catalog().await?
+            && self.backend.named(name).await?.is_some_and(|of| !of.exists)
+        {
+            self.take_name(name).await?;
+            self.backend.commit().await?;
+            self.backend.end();
+        }
+        Ok(())
     }
 
     /// Checks that the caller may change an object, and says so if a bare name has reached that of another owner.

@@ -14,7 +14,7 @@ use crate::files::Files;
 use crate::kind::Kind;
 use crate::listener::Event;
 use crate::sources::{Sources, StreamSource};
-use crate::views::directory::OpenView;
+use crate::views::named::OpenView;
 
 impl Session {
     /// Calls `prepare` until the catalog has all that it needs. There is no plan for a load whose query has to run
@@ -135,16 +135,18 @@ impl Session {
                 time: schema.columns.time().map(str::to_owned),
                 cut: StreamCut::default(),
             };
-            sources.full_names.insert(name.to_owned(), stream.listed.plan.clone());
+            let full_name = if name == stream.name { &stream.listed.full } else { name };
+            sources.full_names.insert(name.to_owned(), full_name.to_owned());
             sources.catalog.streams.insert(name.to_owned(), table);
             let source =
                 StreamSource { stream, schema_set, retention_ms: schema.plan.retention_ms() };
             sources.streams.insert(name.to_owned(), source);
             return Ok(true);
         }
-        let Some(named) = directory.view(name).await? else { return Ok(false) };
+        let Some(named) = directory.view(name) else { return Ok(false) };
         let Some(view) = named.open(port).await? else { return Ok(false) };
-        sources.full_names.insert(name.to_owned(), named.full_name());
+        let full_name = if name == named.name() { named.full_name() } else { name.to_owned() };
+        sources.full_names.insert(name.to_owned(), full_name);
         if view.stream.is_running() {
             self.views.insert(port.caller(), name, Arc::clone(&view));
         }

@@ -3,21 +3,29 @@
 use cortado_engine::Type;
 use cortado_engine::sql::{NamedQuery, SqlState, StoredColumn, quoted};
 use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_stream::{SchemaSet, statement_of, with_options};
 
-use super::Session;
+use super::{Session, Turn};
 use crate::answer::Answer;
 use crate::error::Error;
 use crate::kind::Kind;
+use crate::listener::Event;
 use crate::rows::Rows;
 use crate::tables::Table;
+use crate::views::options;
 
 impl Session {
-    pub(super) async fn show_create(&mut self, name: &str) -> Result<Answer, Error> {
+    pub(super) async fn show_create(
+        &mut self,
+        turn: Turn<'_>,
+        name: &str,
+    ) -> Result<Answer, Error> {
         let statement = match self.backend.resolve(name).await?.filter(|of| of.exists) {
             Some(of) if of.kind == ObjectKind::Table => {
                 Some(of_table(&self.backend.table(of.id, Stripes::NONE).await?))
             }
             Some(of) => Some(of_query(&of.name, &self.backend.query(of.id).await?)),
+            None if self.backend.port().is_some() => self.of_stream_or_view(turn, name).await?,
             None => None,
         };
         if statement.is_none() {
@@ -28,6 +36,46 @@ impl Session {
         }
         Rows::of(&self.options.temporary, &[("statement", Type::Text)], [vec![statement]])
             .map(Answer::Rows)
+    }
+
+    async fn of_stream_or_view(
+        &mut self,
+        turn: Turn<'_>,
+        name: &str,
+    ) -> Result<Option<String>, Error> {
+        let (port, directory) = self.backend.streams().await?;
+        if let Some(stream) = directory.stream(name) {
+            let (schema, _) = stream.typed_schema(&*port).await?;
+            if schema.files.iter().any(|file| file.name != SchemaSet::COLUMNS_FILE) {
+                turn.listener.tell(Event::Warning(
+                    "the stream also has JSON Schemas, which no statement can give it",
+                ));
+            }
+            let refused = || {
+                Error::coded(
+                    SqlState::UNSUPPORTED,
+                    format!("only its TOML plan can make the stream '{name}' again"),
+                )
+            };
+            return statement_of(stream.listed.bare(), &schema.text, &schema.columns)
+                .map(Some)
+                .ok_or_else(refused);
+        }
+        let Some(named) = directory.view(name) else { return Ok(None) };
+        self.backend.require_catalog().await?;
+        let Some(open) = named.open(&*port).await? else { return Ok(None) };
+        let spec = named.options(&*port).await?;
+        if spec.webhook.is_some() {
+            let warning =
+                "the webhook's secret, its headers and the path of its URL are left out; add them";
+            turn.listener.tell(Event::Warning(warning));
+        }
+        let options = with_options(&options::of_spec(&spec));
+        Ok(Some(format!(
+            "CREATE MATERIALIZED VIEW {}{options} AS {}",
+            quoted(&named.bare),
+            open.view.query()
+        )))
     }
 }
 

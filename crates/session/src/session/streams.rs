@@ -1,7 +1,8 @@
 //! `CREATE STREAM`, `ALTER STREAM`, `DROP STREAM` and `SHOW STREAMS`.
 
 use cortado_engine::Type;
-use cortado_engine::sql::{self, StreamChange};
+use cortado_engine::sql::{self, SqlState, StreamChange};
+use cortado_protocol::catalog::NameState;
 
 use super::{Session, Turn};
 use crate::answer::Answer;
@@ -9,7 +10,7 @@ use crate::kind::Kind;
 use crate::listener::Event;
 use crate::rows::Rows;
 use crate::streams::{self, NewStream, Started};
-use crate::views::directory::{NamedStream, NamedView};
+use crate::views::named::NamedStream;
 use crate::{Error, requests};
 
 impl Session {
@@ -37,15 +38,18 @@ impl Session {
                            id = false says that this is meant";
             turn.listener.tell(Event::Warning(warning));
         }
-        match streams::start(&*port, NewStream { name, text: &text, schemas: &[] }).await? {
-            Started::New(_) | Started::Running(_) => {
-                Ok(Answer::Defined { kind: Kind::Stream, name: name.clone() })
-            }
-            Started::OtherPlan => Err(Error::Conflict(format!(
-                "another statement has begun to create the stream '{name}'; choose another name, or DROP STREAM {name} \
-                 first"
-            ))),
-        }
+        self.free_name(name).await?;
+        let error =
+            match streams::start(&*port, NewStream { name, text: &text, schemas: &[] }).await {
+                Ok(Started::New(_) | Started::Running(_)) => {
+                    return Ok(Answer::Defined { kind: Kind::Stream, name: name.clone() });
+                }
+                Ok(Started::OtherPlan) => Error::Conflict(SqlState::DUPLICATE_TABLE.tag(format!(
+                    "another statement has begun to create the stream '{name}'; choose another name"
+                ))),
+                Err(error) => error,
+            };
+        self.not_created(turn, Kind::Stream, name, statement.if_not_exists, error).await
     }
 
     pub(super) async fn alter_stream(
@@ -60,7 +64,7 @@ impl Session {
         stream.check_running()?;
         let (schema, set) = stream.typed_schema(&*port).await?;
         let mut views = Vec::new();
-        for named in stream.views(&*port).await? {
+        for named in directory.views_of(stream.job()) {
             views.extend(named.open(&*port).await?.map(|open| (named.name(), open)));
         }
         let readers: Vec<_> =
@@ -74,8 +78,7 @@ impl Session {
     /// Checks that a stream can be dropped without `CASCADE`.
     pub(super) async fn check_no_views(&mut self, name: &str) -> Result<(), Error> {
         let (_, directory) = self.backend.streams().await?;
-        let views: Vec<_> =
-            directory.views_under(name).await?.iter().map(NamedView::name).collect();
+        let views = directory.views_under(name);
         if views.is_empty() {
             return Ok(());
         }
@@ -93,13 +96,13 @@ impl Session {
         if_exists: bool,
     ) -> Result<Answer, Error> {
         let (port, directory) = self.backend.streams().await?;
-        let jobs = directory.jobs_of(name);
+        let jobs = directory.history(name);
         if jobs.is_empty() {
             return self.nothing_to_drop(turn, Kind::Stream, name, if_exists).await;
         }
         // With views, the stream would first publish all their rows as final.
         if let Some(stream) = directory.stream(name).filter(NamedStream::is_running) {
-            for view in stream.views(&*port).await? {
+            for view in directory.views_of(stream.job()) {
                 match view.delete(&*port).await {
                     Err(Error::Ended(_)) => break,
                     deleted => deleted?,
@@ -107,12 +110,12 @@ impl Session {
             }
         }
         for listed in jobs {
-            requests::delete(&*port, listed.job, listed.state.is_final()).await?;
+            requests::delete(&*port, listed.id.stream, listed.state != NameState::Live).await?;
         }
         Ok(Answer::Dropped { kind: Kind::Stream, name: name.to_owned() })
     }
 
-    pub(super) async fn show_streams(&mut self) -> Result<Answer, Error> {
+    pub(super) async fn show_streams(&mut self, turn: Turn<'_>) -> Result<Answer, Error> {
         let (port, directory) = self.backend.streams().await?;
         let mut rows = Vec::new();
         for stream in directory.streams() {
@@ -120,7 +123,8 @@ impl Session {
                 Err(Error::NotFound(_) | Error::Ended(_)) => continue,
                 schema => schema?.columns.typed().len().to_string(),
             };
-            let views = stream.views(&*port).await?.len().to_string();
+            self.warn_if_hidden(turn, &stream.name, stream.listed.id).await?;
+            let views = directory.views_of(stream.job()).len().to_string();
             let state = if stream.is_running() { "running" } else { "ended" }.to_owned();
             let job = stream.job().to_string();
             rows.push(

@@ -116,7 +116,7 @@ impl Session {
         turn: Turn<'_>,
         is_change: bool,
     ) -> Result<(Answer, Vec<JobId>), Error> {
-        self.intake = Intake::default();
+        (self.intake, self.own_load) = Default::default();
         if !is_change {
             return Ok((self.run(turn).await?, Vec::new()));
         }
@@ -125,7 +125,7 @@ impl Session {
         }
         let answer = self.run(turn).await?;
         self.remember(turn, turn.at, vec![(turn.at, seen(&answer)?)]).await?;
-        Ok((answer, self.backend.commit().await?))
+        Ok((answer, self.commit_alone(turn).await?))
     }
 
     async fn begin(&mut self, turn: Turn<'_>, is_read_only: bool) -> Result<Answer, Error> {

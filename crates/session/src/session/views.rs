@@ -7,9 +7,9 @@ use bytes::Bytes;
 use cortado_engine::Type;
 use cortado_engine::sql::NewView;
 use cortado_engine::view::{Draft, View};
-use cortado_protocol::catalog::ObjectKind;
+use cortado_protocol::catalog::{NameId, ObjectKind};
 use cortado_protocol::rights::Right;
-use cortado_protocol::view::{ViewRequest, ViewSpec};
+use cortado_protocol::view::{ViewRequest, ViewSpec, ViewStatus};
 use cortado_stream::time_text;
 
 use super::{Lookup, PLAN, Session, Turn, not_planned, unrounded};
@@ -19,7 +19,7 @@ use crate::kind::Kind;
 use crate::listener::Event;
 use crate::rows::Rows;
 use crate::sources::StreamSource;
-use crate::views::directory::NamedView;
+use crate::views::named::NamedView;
 use crate::views::{options, requests};
 
 /// The columns of `SHOW VIEWS`.
@@ -65,7 +65,11 @@ impl Session {
         turn.warn(draft.warnings());
         let draft = draft.with_fingerprints(&sources.catalog);
         let spec = ViewSpec { definition: self.define(turn, draft).await?, ..spec };
-        requests::record(&*port, stream.job(), ViewRequest::Create(spec)).await?;
+        self.free_name(&name).await?;
+        if let Err(error) = requests::record(&*port, stream.job(), ViewRequest::Create(spec)).await
+        {
+            return self.not_created(turn, Kind::View, &name, new.if_not_exists, error).await;
+        }
         for table in sources.catalog.stored.keys() {
             let note = format!(
                 "the view keeps the present rows of the table '{table}', and its queries warn of later changes"
@@ -95,7 +99,7 @@ impl Session {
         if_exists: bool,
     ) -> Result<Answer, Error> {
         let (port, directory) = self.backend.streams().await?;
-        let Some(view) = directory.view(name).await? else {
+        let Some(view) = directory.view(name) else {
             return self.nothing_to_drop(turn, Kind::View, name, if_exists).await;
         };
         view.stream.check_running()?;
@@ -103,11 +107,15 @@ impl Session {
         Ok(Answer::Dropped { kind: Kind::View, name: name.to_owned() })
     }
 
-    pub(super) async fn show_views(&mut self, with_plain: bool) -> Result<Answer, Error> {
+    pub(super) async fn show_views(
+        &mut self,
+        turn: Turn<'_>,
+        with_plain: bool,
+    ) -> Result<Answer, Error> {
         let mut rows = if with_plain && self.backend.port().is_none() {
             Vec::new()
         } else {
-            self.materialized_views().await?
+            self.materialized_views(turn).await?
         };
         self.backend.transaction().await?.read_names();
         for (name, id) in
@@ -130,18 +138,28 @@ impl Session {
         Rows::of(&self.options.temporary, &COLUMNS, rows).map(Answer::Rows)
     }
 
-    async fn materialized_views(&mut self) -> Result<Vec<Vec<Option<String>>>, Error> {
+    async fn materialized_views(
+        &mut self,
+        turn: Turn<'_>,
+    ) -> Result<Vec<Vec<Option<String>>>, Error> {
         let (port, directory) = self.backend.streams().await?;
         let mut rows = Vec::new();
-        for named in directory.views().await? {
+        for named in directory.views() {
+            let Some(status) = named.status(&*port).await? else { continue };
+            self.warn_if_hidden(
+                turn,
+                &named.name(),
+                NameId { stream: named.stream.job(), view: Some(named.id) },
+            )
+            .await?;
             let cached = self.views.get(port.caller(), &named.name());
             let open = match cached
-                .filter(|of| of.id == named.status.id && of.stream.job() == named.stream.job())
+                .filter(|of| of.id == named.id && of.stream.job() == named.stream.job())
             {
                 None => named.open(&*port).await?,
                 cached => cached,
             };
-            rows.extend(open.map(|open| row_of(named, &open.view)));
+            rows.extend(open.map(|open| row_of(named, status, &open.view)));
         }
         Ok(rows)
     }
@@ -156,7 +174,7 @@ pub(super) fn outdated(name: &str, view: &View) -> Option<String> {
 }
 
 /// The values of [`COLUMNS`].
-fn row_of(named: NamedView, view: &View) -> Vec<Option<String>> {
+fn row_of(named: NamedView, status: ViewStatus, view: &View) -> Vec<Option<String>> {
     let (mut window, mut keys, mut values) = (None, Vec::new(), Vec::new());
     let key_columns = view.key_columns();
     for (at, column) in view.columns().iter().enumerate() {
@@ -168,7 +186,7 @@ fn row_of(named: NamedView, view: &View) -> Vec<Option<String>> {
     }
     let sums: Vec<_> =
         view.sum_columns().into_iter().map(|at| view.columns()[at].name.clone()).collect();
-    let (name, NamedView { stream, status }) = (named.name(), named);
+    let (name, stream) = (named.name(), named.stream);
     let expired_ms = status.expired_ms.filter(|_| window.is_some());
     vec![
         Some(name.clone()),

@@ -6,8 +6,9 @@ use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_protocol::content_hash;
 use cortado_protocol::part::PartId;
 
-use super::{PLAN, Session, Turn};
+use super::{OwnLoad, PLAN, Session, Turn};
 use crate::error::Error;
+use crate::job::Job;
 use crate::kind::Kind;
 use crate::listener::{Event, Unresumable};
 use crate::rejects::check_accepted;
@@ -84,11 +85,14 @@ impl Session {
             self.intake.files =
                 self.intake.files.wrapping_add(content_hash(files.content_hash.as_bytes()));
         }
-        if let Some(load) = first.filter(|_| done.job.is_none() && self.backend.port().is_some()) {
-            turn.listener.tell(Event::Submitted(load.job()));
-            turn.listener.tell(Event::Done { job: None, receipt: &done.receipt });
-        }
         let written: Written = done.loaded()?;
+        if let Some(load) = first
+            .filter(|_| done.job.is_none() && self.block.is_none() && self.backend.port().is_some())
+        {
+            let job = Job { owner: table.owner.clone(), ..Job::without_files(prepared) };
+            let spec = job.spec(load.job(), written.rows.slots);
+            self.own_load = Some(OwnLoad { spec, receipt: done.receipt, result: Vec::new() });
+        }
         self.backend.keep(done.blocks).await?;
         table.widen(&written.columns).map(|()| written)
     }

@@ -24,7 +24,7 @@ pub struct Transaction {
 impl Transaction {
     /// A transaction that has done nothing yet.
     #[must_use]
-    pub fn new(Objects { version, objects }: Objects) -> Self {
+    pub fn new(Objects { version, objects, .. }: Objects) -> Self {
         Self {
             version,
             objects: objects.into_iter().map(|of| (of.id, of)).collect(),

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use cortado_protocol::rights::Caller;
 
-use super::directory::OpenView;
+use super::named::OpenView;
 
 /// Most entries.
 const ENTRIES: usize = 256;

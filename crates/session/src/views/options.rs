@@ -2,7 +2,7 @@
 
 use cortado_engine::sql::{NewView, Parameter, Setting, SqlError, nearest};
 use cortado_protocol::view::ViewSpec;
-use cortado_stream::{Webhook, parse_span};
+use cortado_stream::{Webhook, parse_span, span_text};
 
 /// The least time between two publications of a view's rows, unless it has the option `refresh`.
 const REFRESH_MS: u64 = 1_000;
@@ -48,6 +48,17 @@ pub(crate) fn spec_of(new: &NewView) -> Result<ViewSpec, SqlError> {
     // A place would make the error quote the line, with its secrets.
     Webhook::of_view(&new.name, &webhook).map_err(|message| SqlError::new(message, None))?;
     Ok(ViewSpec { webhook: Some(webhook), ..spec })
+}
+
+/// The options that give a specification again.
+pub(crate) fn of_spec(spec: &ViewSpec) -> toml::Table {
+    let mut options: toml::Table =
+        spec.webhook.as_ref().and_then(|keys| keys.parse().ok()).unwrap_or_default();
+    let refresh_ms = (spec.refresh_ms != REFRESH_MS).then_some(spec.refresh_ms.cast_signed());
+    for (key, span) in [("retention", spec.retention_ms), ("refresh", refresh_ms)] {
+        options.extend(span.map(|ms| (key.to_owned(), span_text(ms).into())));
+    }
+    options
 }
 
 fn text(setting: &Setting) -> Result<&str, SqlError> {

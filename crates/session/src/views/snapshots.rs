@@ -8,7 +8,7 @@ use cortado_protocol::view::{Snapshot, ViewId, ViewRequest, ViewResponse, ViewSt
 use cortado_stream::Cut;
 use tokio::time::Instant;
 
-use super::directory::NamedStream;
+use super::named::NamedStream;
 use super::requests as views;
 use crate::Error;
 use crate::listener::{Event, Listener};

@@ -7,6 +7,17 @@ pub(super) const DAY_MS: i64 = 24 * HOUR_MS;
 /// The longest span that most keys can name.
 const LONGEST_MS: i64 = 366 * DAY_MS;
 
+const UNITS: [(&str, i64); 5] =
+    [("d", DAY_MS), ("h", HOUR_MS), ("m", 60_000), ("s", 1_000), ("ms", 1)];
+
+/// The shortest text that [`parse_span`] reads as so many milliseconds.
+#[must_use]
+pub fn span_text(ms: i64) -> String {
+    let (name, unit) =
+        UNITS.into_iter().find(|(_, unit)| ms >= *unit && ms % unit == 0).unwrap_or(("ms", 1));
+    format!("{}{name}", ms / unit)
+}
+
 /// Reads a span such as `5s` or `400d`, of up to 100 years, as milliseconds.
 ///
 /// # Errors
@@ -22,14 +33,8 @@ pub(super) fn span_ms(text: &str, least: i64) -> Result<i64, String> {
 
 fn span_within(text: &str, allowed: RangeInclusive<i64>) -> Result<i64, String> {
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let unit = match &text[digits.len()..] {
-        "ms" => 1,
-        "s" => 1_000,
-        "m" => 60_000,
-        "h" => HOUR_MS,
-        "d" => DAY_MS,
-        _ => 0,
-    };
+    let unit =
+        UNITS.iter().find(|(name, _)| **name == text[digits.len()..]).map_or(0, |(_, unit)| *unit);
     let span = digits.parse::<i64>().ok().and_then(|number| number.checked_mul(unit));
     span.filter(|ms| unit > 0 && allowed.contains(ms)).ok_or_else(|| {
         let days = allowed.end() / DAY_MS;

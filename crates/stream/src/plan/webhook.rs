@@ -151,6 +151,14 @@ impl Webhook {
         &self.headers
     }
 
+    /// The keys of a view's webhook without its secret, its headers and the path of its URL.
+    #[must_use]
+    pub fn without_secrets(keys: &str) -> String {
+        let mut webhook = keys.parse().unwrap_or_default();
+        hide_secrets(&mut webhook);
+        webhook.to_string()
+    }
+
     /// The URL without its path.
     #[must_use]
     pub fn shown(&self) -> String {
@@ -228,11 +236,13 @@ pub fn without_secrets(text: &str) -> String {
     let Some(toml::Value::Array(webhooks)) = plan.get_mut("webhooks") else {
         return text.to_owned();
     };
-    for webhook in webhooks.iter_mut().filter_map(toml::Value::as_table_mut) {
-        webhook.retain(|key, _| key != "secret" && key != "headers");
-        if let Some(toml::Value::String(url)) = webhook.get_mut("webhook") {
-            *url = without_path(url);
-        }
-    }
+    webhooks.iter_mut().filter_map(toml::Value::as_table_mut).for_each(hide_secrets);
     plan.to_string()
+}
+
+fn hide_secrets(webhook: &mut toml::Table) {
+    webhook.retain(|key, _| key != "secret" && key != "headers");
+    if let Some(toml::Value::String(url)) = webhook.get_mut("webhook") {
+        *url = without_path(url);
+    }
 }

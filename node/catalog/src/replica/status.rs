@@ -7,6 +7,7 @@ use cortado_protocol::catalog::CatalogStatus;
 
 use super::Replica;
 use crate::group::Group;
+use crate::state::State;
 use crate::verdict::Verdict;
 use crate::view::View;
 use crate::voters;
@@ -19,6 +20,18 @@ impl Replica {
     #[must_use]
     pub fn leader(&self, now: Duration) -> Option<NodeId> {
         self.running()?.leader(now)
+    }
+
+    /// A state with every change that has taken effect, if no majority can do without this node, as of two voters. No
+    /// leader can be elected that lacks an entry of this log, so all of them will take effect.
+    #[must_use]
+    pub fn state_without_leader(&self, view: &View) -> Option<State> {
+        let group = self
+            .running()
+            .filter(|_| self.stranger(view).is_none() && self.storage.durable == self.version())?;
+        let is_needed =
+            group.held().seats.iter().all(|seats| !seats.is_majority(|seat| seat != self.seat()));
+        is_needed.then(|| group.log.stored().into_last_state())
     }
 
     /// Whether it waits for a founding or an election, so that its timers matter.
@@ -61,7 +74,9 @@ impl Replica {
     #[must_use]
     pub fn status(&self, view: &View) -> Option<CatalogStatus> {
         let (group, leader) = (self.group.as_ref(), self.leader(view.now));
-        let is_hindered = leader.is_none() || self.stranger(view).is_some();
+        let is_hindered = leader.is_none()
+            || self.stranger(view).is_some()
+            || view.reachable.len() < view.needed();
         self.is_in_force().then(|| CatalogStatus {
             epoch: group.map_or(0, |group| group.epoch.ballot.number),
             version: self.state().map_or(0, |state| state.version()),

@@ -86,7 +86,8 @@ impl State {
         let id = PartId::of(load).filter(is_open).ok_or(Conflict::Closed(load))?;
         let mut named = self.objects.iter().filter(|(_, of)| of.named == *table);
         if id.creates {
-            return named.next().map_or(Ok(load), |_| Err(Conflict::Taken(table.name.clone())));
+            let is_free = named.next().is_none() && !self.is_of_stream(&table.owner, &table.name);
+            return is_free.then_some(load).ok_or_else(|| Conflict::Taken(table.name.clone()));
         }
         let seen = named.rfind(|(_, of)| {
             of.kind == ObjectKind::Table && of.defined.is_some_and(|at| at <= id.version)

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use cortado_protocol::catalog::{Commit, Edit, Heading, Stripes, Verdict};
 use cortado_protocol::limits::NAME_BYTES;
-use cortado_protocol::part::{Part, PartKind};
+use cortado_protocol::part::Part;
 
 use super::{Decided, Phase, State};
 use crate::change::Table;
@@ -110,7 +110,16 @@ impl State {
         let leaving = BTreeSet::from_iter(renamed.iter().map(|(id, _)| *id).chain(drops));
         let names = BTreeSet::from_iter(renamed.iter().map(|(_, new)| (&new.owner, &new.name)));
         let mut staying = self.objects.iter().filter(|(id, _)| !leaving.contains(id));
+        // A table that shares its name with a stream can be replaced.
+        let is_of_stream = |(owner, name): &(&String, &String)| {
+            self.is_of_stream(owner, name)
+                && self
+                    .objects
+                    .values()
+                    .all(|of| (&of.named.owner, &of.named.name) != (*owner, *name))
+        };
         names.len() == renamed.len()
+            && !names.iter().any(is_of_stream)
             && staying.all(|(_, of)| !names.contains(&(&of.named.owner, &of.named.name)))
     }
 
@@ -157,5 +166,5 @@ impl State {
 
 fn is_well_formed(Edit { object, creates, heading, .. }: &Edit) -> bool {
     heading.as_ref().map_or(!creates, |of| of.name.len() <= NAME_BYTES)
-        && (!creates || object.part_kind() == Some(PartKind::Writer))
+        && (!creates || object.is_writer())
 }

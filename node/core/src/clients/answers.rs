@@ -22,6 +22,7 @@ use crate::outbox::Outbox;
 
 mod cancellation;
 mod catch_up;
+mod kept;
 mod loads;
 mod reply;
 mod requests;
@@ -196,16 +197,14 @@ impl Answers {
         }
     }
 
-    /// An entry of the job's log is durable on W nodes: sends the job's status to the clients that
-    /// wait for it.
+    /// An entry of the job's log is durable on W nodes. Returns the clients that are to be answered now.
     pub(crate) fn entry_durable(
         &mut self,
         facts: &Facts,
-        out: &mut Outbox,
         progress: ProgressOf<'_>,
         key: EntryKey,
-    ) {
-        let Some(clients) = self.clients.get_mut(&key.job) else { return };
+    ) -> Vec<Origin> {
+        let Some(clients) = self.clients.get_mut(&key.job) else { return Vec::new() };
         let waiting = clients.take_waiting(key.number);
         let closing = progress(key.job).is_some_and(|progress| progress.step == Step::Close);
         if closing && key.number == JobEntry::Cancel.number() {
@@ -216,8 +215,9 @@ impl Answers {
             let until = facts.now + COMMIT_WAIT;
             clients.waiting.extend(waiting.into_iter().map(|origin| (origin, until)));
         } else {
-            self.tell(facts, out, progress, key.job, waiting);
+            return waiting;
         }
+        Vec::new()
     }
 
     /// An entry of the job's log could not be stored.
@@ -278,7 +278,8 @@ impl Answers {
         self.tell(facts, out, progress, job, overdue);
     }
 
-    fn tell(
+    /// Sends the job's status to these clients.
+    pub(crate) fn tell(
         &self,
         facts: &Facts,
         out: &mut Outbox,

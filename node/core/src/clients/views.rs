@@ -18,8 +18,7 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
     let away: Vec<_> = facts.unreached().collect();
     for member in &mut members {
         if member.id == config.node {
-            member.jobs =
-                Some(facts.ledger.jobs().filter(|(job, _)| !job.is_written()).count() as u32);
+            member.jobs = Some(facts.held_jobs().count() as u32);
         }
         let by = facts.reach.unreached_by(config.node, &facts.told, member.id);
         let serves = facts.members.live.contains(&member.id);

@@ -43,9 +43,7 @@ impl Completion {
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
         let held: Vec<_> = match self.met.is_empty() {
             true => Vec::new(),
-            false => {
-                facts.ledger.jobs().map(|(job, _)| job).filter(|job| !job.is_written()).collect()
-            }
+            false => facts.held_jobs().collect(),
         };
         let mut ask = |member, jobs: &[JobId]| {
             for jobs in jobs.chunks(JOBS_PER_QUESTION) {

@@ -140,7 +140,7 @@ impl BoundPlan {
 fn check_stored(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
     let JobSpec { job, plan_name, .. } = spec;
     let writer = plan.write().map(|write| write.writer.with(PartKind::Writer));
-    if writer != Some(*job).filter(|job| job.part_kind() == Some(PartKind::Writer)) {
+    if writer != Some(*job).filter(|job| job.is_writer()) {
         return Err(format!("the id {job} does not fit the parts that the plan writes"));
     }
     match (LoadId::of(*job), plan.target()) {

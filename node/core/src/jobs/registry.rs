@@ -56,10 +56,6 @@ impl Jobs {
 
     /// Something new of a job arrived. An entry that was only moved here is no sign of life.
     pub(crate) fn seen(&mut self, job: JobId, now: Duration, moved: bool) {
-        // Such a part is no job, and has no time to live.
-        if job.is_written() {
-            return;
-        }
         let guess = || Box::new(JobLog::seen(Life { guessed: true, ..Life::now(now) }));
         let log = self.logs.entry(job).or_insert_with(guess);
         if !moved {

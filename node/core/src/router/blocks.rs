@@ -1,5 +1,7 @@
 //! The blocks of parts: clients store and read them, and this node deletes those that are garbage.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::client::ClientResponse;
@@ -29,11 +31,18 @@ impl Core {
         }
     }
 
+    /// Drops written parts or kept results.
+    pub(super) fn collect(&mut self, ids: &BTreeSet<JobId>) {
+        if !ids.is_empty() {
+            ids.iter().for_each(|id| self.facts.ledger.collect(&mut self.out, *id));
+            self.handoff.forget_parts(ids);
+        }
+    }
+
     pub(super) fn tick_blocks(&mut self) {
         self.fetching.tick(&self.facts, &mut self.out);
         let Some(Collection { parts, change }) = self.collector.look(&self.facts) else { return };
-        parts.iter().for_each(|part| self.facts.ledger.collect(&mut self.out, *part));
-        self.handoff.forget_parts(&parts);
+        self.collect(&parts);
         if let Some(change) = change {
             self.keep_up(JobId::default(), Duty::Change(change));
         }

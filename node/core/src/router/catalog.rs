@@ -1,24 +1,23 @@
 //! The catalog: the inputs of this node's replica, and what waits for its outputs.
 
 use bytes::Bytes;
-use cortado_catalog::{Change, Output, Replica};
-use cortado_protocol::catalog::{CatalogRequest, CatalogStatus};
+use cortado_catalog::{Change, Conflict, Output, Replica};
+use cortado_protocol::catalog::{CatalogRequest, CatalogStatus, Name};
 use cortado_protocol::client::ClientResponse;
 use cortado_protocol::frame::FrameError;
-use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::rights::Caller;
-use cortado_protocol::{JobId, NodeId};
+use cortado_protocol::{Edge, EntryKey, JobId, NodeId};
 
 use super::Core;
 use crate::clients::answers::{self, answer};
 use crate::config::PlantedBug;
 use crate::effect::StateFile;
-use crate::jobs::purpose::Origin;
+use crate::jobs::purpose::{Asked, Origin};
 use crate::storage::state_files::Then;
 use crate::tables::upkeep::Duty;
 use crate::tables::waiting::Waiter;
-use crate::tables::{requests, surroundings};
+use crate::tables::{names, requests, surroundings};
 
 impl Core {
     /// The catalog as this node knows it; `None` unless it is in force.
@@ -118,11 +117,13 @@ impl Core {
         match duty {
             Duty::Change(_) if self.waiters.keeps_up(job) => {}
             Duty::Change(change) => self.ask_catalog(Some(change), Waiter::Upkeep(job)),
-            Duty::Confirm(_) if !self.replicator.of_job(job).is_empty() => {}
-            Duty::Confirm(manifest) => self.lead_answers(answers::Next::Record {
-                job,
-                entry: Box::new(JobEntry::Manifest(manifest)),
-            }),
+            Duty::Record(entry)
+                if self.replicator.of_job(job).contains(&EntryKey {
+                    job,
+                    edge: Edge::JOB,
+                    number: entry.number(),
+                }) => {}
+            Duty::Record(entry) => self.lead_answers(answers::Next::Record { job, entry }),
             Duty::Delete => self.expiry.delete(&self.facts, &mut self.out, job),
         }
     }
@@ -155,9 +156,37 @@ impl Core {
             && self.answers.submitted().chain(self.expiry.open()).any(JobId::is_load)
     }
 
-    fn delete_removed(&mut self, origin: Origin, load: JobId) {
-        let next = self.answers.delete(&self.facts, origin, load);
-        self.lead_answers(next);
+    /// An entry of a job's log is on W disks. What it says of a stream is in the catalog before its clients hear of it.
+    pub(super) fn answer_recorded(&mut self, key: EntryKey, clients: Vec<Origin>) {
+        let defined = names::defined_by(&self.facts, key.job, key.number);
+        match names::report(&self.facts, key.job, defined.is_some()) {
+            None => self.answer_reported(key.job, clients, defined),
+            report => self.ask_catalog(report, Waiter::Recorded(key.job, clients, defined)),
+        }
+    }
+
+    fn answer_reported(&mut self, job: JobId, clients: Vec<Origin>, defined: Option<Name>) {
+        let Some(lost) = defined.filter(|name| names::is_dropped(&self.facts, name.id)) else {
+            let progress = |job| self.coordination.progress(&self.facts, job);
+            return self.answers.tell(&self.facts, &mut self.out, &progress, job, clients);
+        };
+        let refused = ClientResponse::Error(requests::error_of(&Conflict::Exists(lost.full)));
+        clients.into_iter().for_each(|origin| answer(&mut self.out, origin, refused.clone()));
+    }
+
+    /// Goes on with a request whose change the catalog has taken or refused.
+    fn resume_request(&mut self, origin: Origin, asked: Asked, change: Change) {
+        match (
+            self.facts.catalog.state().and_then(|state| requests::refusal(state, &change)),
+            change,
+        ) {
+            (Some(refused), _) => answer(&mut self.out, origin, ClientResponse::Error(refused)),
+            (None, Change::Remove(load)) => {
+                let next = self.answers.delete(&self.facts, origin, load);
+                self.lead_answers(next);
+            }
+            (None, _) => self.on_ask(origin, asked),
+        }
     }
 
     fn on_catalog_ready(&mut self, waiter: Waiter) {
@@ -170,14 +199,9 @@ impl Core {
                 }
             }
             Waiter::Coordinator(origin, asked, change) => {
-                match (requests::refusal(state, &change), change) {
-                    (Some(refused), _) => {
-                        answer(&mut self.out, origin, ClientResponse::Error(refused))
-                    }
-                    (None, Change::Remove(load)) => self.delete_removed(origin, load),
-                    (None, _) => self.on_ask(origin, *asked),
-                }
+                self.resume_request(origin, *asked, change)
             }
+            Waiter::Recorded(job, clients, defined) => self.answer_reported(job, clients, defined),
             Waiter::Upkeep(load) => self.tell_clients(load),
         }
     }

@@ -45,14 +45,16 @@ impl Core {
         let (facts, out) = (&mut self.facts, &mut self.out);
         let Some(offered) = intake::entry(facts, out, from, bytes, moved) else { return };
         let key = offered.entry.head.key;
+        let kept = key.is_kept().then(|| offered.entry.head.clone());
         if !moved {
             self.handoff.give_way(facts);
-        } else if facts.ledger.job(key.job).is_none() && !key.job.is_written() {
+        } else if facts.ledger.job(key.job).is_none() && key.has_job_log() {
             self.completion.receives(key.job);
         }
         match facts.ledger.store(&facts.config, out, offered) {
-            Taken::New => facts.jobs.seen(key.job, facts.now, moved),
+            Taken::New if key.has_job_log() => facts.jobs.seen(key.job, facts.now, moved),
             Taken::Refused(reason) => intake::report_refusal(facts, out, Some(from), (key, reason)),
+            Taken::New => kept.iter().for_each(|head| self.holds_kept(head)),
             Taken::Nothing => {}
         }
     }
@@ -61,8 +63,8 @@ impl Core {
     fn apply(&mut self, durable: Vec<Durable>) {
         let Facts { ledger, jobs, now, wall_ms, .. } = &mut self.facts;
         let (mut done, mut with_over) = (BTreeSet::new(), BTreeSet::new());
-        for Durable { key: EntryKey { job, .. }, record, moved, job_entry } in durable {
-            if !moved {
+        for Durable { key: key @ EntryKey { job, .. }, record, moved, job_entry } in durable {
+            if !moved && key.has_job_log() {
                 // The client receives its answer now, however long the disk took.
                 jobs.seen(job, *now, false);
             }
@@ -204,7 +206,8 @@ impl Core {
         self.lead_coordination(next);
         if key.edge == Edge::JOB {
             let progress = |job| self.coordination.progress(&self.facts, job);
-            self.answers.entry_durable(&self.facts, &mut self.out, &progress, key);
+            let clients = self.answers.entry_durable(&self.facts, &progress, key);
+            self.answer_recorded(key, clients);
             let next = self.answers.after_claim(&self.facts, &mut self.out, key);
             self.lead_answers(next);
             let next = self.coordination.drive(&self.facts, &mut self.out, key.job);

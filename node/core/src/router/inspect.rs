@@ -92,7 +92,7 @@ impl Core {
     #[must_use]
     pub fn metrics(&self) -> Metrics {
         let mut metrics = Metrics {
-            held: self.facts.ledger.jobs().filter(|(job, _)| !job.is_written()).count() as u64,
+            held: self.facts.held_jobs().count() as u64,
             replicating: self.replicator.waiting(),
             mapping: self.mapper.waiting(),
             tasks: self.tasks.len() as u64,

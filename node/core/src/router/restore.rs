@@ -86,6 +86,11 @@ impl Core {
             self.restore_block(&head, record);
             return Ok(());
         }
+        if head.key.is_kept() && !self.facts.ledger.is_forgotten(head.key.job) {
+            self.facts.ledger.restore(&head, record);
+            self.holds_kept(&head);
+            return Ok(());
+        }
         self.restore_of_job(&head, record, wall_ms, bytes)
     }
 

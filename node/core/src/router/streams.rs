@@ -38,12 +38,15 @@ impl Core {
         caller: Caller,
         request: StreamRequest,
     ) {
-        match self.streams.on_request(&self.facts, &mut self.out, (origin, job), request.clone()) {
+        let answer =
+            self.streams.on_request(&self.facts, &mut self.out, (origin, job), request.clone());
+        let asked = Asked { caller, request: ClientRequest::Stream(job, request) };
+        match answer {
             Answer::Now(response, tail) => self.out.answer(origin, *response, tail),
             Answer::Later => {}
-            Answer::Planning => {
-                let asked = Asked { caller, request: ClientRequest::Stream(job, request) };
-                self.answers.unplanned.park(self.facts.now, job, origin, asked);
+            Answer::Planning => self.answers.unplanned.park(self.facts.now, job, origin, asked),
+            Answer::Catalog(change) => {
+                self.lead_answers(answers::Next::Catalog(*change, origin, asked.into()))
             }
             Answer::Record(entry) => {
                 let next = self.answers.record(origin, job, *entry);

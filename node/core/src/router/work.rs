@@ -140,6 +140,7 @@ impl Core {
             }
             Purpose::Fetch(fetch) => self.on_read(fetch, output),
             Purpose::Blocks(origin) => blocks::on_read(&mut self.out, origin, output),
+            Purpose::Kept(origin, asked) => self.on_kept_read(origin, *asked, output),
             Purpose::Chunk(origin) => answers::on_chunk(&mut self.out, origin, output),
             Purpose::Spec { origin, is_whole } => {
                 answers::on_spec(&mut self.out, origin, is_whole, output)

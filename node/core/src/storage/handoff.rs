@@ -589,7 +589,10 @@ impl Handoff {
 
     /// These parts are gone.
     pub(crate) fn forget_parts(&mut self, parts: &BTreeSet<JobId>) {
-        parts.iter().for_each(|part| self.incoming.forget(*part));
+        for part in parts {
+            self.incoming.forget(*part);
+            self.settled.remove(part);
+        }
         self.confirmed.retain(|(part, _), _| !parts.contains(part));
         self.open.retain(|(part, _), _| !parts.contains(part));
     }

@@ -197,14 +197,22 @@ impl Ledger {
         self.jobs.range(from..to).map(|(job, _)| *job).filter(|job| job.is_written())
     }
 
-    /// Drops such a part, unless a block of it is on its way into the log. It needs no tombstone, because the catalog
-    /// says that it is garbage.
+    /// Whether an entry with this id is on its way into the log.
+    pub(crate) fn is_appending(&self, job: JobId) -> bool {
+        self.pending.values().any(|of| of.key.job == job)
+    }
+
+    /// Drops a written part or a kept result, unless it [`Self::is_appending`]. It needs no tombstone, because each node
+    /// can tell that it is garbage.
     pub(crate) fn collect(&mut self, out: &mut Outbox, part: JobId) {
-        if self.pending.values().all(|of| of.key.job != part)
+        if !self.is_appending(part)
             && let Some(held) = self.jobs.remove(&part)
         {
             self.index_bytes -= held.counted();
-            held.block_groups(part).for_each(|group| out.effect(Effect::Forget(group)));
+            let of_result = (!part.is_written()).then(|| Group::kept(part));
+            held.block_groups(part)
+                .chain(of_result)
+                .for_each(|group| out.effect(Effect::Forget(group)));
         }
     }
 

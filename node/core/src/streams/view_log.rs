@@ -60,7 +60,12 @@ impl ViewLog {
     }
 
     pub(crate) fn named(&self, name: &str) -> Option<&Arc<StoredView>> {
-        self.get(*self.newest.get(name)?)
+        self.get(self.last_of(name)?)
+    }
+
+    /// The greatest id that a name has had.
+    pub(crate) fn last_of(&self, name: &str) -> Option<ViewId> {
+        self.newest.get(name).copied()
     }
 
     /// The views, in the order of their ids.

@@ -1,6 +1,8 @@
 //! Answers clients from a state of the catalog that the leader has confirmed.
 
 use cortado_catalog::{Change, Conflict, State};
+use cortado_engine::sql::SqlState;
+use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Objects, Verdict};
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::rights::{Caller, Right, Role};
@@ -27,13 +29,7 @@ pub(crate) fn answer(
     request: &CatalogRequest,
 ) -> Result<ClientResponse, Change> {
     let change = match request {
-        CatalogRequest::List(wanted) => {
-            let objects = state.list(|owner| caller.sees(owner), wanted);
-            return Ok(ClientResponse::Objects(Some(Objects {
-                version: state.version(),
-                objects,
-            })));
-        }
+        CatalogRequest::List(wanted) => return Ok(list(state, caller, wanted)),
         CatalogRequest::Commit(commit) => {
             return Ok(ClientResponse::Verdict(state.verdict(commit).unwrap_or(Verdict::Unknown)));
         }
@@ -49,17 +45,31 @@ pub(crate) fn answer(
     if state.has(&change) == Ok(true) { Ok(ClientResponse::Accepted) } else { Err(change) }
 }
 
+pub(crate) fn list(state: &State, caller: &Caller, wanted: &[JobId]) -> ClientResponse {
+    ClientResponse::Objects(Some(Objects {
+        version: state.version(),
+        objects: state.list(|owner| caller.sees(owner), wanted),
+        names: state.names().filter(|name| caller.sees(&name.owner)).cloned().collect(),
+    }))
+}
+
 /// Why a change has had no effect, if it can't have one.
 pub(crate) fn refusal(state: &State, change: &Change) -> Option<ClientError> {
-    let conflict = state.has(change).err()?;
-    let kind = match (&conflict, change) {
-        (Conflict::Closed(load), Change::Begin { .. }) if LoadId::of(*load).is_some() => {
-            return Some(outdated());
+    Some(match (state.has(change).err()?, change) {
+        (Conflict::Closed(load), Change::Begin { .. }) if LoadId::of(load).is_some() => outdated(),
+        (conflict, _) => error_of(&conflict),
+    })
+}
+
+pub(crate) fn error_of(conflict: &Conflict) -> ClientError {
+    let kind = match conflict {
+        Conflict::Exists(_) => {
+            return ClientError::new(ErrorKind::Conflict, SqlState::DUPLICATE_TABLE.tag(conflict));
         }
-        (Conflict::Taken(_) | Conflict::OtherPlan(_) | Conflict::Merged(_), _) => {
-            ErrorKind::Conflict
-        }
-        (Conflict::Dropped(_) | Conflict::Closed(_), _) => ErrorKind::NotFound,
+        Conflict::Taken(_) | Conflict::OtherPlan(_) | Conflict::Merged(_) => ErrorKind::Conflict,
+        Conflict::Dropped(_) | Conflict::Closed(_) => ErrorKind::NotFound,
+        Conflict::Reserved(_) => ErrorKind::Unavailable,
+        Conflict::Crowded(_) => ErrorKind::BadInput,
     };
-    Some(ClientError::new(kind, conflict.to_string()))
+    ClientError::new(kind, conflict.to_string())
 }

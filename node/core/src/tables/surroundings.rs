@@ -5,6 +5,7 @@ use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::table::LoadId;
 use cortado_protocol::{content_hash, frame};
 
+use super::names;
 use crate::facts::Facts;
 
 pub(crate) fn view(facts: &Facts) -> View {
@@ -33,10 +34,11 @@ pub(crate) fn may_found(facts: &Facts) -> bool {
         && facts.has_protocol_24()
 }
 
-/// What this node knows of the loads that have begun without a catalog.
+/// What this node knows of the loads and the streams that have begun without a catalog.
 pub(crate) fn released(facts: &Facts) -> Released {
     let mut released = Released {
         deleted: facts.ledger.forgotten_among(LoadId::range(None)).collect(),
+        names: facts.jobs.iter().flat_map(|(job, _)| names::unreported(facts, job)).collect(),
         ..Released::default()
     };
     for (load, log) in facts.jobs.iter().filter(|(job, _)| LoadId::of(*job).is_some()) {

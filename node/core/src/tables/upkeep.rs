@@ -1,14 +1,15 @@
-//! Brings the catalog and the jobs of loads together when no client does. Each load is left to its coordinator. The
-//! router calls it.
+//! Brings the catalog and the jobs of loads and streams together when no client does. Each job is left to its
+//! coordinator. The router calls it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cortado_catalog::{Change, Phase, State};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::Lease;
-use cortado_protocol::job::Manifest;
+use cortado_protocol::catalog::{Lease, NameId, NameState};
+use cortado_protocol::job::JobEntry;
 
+use super::names;
 use crate::facts::Facts;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -18,11 +19,11 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3_600);
 /// Most loads that one node deletes at a time.
 const AT_ONCE: usize = 64;
 
-/// What a load needs.
+/// What a job needs.
 pub(crate) enum Duty {
     Change(Change),
-    /// Its manifest has to be on W disks before the commit.
-    Confirm(Manifest),
+    /// This entry has to be on W disks.
+    Record(Box<JobEntry>),
     /// Its job has to be deleted.
     Delete,
 }
@@ -67,6 +68,7 @@ impl Upkeep {
             .chain(of_garbage)
             .chain(expired)
             .chain(leases)
+            .chain(of_streams(facts, state))
             .collect()
     }
 
@@ -107,8 +109,43 @@ pub(crate) fn of_done(facts: &Facts, load: JobId) -> Option<Duty> {
     let log = facts.jobs.get(load).filter(|_| facts.is_uncommitted(load))?;
     match log.is_manifest_confirmed {
         true => Some(Duty::Change(Change::Commit(load))),
-        false => log.manifest().cloned().map(Duty::Confirm),
+        false => log
+            .manifest()
+            .cloned()
+            .map(|manifest| Duty::Record(JobEntry::Manifest(manifest).into())),
     }
+}
+
+fn of_streams(facts: &Facts, state: &State) -> impl Iterator<Item = (JobId, Duty)> {
+    let logged =
+        facts.jobs.iter().filter(|(_, log)| log.brief.as_ref().is_some_and(|of| of.is_stream()));
+    let streams =
+        BTreeSet::from_iter(logged.map(|(job, _)| job).chain(state.names().map(|of| of.id.stream)));
+    let own = streams.into_iter().filter(|job| facts.is_coordinator(*job));
+    own.filter_map(|job| Some((job, of_stream(facts, job)?))).take(AT_ONCE)
+}
+
+/// Reports a stream, or ends what the catalog has given up of it.
+fn of_stream(facts: &Facts, job: JobId) -> Option<Duty> {
+    if let Some(report) = names::report(facts, job, false) {
+        return Some(Duty::Change(report));
+    }
+    let log = facts.jobs.get(job).filter(|_| facts.replicas_suffice().is_ok())?;
+    let entry =
+        match (names::listed(facts, NameId::of(job))?.state, log.is_running_stream()) {
+            (NameState::Dropped, false) => {
+                return facts.lacks_members().is_none().then_some(Duty::Delete);
+            }
+            (_, false) => return None,
+            (NameState::Cancelled | NameState::Dropped, true) => JobEntry::Cancel,
+            (_, true) => {
+                let mut views = log.stream().views.all().map(|view| view.id);
+                JobEntry::DropView(views.find(|view| {
+                    names::is_dropped(facts, NameId { stream: job, view: Some(*view) })
+                })?)
+            }
+        };
+    Some(Duty::Record(entry.into()))
 }
 
 fn of_garbage(facts: &Facts, load: JobId) -> Option<Duty> {

@@ -6,11 +6,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_catalog::Change;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::CatalogRequest;
+use cortado_protocol::catalog::{CatalogRequest, Name};
 use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::rights::Caller;
 
-use super::surroundings;
+use super::{requests, surroundings};
 use crate::facts::Facts;
 use crate::jobs::purpose::{Asked, Origin};
 use crate::outbox::Outbox;
@@ -21,9 +21,11 @@ const PATIENCE: Duration = Duration::from_millis(2_500);
 pub(crate) enum Waiter {
     /// A client of this node, by its ticket.
     Client(u64, Caller, CatalogRequest),
-    /// A request to the coordinator of a load, which goes on after this change.
+    /// A request to the coordinator of a job, which goes on after this change.
     Coordinator(Origin, Box<Asked>, Change),
-    /// The upkeep of a load.
+    /// The clients of an entry that is in a stream's log, and the name that this entry defines.
+    Recorded(JobId, Vec<Origin>, Option<Name>),
+    /// The upkeep of a job.
     Upkeep(JobId),
 }
 
@@ -73,6 +75,14 @@ impl Waiters {
                 {
                     out.reply(client, ClientResponse::Objects(None), Bytes::new())
                 }
+                Waiter::Client(client, caller, CatalogRequest::List(wanted)) => {
+                    let state = facts.catalog.state_without_leader(&surroundings::view(facts));
+                    let listed = state.map(|state| requests::list(&state, &caller, &wanted));
+                    out.reply(client, listed.unwrap_or_else(unavailable), Bytes::new())
+                }
+                Waiter::Recorded(_, origins, _) => origins
+                    .into_iter()
+                    .for_each(|origin| out.answer(origin, unavailable(), Bytes::new())),
                 Waiter::Client(client, ..) => out.reply(client, unavailable(), Bytes::new()),
                 Waiter::Coordinator(origin, ..) => out.answer(origin, unavailable(), Bytes::new()),
                 Waiter::Upkeep(_) => {}

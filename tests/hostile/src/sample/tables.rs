@@ -1,12 +1,16 @@
 //! The requests and the answers about the catalog and about blocks.
 
 use cortado_protocol::catalog::{
-    CatalogRequest, Commit, Content, Counters, Edit, Heading, Lease, Object, ObjectKind, Objects,
-    Stripes, Verdict,
+    CatalogRequest, Commit, Content, Counters, Edit, Heading, Lease, Name, NameId, NameState,
+    Object, ObjectKind, Objects, Stripes, Verdict,
 };
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::job::{JobSpec, ResultFile, TableFiles};
+use cortado_protocol::kept::KeptResult;
 use cortado_protocol::part::{BlockRequest, Bound, Part, PartId, PartKind, Span, Wanted};
-use cortado_protocol::{Coverage, JobId};
+use cortado_protocol::stream::{StreamRequest, StreamResponse};
+use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse, ViewSpec};
+use cortado_protocol::{Coverage, JobId, Rules};
 
 const COUNTERS: Counters = Counters { row_ids: 8, loads: 9, fingerprint: -10 };
 
@@ -67,6 +71,27 @@ fn commit() -> Commit {
     }
 }
 
+fn kept() -> KeptResult {
+    let spec = JobSpec {
+        job: id(PartKind::Writer),
+        owner: "ci".into(),
+        plan_name: "sales".into(),
+        plan_toml: "plan".into(),
+        slots: 4,
+        tables: vec![TableFiles::none()],
+    };
+    let files = vec![ResultFile { name: "receipt.json".into(), bytes: 2, rows: 1 }];
+    KeptResult { spec, rules: Rules::V3, made: 5, files, bytes: "{}".into() }
+}
+
+fn names() -> Vec<Name> {
+    use NameState::{Cancelled, Dropped, Ended, Live, Reserved};
+    let id = NameId { stream: JobId(1), view: Some(ViewId(2)) };
+    [Reserved, Live, Cancelled, Ended, Dropped]
+        .map(|state| Name { id, full: "ci:v".into(), owner: "ci".into(), state })
+        .into()
+}
+
 pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
     let (load, part) = (id(PartKind::Load), part().id);
     let catalog = [
@@ -90,7 +115,13 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
         BlockRequest::Put { part, slots: 4, number: 1, bytes: "block".into() },
         BlockRequest::Read(vec![wanted]),
     ];
-    catalog.into_iter().map(ClientRequest::Catalog).chain(blocks.map(ClientRequest::Blocks))
+    catalog.into_iter().map(ClientRequest::Catalog).chain(blocks.map(ClientRequest::Blocks)).chain(
+        [
+            ClientRequest::Keep(kept().into()),
+            ClientRequest::Discard(id(PartKind::Writer)),
+            ClientRequest::Stream(JobId(1), StreamRequest::View(ViewRequest::Options(ViewId(2)))),
+        ],
+    )
 }
 
 pub(super) fn responses() -> impl Iterator<Item = ClientResponse> {
@@ -115,9 +146,11 @@ pub(super) fn responses() -> impl Iterator<Item = ClientResponse> {
     let listed = ClientResponse::Objects(Some(Objects {
         version: 2,
         objects: vec![Object { kind: ObjectKind::View, ..object.clone() }, object],
+        names: names(),
     }));
+    let options = ViewResponse::Options(ViewSpec { name: "v".into(), ..ViewSpec::default() });
     [Committed, Stale, Busy, Forbidden, Full, Unknown]
         .map(ClientResponse::Verdict)
         .into_iter()
-        .chain([listed])
+        .chain([listed, ClientResponse::Stream(StreamResponse::View(options))])
 }

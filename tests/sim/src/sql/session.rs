@@ -249,7 +249,10 @@ impl Session {
 
         match (&mut self.step, response) {
             (Step::List, ClientResponse::Objects(None)) => self.go_to(Step::Census),
-            (Step::List, ClientResponse::Objects(Some(Objects { version, objects: tables }))) => {
+            (
+                Step::List,
+                ClientResponse::Objects(Some(Objects { version, objects: tables, .. })),
+            ) => {
                 let is_adopted = tables.iter().any(|of| LoadId::of(of.id).is_some());
                 self.history.borrow_mut().statements.adopted += usize::from(is_adopted);
                 self.version = Some(version);

@@ -140,6 +140,6 @@ pub(crate) fn on_rows(out: &mut Outbox, origin: Origin, output: TaskOutput) {
     }
 }
 
-fn damaged() -> ClientResponse {
+pub(super) fn damaged() -> ClientResponse {
     ClientResponse::error(ErrorKind::Unavailable, "a record was damaged; refilling")
 }

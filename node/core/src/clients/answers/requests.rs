@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cortado_catalog::Change;
+use cortado_protocol::catalog::NameId;
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobEntry, JobStatus, Manifest};
@@ -16,7 +17,7 @@ use super::catch_up::{finds_all, not_found};
 use super::reply::{answer, answer_spec};
 use super::status::{self, coverage};
 use super::{Answers, Next};
-use super::{cancellation, loads};
+use super::{cancellation, kept, loads};
 use crate::cluster::placement::names_of;
 use crate::config::PlantedBug;
 use crate::facts::Facts;
@@ -26,6 +27,7 @@ use crate::jobs::purpose::{Asked, Origin, Purpose};
 use crate::jobs::task::Task;
 use crate::outbox::Outbox;
 use crate::storage::record::Located;
+use crate::tables::names;
 
 /// Most intervals of missing batches that a listing names for each table.
 const MISSING_IN_LISTS: usize = 10;
@@ -86,6 +88,9 @@ impl Answers {
         {
             return Next::Catalog(Change::Remove(job), origin, Box::new(asked));
         }
+        if let Some(report) = names::report(facts, job, opens_stream(&asked.request)) {
+            return Next::Catalog(report, origin, Box::new(asked));
+        }
         if let Some(proof) = facts.ledger.tombstone(job) {
             if matches!(asked.request, ClientRequest::Delete(_)) && proof.reason == Reason::Deleted
             {
@@ -102,16 +107,27 @@ impl Answers {
             let submitted = (spec.clone(), rules);
             return self.submit(facts, out, (origin, asked), submitted, searched);
         }
+        if let Some(record) = kept::located(facts, job) {
+            out.run(Task::Read(vec![record]), Purpose::Kept(origin, Box::new(asked)));
+            return Next::Nothing;
+        }
         if !searched && self.may_be_stale(facts, job) {
             return self.search(facts, out, (origin, job), asked);
         }
         let log = facts.jobs.get(job);
         let Some((log, brief)) = log.and_then(|log| Some((log, log.brief.as_ref()?))) else {
-            if searched {
-                answer(out, origin, not_found(facts, job));
-                return Next::Nothing;
+            if !searched {
+                return self.search(facts, out, (origin, job), asked);
             }
-            return self.search(facts, out, (origin, job), asked);
+            // A stream whose log is lost can give its name up.
+            let gives_up =
+                matches!(asked.request, ClientRequest::Cancel(_) | ClientRequest::Delete(_))
+                    && facts.away() == 0;
+            if let Some(removal) = names::removal(facts, &asked.caller, job).filter(|_| gives_up) {
+                return Next::Catalog(removal, origin, Box::new(asked));
+            }
+            answer(out, origin, not_found(facts, job));
+            return Next::Nothing;
         };
         if let Err(refused) = asked.caller.may_with(asked.request.right(), brief.owner()) {
             answer(out, origin, ClientResponse::Error(refused));
@@ -144,6 +160,13 @@ impl Answers {
             ClientRequest::Stream(..) if !brief.is_stream() => {
                 let message = format!("job {job} is no stream");
                 answer(out, origin, ClientResponse::error(ErrorKind::BadInput, message));
+            }
+            ClientRequest::Stream(..) if names::is_dropped(facts, NameId::of(job)) => {
+                answer(
+                    out,
+                    origin,
+                    ClientResponse::error(ErrorKind::NotFound, Reason::Deleted.tell(job)),
+                );
             }
             ClientRequest::Stream(_, request) if takes_numbers(&request) && !finds_all(facts) => {
                 let message = format!(
@@ -207,7 +230,10 @@ impl Answers {
                     Ok(()) if facts.is_catalogued(job) => {
                         Next::Catalog(Change::Remove(job), origin, Box::new(asked))
                     }
-                    Ok(()) => self.delete(facts, origin, job),
+                    Ok(()) => match names::removal(facts, &asked.caller, job) {
+                        Some(removal) => Next::Catalog(removal, origin, Box::new(asked)),
+                        None => self.delete(facts, origin, job),
+                    },
                     Err(ClientError { kind: ErrorKind::Conflict, .. })
                         if cancellation::is_pending(facts, log) =>
                     {
@@ -273,6 +299,8 @@ impl Answers {
             | ClientRequest::Loads { .. }
             | ClientRequest::Catalog(_)
             | ClientRequest::Blocks(_)
+            | ClientRequest::Keep(_)
+            | ClientRequest::Discard(_)
             | ClientRequest::Ring
             | ClientRequest::Log { .. }
             | ClientRequest::Chaos(_)
@@ -332,6 +360,18 @@ fn takes_numbers(request: &StreamRequest) -> bool {
             | StreamRequest::PutSchemasUnder { set: 1.., .. }
             | StreamRequest::Coverage { whole: false, .. }
             | StreamRequest::View(ViewRequest::Create(_) | ViewRequest::Drop(_))
+    )
+}
+
+/// Whether a request lets a stream take its first events. The stream must be sure of its name by then.
+const fn opens_stream(request: &ClientRequest) -> bool {
+    matches!(
+        request,
+        ClientRequest::Stream(
+            _,
+            StreamRequest::PutSchemas { set: 0, .. }
+                | StreamRequest::PutSchemasUnder { set: 0, .. }
+        )
     )
 }
 

@@ -1,5 +1,5 @@
-//! Submissions: checks a new job, and has its specification written. A load begins in the catalog first. Before
-//! there is one, it waits for a catch-up, and the head of a table also for its [claim](crate::compat::claims).
+//! Submissions: checks a new job, and has its specification written. A load or a stream begins in the catalog first.
+//! Before there is one, a load waits for a catch-up, and the head of a table also for its [claim](crate::compat::claims).
 
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use cortado_protocol::part::PartId;
 use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::table::LoadId;
 use cortado_protocol::{JobId, Rules};
+use cortado_stream::StreamPlan;
 
 use super::catch_up::finds_all;
 use super::reply::answer;
@@ -21,6 +22,7 @@ use crate::jobs::log::{BoundPlan, hash_of};
 use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Asked, Origin};
 use crate::outbox::Outbox;
+use crate::tables::names;
 
 /// Limit of the jobs that are kept, including ended ones.
 const JOBS: usize = 10_000;
@@ -48,7 +50,12 @@ impl Answers {
         if new_load.is_some() && !searched {
             return self.search(facts, out, (origin, job), asked);
         }
-        let next = checked.and_then(|(rules, spec)| {
+        let next = checked.and_then(|Accepted { rules, spec, new_stream }| {
+            if let Some(reserve) =
+                new_stream.and_then(|plan| names::reserve_stream(facts, &spec, plan.has_columns()))
+            {
+                return Ok(Next::Catalog(reserve, origin, Box::new(asked)));
+            }
             if facts.is_catalogued(job) {
                 let table = Table { name: spec.plan_name.clone(), owner: spec.owner.clone() };
                 let begin = Change::Begin { load: job, table, spec: hash_of(&spec) };
@@ -94,14 +101,22 @@ impl Answers {
     }
 }
 
-/// Checks whether a job can be accepted; returns its rules, and its specification with its owner. A job that
-/// is submitted again keeps the rules that it has.
+/// A job that can be submitted.
+struct Accepted {
+    /// A job that is submitted again keeps the rules that it has.
+    rules: Rules,
+    /// Its specification with its owner.
+    spec: JobSpec,
+    new_stream: Option<Arc<StreamPlan>>,
+}
+
+/// Checks whether a job can be accepted.
 fn submitted(
     facts: &Facts,
     out: &mut Outbox,
     caller: &Caller,
     (spec, rules): (JobSpec, Rules),
-) -> Result<(Rules, JobSpec), NotReady> {
+) -> Result<Accepted, NotReady> {
     let job = spec.job;
     let spec = match spec.tables.is_empty() {
         true => JobSpec { plan_name: caller.stream_name(&spec.plan_name), ..spec },
@@ -113,7 +128,7 @@ fn submitted(
         let spec = JobSpec { owner: brief.owner().to_owned(), ..spec };
         if brief.is_of(&spec) {
             // This node has the entry, but perhaps fewer than W nodes: the owners are asked again.
-            return Ok((brief.rules, spec));
+            return Ok(Accepted { rules: brief.rules, spec, new_stream: None });
         }
         let message = format!("job {job} was submitted before with another plan or file list");
         return refuse(ErrorKind::Conflict, message);
@@ -147,7 +162,7 @@ fn submitted(
         })?;
     }
     match room_for_a_job(facts, &spec.owner, bound.bytes) {
-        Ok(()) => Ok((rules, spec)),
+        Ok(()) => Ok(Accepted { rules, spec, new_stream: bound.stream.clone() }),
         Err(message) => refuse(ErrorKind::BadInput, message),
     }
 }

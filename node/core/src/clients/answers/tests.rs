@@ -131,7 +131,8 @@ impl Bench {
         let key = EntryKey { job: self.job, edge: Edge::JOB, number: entry.number() };
         self.facts.jobs.apply(self.job, self.facts.now, 0, entry);
         self.with(|answers, facts, out, progress| {
-            answers.entry_durable(facts, out, progress, key);
+            let clients = answers.entry_durable(facts, progress, key);
+            answers.tell(facts, out, progress, key.job, clients);
         });
     }
 }

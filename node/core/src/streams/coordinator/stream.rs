@@ -79,6 +79,8 @@ pub(super) struct Stream {
     /// Views whose entries are being written, and the last id that this coordinator has given to one.
     pub(super) new_views: BTreeMap<ViewId, ViewSpec>,
     pub(super) last_view: Option<ViewId>,
+    /// The ids of the views whose names are being reserved.
+    pub(super) reserving: BTreeMap<ViewId, String>,
     /// The deliveries to webhooks.
     pub(super) deliveries: Deliveries,
     /// How long windows wait to be published.
@@ -221,6 +223,7 @@ impl Stream {
             queries: Queries::default(),
             new_views: BTreeMap::new(),
             last_view: None,
+            reserving: BTreeMap::new(),
             deliveries: Deliveries::default(),
             close_latency: CloseLatency::default(),
             refusals: Refusals::default(),

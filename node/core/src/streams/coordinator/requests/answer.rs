@@ -1,6 +1,7 @@
 //! The ways in which a stream's coordinator answers a client.
 
 use bytes::Bytes;
+use cortado_catalog::Change;
 use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::job::JobEntry;
 
@@ -18,6 +19,8 @@ pub(crate) enum Answer {
     Planning,
     /// The job's status, once this entry of the job log is durable.
     Record(Box<JobEntry>),
+    /// The request is handled again after this change of the catalog.
+    Catalog(Box<Change>),
 }
 
 /// The answer to a request that writes an entry if its text can be planned.

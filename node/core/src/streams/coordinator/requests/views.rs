@@ -1,8 +1,10 @@
 //! Answers the requests of clients about views.
 
 use bytes::Bytes;
+use cortado_engine::sql::SqlState;
 use cortado_engine::view::{EventColumn, View};
 use cortado_engine::{Budget, mebi};
+use cortado_protocol::catalog::NameId;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::NAME_BYTES;
@@ -15,7 +17,7 @@ use cortado_protocol::{Coverage, Edge, JobId, Rules};
 use cortado_stream::views::{Manifest, Pinned, next_view_id};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 
-use super::answer::{Answer, not_ended, now, once_planned};
+use super::answer::{Answer, not_ended, now};
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
 use crate::jobs::plan_cache::NotReady;
@@ -28,6 +30,7 @@ use crate::streams::coordinator::{Streams, reading, snapshots};
 use crate::streams::log::StreamLog;
 use crate::streams::task::StreamTask;
 use crate::streams::task::views::ViewTask;
+use crate::tables::names;
 
 /// Routes of a stream have these names beside those of its outputs.
 const RESERVED: [&str; 3] = ["events", "metrics", "status"];
@@ -63,6 +66,15 @@ impl Streams {
             ViewRequest::Definition(view) => {
                 let definition = views.get(view).ok_or_else(no_view)?.spec.definition.clone();
                 Answer::Now(Box::new(response(ViewResponse::Definition)), definition)
+            }
+            ViewRequest::Options(view) => {
+                let spec = views.get(view).ok_or_else(no_view)?.spec.clone();
+                let webhook = spec.webhook.as_deref().map(Webhook::without_secrets);
+                now(response(ViewResponse::Options(ViewSpec {
+                    definition: Bytes::new(),
+                    webhook,
+                    ..spec
+                })))
             }
             ViewRequest::Page(page) => match self.page(facts, job, page) {
                 Some(task) => run(out, job, task, Purpose::Rows(origin)),
@@ -100,9 +112,17 @@ impl Streams {
                 Answer::Later
             }
             ViewRequest::Create(spec) => {
-                once_planned(create(facts, out, job, self.with_columns(log, job)?, spec))
+                match create(facts, out, job, self.with_columns(log, job)?, spec) {
+                    Ok(answer) => answer,
+                    Err(NotReady::Planning) => Answer::Planning,
+                    Err(NotReady::Refused(refused)) => return Err(refused),
+                }
             }
-            ViewRequest::Drop(view) if views.get(view).is_none() && !views.is_gone(view) => {
+            ViewRequest::Drop(view)
+                if views.get(view).is_none()
+                    && !views.is_gone(view)
+                    && names::listed(facts, NameId { stream: job, view: Some(view) }).is_none() =>
+            {
                 return Err(no_view());
             }
             ViewRequest::Drop(view) => {
@@ -164,24 +184,26 @@ pub(super) fn run(out: &mut Outbox, job: JobId, task: ViewTask, purpose: Purpose
     Answer::Later
 }
 
-/// The entry that creates a view. A request that is repeated gets the same one.
+/// Reserves the name of a view, and then records its entry. A request that is repeated gets the same entry.
 fn create(
     facts: &Facts,
     out: &mut Outbox,
     job: JobId,
     stream: &mut Stream,
     spec: ViewSpec,
-) -> Result<JobEntry, NotReady> {
+) -> Result<Answer, NotReady> {
     let log = &facts.jobs[job];
     let views = &log.stream().views;
     stream.new_views.retain(|view, _| views.get(*view).is_none() && !views.is_gone(*view));
     let all = || views.all().map(|view| (&view.id, &view.spec)).chain(&stream.new_views);
     match all().find(|(_, known)| known.name == spec.name) {
-        Some((view, known)) if *known == spec => return Ok(JobEntry::View(*view, spec)),
+        Some((view, known)) if *known == spec => {
+            return Ok(Answer::Record(JobEntry::View(*view, spec).into()));
+        }
         Some(_) => {
             return Err(ClientError::new(
                 ErrorKind::Conflict,
-                format!("the view '{}' exists", spec.name),
+                SqlState::DUPLICATE_TABLE.tag(format!("the view '{}' exists", spec.name)),
             )
             .into());
         }
@@ -204,12 +226,24 @@ fn create(
     let columns = log.stream().columns(&stream.plan);
     columns.and_then(|columns| check_inputs(&inputs, &spec.name, columns)).map_err(bad_input)?;
     check_webhook(facts, log, &spec)?;
-    // By the clock it also replaces a view of its name that was never acknowledged, and turns up later.
-    let last = views.last_id().max(stream.last_view);
-    let view = next_view_id(last, facts.wall_ms, facts.has_protocol_24());
-    stream.last_view = Some(view);
+    let begun = stream.reserving.extract_if(.., |_, name| *name == spec.name).next();
+    let view = begun
+        .map(|(view, _)| view)
+        .filter(|view| Some(*view) > views.last_of(&spec.name))
+        .unwrap_or_else(|| {
+            // By the clock it also replaces a view of its name that was never acknowledged, and turns up later.
+            let last = views.last_id().max(stream.last_view);
+            *stream.last_view.insert(next_view_id(last, facts.wall_ms, facts.has_protocol_24()))
+        });
+    if let Some(reserve) = names::reserve_view(facts, job, view, &spec.name) {
+        if stream.reserving.len() >= VIEWS {
+            stream.reserving.pop_first();
+        }
+        stream.reserving.insert(view, spec.name);
+        return Ok(Answer::Catalog(reserve.into()));
+    }
     stream.new_views.insert(view, spec.clone());
-    Ok(JobEntry::View(view, spec))
+    Ok(Answer::Record(JobEntry::View(view, spec).into()))
 }
 
 fn check(

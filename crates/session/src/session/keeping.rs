@@ -1,0 +1,79 @@
+//! A small `INSERT` or `CREATE TABLE` is no job. It leaves a [kept result](cortado_protocol::kept) like that of a load, so
+//! that `status`, `result` and `verify` work with its id.
+
+use cortado_engine::blocks::Written;
+use cortado_engine::sql::{Load, Loaded, StoredTable};
+use cortado_engine::{ReportFile, TableReceipt};
+use cortado_protocol::job::ResultFile;
+use cortado_protocol::kept::KeptResult;
+use cortado_protocol::{JobId, content_hash};
+
+use super::{OwnLoad, Session, Turn};
+use crate::error::Error;
+use crate::listener::Event;
+use crate::tables::Table;
+use crate::terms;
+
+impl Session {
+    /// Lets the result and the receipt describe all rows that the statement has offered to its table.
+    pub(super) fn describe_own_load(&mut self, table: &Table, new: &Written) {
+        let Some(OwnLoad { receipt, result, .. }) = &mut self.own_load else { return };
+        let stored = StoredTable {
+            name: table.name.clone(),
+            owner: table.owner.clone(),
+            columns: new.columns.clone(),
+            loads: vec![Load::from(&new.rows)],
+            ..StoredTable::default()
+        };
+        *result = format!(
+            "{}\n",
+            serde_json::json!(Loaded { table: stored, misfits: new.misfits.clone() })
+        )
+        .into();
+        receipt.queries.clear();
+        receipt.tables = vec![TableReceipt {
+            name: table.name.clone(),
+            files: 0,
+            bytes: new.rows.bytes,
+            batches: new.rows.blocks,
+            content_hash: format!("{:016x}", new.rows.hash),
+            rows_in: new.rows.rows,
+            rows_accepted: new.rows.rows,
+            rows_rejected: 0,
+            rejected: Vec::new(),
+            left_out: Vec::new(),
+        }];
+        for file in &mut receipt.results {
+            (file.rows, file.bytes, file.hash) =
+                (new.rows.rows, result.len() as u64, format!("{:016x}", content_hash(result)));
+        }
+    }
+
+    /// Commits a single statement with its kept result. Nobody learns the id of one that has failed.
+    pub(super) async fn commit_alone(&mut self, turn: Turn<'_>) -> Result<Vec<JobId>, Error> {
+        let Some(OwnLoad { spec, mut receipt, result }) = self.own_load.take() else {
+            return self.backend.commit().await;
+        };
+        let (job, terms) = (spec.job, self.backend.remote()?.terms().await?);
+        receipt.durability = terms.durability;
+        receipt.summary = receipt.sentence();
+        let ReportFile { name, bytes, rows } = receipt.to_file();
+        let results = receipt.results.iter().map(|of| ResultFile {
+            name: of.name.clone(),
+            bytes: of.bytes,
+            rows: of.rows,
+        });
+        let last = ResultFile { name, bytes: bytes.len() as u64, rows };
+        let kept = KeptResult {
+            spec,
+            rules: terms.rules,
+            made: terms::now().as_secs() as u32,
+            files: results.chain([last]).collect(),
+            bytes: [&result, &bytes[..]].concat().into(),
+        };
+        let crowded = self.backend.commit_with(Some(kept)).await?;
+        turn.listener.tell(Event::Submitted(job));
+        turn.listener.tell(Event::Done { job: Some(job), receipt: &receipt });
+        Ok(crowded)
+    }
+}

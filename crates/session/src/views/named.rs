@@ -1,0 +1,163 @@
+//! A stream or a view that a name has led to, and what its coordinator says about it.
+
+use std::sync::Arc;
+
+use cortado_engine::view::View;
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Name, NameState};
+use cortado_protocol::stream::SchemaFile;
+use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse, ViewSpec, ViewStatus};
+use cortado_stream::{Columns, StreamPlan};
+
+use super::requests as views;
+use crate::requests::{self, Requests};
+use crate::{Error, streams};
+
+/// A stream that runs, or has ended and keeps its data.
+#[derive(Clone, Debug)]
+pub(crate) struct NamedStream {
+    /// The shortest name by which the caller finds it.
+    pub(crate) name: String,
+    pub(crate) listed: Name,
+}
+
+/// What a stream's events look like now.
+pub(crate) struct StreamSchema {
+    pub(crate) plan: StreamPlan,
+    /// The text of that plan.
+    pub(crate) text: String,
+    pub(crate) slots: u8,
+    /// The number of the newest schema set; `None` if the stream's creation was interrupted.
+    pub(crate) set: Option<u32>,
+    pub(crate) files: Vec<SchemaFile>,
+    pub(crate) columns: Columns,
+}
+
+/// A view as it was listed.
+#[derive(Clone, Debug)]
+pub(crate) struct NamedView {
+    pub(crate) stream: NamedStream,
+    pub(crate) id: ViewId,
+    /// Its name without the prefix of a client.
+    pub(crate) bare: String,
+}
+
+/// A view with its compiled definition.
+#[derive(Debug)]
+pub(crate) struct OpenView {
+    pub(crate) stream: NamedStream,
+    pub(crate) id: ViewId,
+    pub(crate) view: View,
+    /// The length of its definition.
+    pub(crate) bytes: usize,
+}
+
+impl NamedStream {
+    pub(crate) fn job(&self) -> JobId {
+        self.listed.id.stream
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.listed.state == NameState::Live
+    }
+
+    /// Checks that its columns and views may change.
+    pub(crate) fn check_running(&self) -> Result<(), Error> {
+        if self.is_running() {
+            return Ok(());
+        }
+        Err(Error::Conflict(format!(
+            "the stream '{}' has ended, so its columns and views stay as they are; DROP STREAM … CASCADE deletes it",
+            self.name
+        )))
+    }
+
+    /// The caller's name for a view of this stream.
+    pub(crate) fn name_of(&self, view: &str) -> String {
+        format!("{}{view}", Name::prefix(&self.name))
+    }
+
+    pub(crate) async fn schema(&self, cluster: &dyn Requests) -> Result<StreamSchema, Error> {
+        let unreadable = |why: String| unreadable("stream", &self.name, &why);
+        let spec = requests::spec(cluster, self.job()).await?;
+        let plan = StreamPlan::parse(&spec.plan_toml).map_err(|error| unreadable(error.message))?;
+        let (set, files) = match streams::schemas(cluster, self.job()).await {
+            Ok((set, files)) => (Some(set), files),
+            Err(Error::NotFound(_)) => (None, Vec::new()),
+            Err(error) => return Err(error),
+        };
+        let columns = plan.columns_in(&files).map_err(unreadable)?;
+        Ok(StreamSchema { plan, text: spec.plan_toml, slots: spec.slots, set, files, columns })
+    }
+
+    /// The schema of a stream that SQL can read, and the number of its set.
+    pub(crate) async fn typed_schema(
+        &self,
+        cluster: &dyn Requests,
+    ) -> Result<(StreamSchema, u32), Error> {
+        let (name, schema) = (&self.name, self.schema(cluster).await?);
+        match schema.set {
+            _ if !schema.plan.has_columns() => Err(Error::BadInput(format!(
+                "the stream '{name}' has no columns, because a TOML plan has made it; read it with `cortado events`, \
+                 or make another one with CREATE STREAM"
+            ))),
+            Some(set) => Ok((schema, set)),
+            None => Err(Error::Conflict(format!(
+                "the stream '{name}' is not complete yet. If its client was stopped, run the same CREATE STREAM again"
+            ))),
+        }
+    }
+}
+
+impl NamedView {
+    pub(crate) fn name(&self) -> String {
+        self.stream.name_of(&self.bare)
+    }
+
+    /// The name that means it to all callers.
+    pub(crate) fn full_name(&self) -> String {
+        format!("{}{}", Name::prefix(&self.stream.listed.full), self.bare)
+    }
+
+    /// Its state; `None` if it was dropped since it was listed.
+    pub(crate) async fn status(&self, cluster: &dyn Requests) -> Result<Option<ViewStatus>, Error> {
+        Ok(views::list(cluster, self.stream.job()).await?.into_iter().find(|of| of.id == self.id))
+    }
+
+    /// Its options without secrets.
+    pub(crate) async fn options(&self, cluster: &dyn Requests) -> Result<ViewSpec, Error> {
+        match views::ask(cluster, self.stream.job(), ViewRequest::Options(self.id)).await? {
+            Some((ViewResponse::Options(spec), _)) => Ok(spec),
+            Some(_) => Err(Error::unexpected()),
+            None => Err(Error::stale()),
+        }
+    }
+
+    /// Drops it. A view that is gone already is no error.
+    pub(crate) async fn delete(&self, cluster: &dyn Requests) -> Result<(), Error> {
+        match views::record(cluster, self.stream.job(), ViewRequest::Drop(self.id)).await {
+            Err(Error::NotFound(_)) => Ok(()),
+            other => other,
+        }
+    }
+
+    /// Fetches and compiles its definition; `None` if it was dropped since it was listed.
+    pub(crate) async fn open(
+        &self,
+        cluster: &dyn Requests,
+    ) -> Result<Option<Arc<OpenView>>, Error> {
+        let (stream, id) = (self.stream.clone(), self.id);
+        let definition =
+            match views::ask(cluster, stream.job(), ViewRequest::Definition(id)).await? {
+                Some((ViewResponse::Definition, definition)) => definition,
+                Some(_) => return Err(Error::unexpected()),
+                None => return Ok(None),
+            };
+        let view = View::open(&definition).map_err(|why| unreadable("view", &self.name(), &why))?;
+        Ok(Some(Arc::new(OpenView { stream, id, view, bytes: definition.len() })))
+    }
+}
+
+fn unreadable(kind: &str, name: &str, why: &str) -> Error {
+    Error::Incomplete(format!("the {kind} '{name}' can't be read; is it of a newer version? {why}"))
+}

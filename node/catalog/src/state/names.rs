@@ -1,0 +1,140 @@
+//! The names of streams and materialized views.
+//!
+//! A coordinator reserves a name, writes the definition into the stream's log, and reports it here. That report is the
+//! commit: it fails if the name was taken meanwhile. A reservation keeps other streams and views waiting for a while,
+//! so that usually no definition is written in vain. A report without a reservation adopts what exists already.
+
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Name, NameId, NameState};
+use serde::{Deserialize, Serialize};
+
+use super::State;
+use crate::change::Conflict;
+
+/// Most streams and views. Their names fit one answer beside those of the tables.
+const NAMES: usize = 8_000;
+/// The dropped ones and the reservations that are remembered.
+const REMEMBERED: usize = 1_024;
+/// The periods for which a reservation keeps others waiting.
+const PERIODS: u8 = 2;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct NameEntry {
+    pub(super) name: Name,
+    /// The last version that has changed it.
+    changed: u64,
+    /// See [`crate::Change::Reserve`].
+    is_of_sql: bool,
+    pub(super) periods_left: u8,
+}
+
+impl State {
+    /// The streams and views, ordered by id.
+    pub fn names(&self) -> impl Iterator<Item = &Name> {
+        self.names.values().map(|entry| &entry.name).filter(|name| is_listed(name))
+    }
+
+    /// A stream or a view in any state.
+    #[must_use]
+    pub fn name(&self, id: NameId) -> Option<&Name> {
+        self.names.get(&id).map(|entry| &entry.name)
+    }
+
+    /// A stream and then its views, in any state.
+    pub fn names_of(&self, stream: JobId) -> impl Iterator<Item = &Name> {
+        let names = self.names.range(NameId::of(stream)..).map(|(_, entry)| &entry.name);
+        names.take_while(move |name| name.id.stream == stream)
+    }
+
+    /// Whether a stream or a view has the name that a table wants.
+    pub(super) fn is_of_stream(&self, owner: &str, name: &str) -> bool {
+        self.names().any(|of| of.is_called(owner, name) && self.holds(of))
+    }
+
+    /// Whether a stream or a view keeps others from its name.
+    fn holds(&self, name: &Name) -> bool {
+        let streams = self.names().filter(|of| of.id.view.is_none() && of.is_namesake(name));
+        name.state == NameState::Live
+            || name.state.has_data() && Name::current(streams) == Some(name)
+    }
+
+    /// A new stream may follow one that has ended.
+    fn is_taken(&self, name: &Name, is_of_sql: bool) -> bool {
+        let competes = |of: &Name| match (name.id.view, of.id.view) {
+            (None, None) => of.state == NameState::Live,
+            _ => is_of_sql && self.holds(of),
+        };
+        self.names().any(|of| of.is_namesake(name) && competes(of))
+            || is_of_sql
+                && self.objects.values().any(|of| name.is_called(&of.named.owner, &of.named.name))
+    }
+
+    pub(super) fn has_reserved(&self, name: &Name, is_of_sql: bool) -> Result<bool, Conflict> {
+        let full = || name.full.clone();
+        match self.name(name.id) {
+            Some(known) if known.is_namesake(name) => Ok(true),
+            Some(_) => Err(Conflict::Exists(full())),
+            None if self.is_taken(name, is_of_sql) => Err(Conflict::Exists(full())),
+            None if self
+                .names
+                .values()
+                .any(|of| of.periods_left > 0 && of.name.is_namesake(name)) =>
+            {
+                Err(Conflict::Reserved(full()))
+            }
+            None if self.names().count() >= NAMES => Err(Conflict::Crowded(NAMES)),
+            None => Ok(false),
+        }
+    }
+
+    pub(super) fn reserve(&mut self, name: &Name, is_of_sql: bool) {
+        let name = Name { state: NameState::Reserved, ..name.clone() };
+        self.put_name(NameEntry { name, changed: self.version, is_of_sql, periods_left: PERIODS });
+    }
+
+    /// Whether a report would change anything. Only a stream with data has views.
+    pub(super) fn is_news(&self, Name { id, state, .. }: &Name) -> bool {
+        self.name(*id).is_none_or(|known| known.state < *state)
+            && (id.view.is_none()
+                || self.name(NameId::of(id.stream)).is_some_and(|of| of.state.has_data()))
+    }
+
+    pub(crate) fn report(&mut self, name: &Name) {
+        if !self.is_news(name) {
+            return;
+        }
+        let reserved = self.names.get(&name.id).filter(|of| of.name.state == NameState::Reserved);
+        let has_lost = reserved.is_some_and(|of| self.is_taken(name, of.is_of_sql));
+        let name = match has_lost || name.state == NameState::Dropped {
+            true => Name {
+                id: name.id,
+                full: String::new(),
+                owner: String::new(),
+                state: NameState::Dropped,
+            },
+            false => name.clone(),
+        };
+        if name.id.view.is_none() && !name.state.has_data() {
+            self.names.retain(|id, _| id.stream != name.id.stream);
+        }
+        self.named = self.version;
+        self.put_name(NameEntry { name, changed: self.version, is_of_sql: false, periods_left: 0 });
+    }
+
+    fn put_name(&mut self, entry: NameEntry) {
+        self.names.insert(entry.name.id, entry);
+        let unlisted = self.names.values().filter(|of| !is_listed(&of.name));
+        if unlisted.clone().count() > REMEMBERED
+            && let Some(oldest) = unlisted.min_by_key(|of| of.changed).map(|of| of.name.id)
+        {
+            self.names.remove(&oldest);
+        }
+    }
+}
+
+const fn is_listed(name: &Name) -> bool {
+    !matches!(name.state, NameState::Reserved | NameState::Dropped)
+}
+
+#[cfg(test)]
+mod tests;

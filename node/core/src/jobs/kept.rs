@@ -1,0 +1,99 @@
+//! Decides how long this node holds [kept results](cortado_protocol::kept). The router calls it.
+//!
+//! The head of such an entry says whose it is and when it was made. So all nodes give up the same results, and a copy that
+//! comes back goes again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::entry::{Entry, EntryHead, Source};
+use cortado_protocol::kept::KeptResult;
+use cortado_protocol::rights::{Caller, Right};
+use cortado_protocol::{EntryKey, JobId, META_SLOT, Rules, SlotSet, client_key, frame};
+
+use crate::facts::Facts;
+
+/// Most results of one owner on a node.
+const RESULTS: usize = 8_000;
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// Checks a result that a client sends.
+pub(crate) fn entry(
+    facts: &Facts,
+    caller: &Caller,
+    kept: &KeptResult,
+) -> Result<Entry, ClientError> {
+    let key = EntryKey::of_kept(kept.spec.job);
+    let listed = kept.files.iter().map(|file| file.bytes).fold(0, u64::saturating_add);
+    if !key.is_kept()
+        || facts.knows(key.job)
+        || kept.spec.tables.is_empty()
+        || listed != kept.bytes.len() as u64
+    {
+        return Err(ClientError::new(ErrorKind::BadInput, "this is no result of a statement"));
+    }
+    caller.may_with(Right::Change, &kept.spec.owner)?;
+    facts.admits(Rules::V3)?;
+    facts.replicas_suffice().map_err(|why| ClientError::new(ErrorKind::Unavailable, why))?;
+    let source = Source { content: client_key(&kept.spec.owner), bytes: 0, rows: kept.made };
+    Ok(Entry::new(key, source, SlotSet::META, &[(META_SLOT, frame::to_postcard(kept))]))
+}
+
+#[derive(Default)]
+pub(crate) struct KeptResults {
+    /// By the key of their owner, each with [`KeptResult::made`].
+    owners: BTreeMap<u64, BTreeSet<(u32, JobId)>>,
+    look_at: Duration,
+}
+
+impl KeptResults {
+    pub(crate) fn add(&mut self, EntryHead { key, source, .. }: &EntryHead) {
+        self.owners.entry(source.content).or_default().insert((source.rows, key.job));
+    }
+
+    /// Removes and returns the results that are past their time to live, or that give way to newer ones.
+    pub(crate) fn take_over(&mut self, facts: &Facts) -> BTreeSet<JobId> {
+        let mut over = BTreeSet::new();
+        if facts.now < self.look_at {
+            return over;
+        }
+        self.look_at = facts.now + LOOK_EVERY;
+        let since =
+            Duration::from_millis(facts.wall_ms).saturating_sub(facts.config.job_ttl).as_secs();
+        self.owners.retain(|_, results| {
+            while let Some(&(made, job)) = results.first()
+                && (results.len() > RESULTS || u64::from(made) < since)
+                && !facts.ledger.is_appending(job)
+            {
+                results.pop_first();
+                over.insert(job);
+            }
+            !results.is_empty()
+        });
+        // A job with such an id expires like any other.
+        over.retain(|job| facts.jobs.get(*job).is_none());
+        over
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::facts::tests::facts_of;
+
+    #[test]
+    fn the_oldest_results_of_an_owner_give_way_and_all_end_with_their_time_to_live() {
+        let (mut facts, mut kept) = (facts_of(&["a"]), KeptResults::default());
+        let of_two_owners = (1..=RESULTS as u32 + 2).rev().map(|made| (1, made)).chain([(2, 0)]);
+        for (content, made) in of_two_owners {
+            let source = Source { content, bytes: 0, rows: made };
+            kept.add(
+                &Entry::new(EntryKey::of_kept(JobId(made.into())), source, SlotSet::META, &[]).head,
+            );
+        }
+        assert_eq!(kept.take_over(&facts), [1, 2].map(JobId).into());
+        (facts.now, facts.wall_ms) = (LOOK_EVERY, facts.config.job_ttl.as_millis() as u64 + 4_000);
+        assert_eq!(kept.take_over(&facts), [0, 3].map(JobId).into());
+    }
+}

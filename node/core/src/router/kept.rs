@@ -1,0 +1,40 @@
+//! Kept results: sessions store them, coordinators answer from them, and each node drops its own.
+
+use bytes::Bytes;
+use cortado_protocol::client::ClientResponse;
+use cortado_protocol::entry::EntryHead;
+use cortado_protocol::kept::KeptResult;
+use cortado_protocol::rights::Caller;
+
+use super::Core;
+use crate::jobs::kept;
+use crate::jobs::purpose::{Asked, Origin};
+use crate::jobs::task::TaskOutput;
+use crate::storage::replicate::Asker;
+
+impl Core {
+    pub(super) fn keep_result(&mut self, ticket: u64, caller: &Caller, result: &KeptResult) {
+        match kept::entry(&self.facts, caller, result) {
+            Ok(entry) => self.replicate(entry, Asker::Block(vec![ticket])),
+            Err(refused) => self.out.reply(ticket, ClientResponse::Error(refused), Bytes::new()),
+        }
+    }
+
+    /// The ledger has taken a kept result. Handoff offers it in bulk, like a job that is done.
+    pub(super) fn holds_kept(&mut self, head: &EntryHead) {
+        self.kept.add(head);
+        if self.facts.jobs.get(head.key.job).is_none() {
+            self.facts.ledger.restore_complete(head.key.job);
+        }
+    }
+
+    pub(super) fn on_kept_read(&mut self, origin: Origin, asked: Asked, output: TaskOutput) {
+        let next = self.answers.on_kept(&self.facts, &mut self.out, origin, asked, output);
+        self.lead_answers(next);
+    }
+
+    pub(super) fn tick_kept(&mut self) {
+        let over = self.kept.take_over(&self.facts);
+        self.collect(&over);
+    }
+}

@@ -1,0 +1,111 @@
+//! Compares the logs of streams with their names in the catalog.
+
+use cortado_catalog::Change;
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Name, NameId, NameState};
+use cortado_protocol::job::{JobEntry, JobSpec};
+use cortado_protocol::rights::{Caller, Right};
+use cortado_protocol::view::ViewId;
+
+use crate::facts::Facts;
+use crate::jobs::log::JobLog;
+
+/// A stream or a view as this node's copy of the catalog has it.
+pub(crate) fn listed(facts: &Facts, id: NameId) -> Option<&Name> {
+    facts.catalog.state()?.name(id)
+}
+
+fn of_stream(job: JobId, log: &JobLog) -> Option<Name> {
+    let brief = log.brief.as_ref().filter(|brief| brief.is_stream())?;
+    let state = match (log.is_running_stream(), log.is_done()) {
+        (true, _) => NameState::Live,
+        (false, true) => NameState::Ended,
+        (false, false) => NameState::Cancelled,
+    };
+    Some(Name {
+        id: NameId::of(job),
+        full: brief.plan_name().to_owned(),
+        owner: brief.owner().to_owned(),
+        state,
+    })
+}
+
+/// What the log of a stream says, as far as this node's copy of the catalog lacks it.
+pub(crate) fn unreported(facts: &Facts, job: JobId) -> Vec<Name> {
+    let is_behind = |id, state| listed(facts, id).is_none_or(|known| known.state < state);
+    let (log, mut names) = (facts.jobs.get(job), Vec::new());
+    if let Some((log, stream)) = log.and_then(|log| Some((log, of_stream(job, log)?))) {
+        names.extend(is_behind(stream.id, stream.state).then(|| stream.clone()));
+        let views = log.stream().views.all();
+        let new = views
+            .filter(|view| is_behind(NameId { stream: job, view: Some(view.id) }, NameState::Live));
+        names.extend(new.map(|view| stream.of_view(view.id, &view.spec.name, NameState::Live)));
+    }
+    let is_gone = |name: &&Name| match name.id.view {
+        _ if name.state == NameState::Dropped => false,
+        None => facts.ledger.is_forgotten(job),
+        Some(view) => log.is_some_and(|log| log.stream().views.is_gone(view)),
+    };
+    let known = facts.catalog.state().into_iter().flat_map(|state| state.names_of(job));
+    // A view gives its name up before the one that replaces it takes that name.
+    known.filter(is_gone).map(dropped).chain(names).collect()
+}
+
+fn dropped(name: &Name) -> Name {
+    Name { state: NameState::Dropped, ..name.clone() }
+}
+
+/// The change, unless it is there already or the cluster has no catalog.
+fn needed(facts: &Facts, change: Change) -> Option<Change> {
+    (facts.catalog.is_in_force() && !facts.has_applied(&change)).then_some(change)
+}
+
+/// Tells the catalog what it lacks of a stream. Unless it `must`, a stream does not wait for a catalog that takes no
+/// changes.
+pub(crate) fn report(facts: &Facts, job: JobId, must: bool) -> Option<Change> {
+    let names = unreported(facts, job);
+    if names.is_empty() || !(must || takes_changes(facts)) {
+        return None;
+    }
+    needed(facts, Change::Report(names))
+}
+
+fn takes_changes(facts: &Facts) -> bool {
+    facts.catalog.leader(facts.now).is_some() && facts.replicas_suffice().is_ok()
+}
+
+/// Takes the name from a stream that a caller deletes.
+pub(crate) fn removal(facts: &Facts, caller: &Caller, job: JobId) -> Option<Change> {
+    let name = listed(facts, NameId::of(job)).filter(|_| takes_changes(facts))?;
+    caller.may_with(Right::Change, &name.owner).ok()?;
+    needed(facts, Change::Report(vec![dropped(name)]))
+}
+
+/// The change that has to come before the specification of a new stream.
+pub(crate) fn reserve_stream(facts: &Facts, spec: &JobSpec, is_of_sql: bool) -> Option<Change> {
+    let (id, state) = (NameId::of(spec.job), NameState::Reserved);
+    let name = Name { id, full: spec.plan_name.clone(), owner: spec.owner.clone(), state };
+    needed(facts, Change::Reserve { name, is_of_sql })
+}
+
+/// The change that has to come before the definition of a new view.
+pub(crate) fn reserve_view(facts: &Facts, job: JobId, view: ViewId, name: &str) -> Option<Change> {
+    let name = of_stream(job, facts.jobs.get(job)?)?.of_view(view, name, NameState::Reserved);
+    needed(facts, Change::Reserve { name, is_of_sql: true })
+}
+
+/// The stream or the view that the entry with this number defines.
+pub(crate) fn defined_by(facts: &Facts, job: JobId, number: u64) -> Option<Name> {
+    let log = facts.jobs.get(job)?;
+    let stream = of_stream(job, log)?;
+    if number == JobEntry::SPEC {
+        return Some(stream);
+    }
+    let view = log.stream().views.all().find(|view| JobEntry::number_of_view(view.id) == number)?;
+    Some(stream.of_view(view.id, &view.spec.name, NameState::Live))
+}
+
+/// Whether the catalog has dropped a stream or a view.
+pub(crate) fn is_dropped(facts: &Facts, id: NameId) -> bool {
+    listed(facts, id).is_some_and(|name| name.state == NameState::Dropped)
+}
