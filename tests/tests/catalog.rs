@@ -249,7 +249,12 @@ fn the_id_of_a_small_insert_works_like_that_of_a_load() {
     let ask = |sql: &str| {
         cluster
             .http("node-1")
-            .send("POST", "/api/v1/sql", &[("Authorization", &token)], sql.as_bytes())
+            .send(
+                "POST",
+                "/api/v1/sql",
+                &[("Authorization", &token), ("Idempotency-Key", sql)],
+                sql.as_bytes(),
+            )
             .json()
     };
     let created = ask("CREATE TABLE t AS SELECT 7 AS n");
@@ -258,6 +263,7 @@ fn the_id_of_a_small_insert_works_like_that_of_a_load() {
         inserted["receipt"],
         "complete: 3 rows, 0 rejected, 0 lost, 0 twice, acknowledged by fsync on 2 of 3"
     );
+    assert_eq!(ask("INSERT INTO t VALUES (1), (2), (3)")["job"], inserted["job"]);
     let [head, job] = [&created, &inserted].map(|answer| answer["job"].as_str().unwrap());
     let coordinator = cluster.json(&["status", job])["coordinator"].take();
     let all = ["node-1", "node-2", "node-3", "node-4"];

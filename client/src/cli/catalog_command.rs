@@ -13,10 +13,11 @@ use crate::cluster::unexpected;
 use crate::{Cluster, Error, job};
 
 pub(super) const RISK: &str = "The catalog goes on from the nodes that answer. Changes of tables that only the other \
-                               nodes know are lost, also if those nodes return. They must not be running.";
-const LOSS: &str = "the last changes of tables may be missing: a table may be absent or lack changes, and a dropped \
-                    one may be listed again. Compare SHOW TABLES with your sources. The nodes keep the \
-    parts of lost changes until an admin runs VACUUM without a name";
+                               nodes know are lost, also if those nodes return. They must not be running: until \
+                               they meet a recovered node, they answer with old rows.";
+const LOSS: &str = "the last changes may be missing: a table, a stream or a view may be absent or lack changes, and a \
+                    dropped one may be listed again. Compare SHOW TABLES, SHOW STREAMS and SHOW VIEWS with your sources. \
+                    The nodes keep the parts of lost changes until an admin runs VACUUM without a name";
 
 pub(super) fn line(status: Option<&CatalogStatus>) -> String {
     let Some(CatalogStatus { version, leader, voters, lag, problem, .. }) = status else {

@@ -89,17 +89,12 @@ pub(crate) async fn delete(
     job: JobId,
     has_ended: bool,
 ) -> Result<(), Error> {
-    let deleted = async {
-        if !has_ended {
-            status_after(cluster, ClientRequest::Cancel(job)).await?;
+    let cancel = (!has_ended).then_some(ClientRequest::Cancel(job));
+    for request in cancel.into_iter().chain([ClientRequest::Delete(job)]) {
+        match cluster.ask(request).await {
+            Ok(_) | Err(Error::NotFound(_)) => {}
+            Err(error) => return Err(error),
         }
-        match cluster.ask(ClientRequest::Delete(job)).await? {
-            (ClientResponse::Accepted, _) => Ok(()),
-            _ => Err(Error::unexpected()),
-        }
-    };
-    match deleted.await {
-        Err(Error::NotFound(_)) => Ok(()),
-        other => other,
     }
+    Ok(())
 }

@@ -141,6 +141,13 @@ impl Sources {
             cut: &snapshot.cut,
             batches: snapshot.batches,
         });
+        if stream.is_replaced {
+            listener.tell(Event::Warning(&format!(
+                "this reads the stream \"{}\", and no events of the one that has the name '{}' now",
+                stream.job(),
+                stream.name
+            )));
+        }
         let of_views = self.views_of(stream.job()).filter_map(|(name, open)| {
             let status = snapshot.views.iter().find(|status| status.id == open.id)?;
             Some(gaps::of_view(name, &open.view, status, &plan.key_range(name)?))

@@ -50,6 +50,13 @@ impl Seats {
             |all: &BTreeSet<Seat>| 2 * all.iter().filter(|seat| counts(**seat)).count() > all.len();
         decides(&self.voters) && (self.next.is_empty() || decides(&self.next))
     }
+
+    /// Whether nothing can be committed without the seats with some property. The next voters need nobody else to end a
+    /// joint consensus.
+    pub(crate) fn need(&self, counts: impl Fn(Seat) -> bool) -> bool {
+        let voters = if self.next.is_empty() { &self.voters } else { &self.next };
+        2 * voters.iter().filter(|seat| counts(**seat)).count() >= voters.len()
+    }
 }
 
 impl From<&ClusterConfig> for Seats {
@@ -65,5 +72,18 @@ impl From<&Seats> for ClusterConfig {
         let [voters, new_voters, non_voters] = [&seats.voters, &seats.next, &seats.learners]
             .map(|seats| seats.iter().map(|seat| seat.id()).collect());
         Self { voters, new_voters, non_voters }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_of_two_voters_is_needed_until_a_third_is_proposed() {
+        let mut seats = Seats { voters: [1, 2].map(Seat).into(), ..Seats::default() };
+        assert!(seats.need(|seat| seat == Seat(1)) && !seats.need(|seat| seat == Seat(3)));
+        seats.next = [1, 2, 3].map(Seat).into();
+        assert!(!seats.need(|seat| seat == Seat(1)));
     }
 }

@@ -49,7 +49,7 @@ pub(crate) fn judge(reports: &Reports) -> Verdict {
         && all().any(|of| can_win(of) == Some(true))
     {
         Verdict::Works
-    } else if newest.seats.iter().all(|seats| !seats.is_majority(|seat| !is_here(seat))) {
+    } else if newest.seats.iter().all(|seats| seats.need(is_here)) {
         Verdict::Complete
     } else if all().all(|of| of.is_copy) {
         Verdict::Restored

@@ -87,11 +87,19 @@ fn the_job_of_a_stream_names_the_stream_and_its_views() {
         ["154"]
     );
     meter.cluster.cortado(&["events", "start"]).run().ok();
-    meter.sql("SHOW STREAMS").run().exits(0, &["several objects have the name 'events'"]);
+    meter.sql("SHOW STREAMS").run().exits(0, &["one 'events' can't be reached"]);
+    meter.cluster.cortado(&["events", "start", "--stream", "totals"]).run().ok();
+    meter.events(&["stop", "--yes"]);
+    meter.events(&["start"]);
+    assert_eq!(
+        meter.sql("FROM totals").run().exits(0, &[&job]).stdout,
+        "subject,tokens\nacme,77\n"
+    );
+    meter.sql("DROP MATERIALIZED VIEW totals").run().exits(2, &[&format!("DROP STREAM \"{job}\"")]);
     assert_eq!(meter.csv("CREATE OR REPLACE TABLE events AS SELECT 5; FROM events"), ["5"]);
     assert_eq!(
         meter.csv(&format!(
-            r#"DROP STREAM "{job}" CASCADE; CREATE TABLE totals AS SELECT 6; FROM totals"#
+            r#"DROP STREAM "{job}" CASCADE; DROP STREAM totals; CREATE TABLE totals AS SELECT 6; FROM totals"#
         )),
         ["6"]
     );
@@ -128,6 +136,9 @@ fn show_create_gives_statements_that_make_a_stream_and_a_view_again_without_secr
         (before, columns)
     );
 
+    meter.csv("CREATE TABLE x AS SELECT 1 AS a; CREATE VIEW w (p, q) AS SELECT *, 7 FROM x; ALTER TABLE x ADD z int");
+    assert_eq!(meter.csv(&format!("DROP VIEW w; {}; FROM w", shown("VIEW w"))), ["1,7"]);
+
     let webhook = tests::cluster::Webhook::start();
     let url = webhook.url();
     meter.csv(&format!(
@@ -138,14 +149,13 @@ fn show_create_gives_statements_that_make_a_stream_and_a_view_again_without_secr
 }
 
 #[test]
-fn either_of_two_nodes_reads_a_view_without_the_other() {
-    let meter = Meter::up(2, &[&usage("retention = '90d'"), TOTALS]);
-    meter.post(&[prompt(1, "11-05T10:00", "acme", 77)]);
-    for node in ["node-1", "node-2"] {
-        assert_eq!(meter.csv("FROM totals"), ["acme,77"]);
+fn either_of_two_nodes_reads_the_catalog_without_the_other() {
+    let meter = Meter::up(2, &[&usage("retention = '90d'"), "CREATE TABLE t (n int)"]);
+    for (node, sum) in [("node-1", "1"), ("node-2", "2")] {
+        meter.csv("INSERT INTO t VALUES (1)");
         meter.cluster.kill(node);
         assert_eq!(meter.csv("SHOW STREAMS").len(), 1);
-        assert_eq!(meter.csv("FROM totals"), ["acme,77"]);
+        assert_eq!(meter.csv("BEGIN READ ONLY; SELECT sum(n) FROM t; COMMIT"), [sum]);
         meter.cluster.start(node);
         meter.cluster.await_members();
     }

@@ -18,13 +18,14 @@ use crate::tables::Table;
 use crate::terms::now;
 
 const TABLE: &str = "\0requests";
-/// Hashes of the key and of the script, the first statement of the transaction, Unix seconds, and JSON.
-const COLUMNS: [(&str, Type); 5] = [
+/// Hashes of the key and of the script, the first statement of the transaction, Unix seconds, JSON, and the id of a load.
+const COLUMNS: [(&str, Type); 6] = [
     ("id", Type::Text),
     ("script", Type::Text),
     ("place", Type::Int),
     ("made", Type::Int),
     ("answers", Type::Text),
+    ("job", Type::Text),
 ];
 const KEPT_FOR: Duration = Duration::from_secs(24 * 3_600);
 /// Most bytes of a key.
@@ -89,7 +90,7 @@ impl Session {
     ) -> Result<Option<BTreeMap<usize, Answer>>, Error> {
         let Some(([id, script], table)) = self.request(turn).await? else { return Ok(None) };
         let query = Query::generated(format!(
-            "SELECT script, answers FROM {} WHERE id = '{id}' AND (place = {at} OR script <> '{script}') AND {} LIMIT 1",
+            "SELECT script, answers, job FROM {} WHERE id = '{id}' AND (place = {at} OR script <> '{script}') AND {} LIMIT 1",
             quoted(TABLE),
             kept_of(&table)
         ));
@@ -97,12 +98,15 @@ impl Session {
         let aside = Turn { sources: Some(&sources), ..turn.aside() };
         let ready = self.ready(aside, PLAN, work_of(&query)).await?;
         let row = self.rows(aside, ready).await?.values(1)?.pop();
-        let Some([Some(earlier), Some(answers)]) = row.as_deref() else { return Ok(None) };
+        let Some([Some(earlier), Some(answers), Some(job)]) = row.as_deref() else {
+            return Ok(None);
+        };
         if *earlier != script {
             return Err(Error::Conflict("this idempotency key was used for other statements or parameters; choose a new key".to_owned()));
         }
         turn.listener.tell(Event::Note("an earlier request with this idempotency key has made the change; its files are not read again, and \
              queries see the tables as they are now"));
+        job.parse().into_iter().for_each(|job| turn.listener.tell(Event::Submitted(job)));
         serde_json::from_str(answers).map(Some).map_err(|why| {
             Error::Incomplete(format!("the change was made, but its answer can't be read: {why}"))
         })
@@ -123,8 +127,14 @@ impl Session {
         let answers = json!(BTreeMap::from_iter(answers.into_iter().rev().take(ANSWERS)))
             .to_string()
             .replace('\'', "''");
+        let job = self
+            .intake
+            .load
+            .filter(|_| self.block.is_none())
+            .map(|load| load.job().to_string())
+            .unwrap_or_default();
         let row = Query::generated(format!(
-            "VALUES ('{id}', '{script}', {at}, {}, '{answers}')",
+            "VALUES ('{id}', '{script}', {at}, {}, '{answers}', '{job}')",
             now().as_secs()
         ));
         let step = table.new_rows(Default::default(), Vec::new(), row);

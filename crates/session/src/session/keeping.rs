@@ -32,7 +32,7 @@ impl Session {
         .into();
         receipt.queries.clear();
         receipt.tables = vec![TableReceipt {
-            name: table.name.clone(),
+            name: "input".to_owned(),
             files: 0,
             bytes: new.rows.bytes,
             batches: new.rows.blocks,

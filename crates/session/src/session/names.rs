@@ -32,7 +32,10 @@ impl Session {
                 }
             }
         }
-        let exists = format!("the {found} '{name}' exists");
+        let has_ended = found == Kind::Stream
+            && self.backend.streams().await?.1.stream(name).is_some_and(|of| !of.is_running());
+        let exists =
+            format!("the {found} '{name}' exists{}", if has_ended { " and has ended" } else { "" });
         let advice = match found {
             _ if found != kind => format!("choose another name for the {kind}"),
             _ if if_not_exists => {
@@ -40,6 +43,7 @@ impl Session {
                 return Ok(false);
             }
             Kind::Table => format!("add rows with INSERT INTO {name}"),
+            Kind::Stream if has_ended => "choose another name".to_owned(),
             Kind::Stream => format!("change its columns with ALTER STREAM {name}"),
             Kind::View => "choose another name".to_owned(),
             Kind::PlainView => "write CREATE OR REPLACE VIEW".to_owned(),
@@ -84,13 +88,12 @@ impl Session {
             }
             _ => None,
         };
-        if found != Some(id) {
-            let view = id
-                .view
-                .map(|_| format!(":{}", &name[Name::prefix(name).len()..]))
-                .unwrap_or_default();
+        // Statements turn names into lower case.
+        let bare = &name[Name::prefix(name).len()..];
+        if found != Some(id) || bare != bare.to_lowercase() {
+            let view = id.view.map(|_| format!(":{bare}")).unwrap_or_default();
             let warning = format!(
-                "several objects have the name '{name}'; \"{}{view}\" names a hidden one",
+                "one '{name}' can't be reached by that name; write \"{}{view}\"",
                 id.stream
             );
             turn.listener.tell(Event::Warning(&warning));
@@ -210,6 +213,9 @@ impl Session {
         let near = nearest(name, names.iter().map(String::as_str)).filter(|near| *near != name);
         let advice = match (of_client, near, kind) {
             (Some(whole), ..) => format!("did you mean \"{whole}\"?"),
+            (_, Some(near), _) if near.to_lowercase() == name => {
+                format!("SHOW STREAMS says how to reach {near}")
+            }
             (_, Some(near), _) => format!("did you mean {near}?"),
             _ if self.backend.port().is_none() => {
                 format!(

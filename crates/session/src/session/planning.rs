@@ -124,7 +124,7 @@ impl Session {
         }
         let Some(port) = self.backend.port() else { return Ok(false) };
         let (port, (_, directory)) = (&*port, self.backend.streams().await?);
-        if let Some(stream) = directory.stream(name) {
+        if let Some(stream) = directory.readable_stream(port, name).await? {
             let (schema, schema_set) = stream.typed_schema(port).await?;
             let table = StreamTable {
                 name: name.to_owned(),

@@ -1,11 +1,11 @@
 //! `SHOW CREATE`: the statement that makes something again.
 
 use cortado_engine::Type;
-use cortado_engine::sql::{NamedQuery, SqlState, StoredColumn, quoted};
-use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_engine::sql::{NamedQuery, Query, SqlState, StoredColumn, quoted};
+use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
 use cortado_stream::{SchemaSet, statement_of, with_options};
 
-use super::{Session, Turn};
+use super::{Session, Turn, columns_of};
 use crate::answer::Answer;
 use crate::error::Error;
 use crate::kind::Kind;
@@ -24,7 +24,7 @@ impl Session {
             Some(of) if of.kind == ObjectKind::Table => {
                 Some(of_table(&self.backend.table(of.id, Stripes::NONE).await?))
             }
-            Some(of) => Some(of_query(&of.name, &self.backend.query(of.id).await?)),
+            Some(of) => Some(self.of_query(turn, &of).await?),
             None if self.backend.port().is_some() => self.of_stream_or_view(turn, name).await?,
             None => None,
         };
@@ -38,13 +38,25 @@ impl Session {
             .map(Answer::Rows)
     }
 
+    async fn of_query(&mut self, turn: Turn<'_>, view: &Object) -> Result<String, Error> {
+        let NamedQuery { mut text, columns, .. } = self.backend.query(view.id).await?;
+        let (own, names): (Vec<_>, Vec<_>) =
+            columns.iter().map(|(own, name)| (&**own, &**name)).unzip();
+        // A `*` may stand for more columns by now. The text does not bind if it is another owner's.
+        let now = self.plan_query(turn.aside(), &Query::generated(text.clone())).await;
+        if now.is_ok_and(|now| !columns_of(&now).iter().map(|(name, _)| name).eq(&own)) {
+            text = format!("SELECT {} FROM ({text}) AS {}", list(own), quoted(&view.name));
+        }
+        Ok(format!("CREATE VIEW {} ({}) AS {text}", quoted(&view.name), list(names)))
+    }
+
     async fn of_stream_or_view(
         &mut self,
         turn: Turn<'_>,
         name: &str,
     ) -> Result<Option<String>, Error> {
         let (port, directory) = self.backend.streams().await?;
-        if let Some(stream) = directory.stream(name) {
+        if let Some(stream) = directory.readable_stream(&*port, name).await? {
             let (schema, _) = stream.typed_schema(&*port).await?;
             if schema.files.iter().any(|file| file.name != SchemaSet::COLUMNS_FILE) {
                 turn.listener.tell(Event::Warning(
@@ -93,15 +105,6 @@ fn of_table(table: &Table) -> String {
     let mut items = Vec::from_iter(table.stored().visible().map(column));
     items.extend((!table.key().is_empty()).then(|| format!("PRIMARY KEY ({})", list(table.key()))));
     format!("CREATE TABLE {} ({})", quoted(&table.name), items.join(", "))
-}
-
-fn of_query(name: &str, view: &NamedQuery) -> String {
-    format!(
-        "CREATE VIEW {} ({}) AS {}",
-        quoted(name),
-        list(view.columns.iter().map(|(_, name)| &**name)),
-        view.text
-    )
 }
 
 fn list<'n>(names: impl IntoIterator<Item = &'n str>) -> String {

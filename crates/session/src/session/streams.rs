@@ -39,14 +39,19 @@ impl Session {
             turn.listener.tell(Event::Warning(warning));
         }
         self.free_name(name).await?;
+        let taken = || {
+            Error::Conflict(SqlState::DUPLICATE_TABLE.tag(format!(
+    "another statement has begun to create the stream '{name}'; choose another name, or DROP STREAM {name} first"
+)))
+        };
         let error =
             match streams::start(&*port, NewStream { name, text: &text, schemas: &[] }).await {
+                Ok(Started::Running(_)) if !is_interrupted => taken(),
                 Ok(Started::New(_) | Started::Running(_)) => {
                     return Ok(Answer::Defined { kind: Kind::Stream, name: name.clone() });
                 }
-                Ok(Started::OtherPlan) => Error::Conflict(SqlState::DUPLICATE_TABLE.tag(format!(
-                    "another statement has begun to create the stream '{name}'; choose another name"
-                ))),
+                Ok(Started::OtherPlan) if is_interrupted => return Err(taken()),
+                Ok(Started::OtherPlan) => taken(),
                 Err(error) => error,
             };
         self.not_created(turn, Kind::Stream, name, statement.if_not_exists, error).await

@@ -9,6 +9,8 @@ use cortado_protocol::catalog::{Name, NameId, NameState};
 use cortado_protocol::rights::{Caller, Role};
 
 use super::named::{NamedStream, NamedView};
+use crate::Error;
+use crate::requests::Requests;
 
 /// The streams and views that a caller may see, at one moment.
 pub(crate) struct Directory {
@@ -49,14 +51,32 @@ impl Directory {
         self.named(self.current(name).or_else(|| self.of_job(name.parse().ok()?))?)
     }
 
+    /// The same for a statement that needs columns. A stream without any hides no view.
+    pub(crate) async fn readable_stream(
+        &self,
+        cluster: &dyn Requests,
+        name: &str,
+    ) -> Result<Option<NamedStream>, Error> {
+        Ok(match self.stream(name) {
+            Some(stream)
+                if self.view(name).is_some()
+                    && !stream.schema(cluster).await?.plan.has_columns() =>
+            {
+                None
+            }
+            stream => stream,
+        })
+    }
+
     /// A stream with its shortest name, if it has data.
     fn named(&self, listed: &Name) -> Option<NamedStream> {
         let is_short = self.current(listed.bare()).is_some_and(|of| of.is_namesake(listed));
         let name = if is_short { listed.bare() } else { &listed.full };
-        listed
-            .state
-            .has_data()
-            .then(|| NamedStream { name: name.to_owned(), listed: listed.clone() })
+        listed.state.has_data().then(|| NamedStream {
+            name: name.to_owned(),
+            listed: listed.clone(),
+            is_replaced: !self.is_current(listed),
+        })
     }
 
     /// The streams that have their names or run, the oldest first.
@@ -85,7 +105,7 @@ impl Directory {
             })
             .min_by_key(|of| {
                 let stream = &of.stream.listed;
-                let replaced = (!self.is_current(stream)).then_some(std::cmp::Reverse(stream.id));
+                let replaced = of.stream.is_replaced.then_some(std::cmp::Reverse(stream.id));
                 (stream.owner != self.me.name, !stream.is_admins(), replaced)
             })
     }

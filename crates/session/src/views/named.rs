@@ -19,6 +19,8 @@ pub(crate) struct NamedStream {
     /// The shortest name by which the caller finds it.
     pub(crate) name: String,
     pub(crate) listed: Name,
+    /// Whether another stream has its name now.
+    pub(crate) is_replaced: bool,
 }
 
 /// What a stream's events look like now.
@@ -66,9 +68,9 @@ impl NamedStream {
         if self.is_running() {
             return Ok(());
         }
+        let name = if self.is_replaced { self.job().to_string() } else { self.name.clone() };
         Err(Error::Conflict(format!(
-            "the stream '{}' has ended, so its columns and views stay as they are; DROP STREAM … CASCADE deletes it",
-            self.name
+            "the stream '{name}' has ended, so its columns and views stay as they are; DROP STREAM \"{name}\" CASCADE deletes it"
         )))
     }
 

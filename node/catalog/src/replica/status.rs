@@ -30,7 +30,7 @@ impl Replica {
             .running()
             .filter(|_| self.stranger(view).is_none() && self.storage.durable == self.version())?;
         let is_needed =
-            group.held().seats.iter().all(|seats| !seats.is_majority(|seat| seat != self.seat()));
+            group.held().seats.iter().all(|seats| seats.need(|seat| seat == self.seat()));
         is_needed.then(|| group.log.stored().into_last_state())
     }
 

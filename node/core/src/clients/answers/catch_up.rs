@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cortado_catalog::Change;
+use cortado_protocol::catalog::NameId;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::RESULT_NUMBERS;
@@ -19,6 +20,7 @@ use crate::facts::Facts;
 use crate::jobs::log::JobLog;
 use crate::jobs::purpose::{Asked, Origin};
 use crate::outbox::Outbox;
+use crate::tables::names;
 
 /// How long the members may take to send what they know of a job.
 const SEARCH_FOR: Duration = Duration::from_millis(1500);
@@ -162,18 +164,27 @@ impl Answers {
         let is_only_claimed = facts.jobs.get(job).is_some_and(JobLog::is_only_claimed);
         let is_lost = facts.away() == 0 && facts.has_applied(&Change::Commit(job));
         let lacks_spec = search.is_known && !facts.knows(job) && !is_only_claimed && !is_lost;
+        let is_lost_stream =
+            lacks_spec && facts.away() == 0 && names::listed(facts, NameId::of(job)).is_some();
         let unheard = search.silent || unasked || facts.is_joining();
         if facts.knows(job) {
             self.clients.entry(job).or_default().fresh = !unheard;
         }
         // A node outside this node's view may know more, above all the node that asks.
         let told = |(origin, asked): &(Origin, Asked)| {
-            let brings_spec =
-                matches!(asked.request, ClientRequest::Submit(_) | ClientRequest::SubmitUnder(..));
-            !unheard && (brings_spec || !lacks_spec) && facts.members.is_reachable(origin.0)
+            let needs_no_spec = match asked.request {
+                ClientRequest::Submit(_) | ClientRequest::SubmitUnder(..) => true,
+                ClientRequest::Delete(_) => is_lost_stream,
+                _ => false,
+            };
+            !unheard && (needs_no_spec || !lacks_spec) && facts.members.is_reachable(origin.0)
         };
         let (requests, untold): (Vec<_>, Vec<_>) = search.parked.into_iter().partition(told);
-        let message = if lacks_spec && !unheard {
+        let message = if is_lost_stream && !unheard {
+            &format!(
+                "no node has the plan of a stream; if it is lost for good, `cortado delete {job} --yes` frees its name"
+            )
+        } else if lacks_spec && !unheard {
             "the nodes that answer know the job, but none of them has its specification: it may be on a \
              node that is away"
         } else {

@@ -79,9 +79,14 @@ fn response(
 
 fn status(facts: &Facts, KeptResult { spec, files, bytes, .. }: KeptResult) -> JobStatus {
     let coordinator = facts.coordinator(spec.job);
-    let table =
-        |of: TableFiles| TableStatus { name: of.name, declared: Some(0), ..TableStatus::default() };
-    let tables = vec![TableTotal::default(); spec.tables.len()];
+    let rows = files.first().map_or(0, |file| file.rows);
+    let table = |of: TableFiles| TableStatus {
+        name: of.name,
+        declared: Some(0),
+        rows,
+        ..TableStatus::default()
+    };
+    let tables = vec![TableTotal { rows, ..TableTotal::default() }; spec.tables.len()];
     JobStatus {
         job: spec.job,
         owner: spec.owner,

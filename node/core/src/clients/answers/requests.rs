@@ -120,9 +120,7 @@ impl Answers {
                 return self.search(facts, out, (origin, job), asked);
             }
             // A stream whose log is lost can give its name up.
-            let gives_up =
-                matches!(asked.request, ClientRequest::Cancel(_) | ClientRequest::Delete(_))
-                    && facts.away() == 0;
+            let gives_up = matches!(asked.request, ClientRequest::Delete(_)) && facts.away() == 0;
             if let Some(removal) = names::removal(facts, &asked.caller, job).filter(|_| gives_up) {
                 return Next::Catalog(removal, origin, Box::new(asked));
             }
