@@ -160,3 +160,28 @@ fn either_of_two_nodes_reads_the_catalog_without_the_other() {
         meter.cluster.await_members();
     }
 }
+
+#[test]
+fn a_dropped_stream_stays_dropped_when_a_node_returns_that_no_tombstone_has_outlasted() {
+    let meter = Meter::up(3, &[&usage("retention = '90d'"), TOTALS]);
+    meter.post(&[prompt(1, "11-05T10:00", "acme", 77)]);
+    let (cluster, job) = (&meter.cluster, meter.job());
+    cluster.kill("node-3");
+    meter.csv("DROP STREAM usage CASCADE; CREATE TABLE totals AS SELECT 5");
+    cluster.kill_together(&["node-1", "node-2"]);
+    let files =
+        cluster.nodes().into_iter().flat_map(|node| node.path().join("data").read_dir().unwrap());
+    let tombstones = files
+        .map(|file| file.unwrap().path())
+        .filter(|path| path.to_string_lossy().contains("state-tombstones"));
+    assert_eq!(tombstones.map(|path| std::fs::remove_file(path).unwrap()).count(), 2);
+    ["node-1", "node-2", "node-3"].into_iter().for_each(|node| cluster.start(node));
+    cluster.await_members();
+    assert_eq!(
+        (meter.csv("SHOW STREAMS").len(), meter.csv("FROM totals")),
+        (0, vec!["5".to_owned()])
+    );
+    tests::cluster::wait_for("the second deletion", 90, || {
+        cluster.cortado(&["status", &job]).run().stderr.contains("deleted").then_some(())
+    });
+}
