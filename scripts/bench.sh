@@ -9,6 +9,7 @@
 #                    --events | --http | --scale | --profile
 #   scripts/bench.sh --tpch [--scale 10] [--memory-mib 512] [--kill] [--seed 7] [--queries 1,9]    SQL against DuckDB
 #   scripts/bench.sh --meters [--scale 0.1] [--runs 3] [--minutes 60]    views of streams; see results/meters.md
+#   scripts/bench.sh --tables [--scale 0.1] [--writers 12] [--key]    inserts and updates; see results/tables.md
 #   BENCH_DIR=/elsewhere scripts/bench.sh          BENCH_BIN=DIR: programs built before
 #   BENCH_MEASURES='jobs start' scripts/bench.sh --storage    only these methods of bench/storage.py
 #   BENCH_MEASURES=against BENCH_AGAINST=DIR scripts/bench.sh --events    by turns with the programs in DIR
@@ -59,5 +60,7 @@ elif [[ " $* " != *" --events "* ]] && ! "$python" -c 'import duckdb, polars' 2>
 fi
 if [[ " $* " == *" --tpch "* ]]; then
     script=bench/queries.py
+elif [[ " $* " == *" --tables "* ]]; then
+    script=bench/tables.py
 fi
 exec "$python" "$script" --bin "${BENCH_BIN:-$target/release}" --work "$work" "$@"
