@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Kills, pauses, cuts off and disturbs nodes of a cluster at random while clients upload. At the end
-# it prints for each client that every result equals the recomputation (0 lost, 0 twice), and how
-# long killed nodes were missed. The seed determines the faults; they are printed.
+# Kills, pauses, cuts off and disturbs nodes of a cluster at random while clients upload, and two more
+# change tables. At the end it prints that every result, balance and insert is exact (0 lost, 0 twice),
+# and how long killed nodes were missed. The seed determines the faults; they are printed.
 #
 #   scripts/chaos.sh --minutes 3 --clients 4 --seed 7      five processes on this machine
 #   scripts/chaos.sh --docker                              five containers (scripts/compose.sh)

@@ -1,6 +1,7 @@
 //! Random faults of every kind (`cortado chaos run`) in a running cluster, while several clients
-//! upload one dataset after the other. Each result must equal the oracle's.
+//! upload one dataset after the other. Each result must equal the oracle's. Two more clients change tables.
 
+mod bank;
 mod report;
 mod settings;
 mod times;
@@ -14,6 +15,8 @@ use serde_json::Value;
 use crate::cluster::{Cortado, Deadline, Finished};
 use crate::storm::{Client, dataset, upload_during};
 
+use bank::Bank;
+pub use bank::TellerReport;
 pub use report::Report;
 pub use settings::Chaos;
 pub use times::Recovery;
@@ -40,8 +43,11 @@ impl Chaos {
         let client = |(number, data)| Client { profile, work, data, number, first_job };
         let clients: Vec<_> = (1..).zip(&data).map(client).collect();
         let log = self.cortado(&["log", "--follow", "--json"]).within(u64::MAX / 4).spawn();
+        let bank = Bank::open(profile, now.as_secs());
         let began = Instant::now();
-        let (acts, reports) = upload_during(&clients, began, |over| self.make_trouble(over));
+        let ((acts, reports), tellers) = bank.work_during(self.seed, || {
+            upload_during(&clients, began, |over| self.make_trouble(over))
+        });
         let took = began.elapsed();
         let members = self.cortado(&["nodes", "--json"]).run().ok().json()["members"].clone();
         let addresses: Vec<_> = members
@@ -60,7 +66,7 @@ impl Chaos {
         let events: Vec<Value> =
             seen.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
         let recoveries = times::recoveries(&acts, &events);
-        Report { chaos: self, took, clients: reports, acts, recoveries }
+        Report { chaos: self, took, clients: reports, tellers, acts, recoveries }
     }
 
     fn make_trouble(&self, over: &AtomicBool) -> Finished {

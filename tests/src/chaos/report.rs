@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::times::percentiles;
-use super::{Chaos, Recovery};
+use super::{Chaos, Recovery, TellerReport};
 use crate::storm::{ClientReport, median_and_most};
 
 /// A chaos run that passed.
@@ -18,6 +18,8 @@ pub struct Report {
     pub took: Duration,
     /// The reports of its clients.
     pub clients: Vec<ClientReport>,
+    /// The reports of the clients that have changed tables.
+    pub tellers: [TellerReport; 2],
     /// Each fault, as printed by `cortado chaos run --json`.
     pub acts: Vec<Value>,
     /// How long each killed node was missed.
@@ -39,6 +41,15 @@ impl fmt::Display for Report {
                 f,
                 "{number:>6} {jobs:>6} {median:>9.1} {most:>7.1} {resumed:>8}  \
                  all equal the recomputation, 0 lost, 0 twice"
+            )?;
+        }
+        writeln!(f, "\nTELLER  TRANSFERS  MOST s  RETRIES  VERDICT")?;
+        for (number, TellerReport { rounds, retries, longest, .. }) in (1..).zip(&self.tellers) {
+            let most = longest.as_secs_f64();
+            writeln!(
+                f,
+                "{number:>6} {rounds:>10} {most:>7.1} {retries:>8}  \
+                 the balances are exact, and each insert is there once"
             )?;
         }
         let kills = self.recoveries.len();
