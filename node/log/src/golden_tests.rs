@@ -66,6 +66,17 @@ fn footer() -> Vec<u8> {
 }
 
 #[test]
+fn an_alternating_file_has_its_released_bytes() {
+    let mut golden = Golden::new(Format::State, "alternating");
+    let storage: Arc<dyn Storage> = Arc::new(MemStorage::new());
+    let mut file = crate::AlternatingFile::new(Arc::clone(&storage), "sample".to_owned());
+    file.write(b"old").unwrap();
+    file.write(&[7; 600]).unwrap();
+    golden.bytes("state-sample", &content(&*storage, "state-sample"));
+    golden.check();
+}
+
+#[test]
 fn the_frame_of_state_files_has_its_released_bytes() {
     let mut golden = Golden::new(Format::State, "frame");
     let storage: Arc<dyn Storage> = Arc::new(MemStorage::new());

@@ -34,6 +34,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod alternating;
 mod collect;
 mod commit;
 mod current;
@@ -60,6 +61,7 @@ mod survey;
 #[cfg(test)]
 mod tests;
 
+pub use alternating::AlternatingFile;
 pub use collect::{Collected, Moved};
 pub use commit::{Busy, Committed, Committer, Meter, SYNC_CLASSES};
 pub use error::{AppendError, OpenError, ReadError, StateError, SyncError};

@@ -9,7 +9,7 @@ use crate::storage::{Storage, read_full};
 const MAGIC: [u8; 4] = *b"CRST";
 const HEADER_BYTES: usize = 12;
 /// Largest content of a state file.
-const STATE_BYTES: usize = 16 << 20;
+pub(crate) const STATE_BYTES: usize = 16 << 20;
 
 /// State files of one directory: written to a temporary file, synced, renamed, directory synced.
 /// A crash leaves the old content or the new one. Writers of the *same* name must take turns.
@@ -31,23 +31,13 @@ impl StateFiles {
     /// If the name is not one, or the disk fails; then the old content or the new one is there.
     pub fn write(&self, name: &str, content: &[u8]) -> Result<(), StateError> {
         let file = file_name(name)?;
-        let temporary = format!("{file}.tmp");
-        if content.len() > STATE_BYTES {
-            return Err(StateError::Io(io::ErrorKind::FileTooLarge.into()));
-        }
-        match self.storage.delete(&temporary) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
-            _ => self.storage.create(&temporary)?,
-        }
+        check_len(content)?;
         let mut bytes = Vec::with_capacity(HEADER_BYTES + content.len());
         bytes.extend_from_slice(&MAGIC);
         bytes.extend_from_slice(&(content.len() as u32).to_le_bytes());
         bytes.extend_from_slice(&checksum(name, content).to_le_bytes());
         bytes.extend_from_slice(content);
-        self.storage.write_at(&temporary, 0, &bytes)?;
-        self.storage.sync(&temporary)?;
-        self.storage.rename(&temporary, &file)?;
-        Ok(self.storage.sync_dir()?)
+        Ok(replace(&*self.storage, &file, &bytes)?)
     }
 
     /// The content of `name`, or `None` if it was never written.
@@ -78,11 +68,28 @@ impl StateFiles {
     }
 }
 
+pub(crate) fn check_len(content: &[u8]) -> io::Result<()> {
+    if content.len() > STATE_BYTES { Err(io::ErrorKind::FileTooLarge.into()) } else { Ok(()) }
+}
+
+/// Puts a new file in the place of the old one, durably.
+pub(crate) fn replace(storage: &dyn Storage, file: &str, bytes: &[u8]) -> io::Result<()> {
+    let temporary = format!("{file}.tmp");
+    match storage.delete(&temporary) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+        _ => storage.create(&temporary)?,
+    }
+    storage.write_at(&temporary, 0, bytes)?;
+    storage.sync(&temporary)?;
+    storage.rename(&temporary, file)?;
+    storage.sync_dir()
+}
+
 fn checksum(name: &str, content: &[u8]) -> u32 {
     crate::format::payload_crc(&[name.as_bytes(), &(content.len() as u32).to_le_bytes(), content])
 }
 
-fn file_name(name: &str) -> Result<String, StateError> {
+pub(crate) fn file_name(name: &str) -> Result<String, StateError> {
     let ok = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
     if name.is_empty() || name.len() > 64 || !name.bytes().all(ok) {
         return Err(StateError::Name(name.chars().take(80).collect()));

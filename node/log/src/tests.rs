@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::{AppendError, Log, LogConfig, MemStorage, Moved, RecordRef, Recovery, Storage};
 
+mod alternating;
 mod commit;
 mod contract;
 mod crash;

@@ -1,14 +1,15 @@
 //! The node's disk: its log, and the small state files beside it.
 
+use std::collections::BTreeMap;
 use std::fs::DirBuilder;
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use anyhow::{Context, bail};
 use cortado_core::{Core, ENTRY_RECORD, RecordRef, StateFile};
-use cortado_log::{FileStorage, Log, LogConfig, StateError, StateFiles, Storage};
+use cortado_log::{AlternatingFile, FileStorage, Log, LogConfig, StateError, StateFiles, Storage};
 use cortado_membership::{KnownPeer, next_generation};
 use cortado_protocol::crash::Crash;
 use cortado_protocol::version::Protocols;
@@ -19,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use crate::chaos::Chaos;
 use crate::storage::original::Original;
 use crate::storage::state_writer::Files;
+use crate::system::lock::lock;
 
 const GENERATION: &str = "generation";
 pub(crate) const PEERS: &str = "peers";
@@ -112,6 +114,8 @@ struct Owner {
 pub struct Disk {
     storage: Arc<dyn Storage>,
     original: Original,
+    /// The files that each commit changes, by name.
+    catalogs: Arc<BTreeMap<String, Mutex<AlternatingFile>>>,
     /// The state files.
     pub state: NodeState,
 }
@@ -121,7 +125,10 @@ impl Files for Disk {
         if name == StateFile::Marks.name() {
             self.original.renew()?;
         }
-        self.state.0.write(name, bytes)
+        match self.catalogs.get(name) {
+            Some(file) => lock(file).write(bytes),
+            None => self.state.0.write(name, bytes),
+        }
     }
 }
 
@@ -166,7 +173,15 @@ impl Disk {
             }
             Some(_) => {}
         }
-        Ok(Self { storage, original: Original::of(folder), state })
+        let catalogs = [StateFile::Catalog, StateFile::CatalogCopy].map(|file| {
+            (file.name(), Mutex::new(AlternatingFile::new(Arc::clone(&storage), file.name())))
+        });
+        Ok(Self {
+            storage,
+            original: Original::of(folder),
+            catalogs: Arc::new(catalogs.into()),
+            state,
+        })
     }
 
     /// Migrates what an earlier release wrote, and notes which protocols the node speaks. Call it before
@@ -186,12 +201,9 @@ impl Disk {
     pub fn restore_state(&self, core: &mut Core) -> anyhow::Result<()> {
         for file in StateFile::all() {
             let name = &file.name();
-            let read = self.state.0.read(name);
-            if let (
-                StateFile::Catalog | StateFile::CatalogCopy,
-                Err(error @ StateError::Damaged(_)),
-            ) = (file, &read)
-            {
+            let catalog = self.catalogs.get(name);
+            let read = catalog.map_or_else(|| self.state.0.read(name), |file| lock(file).read());
+            if let (Some(_), Err(error @ StateError::Damaged(_))) = (catalog, &read) {
                 tracing::warn!(%error, "this node takes the catalog from another copy");
                 continue;
             }
@@ -214,7 +226,7 @@ impl Disk {
     pub fn notice_copy(&self, is_restored: bool, core: &mut Core) -> anyhow::Result<()> {
         if is_restored || self.original.is_copy().context("can't read the file 'original'")? {
             let (file, bytes) = core.went_backwards();
-            self.state.0.write(&file.name(), &bytes)?;
+            self.write(&file.name(), &bytes)?;
             self.note_loss(core)?;
             tracing::warn!(
                 "the data folder is a copy: this node counts for no quorum until it is refilled"

@@ -1,0 +1,77 @@
+//! Crashes and damage of a state file that is overwritten in place.
+
+use std::sync::Arc;
+
+use crate::{AlternatingFile, Fate, MemStorage, StateError, Storage, read_full};
+
+const FILE: &str = "state-often";
+const SECTOR: usize = 512;
+
+fn file_in(storage: &Arc<MemStorage>) -> AlternatingFile {
+    AlternatingFile::new(storage.clone(), "often".to_owned())
+}
+
+fn crashed(storage: &MemStorage) -> Arc<MemStorage> {
+    Arc::new(storage.crash(|_| Fate::Lost))
+}
+
+fn image(storage: &MemStorage) -> Vec<u8> {
+    let mut bytes = vec![0; storage.used_bytes() as usize];
+    read_full(storage, FILE, 0, &mut bytes).unwrap();
+    bytes
+}
+
+#[test]
+fn each_content_outlasts_a_crash_also_after_a_failed_sync() {
+    let storage = Arc::new(MemStorage::new());
+    let mut file = file_in(&storage);
+    assert_eq!(file.read().unwrap(), None);
+    for (byte, len) in (1..).zip([3, 0, 496, 497, 63_488, 63_489, 1, 300_000, 2, 5]) {
+        if len == 2 {
+            storage.fail_syncs(1);
+            file.write(&[0; 2_000]).unwrap_err();
+        }
+        file.write(&vec![byte; len]).unwrap();
+        assert_eq!(file_in(&crashed(&storage)).read().unwrap(), Some(vec![byte; len]));
+    }
+}
+
+#[test]
+fn any_part_of_the_sectors_of_a_write_leaves_the_old_content() {
+    let storage = Arc::new(MemStorage::new());
+    let (mut file, mut old) = (file_in(&storage), vec![0; 700]);
+    file.write(&old).unwrap();
+    for (byte, len) in (1..).zip([1_900, 600, 1_000, 1_900]) {
+        let (before, new) = (crashed(&storage), vec![byte; len]);
+        file.write(&new).unwrap();
+        let (from, to) = (image(&before), image(&storage));
+        let differs = |at: &usize| from[*at..][..SECTOR] != to[*at..][..SECTOR];
+        let changed = Vec::from_iter((0..to.len()).step_by(SECTOR).filter(differs));
+        for kept in 0..(1 << changed.len()) - 1 {
+            let torn = crashed(&before);
+            for (_, at) in changed.iter().enumerate().filter(|(bit, _)| kept >> bit & 1 == 1) {
+                torn.write_at(FILE, *at as u64, &to[*at..][..SECTOR]).unwrap();
+            }
+            assert_eq!(file_in(&torn).read().unwrap().as_ref(), Some(&old), "{kept:b}");
+        }
+        old = new;
+    }
+}
+
+#[test]
+fn damage_never_brings_the_older_content_back() {
+    let storage = Arc::new(MemStorage::new());
+    let mut file = file_in(&storage);
+    file.write(&[1; 70_000]).unwrap();
+    file.write(b"new").unwrap();
+    let half = image(&storage).len() / 2;
+    for at in half..half + SECTOR {
+        storage.flip_bit(FILE, at, 0);
+        assert!(matches!(file.read(), Err(StateError::Damaged(_))), "byte {at}");
+        storage.flip_bit(FILE, at, 0);
+    }
+    for len in [half + SECTOR, half, 7, 0] {
+        storage.resize(FILE, len as u64).unwrap();
+        assert!(matches!(file.read(), Err(StateError::Damaged(_))), "{len} bytes");
+    }
+}
