@@ -92,10 +92,14 @@ impl Group {
             }
             (Message::WouldVote, None) => self.on_support(view.now, seat),
             (Message::Ask { id, changes }, Some(leader)) => {
+                let before = self.log.last();
                 if !leader.has(node, id) {
                     changes.into_iter().for_each(|change| self.log.propose(change));
                 }
-                leader.on_ask(view, &self.log, (node, id), out);
+                match self.log.last() == before {
+                    true => leader.on_ask(view, &self.log, (node, id), out),
+                    false => leader.on_appended(&self.log, node, id),
+                }
             }
             (Message::Confirm { term, round }, _) if term == self.log.term() => {
                 out.push((node, Message::Confirmed { term, round }))

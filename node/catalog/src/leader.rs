@@ -23,8 +23,8 @@ struct Asked {
     id: u64,
     /// The end of the log with its changes.
     index: u64,
-    /// The first round that has begun after it.
-    round: u64,
+    /// The first round that has begun after it, if it needs one.
+    round: Option<u64>,
 }
 
 /// The state of one term's leader.
@@ -65,13 +65,18 @@ impl Leader {
     ) {
         self.round += 1;
         if !self.has(node, id) {
-            self.asked.insert(node, Asked { id, index: log.last().index, round: self.round });
+            self.asked.insert(node, Asked { id, index: log.last().index, round: Some(self.round) });
         }
         let seats = log.seats();
         let voters = seats.voters.union(&seats.next).filter_map(|seat| seat.among(&view.reachable));
         out.extend(
             voters.map(|voter| (voter, Message::Confirm { term: log.term(), round: self.round })),
         );
+    }
+
+    /// Takes a request whose changes were just appended. Their commit proves what a round would.
+    pub(crate) fn on_appended(&mut self, log: &Log, node: NodeId, id: u64) {
+        self.asked.insert(node, Asked { id, index: log.last().index, round: None });
     }
 
     /// Whether the log has the changes of this request already.
@@ -83,7 +88,7 @@ impl Leader {
     pub(crate) fn answer(&mut self, log: &Log, out: &mut Outgoing) {
         let is_due = |_: &NodeId, asked: &mut Asked| {
             asked.index <= log.applied().position.index
-                && log.seats().is_majority(|seat| self.confirmed.get(&seat) >= Some(&asked.round))
+                && log.seats().is_majority(|seat| self.confirmed.get(&seat) >= asked.round.as_ref())
         };
         let due = self.asked.extract_if(.., is_due);
         out.extend(

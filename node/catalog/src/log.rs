@@ -110,6 +110,12 @@ impl Log {
         self.raft.log().entries().get_entry(LogIndex::new(index)) == Some(LogEntry::Command)
     }
 
+    /// Whether the log has a position, and neither a new term nor new seats behind it.
+    pub(crate) fn has_only_changes_after(&self, position: Position) -> bool {
+        self.contains(position)
+            && (position.index..self.last().index).all(|index| self.is_change(index + 1))
+    }
+
     pub(crate) fn propose(&mut self, change: Change) {
         let position = self.raft.propose_command();
         if !position.is_invalid() {

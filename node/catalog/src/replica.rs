@@ -151,7 +151,8 @@ impl Replica {
             let outgoing = std::mem::take(&mut self.outgoing).into_iter();
             let letters =
                 Vec::from_iter(outgoing.map(|(to, message)| (to, self.envelope(message))));
-            if self.storage.hold(self.version(), letters.into_iter()) {
+            let log = self.group.as_ref().map(|group| &group.log);
+            if self.storage.hold(self.version(), log, letters.into_iter()) {
                 outputs.push(Output::Save);
             }
             for (to, envelope) in self.storage.take_free() {

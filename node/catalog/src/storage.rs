@@ -1,12 +1,15 @@
 //! The file of a replica. No message leaves before all that it may depend on is in that file.
 //!
 //! The file is written whole, and one version at a time. So the changes that arrive during a write share the next.
+//!
+//! A leader sends changes while it writes them, since it applies only what its own disk has (D. Ongaro, "Consensus:
+//! Bridging Theory and Practice", 2014, section 10.2.1). Reads wait for no such write, either.
 
 use cortado_protocol::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::log::StoredLog;
-use crate::message::{Ballot, Envelope, Epoch, Position};
+use crate::log::{Log, StoredLog};
+use crate::message::{Ballot, Envelope, Epoch, Message, Position, Raft};
 use crate::seat::Seat;
 
 /// Most messages that wait for the disk. Further ones are lost, as on a network.
@@ -56,9 +59,23 @@ impl Storage {
     pub(crate) fn hold(
         &mut self,
         version: Version,
+        log: Option<&Log>,
         letters: impl Iterator<Item = (NodeId, Envelope)>,
     ) -> bool {
-        self.later.extend(letters.take(WAITING.saturating_sub(self.later.len())));
+        let last = self.durable.last;
+        let lacks_only_changes = Version { last, ..version } == self.durable
+            && log.is_some_and(|log| log.has_only_changes_after(last));
+        for (to, envelope) in letters {
+            // The leader would answer each outdated end of the log with its entries, and get another one for these.
+            if tells_end(&envelope.message) {
+                self.later.retain(|(peer, older)| *peer != to || !tells_end(&older.message));
+            }
+            if lacks_only_changes && vouches_for_no_change(&envelope.message) {
+                self.free.push((to, envelope));
+            } else if self.later.len() < WAITING {
+                self.later.push((to, envelope));
+            }
+        }
         match &mut self.writing {
             Some(_) => {}
             None if version == self.durable => self.free.append(&mut self.later),
@@ -81,4 +98,20 @@ impl Storage {
     pub(crate) fn take_free(&mut self) -> Letters {
         std::mem::take(&mut self.free)
     }
+}
+
+const fn tells_end(message: &Message) -> bool {
+    matches!(message, Message::Raft(Raft::Appended { .. }))
+}
+
+/// Whether a message stays true if its sender loses the changes that are not on its disk yet.
+const fn vouches_for_no_change(message: &Message) -> bool {
+    matches!(
+        message,
+        Message::Raft(Raft::Append { .. })
+            | Message::Ask { .. }
+            | Message::Answer { .. }
+            | Message::Confirm { .. }
+            | Message::Confirmed { .. }
+    )
 }
