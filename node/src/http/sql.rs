@@ -17,6 +17,7 @@ mod port;
 mod request;
 mod running;
 pub(super) mod statements;
+mod threads;
 pub(super) mod turns;
 
 pub(super) use self::loads::delete_load;

@@ -1,19 +1,22 @@
 //! The budget of steps for parsing and planning. A text takes the same steps on every machine, so all nodes refuse
 //! the same statements.
 //!
-//! A step is about one visit of an expression's node, or a few bytes that the plan keeps. Each planning has a thread
-//! of its own, which holds the counter. Once the budget is spent, code that can fail does so, and a rule of the
+//! A step is about one visit of an expression's node, or a few bytes that the plan keeps. The thread that plans
+//! holds the counter. Once the budget is spent, code that can fail does so, and a rule of the
 //! optimizer returns early with any tree. [`run`] then discards the outcome, so a budget never changes a plan.
 
 use std::cell::Cell;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;
 
 /// Enough for every expression: the parser refuses more than 64 levels, and one may take 100 KiB; an operator of a
 /// chain takes less than 20 KiB. Only the pages that are used take memory.
-const STACK_BYTES: usize = 64 << 20;
+pub const STACK_BYTES: usize = 64 << 20;
 
 thread_local! {
     static LEFT: Cell<u64> = const { Cell::new(u64::MAX) };
+    /// Whether this thread has [`STACK_BYTES`] to spare.
+    static HAS_STACK: Cell<bool> = const { Cell::new(false) };
 }
 
 /// How many steps parsing and planning may take.
@@ -27,6 +30,11 @@ impl Budget {
     pub const ACCEPTED: Self = Self(u64::MAX);
 }
 
+/// Says that the calling thread has [`STACK_BYTES`] beyond its own needs, so that it parses and plans without another one.
+pub fn lend_stack() {
+    HAS_STACK.set(true);
+}
+
 /// Parses or plans within a budget, on a large stack: threads that serve clients have 2 MiB.
 ///
 /// # Errors
@@ -37,10 +45,17 @@ pub fn run<T: Send>(budget: Budget, act: impl FnOnce() -> T + Send) -> Result<T,
         let outcome = act();
         check().map(|()| outcome)
     };
+    let panicked = |_| "expressions can't be parsed".to_owned();
+    if HAS_STACK.replace(false) {
+        let outcome = catch_unwind(AssertUnwindSafe(metered));
+        LEFT.set(u64::MAX);
+        HAS_STACK.set(true);
+        return outcome.map_err(panicked)?;
+    }
     thread::scope(|scope| {
         let thread = thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, metered);
         let thread = thread.map_err(|error| format!("the system refuses a thread: {error}"))?;
-        thread.join().map_err(|_| "expressions can't be parsed".to_owned())?
+        thread.join().map_err(panicked)?
     })
 }
 
@@ -64,4 +79,17 @@ pub fn check() -> Result<(), String> {
          fewer tables, or store a part with CREATE TABLE",
         Budget::NEW.0 / 1_000_000
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_thread_that_lends_its_stack_plans_itself_and_keeps_no_spent_budget() {
+        lend_stack();
+        assert!(run(Budget(1), || spend(1)).is_err());
+        assert!(!is_spent());
+        assert_eq!(run(Budget(1), || thread::current().id()), Ok(thread::current().id()));
+    }
 }

@@ -1,5 +1,4 @@
-//! Runs the statements of a request and writes their response. Planning and the disk block, so this has a thread and
-//! a runtime of its own.
+//! Runs the statements of a request and writes their response. It blocks one of the [threads](super::threads).
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -10,7 +9,7 @@ use cortado_engine::sql::Statement;
 use cortado_protocol::rights::{Caller, Right};
 use cortado_session::{Answer, Error, Options, Script, Session};
 use tempfile::TempDir;
-use tokio::runtime::Builder;
+use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 use super::abandoned;
@@ -58,13 +57,12 @@ impl Running {
         let script = Script::parse(sql)?;
         check(&script, &self.caller)?;
         script.check_closed()?;
-        let runtime = Builder::new_current_thread().enable_time().build().map_err(Refused::from)?;
         let folder = abandoned::new_folder(self.site.data()?).map_err(Refused::from)?;
         let mut session = self.session(options, folder.path())?;
         let (notes, mut answer) = (Notes::default(), Answer::Unchanged);
         for at in 0..script.statements().len() {
             notes.begin_statement();
-            let ran = runtime.block_on(self.execute(&mut session, (&script, at), &notes));
+            let ran = Handle::current().block_on(self.execute(&mut session, (&script, at), &notes));
             let next = ran.map_err(|error| {
                 let mut problem = match error {
                     Error::Forbidden(_) if self.caller.name.is_empty() => needs_token().into(),

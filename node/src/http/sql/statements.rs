@@ -18,6 +18,7 @@ use super::format::Format;
 use super::outcome::SqlResult;
 use super::request::{Choices, LONG_BYTES, SqlRequest, too_long};
 use super::running::Running;
+use super::threads;
 use super::turns::Turn;
 use crate::http::answer::Refused;
 use crate::http::body;
@@ -81,10 +82,10 @@ pub(in super::super) async fn sql(
     let running =
         Running { site: Arc::clone(&site), caller, choices, format, idempotency_key, respond };
     let span = tracing::Span::current();
-    tokio::task::spawn_blocking(move || {
+    threads::spawn(move || {
         span.in_scope(|| running.answer(&sql, options));
         drop((turn, long_turn));
-    });
+    })?;
     let stops = || Refused::new(StatusCode::SERVICE_UNAVAILABLE, "the node stops");
     tokio::select! {
         biased;
