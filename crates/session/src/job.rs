@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use bytes::Bytes;
 use cortado_engine::blocks::Blocks;
 use cortado_engine::sql::Prepared;
 use cortado_engine::{Receipt, Type};
@@ -82,13 +83,20 @@ pub(crate) enum Purpose {
     Insert { table: JobId, version: u64 },
 }
 
+/// The first result file of a job.
+pub(crate) enum ResultFile {
+    Temporary(NamedTempFile),
+    /// What this process has written into parts.
+    Description(Bytes),
+}
+
 /// A job that is done.
 pub(crate) struct Done {
     /// Its id, if a cluster has it.
     pub(crate) job: Option<JobId>,
     pub(crate) receipt: Receipt,
     /// Its first result file, and the rows in it.
-    pub(crate) file: NamedTempFile,
+    pub(crate) file: ResultFile,
     pub(crate) rows: u64,
     /// The rows that each stage has made, if the job ran in this process.
     pub(crate) rows_by_stage: Vec<u64>,
@@ -98,14 +106,20 @@ pub(crate) struct Done {
 
 impl Done {
     /// The rows of a query with these columns.
-    pub(crate) fn into_rows(self, columns: Vec<(String, Type)>) -> Rows {
+    pub(crate) fn into_rows(self, columns: Vec<(String, Type)>) -> Result<Rows, Error> {
+        let ResultFile::Temporary(file) = self.file else {
+            return Err(Error::Incomplete("a statement that writes has no rows".to_owned()));
+        };
         let receipt = Some(Box::new(self.receipt));
-        Rows { columns, count: self.rows, job: self.job, receipt, file: self.file }
+        Ok(Rows { columns, count: self.rows, job: self.job, receipt, file })
     }
 
     /// What a load has stored.
     pub(crate) fn loaded<T: DeserializeOwned>(&self) -> Result<T, Error> {
-        let path = self.file.path();
+        let path = match &self.file {
+            ResultFile::Temporary(file) => file.path(),
+            ResultFile::Description(bytes) => return loaded(bytes),
+        };
         loaded(&std::fs::read(path).map_err(|source| Error::io("read", path, source))?)
     }
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use cortado_engine::blocks::Blocks;
 use cortado_engine::sql::Prepared;
-use cortado_engine::{Durability, Outcome, Recompute};
+use cortado_engine::{Durability, Outcome, Plan, Recompute};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::PartId;
 use tokio::sync::watch;
@@ -19,7 +19,7 @@ use self::compute::failed;
 use self::scratch::{GiveUp, TemporaryFiles};
 use crate::blocking::blocking;
 use crate::files::Options;
-use crate::job::{Done, Job, parse_receipt};
+use crate::job::{Done, Job, ResultFile, parse_receipt};
 use crate::listener::{Event, Listener};
 use crate::port::Port;
 use crate::views::pages::Pages;
@@ -53,7 +53,7 @@ pub(crate) async fn run(
             read.send_modify(|all| *all += bytes);
             scratch.check_wanted()
         })?;
-        done(computed.run(DURABILITY).map_err(failed)?, &scratch)
+        done(plan, computed.run(DURABILITY).map_err(failed)?, &scratch)
     });
     let telling = async {
         while reads.changed().await.is_ok() {
@@ -92,7 +92,7 @@ pub(crate) async fn in_place(
                 computed.add_page(&view, page).map_err(failed)?;
             }
         }
-        done(computed.run(DURABILITY).map_err(failed)?, &scratch)
+        done(&job.prepared.plan, computed.run(DURABILITY).map_err(failed)?, &scratch)
     });
     let Some(time) = time else { return computing.await };
     tokio::time::timeout(time, computing).await.map_err(|_| {
@@ -104,19 +104,25 @@ pub(crate) async fn in_place(
 }
 
 fn done(
+    plan: &Plan,
     Outcome { reports, rows_by_stage, blocks }: Outcome,
     scratch: &TemporaryFiles,
 ) -> Result<Done, Error> {
     let [report, .., receipt] = &reports[..] else {
         return Err(Error::Incomplete("the query has no result".to_owned()));
     };
-    let folder = &scratch.folder;
-    let mut file = temporary::file(folder)?;
-    for block in report.content.blocks() {
-        let bytes = block.read().map_err(|error| failed(error.into()))?;
-        scratch.check_room(bytes.len()).map_err(temporary::failed(folder))?;
-        file.write_all(&bytes).map_err(temporary::failed(folder))?;
-    }
+    let file = if plan.write().is_some() {
+        ResultFile::Description(report.content.read().map_err(|error| failed(error.into()))?)
+    } else {
+        let folder = &scratch.folder;
+        let mut file = temporary::file(folder)?;
+        for block in report.content.blocks() {
+            let bytes = block.read().map_err(|error| failed(error.into()))?;
+            scratch.check_room(bytes.len()).map_err(temporary::failed(folder))?;
+            file.write_all(&bytes).map_err(temporary::failed(folder))?;
+        }
+        ResultFile::Temporary(file)
+    };
     let receipt = receipt.content.read().map_err(|error| failed(error.into()))?;
     let receipt = parse_receipt(&receipt)?;
     Ok(Done { job: None, receipt, file, rows: report.rows, rows_by_stage, blocks })

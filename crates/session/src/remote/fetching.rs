@@ -9,7 +9,7 @@ use cortado_protocol::ContentHasher;
 use cortado_protocol::job::{JobStatus, Manifest};
 
 use crate::chunks::Chunks;
-use crate::job::{Done, parse_receipt};
+use crate::job::{Done, ResultFile, parse_receipt};
 use crate::port::Port;
 use crate::{Error, temporary};
 
@@ -45,7 +45,7 @@ pub(super) async fn fetch(
     Ok(Done {
         job: Some(job),
         receipt,
-        file,
+        file: ResultFile::Temporary(file),
         rows: report.rows,
         rows_by_stage: Vec::new(),
         blocks: Default::default(),

@@ -89,7 +89,7 @@ impl Session {
         let result = columns_of(&prepared);
         let job = Job::new(prepared, self.options.data.clone(), &*self.finder).await?;
         let rows =
-            self.backend.run(job, Purpose::Query, &self.options, &()).await?.into_rows(result);
+            self.backend.run(job, Purpose::Query, &self.options, &()).await?.into_rows(result)?;
         let counts = rows.values(1)?.into_iter().flatten().map(|count| count?.parse().ok());
         counts.collect::<Option<_>>().ok_or_else(Error::unexpected)
     }

@@ -97,7 +97,7 @@ impl Session {
 
     pub(super) async fn rows(&mut self, turn: Turn<'_>, ready: Ready) -> Result<Rows, Error> {
         let columns = columns_of(&ready.prepared);
-        Ok(self.compute(turn, ready).await?.1.into_rows(columns))
+        self.compute(turn, ready).await?.1.into_rows(columns)
     }
 
     /// Computes a query. Returns the plan that has run, and its outcome.
@@ -178,7 +178,7 @@ impl Session {
             let rows =
                 local::in_place(Arc::clone(&port), all, pages, Default::default(), &self.options)
                     .await?
-                    .into_rows(columns);
+                    .into_rows(columns)?;
             // No pattern that a query may write has `://`.
             let (key, file) = (format!("view://{view}"), format!("view-{number}.ndjson"));
             let table = FileTable { rows: rows.count, ..staging::table(&file, &rows.columns) };
