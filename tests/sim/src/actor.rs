@@ -1,5 +1,5 @@
-//! The clients of the simulated cluster: one with a job, a session of SQL, the owner of a stream, a publisher, an
-//! analyst of views.
+//! The clients of the simulated cluster: one with a job, a session of SQL, a writer of tables, the owner of a stream, a
+//! publisher, an analyst of views.
 
 use std::time::Duration;
 
@@ -11,13 +11,14 @@ use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{Edge, JobId, NodeId};
 
 use crate::client::{Sent, SimClient};
-use crate::sql::Session;
+use crate::sql::{OWNER, Session, Writer};
 use crate::stream::{Analyst, Journal, SimPublisher, StreamOwner};
 
 /// See the module's description.
 pub(crate) enum Actor {
     Job(Box<SimClient>),
     Session(Box<Session>),
+    Writer(Box<Writer>),
     Owner(Box<StreamOwner>),
     Publisher(Box<SimPublisher>),
     Analyst(Box<Analyst>),
@@ -29,6 +30,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.data.spec.job,
             Self::Session(session) => session.jobs.last().copied().unwrap_or_default(),
+            Self::Writer(writer) => writer.jobs.last().copied().unwrap_or_default(),
             Self::Owner(owner) => owner.job(),
             Self::Analyst(analyst) => analyst.job,
             Self::Publisher(publisher) => publisher.job(),
@@ -39,6 +41,7 @@ impl Actor {
     pub(crate) fn jobs(&self) -> Vec<JobId> {
         match self {
             Self::Session(session) => session.jobs.clone(),
+            Self::Writer(writer) => writer.jobs.clone(),
             _ => vec![self.job()],
         }
     }
@@ -48,6 +51,7 @@ impl Actor {
         match self {
             Self::Job(client) => Some(client),
             Self::Session(session) => session.client(),
+            Self::Writer(writer) => writer.client(),
             Self::Owner(_) | Self::Publisher(_) | Self::Analyst(_) => None,
         }
     }
@@ -64,6 +68,7 @@ impl Actor {
     pub(crate) fn caller(&self) -> Caller {
         match self {
             Self::Session(session) => session.caller.clone(),
+            Self::Writer(_) => Caller::new(OWNER, Role::Client),
             _ => Caller::new(format!("owner of {}", self.job()), Role::Client),
         }
     }
@@ -73,6 +78,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.life,
             Self::Session(session) => session.life,
+            Self::Writer(writer) => writer.life,
             Self::Owner(_) | Self::Analyst(_) => 0,
             Self::Publisher(publisher) => publisher.life,
         }
@@ -83,7 +89,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.acknowledged.len(),
             Self::Session(session) => session.acknowledged,
-            Self::Owner(_) | Self::Analyst(_) => 0,
+            Self::Writer(_) | Self::Owner(_) | Self::Analyst(_) => 0,
             Self::Publisher(publisher) => publisher.acknowledged(),
         }
     }
@@ -93,6 +99,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.poll(now, live),
             Self::Session(session) => session.poll(now, live),
+            Self::Writer(writer) => writer.poll(now, live),
             Self::Owner(owner) => owner.poll(now),
             Self::Analyst(analyst) => analyst.poll(now, live),
             Self::Publisher(publisher) => publisher.poll(now, live),
@@ -103,6 +110,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.on_response(now, response, tail),
             Self::Session(session) => session.on_response(now, response, tail),
+            Self::Writer(writer) => writer.on_response(now, response, tail),
             Self::Owner(owner) => owner.on_response(now, response, &tail),
             Self::Analyst(analyst) => analyst.on_response(now, response, tail),
             Self::Publisher(publisher) => publisher.on_response(now, response, &tail),
@@ -113,6 +121,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.on_batch_reply(now, reply),
             Self::Session(session) => session.on_batch_reply(now, reply),
+            Self::Writer(writer) => writer.on_batch_reply(now, reply),
             Self::Owner(_) | Self::Analyst(_) => {}
             Self::Publisher(publisher) => publisher.on_batch_reply(now, reply),
         }
@@ -152,6 +161,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.is_over(),
             Self::Session(session) => session.is_over(),
+            Self::Writer(writer) => writer.is_over(),
             Self::Owner(owner) => owner.is_over(),
             Self::Analyst(analyst) => analyst.is_over(),
             Self::Publisher(publisher) => publisher.is_over(),
@@ -162,6 +172,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.failure(),
             Self::Session(session) => session.failed.as_deref(),
+            Self::Writer(writer) => writer.failed.as_deref(),
             Self::Owner(owner) => owner.failed.as_deref(),
             Self::Analyst(analyst) => analyst.failed.as_deref(),
             Self::Publisher(publisher) => publisher.failed.as_deref(),
@@ -173,6 +184,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.resume(),
             Self::Session(session) => session.resume(),
+            Self::Writer(writer) => writer.resume(),
             Self::Owner(_) | Self::Analyst(_) => false,
             Self::Publisher(publisher) => publisher.resume(),
         }
@@ -182,9 +194,11 @@ impl Actor {
     pub(crate) fn took(&self) -> Duration {
         match self {
             Self::Job(client) => client.took(),
-            Self::Session(_) | Self::Owner(_) | Self::Publisher(_) | Self::Analyst(_) => {
-                Duration::ZERO
-            }
+            Self::Session(_)
+            | Self::Writer(_)
+            | Self::Owner(_)
+            | Self::Publisher(_)
+            | Self::Analyst(_) => Duration::ZERO,
         }
     }
 
@@ -193,7 +207,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.result().is_some(),
             Self::Owner(owner) => owner.is_over(),
-            Self::Session(_) | Self::Publisher(_) | Self::Analyst(_) => false,
+            Self::Session(_) | Self::Writer(_) | Self::Publisher(_) | Self::Analyst(_) => false,
         }
     }
 
@@ -212,6 +226,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.describe(),
             Self::Session(session) => session.describe(),
+            Self::Writer(writer) => writer.describe(),
             Self::Owner(owner) => owner.describe(),
             Self::Analyst(analyst) => analyst.describe(),
             Self::Publisher(publisher) => publisher.describe(),
@@ -231,7 +246,9 @@ impl Actor {
         let client = match self {
             Self::Job(client) => client,
             Self::Owner(owner) => return owner.compare(),
-            Self::Session(_) | Self::Publisher(_) | Self::Analyst(_) => return Ok(()),
+            Self::Session(_) | Self::Writer(_) | Self::Publisher(_) | Self::Analyst(_) => {
+                return Ok(());
+            }
         };
         let expected = client.data.answer(durability);
         let expected: Vec<u8> =

@@ -54,12 +54,14 @@ pub fn aimed_at(bug: PlantedBug, seed: u64) -> Scenario {
             Scenario { views: Some(views), travel_us: 20_000, ..stream }
         }
         // A node that is cut off answers from the tables that it has seen last.
-        PlantedBug::StaleRead => {
-            Scenario { sessions: 4, clients: 0, faults: every(400, 8, Fault::CutData), ..jobs }
-        }
-        PlantedBug::CollectListed => {
-            Scenario { sessions: 2, clients: 0, job_ttl: Some(ms(4_000)), ..jobs }
-        }
+        PlantedBug::StaleRead => Scenario {
+            sessions: 4,
+            writers: 4,
+            clients: 0,
+            faults: every(400, 8, Fault::CutData),
+            ..jobs
+        },
+        PlantedBug::CollectListed => Scenario { sessions: 2, writers: 2, clients: 0, ..jobs },
         PlantedBug::RefillByTime => Scenario::losing(seed, Loss::SlowRefill, 3),
         PlantedBug::KeepTombstonesBack => Scenario::losing(seed, Loss::OneAfterAnother, 3),
         PlantedBug::TrustOldCopy => Scenario::losing(seed, Loss::WentBackwards, 3),

@@ -21,6 +21,8 @@ const SETTLE: Duration = Duration::from_secs(45);
 /// How long after its time to live a job may be there when nothing is wrong: proposals that were given
 /// up rest for a while.
 const EXPIRE: Duration = Duration::from_secs(60);
+/// How long an unlisted part may stay: a late copy of its block, a lease, and some periods of the catalog.
+const COLLECT: Duration = Duration::from_secs(60);
 
 impl World {
     /// When everything has healed, every owner of a slot comes to hold all that any node holds of
@@ -45,13 +47,23 @@ impl World {
                 |of: &Actor, job| of.has_deleted() || world.history.borrow().has_deleted(job);
             open.or_else(|| world.job_left(is_deleted)).or_else(|| world.unrefilled())
         })?;
+        if self.scenario.writers > 0 {
+            self.wait_until_none(COLLECT, |world| {
+                world.garbage_left().or_else(|| world.missing_copies())
+            })?;
+        }
         self.expire()
+    }
+
+    /// The loads and the parts that tables have in the end, each with its number of blocks.
+    fn stored(&self) -> BTreeMap<JobId, u64> {
+        self.history.borrow().stored().chain(self.journal.borrow().listed.clone()).collect()
     }
 
     /// When all nodes run and clients ask nothing any more, all nodes drop every job except the loads of tables.
     fn expire(&mut self) -> Result<(), String> {
         let Some(ttl) = self.scenario.job_ttl else { return Ok(()) };
-        let stored: BTreeMap<_, _> = self.history.borrow().stored().collect();
+        let stored = self.stored();
         let until = self.now + if stored.is_empty() { Duration::ZERO } else { 2 * ttl };
         self.wait_until_none(2 * ttl + EXPIRE, |world| {
             let left = world.job_left(|_, job| !stored.contains_key(&job));
@@ -113,16 +125,16 @@ impl World {
         let copies = usize::from(self.config.replicas);
         let done =
             self.clients.iter().filter(|client| client.is_done()).map(|client| (client.job(), 0));
-        for (job, batches) in done.chain(self.history.borrow().stored()) {
+        for (job, batches) in done.chain(self.stored()) {
             let cores = self.nodes.iter().filter_map(|node| Some(&node.process.as_ref()?.core));
-            if !job.is_load() && cores.into_iter().any(|core| core.is_forgotten(job)) {
+            if !job.is_part() && cores.into_iter().any(|core| core.is_forgotten(job)) {
                 continue;
             }
             let mut held = BTreeMap::new();
             for node in &self.nodes {
                 let Some(process) = &node.process else { continue };
                 for part in process.core.held(job) {
-                    if part.edge.as_table().is_some() && !job.is_load() {
+                    if part.edge.as_table().is_some() && !job.is_part() {
                         return Some(format!("{} keeps batches of {job}, which is done", node.id));
                     }
                     for slot in part.slots.iter() {
@@ -189,6 +201,7 @@ impl World {
         Ok(Outcome {
             aborted: self.clients.iter().filter(is_aborted).count(),
             statements: self.history.borrow().statements,
+            changes: self.journal.borrow().compare()?,
             views,
             trace: self.trace.finish(),
             took: self.now,

@@ -9,7 +9,7 @@ use cortado_protocol::client::{
     BatchOutcome, BatchReply, ClientError, ClientRequest, ClientResponse, ErrorKind,
 };
 use cortado_protocol::job::{JobState, Manifest};
-use cortado_protocol::{NodeId, content_hash};
+use cortado_protocol::{NodeId, Rules, content_hash};
 
 use crate::data::Dataset;
 
@@ -29,7 +29,15 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug)]
 pub(crate) enum Sent {
     Request(ClientRequest),
-    Batch { table: usize, number: u64 },
+    /// A request that arrives within some time, even if its client dies. Nobody waits for its answer.
+    Aside {
+        request: ClientRequest,
+        within: Duration,
+    },
+    Batch {
+        table: usize,
+        number: u64,
+    },
 }
 
 enum Step {
@@ -106,6 +114,8 @@ pub(crate) struct SimClient {
     /// When it asked first, and when it had its result.
     began: Option<Duration>,
     ended: Option<Duration>,
+    /// The length of the result's first file.
+    report_bytes: usize,
     /// Batches acknowledged. They are never sent again: acknowledged means durable.
     pub(crate) acknowledged: BTreeSet<(usize, u64)>,
 }
@@ -144,6 +154,7 @@ impl SimClient {
             asked: 0,
             began: None,
             ended: None,
+            report_bytes: 0,
             acknowledged: BTreeSet::new(),
         }
     }
@@ -210,6 +221,11 @@ impl SimClient {
             }
             _ => None,
         }
+    }
+
+    /// The result's first file.
+    pub(crate) fn report(&self) -> Option<Bytes> {
+        Some(self.result()?.slice(..self.report_bytes))
     }
 
     pub(crate) fn failure(&self) -> Option<&str> {
@@ -328,6 +344,22 @@ impl SimClient {
             out.push((self.last, Sent::Request(request)));
         }
         out
+    }
+
+    /// The same for a job that is planned under these rules.
+    pub(crate) fn poll_under(
+        &mut self,
+        rules: Rules,
+        now: Duration,
+        live: &[NodeId],
+    ) -> Vec<(Option<NodeId>, Sent)> {
+        let under_rules = |(to, sent)| match sent {
+            Sent::Request(ClientRequest::Submit(spec)) => {
+                (to, Sent::Request(ClientRequest::SubmitUnder(rules, spec)))
+            }
+            sent => (to, sent),
+        };
+        self.poll(now, live).into_iter().map(under_rules).collect()
     }
 
     /// The node to send a batch to: each time the next one of its list.
@@ -494,7 +526,8 @@ impl SimClient {
                 }
             }
             (Step::Wait, ClientResponse::Status(status)) => match (status.state, status.manifest) {
-                (JobState::Done, Some(Manifest::Done { chunks, hash, .. })) => {
+                (JobState::Done, Some(Manifest::Done { files, chunks, hash, .. })) => {
+                    self.report_bytes = files.first().map_or(0, |file| file.bytes as usize);
                     self.todo.clear();
                     self.step = Step::Fetch { chunks, hash, received: BTreeMap::new() };
                 }

@@ -194,16 +194,20 @@ impl World {
             let message = format!("{} dropped records of the load {load}", self.nodes[node].id);
             self.violation.get_or_insert(message);
         }
+        let how = format!("{} dropped the load", self.nodes[node].id);
+        self.journal.borrow_mut().give_up(self.now, load, how);
         self.forget_job(node, load);
     }
 
-    /// A node frees a block of a load that is deleted, or that it has handed off.
+    /// A node frees a block of a part that is deleted, or that it has handed off.
     fn forget_block(&mut self, node: usize, key: EntryKey) {
         if self.nodes[node].process.as_ref().is_some_and(|of| of.core.is_forgotten(key.job)) {
             return self.forget_load(node, key.job);
         }
         self.copies.held.get_mut(&key).map(|nodes| nodes.remove(&node));
-        if self.copies.is_acknowledged(&key)
+        if key.job.is_written() {
+            self.freed_block(node, key);
+        } else if self.copies.is_acknowledged(&key)
             && self.copies.homes_ever(key) < self.config.min_copies.into()
         {
             self.violation.get_or_insert(format!(
@@ -245,10 +249,12 @@ impl World {
         self.copies.forget(node, job);
     }
 
-    /// Whether its client has asked for the job to be deleted.
+    /// Whether its client has asked for the job to be deleted. For a writer's load, the later lists tell.
     fn is_deleted(&self, job: JobId) -> bool {
         let asks = |client: &Actor| client.job() == job && client.asked_to_delete();
-        self.clients.iter().any(asks) || self.history.borrow().is_dropped(job)
+        self.clients.iter().any(asks)
+            || self.history.borrow().is_dropped(job)
+            || self.journal.borrow().loads.contains_key(&job)
     }
 
     /// A batch is acknowledged: from now on it must survive.

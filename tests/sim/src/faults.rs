@@ -36,6 +36,9 @@ impl World {
             }
             Fault::CrashLoop => self.some_running().map(|node| self.crash_again(node, 5)).is_some(),
             Fault::Wipe => {
+                if self.unrefilled().is_none() {
+                    self.check_refilled_parts();
+                }
                 let victim = self.some_first_copy().or_else(|| self.some_running());
                 let victim = victim.filter(|node| self.may_lose_the_disk_of(*node));
                 victim.map(|node| self.wipe(node)).is_some()

@@ -37,7 +37,10 @@ impl World {
                 self.lost_disks += 1;
             }
             Step::SlowFetches(time) => self.slow_fetches_until = self.now + time,
-            Step::AwaitRefill => self.check_tombstones(),
+            Step::AwaitRefill => {
+                self.check_tombstones();
+                self.check_refilled_parts();
+            }
             Step::Wipe(_) | Step::PutBack { .. } => {}
         }
         self.plan(Duration::ZERO, Event::Step(number + 1));

@@ -56,6 +56,7 @@ impl World {
                 let request = self.name_rules(node, request);
                 Input::Request { ticket, caller, request }
             }
+            Sent::Aside { request, .. } => Input::Request { ticket, caller, request },
             Sent::Batch { table, number } => {
                 let actor = &self.clients[client];
                 let Some((header, payload)) = actor.batch(table, number) else { return };
@@ -87,7 +88,10 @@ impl World {
             let sent = Box::new(Sent::Batch { table, number });
             self.plan(delay, Event::Ask { client, life, node, sent });
         }
-        let delay = self.delay(100, 2_000);
+        let delay = match *sent {
+            Sent::Aside { within, .. } => self.delay(100, within.as_micros() as u64),
+            _ => self.delay(100, 2_000),
+        };
         self.plan(delay, Event::Ask { client, life, node, sent });
     }
 

@@ -16,7 +16,7 @@ use crate::versions::Upgraded;
 use crate::checked::Checked;
 use crate::loss::{self, Loss, Step};
 use crate::scratch::BadScratch;
-use crate::sql::Statements;
+use crate::sql::{Changes, Statements};
 
 /// How a stream forgets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -169,6 +169,10 @@ pub struct Scenario {
     pub clients: usize,
     /// Clients that run SQL over files and over the same stored tables.
     pub sessions: usize,
+    /// How many of them are writers, which change rows in transactions. The others load whole files.
+    pub writers: usize,
+    /// Up to so long, each writer may wait once between storing its parts and committing them.
+    pub hesitation: Option<Duration>,
     /// When clients begin.
     pub begin: Range<Duration>,
     /// Whether clients are as quick as the shipped one to ask another node. Otherwise they ask any node, also
@@ -263,6 +267,8 @@ impl Scenario {
             nodes,
             clients,
             sessions: 0,
+            writers: 0,
+            hesitation: None,
             begin: Duration::from_millis(50)..Duration::from_millis(1_500),
             quick: false,
             publishers: 0,
@@ -348,7 +354,7 @@ impl Scenario {
         match (seed % 17, seed % 29) {
             (13 | 14, _) => Self::with_loss(seed),
             (_, 23..) => Self::with_views(seed),
-            _ => Self::without_views(seed),
+            _ => Self::without_views(seed).with_writers(seed),
         }
     }
 
@@ -375,7 +381,7 @@ impl Scenario {
             (drawn.travel_us, drawn.sync_ms) = (base.travel_us, base.sync_ms);
         }
         if rng.random_bool(0.6) {
-            return Self { job_ttl: base.job_ttl, ..drawn };
+            return Self { job_ttl: base.job_ttl, ..drawn }.with_writers(seed);
         }
         let (head_start, pace) = (Duration::ZERO, Duration::from_millis(200));
         let views = rng.random_bool(0.7).then_some(Views { round_part: 2 << 20, head_start, pace });
@@ -508,6 +514,23 @@ impl Scenario {
         self.faults.iter_mut().for_each(|(at, _)| *at *= stretch);
         self.strikes.iter_mut().filter(|of| of.stage == "top").for_each(|of| of.stage = "window");
         self
+    }
+
+    /// The same with writers among its sessions, in two of three runs.
+    fn with_writers(self, seed: u64) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0x3217_e125);
+        let writers = match rng.random_range(0..6) {
+            0 | 1 => 0,
+            // Only loads give the catalog something to adopt.
+            3.. if self.upgrade.is_none() => self.sessions,
+            _ => self.sessions / 2,
+        };
+        let hesitates = rng.random_bool(if self.steps.is_empty() { 0.2 } else { 0.6 });
+        Self { writers, hesitation: hesitates.then_some(Duration::from_secs(25)), ..self }
+    }
+
+    pub(crate) fn has_joins(&self) -> bool {
+        self.faults.iter().any(|(_, fault)| *fault == Fault::Join)
     }
 
     /// The same with more load on its stream, now and then.
@@ -728,6 +751,8 @@ pub struct Outcome {
     pub aborted: usize,
     /// What the sessions of SQL have done.
     pub statements: Statements,
+    /// What the writers have done.
+    pub changes: Changes,
     /// What was compared with the model of views.
     pub views: Checked,
     /// Frames sent between nodes.

@@ -18,7 +18,7 @@ use rand::{RngExt, SeedableRng};
 
 use crate::actor::Actor;
 use crate::agenda::Agenda;
-use crate::client::SimClient;
+use crate::client::{Sent, SimClient};
 use crate::copies::Copies;
 use crate::data::{Dataset, SLOTS};
 use crate::event::Event;
@@ -26,7 +26,7 @@ use crate::loss;
 use crate::net::Net;
 use crate::node::{DiskCopy, SimNode, SimRecords};
 use crate::scenario::{Fault, Outcome, Scenario, Spilling};
-use crate::sql::{History, Session};
+use crate::sql::{History, Journal, Session, Writer};
 use crate::stream::{Analyst, Clock, Feed, Progress, SimPublisher, StreamOwner, Webhook};
 use crate::versions::Upgraded;
 
@@ -59,6 +59,8 @@ pub struct World {
     pub(crate) copies: Copies,
     /// What the sessions of SQL were told.
     pub(crate) history: Rc<RefCell<History>>,
+    /// The same of the writers.
+    pub(crate) journal: Rc<RefCell<Journal>>,
     /// The first broken promise.
     pub(crate) violation: Option<String>,
     pub(crate) events: Agenda,
@@ -187,16 +189,21 @@ impl World {
             let deletes = number == 0 && scenario.rows.is_multiple_of(2);
             let client =
                 SimClient::new(data, number < scenario.cancels, scenario.job_ttl.is_some());
-            let joins = scenario.faults.iter().any(|(_, fault)| matches!(fault, Fault::Join));
             let client = client.lasting(scenario.upload).stopping(stop).deleting(deletes);
-            let client = client.among_joining(joins).quick(scenario.quick);
+            let client = client.among_joining(scenario.has_joins()).quick(scenario.quick);
             Actor::Job(Box::new(client.with_bad_scratch(scenario.bad_scratch.is_some())))
         };
         let mut clients: Vec<_> = (0..scenario.clients).map(client).collect();
-        let history = Rc::default();
-        let session = |number| Session::new(seed, number, &scenario, Rc::clone(&history));
-        clients
-            .extend((0..scenario.sessions).map(|number| Actor::Session(Box::new(session(number)))));
+        let (history, journal) = (Rc::default(), Rc::default());
+        let session = |number| match number + scenario.writers < scenario.sessions {
+            true => {
+                Actor::Session(Box::new(Session::new(seed, number, &scenario, Rc::clone(&history))))
+            }
+            false => {
+                Actor::Writer(Box::new(Writer::new(seed, number, &scenario, Rc::clone(&journal))))
+            }
+        };
+        clients.extend((0..scenario.sessions).map(session));
         if scenario.publishers > 0 {
             clients.extend(of_stream(seed, &scenario, job(clients.len())));
         }
@@ -211,6 +218,7 @@ impl World {
             clients,
             copies: Copies::default(),
             history,
+            journal,
             violation: None,
             events: Agenda::default(),
             inputs: None,
@@ -410,7 +418,9 @@ impl World {
                     self.plan(Duration::from_millis(100), Event::ClientTick(client));
                 }
             }
-            Event::Ask { client, life, node, sent } if self.lives(client, life) => {
+            Event::Ask { client, life, node, sent }
+                if self.lives(client, life) || matches!(*sent, Sent::Aside { .. }) =>
+            {
                 self.ask(client, node, *sent);
             }
             Event::Answer { client, life, ticket, response, tail }
@@ -418,6 +428,7 @@ impl World {
             {
                 self.clients[client].on_response(self.now, *response, tail);
                 self.promise_loads();
+                self.promise_parts();
                 self.client_soon(client);
             }
             Event::BatchAnswer { client, life, reply } if self.lives(client, life) => {

@@ -7,14 +7,19 @@ use cortado_core::PlantedBug;
 use cortado_protocol::Rules;
 use cortado_protocol::version::Protocols;
 use sim::{
-    Checked, Fault, Lasting, Loss, Outcome, Retention, Scenario, Statements, Strike, World,
-    aimed_at,
+    Changes, Checked, Fault, Lasting, Loss, Outcome, Retention, Scenario, Statements, Strike,
+    World, aimed_at,
 };
 
 const LIMIT: Duration = Duration::from_secs(180);
 
 fn run(seed: u64, scenario: Scenario) -> Outcome {
     World::new(seed, scenario).run(LIMIT).unwrap_or_else(|error| panic!("seed {seed}: {error}"))
+}
+
+/// The scenario of a seed, in which all sessions load files.
+fn without_writers(seed: u64) -> Scenario {
+    Scenario { writers: 0, ..Scenario::drawn(seed) }
 }
 
 #[test]
@@ -213,7 +218,7 @@ fn jobs_whose_files_and_headers_fill_a_frame_survive_mixed_faults() {
 fn a_result_counts_although_the_other_side_of_a_cut_fails_its_job() {
     let seed = 5_803_645;
     assert!(Scenario::drawn(seed).bad_scratch.is_some());
-    run(seed, Scenario::drawn(seed));
+    run(seed, without_writers(seed));
 }
 
 #[test]
@@ -236,12 +241,12 @@ fn a_stream_goes_on_once_a_member_that_has_left_and_returned_is_settled() {
 #[test]
 fn a_task_keeps_the_loads_that_it_has_fetched_until_it_has_them_all() {
     let seed = 5_926_920;
-    assert!(run(seed, Scenario::drawn(seed)).statements.queries > 0);
+    assert!(run(seed, without_writers(seed)).statements.queries > 0);
 }
 
 #[test]
 fn a_query_waits_for_a_batch_of_which_one_copy_is_damaged_and_the_other_away() {
-    let (seed, mut scenario) = (5_932_876, Scenario::drawn(5_932_876));
+    let (seed, mut scenario) = (5_932_876, without_writers(5_932_876));
     scenario.faults = [0, 2, 5, 6, 7, 8, 9, 10, 12].map(|at| scenario.faults[at]).to_vec();
     assert_eq!(run(seed, scenario).seen.get(&Fault::FlipBit), Some(&1));
 }
@@ -280,7 +285,7 @@ fn tables_are_whole_or_unavailable_after_each_kind_of_loss() {
 
 #[test]
 fn a_refilled_record_survives_a_restart_and_the_loss_of_the_other_copy() {
-    run(128_099_767, Scenario::drawn(128_099_767));
+    run(128_099_767, without_writers(128_099_767));
 }
 
 #[test]
@@ -301,7 +306,7 @@ fn an_idle_node_sends_no_more_among_24_nodes_than_among_6() {
 
 #[test]
 fn a_job_that_an_absent_member_reported_as_done_can_be_deleted() {
-    run(572_001_952, Scenario::drawn(572_001_952));
+    run(572_001_952, without_writers(572_001_952));
 }
 
 /// Sessions that begin at the same moment, once the nodes have found each other.
@@ -351,7 +356,7 @@ fn followers_get_the_rows_of_a_coordinator_that_began_on_an_old_copy_without_its
 
 #[test]
 fn an_old_node_that_returns_after_the_upgrade_of_the_others_is_sent_no_standing() {
-    run(6_000_872, Scenario::drawn(6_000_872));
+    run(6_000_872, without_writers(6_000_872));
 }
 
 #[test]
@@ -380,10 +385,61 @@ fn the_catalog_adopts_tables_while_sessions_change_them_and_nodes_crash() {
 
 #[test]
 fn a_wiped_node_and_a_new_one_begin_no_catalog_of_their_own() {
-    run(7_011_393, Scenario::drawn(7_011_393));
+    run(7_011_393, without_writers(7_011_393));
 }
 
 #[test]
 fn a_refill_ends_although_the_catalog_has_lost_its_majority() {
-    run(7_011_597, Scenario::drawn(7_011_597));
+    run(7_011_597, without_writers(7_011_597));
+}
+
+fn writers(nodes: usize) -> Scenario {
+    Scenario { writers: 4, ..sessions(nodes) }
+}
+
+#[test]
+fn transactions_beside_compactions_are_serializable_on_a_cluster_of_any_size() {
+    let mut all = Changes::default();
+    for seed in 0..15 {
+        all += run(seed, writers(1 + seed as usize % 5)).changes;
+    }
+    let Changes { commits, merges, conflicts, unknown, jobs, unlisted, .. } = all;
+    assert!(commits > 100 && conflicts > 50 && unlisted > 100, "{all:?}");
+    assert!(merges > 10 && unknown > 5 && jobs > 30, "{all:?}");
+    assert_eq!(run(7, writers(3)), run(7, writers(3)));
+}
+
+#[test]
+fn transactions_are_serializable_while_links_disks_and_voters_change() {
+    for fault in [Fault::Cut, Fault::Wipe, Fault::FlipBit, Fault::Drain, Fault::Join] {
+        let faults = [3_500, 4_500, 5_500].map(|at| (Duration::from_millis(at), fault)).to_vec();
+        let seen = |seed| {
+            let scenario = Scenario { faults: faults.clone(), ..writers(3 + seed as usize) };
+            run(seed, scenario).seen.into_values().sum::<u32>()
+        };
+        assert!((0..4).map(seen).sum::<u32>() > 0, "{fault:?} never happened");
+    }
+}
+
+#[test]
+fn a_part_is_whole_although_its_disks_are_replaced_in_turn_before_its_commit() {
+    let rehoused = |seed| {
+        let (losing, hesitation) =
+            (Scenario::losing(seed, Loss::OneAfterAnother, 4), Some(Duration::from_secs(60)));
+        run(seed, Scenario { writers: 3, hesitation, ..losing }).changes.rehoused
+    };
+    assert!((0..40).any(|seed| rehoused(seed) > 0));
+}
+
+#[test]
+fn sessions_that_only_load_files_find_the_planted_bugs_of_the_catalog_too() {
+    let short = Some(Duration::from_secs(4));
+    for (bug, job_ttl) in [(PlantedBug::StaleRead, None), (PlantedBug::CollectListed, short)] {
+        let scenario =
+            |seed, planted| Scenario { writers: 0, job_ttl, planted, ..aimed_at(bug, seed) };
+        let shows_it =
+            |seed: &u64| World::new(*seed, scenario(*seed, Some(bug))).run(LIMIT).is_err();
+        let seed = (0..100).find(shows_it).unwrap_or_else(|| panic!("{bug:?} was not found"));
+        run(seed, scenario(seed, None));
+    }
 }

@@ -97,7 +97,8 @@ impl Table {
     }
 
     /// The new rows whose keys it lacks.
-    pub(crate) fn unmatched(&self, new: &Written) -> Step {
+    #[must_use]
+    pub fn unmatched(&self, new: &Written) -> Step {
         self.matched(new, "ANTI")
     }
 
@@ -114,12 +115,10 @@ impl Table {
     }
 
     /// The update of the rows that have the keys of new ones.
-    pub(crate) fn upsert(
-        &self,
-        new: &Written,
-        alias: &str,
-        conflict: &OnConflict,
-    ) -> Result<Step, Error> {
+    ///
+    /// # Errors
+    /// Like [`Table::change`].
+    pub fn upsert(&self, new: &Written, alias: &str, conflict: &OnConflict) -> Result<Step, Error> {
         let condition = format!(
             "{} AND ({})",
             self.same_key(alias, "excluded"),

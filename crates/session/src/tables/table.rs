@@ -160,12 +160,14 @@ impl Table {
     }
 
     /// The names of the primary key's columns.
-    pub(crate) fn key(&self) -> Vec<&str> {
+    #[must_use]
+    pub fn key(&self) -> Vec<&str> {
         key_of(&self.columns).into_iter().map(|at| &*self.columns[at].name).collect()
     }
 
     /// Whether one of these assignments changes the key.
-    pub(crate) fn is_key_among(&self, assignments: &[Assignment]) -> bool {
+    #[must_use]
+    pub fn is_key_among(&self, assignments: &[Assignment]) -> bool {
         assignments
             .iter()
             .flat_map(|of| self.place(&of.column))
@@ -173,7 +175,8 @@ impl Table {
     }
 
     /// Whether equal keys have equal stripes. A column that can widen has its values in two forms.
-    pub(crate) fn has_stripes(&self) -> bool {
+    #[must_use]
+    pub fn has_stripes(&self) -> bool {
         let can_widen = |of: &StoredColumn| {
             of.declared.is_none_or(|of| of == Declared::Nothing) && of.ty.shown_scale().is_some()
         };

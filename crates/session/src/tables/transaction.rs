@@ -105,7 +105,8 @@ impl Transaction {
     }
 
     /// The parts of a table that it has written itself.
-    pub(crate) fn own_parts(&self, table: &Table) -> Vec<Part> {
+    #[must_use]
+    pub fn own_parts(&self, table: &Table) -> Vec<Part> {
         let listed = self.listed.get(&table.id).map_or(self.objects.get(&table.id), Option::as_ref);
         let others = ids(&content_of(listed));
         table

@@ -76,3 +76,6 @@ pub(crate) fn is_needless(state: &State, part: JobId) -> bool {
     let (leases, version) = (state.leases(), part.version());
     version >= state.recovery() && !leases.is_open(version) && !leases.are_held(version..u64::MAX)
 }
+
+#[cfg(test)]
+mod tests;

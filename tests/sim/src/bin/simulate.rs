@@ -45,6 +45,9 @@ struct Flags {
     /// Only the seeds that run SQL.
     #[arg(long, conflicts_with_all = ["one", "large", "streams"])]
     sql: bool,
+    /// Only the seeds in which writers change tables.
+    #[arg(long, conflicts_with_all = ["one", "large", "streams", "views"])]
+    writers: bool,
     /// Instead of drawn runs: with the first seed, so many nodes start, gain a node, lose one, restart and run a job.
     /// Prints what each node sends.
     #[arg(long, conflicts_with_all = ["one", "large", "streams", "plant"], value_parser = clap::value_parser!(u16).range(3..512))]
@@ -156,6 +159,7 @@ fn main() -> ExitCode {
     let (mut seen, mut traces) = (BTreeMap::<_, u32>::new(), DefaultHasher::new());
     let (mut acknowledged, mut virtual_time) = (0, Duration::ZERO);
     let (mut statements, mut views) = (sim::Statements::default(), sim::Checked::default());
+    let mut changes = sim::Changes::default();
     for outcome in outcomes.values() {
         for (fault, count) in &outcome.seen {
             *seen.entry(*fault).or_default() += count;
@@ -164,13 +168,14 @@ fn main() -> ExitCode {
         virtual_time += outcome.took;
         acknowledged += outcome.acknowledged;
         statements += outcome.statements;
+        changes += outcome.changes;
         views += outcome.views;
     }
     let lost_disks: usize = outcomes.values().map(|outcome| outcome.lost_disks).sum();
     println!(
         "{} seeds passed in {virtual_time:.0?} of virtual time, {acknowledged} batches \
          acknowledged; all that happened hashes to {:016x}; faults: {seen:?}; {lost_disks} disks lost in steps; \
-         {statements:?}; views: {views:?}",
+         {statements:?}; {changes:?}; views: {views:?}",
         outcomes.len(),
         traces.finish()
     );
@@ -236,9 +241,11 @@ fn run_all(flags: &Flags, limit: Duration) -> Result<BTreeMap<u64, Outcome>, Fai
             if seed >= flags.seeds.end {
                 return;
             }
-            let drawn = Scenario::drawn(seed);
+            let drawn =
+                if flags.losses { Scenario::with_loss(seed) } else { Scenario::drawn(seed) };
             if flags.streams && drawn.publishers == 0
                 || flags.sql && drawn.sessions == 0
+                || flags.writers && drawn.writers == 0
                 || flags.upgrades && drawn.upgrade.is_none()
             {
                 continue;

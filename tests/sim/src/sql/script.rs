@@ -17,13 +17,13 @@ const TABLES: [&str; 2] = ["a", "b"];
 /// A file has fewer rows.
 const ROWS: usize = 150;
 
-/// A CSV file. No two files of a run have the same name.
+/// A CSV file. No two files of a statement have the same name.
 #[derive(Clone, Debug)]
 pub(super) struct File {
-    name: String,
+    pub(super) name: String,
     pub(super) rows: Vec<Row>,
     /// The number of rows that the planner is told. A large one keeps the file from being broadcast.
-    estimate: u64,
+    pub(super) estimate: u64,
 }
 
 /// What a query reads.

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use cortado_engine::sql::StoredTable;
 use cortado_protocol::catalog::{CatalogRequest, Commit, Object, Objects, Verdict};
 use cortado_protocol::client::{BatchReply, ClientRequest, ClientResponse, ErrorKind};
-use cortado_protocol::job::{JobSpec, JobState, JobStatus, Manifest};
+use cortado_protocol::job::{JobSpec, JobState, JobStatus};
 use cortado_protocol::part::PartId;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::table::{self, LoadId};
@@ -19,8 +19,9 @@ use rand::{RngExt, SeedableRng};
 
 use super::history::History;
 use super::script::{self, Input, Statement};
+use super::writing::OWNER;
 use crate::client::{Sent, SimClient};
-use crate::scenario::{Fault, Scenario};
+use crate::scenario::Scenario;
 
 /// A request without an answer is sent again after this.
 const PATIENCE: Duration = Duration::from_secs(6);
@@ -54,8 +55,6 @@ pub(crate) struct Session {
     tables: Vec<StoredTable>,
     /// The version of the catalog that has listed them, if it has.
     version: Option<u64>,
-    /// The length of the first file of the present job's result.
-    report_bytes: usize,
     looks: u32,
     asked_at: Option<Duration>,
     rest_until: Duration,
@@ -93,13 +92,12 @@ impl Session {
             step: Step::List,
             tables: Vec::new(),
             version: None,
-            report_bytes: 0,
             looks: 0,
             asked_at: None,
             rest_until: Duration::ZERO,
             may_expire: scenario.job_ttl.is_some(),
             may_abort: scenario.bad_scratch.is_some(),
-            nodes_join: scenario.faults.iter().any(|(_, fault)| *fault == Fault::Join),
+            nodes_join: scenario.has_joins(),
             life: 0,
             jobs: Vec::new(),
             acknowledged: 0,
@@ -183,15 +181,7 @@ impl Session {
                 self.history.borrow_mut().deletes(loads[0], None);
                 ClientRequest::Delete(loads[0])
             }
-            Step::Run(client) => {
-                let under_rules = |(to, sent)| match sent {
-                    Sent::Request(ClientRequest::Submit(spec)) => {
-                        (to, Sent::Request(ClientRequest::SubmitUnder(rules, spec)))
-                    }
-                    sent => (to, sent),
-                };
-                return client.poll(now, live).into_iter().map(under_rules).collect();
-            }
+            Step::Run(client) => return client.poll_under(rules, now, live),
         };
         self.asked_at = Some(now);
         vec![(None, Sent::Request(request))]
@@ -306,6 +296,8 @@ impl Session {
         (asked_at, now): (Duration, Duration),
         mut states: Vec<Object>,
     ) -> Result<(), String> {
+        // An admin also sees the tables of writers, which have a journal of their own.
+        states.retain(|state| self.caller.role != Role::Admin || state.owner != OWNER);
         self.history.borrow_mut().listed((asked_at, now), &self.caller, &states)?;
         let statement = &self.script[0];
         let names = statement.tables();
@@ -406,9 +398,6 @@ impl Session {
     }
 
     fn on_status(&mut self, now: Duration, status: &JobStatus) -> Result<(), String> {
-        if let Some(Manifest::Done { files, .. }) = &status.manifest {
-            self.report_bytes = files.first().map_or(0, |file| file.bytes as usize);
-        }
         let (Statement::Create(_, file) | Statement::Insert(_, file), Some(client)) =
             (&self.script[0], self.client())
         else {
@@ -432,7 +421,7 @@ impl Session {
             }
             self.give_way();
         } else if client.is_over() {
-            client.result().map_or(Ok(()), |result| self.compare(&result[..self.report_bytes]))?;
+            client.report().map_or(Ok(()), |report| self.compare(&report))?;
             self.next_statement();
         }
         Ok(())
