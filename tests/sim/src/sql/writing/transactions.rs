@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cortado_protocol::catalog::{CatalogRequest, Commit, Lease, Objects, Verdict};
-use cortado_protocol::client::ClientResponse;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::part::PartKind;
 use cortado_protocol::{JobId, Rules};
 
@@ -116,7 +116,7 @@ impl<'l> Transactions<'l> {
         loop {
             let asked_at = self.line.now.get();
             match self.line.catalog(CatalogRequest::List(Vec::new())).await? {
-                ClientResponse::Objects(None) if self.version == 0 => self.line.rest(PAUSE).await?,
+                ClientResponse::Objects(None) => self.await_catalog().await?,
                 ClientResponse::Objects(Some(listed)) => {
                     self.line
                         .journal
@@ -132,6 +132,19 @@ impl<'l> Transactions<'l> {
                 other => return Err(Stop::unexpected(&other)),
             }
         }
+    }
+
+    /// A node knows of no catalog. The shipped session then believes its list of loads, which lacks the catalog's tables.
+    async fn await_catalog(&self) -> Result<(), Stop> {
+        if self.line.journal.borrow().changes.commits > 0 {
+            let census = Call::Ask(ClientRequest::Loads { table: None, after: None });
+            if let (ClientResponse::JobStates(_), _) = self.line.call(census).await? {
+                return Err(Stop::of(
+                    "a node has listed the tables without the catalog, after a commit",
+                ));
+            }
+        }
+        self.line.rest(PAUSE).await
     }
 
     /// Returns whether the attempt has the rows, and not a job that commits by itself.
