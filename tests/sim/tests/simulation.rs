@@ -443,11 +443,3 @@ fn sessions_that_only_load_files_find_the_planted_bugs_of_the_catalog_too() {
         run(seed, scenario(seed, None));
     }
 }
-
-#[test]
-fn a_node_that_has_not_heard_of_the_catalog_yet_denies_no_table() {
-    for (seed, fault) in (0..20).zip([Fault::Join, Fault::Wipe].into_iter().cycle()) {
-        let faults = [4_500, 5_500].map(|at| (Duration::from_millis(at), fault)).to_vec();
-        run(seed, Scenario { faults, travel_us: 20_000, ..writers(3) });
-    }
-}

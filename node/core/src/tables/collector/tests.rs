@@ -61,9 +61,7 @@ impl Node {
             let Some(Collection { parts, change }) = self.collector.look(&self.facts) else {
                 continue;
             };
-            parts
-                .into_iter()
-                .for_each(|part| self.facts.ledger.collect(&mut Outbox::new(1), part));
+            parts.into_iter().for_each(|part| self.facts.ledger.collect(&mut Outbox::new(1), part));
             change.into_iter().for_each(|change| self.apply(change));
         }
     }
@@ -148,6 +146,7 @@ fn the_lease_of_a_reader_keeps_the_part_of_a_dropped_table_also_over_a_restart()
 #[test]
 fn a_part_whose_commit_a_recovery_may_have_lost_stays_until_it_is_freed() {
     let mut node = Node::new();
+    node.facts.config.boot += 1;
     node.facts.catalog = Replica::open(node.facts.config.node, &node.facts.catalog.file()).unwrap();
     node.facts.catalog.went_backwards();
     assert!(node.keeps_part(None));
