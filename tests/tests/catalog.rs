@@ -286,3 +286,18 @@ fn the_id_of_a_small_insert_works_like_that_of_a_load() {
     assert_eq!(sql(&cluster, "CREATE VIEW v AS SELECT sum(n) FROM t; FROM v"), "7");
     cluster.cortado(&["delete", head]).run().exits(2, &["the view 'v'"]);
 }
+
+#[test]
+fn the_catalog_outlasts_a_torn_sector_on_every_voter() {
+    let cluster = Cluster::up(3);
+    sql(&cluster, "CREATE TABLE t AS SELECT 7 AS n; CREATE TABLE later (n int)");
+    let all = ["node-1", "node-2", "node-3"];
+    cluster.kill_together(&all);
+    for file in cluster.nodes().iter().map(|node| node.path().join("data/state-catalog")) {
+        let mut bytes = fs::read(&file).unwrap();
+        bytes[100] ^= 1;
+        fs::write(file, bytes).unwrap();
+    }
+    all.into_iter().for_each(|node| cluster.start(node));
+    assert_eq!(sql(&cluster, "INSERT INTO t VALUES (1); SELECT sum(n) FROM t"), "8");
+}

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! A disk writes a sector whole or not at all. So a crash leaves intact sectors of different writes in one half, and the
-//! other half counts. A wrong checksum is damage: an older content never stands in for one that may be acknowledged.
+//! other half counts. A wrong checksum is damage, after which the other half may lack an acknowledged write.
 
 use std::sync::Arc;
 
@@ -73,6 +73,17 @@ impl AlternatingFile {
     /// # Errors
     /// Like [`StateFiles::read`](crate::StateFiles::read).
     pub fn read(&self) -> Result<Option<Vec<u8>>, StateError> {
+        self.newest_of(2)
+    }
+
+    /// What is left of a damaged file. It may be an older content.
+    #[must_use]
+    pub fn salvage(&self) -> Option<Vec<u8>> {
+        self.newest_of(1).ok()?
+    }
+
+    /// The newest content, if at least so many halves are intact.
+    fn newest_of(&self, needed: usize) -> Result<Option<Vec<u8>>, StateError> {
         let (file, damaged) = (file_name(&self.name)?, || StateError::Damaged(self.name.clone()));
         let Some(len) = len_of(&*self.storage, &file)? else { return Ok(None) };
         if !len.is_power_of_two()
@@ -85,13 +96,15 @@ impl AlternatingFile {
         let (mut bytes, half_bytes) = (vec![0; len as usize], len as usize / 2);
         read_full(&*self.storage, &file, 0, &mut bytes)?;
         let is_intact = |(place, sector)| u32_at(sector, 0) == checksum(half_bytes, place, sector);
-        if !bytes
-            .chunks(half_bytes)
-            .all(|half| half.chunks(SECTOR_BYTES).enumerate().all(is_intact))
-        {
+        let intact = Vec::from_iter(
+            bytes
+                .chunks(half_bytes)
+                .filter(|half| half.chunks(SECTOR_BYTES).enumerate().all(is_intact)),
+        );
+        if intact.len() < needed {
             return Err(damaged());
         }
-        let newest = bytes.chunks(half_bytes).filter_map(decode).max_by_key(|(number, _)| *number);
+        let newest = intact.into_iter().filter_map(decode).max_by_key(|(number, _)| *number);
         newest.map(|(_, content)| Some(content)).ok_or_else(damaged)
     }
 }

@@ -199,12 +199,14 @@ impl Disk {
     /// # Errors
     /// If the disk fails, or a file is of another version.
     pub fn restore_state(&self, core: &mut Core) -> anyhow::Result<()> {
+        let mut salvaged = None;
         for file in StateFile::all() {
             let name = &file.name();
             let catalog = self.catalogs.get(name);
             let read = catalog.map_or_else(|| self.state.0.read(name), |file| lock(file).read());
-            if let (Some(_), Err(error @ StateError::Damaged(_))) = (catalog, &read) {
+            if let (Some(damaged), Err(error @ StateError::Damaged(_))) = (catalog, &read) {
                 tracing::warn!(%error, "this node takes the catalog from another copy");
+                salvaged = salvaged.or_else(|| lock(damaged).salvage());
                 continue;
             }
             let read = read.context(
@@ -215,7 +217,10 @@ impl Disk {
                     .with_context(|| format!("can't read the state file '{name}'"))?;
             }
         }
-        Ok(())
+        // One power cut may tear the files of all voters. Like the second file, this counts only if nothing better does.
+        salvaged
+            .map_or(Ok(()), |bytes| core.restore_state(StateFile::CatalogCopy, &bytes))
+            .context("can't read the catalog")
     }
 
     /// Puts the node in doubt if its folder is a copy, or if the operator says that it `is_restored`. Call it after

@@ -52,10 +52,18 @@ impl CatalogClient {
 
     /// `None` before the catalog has begun.
     pub(super) async fn list(&mut self) -> Result<Option<Objects>, Error> {
-        let ClientResponse::Objects(listed) =
-            self.ask(CatalogRequest::List(self.wanted.clone())).await?
-        else {
-            return Err(Error::unexpected());
+        let began = Instant::now();
+        let listed = loop {
+            match self.ask(CatalogRequest::List(self.wanted.clone())).await? {
+                ClientResponse::Objects(listed) if listed.is_some() || !self.has_begun() => {
+                    break listed;
+                }
+                // A node with a new disk has not heard of the catalog yet.
+                ClientResponse::Objects(_) if began.elapsed() < self.port.patience() => {
+                    tokio::time::sleep(LONGEST_PAUSE).await
+                }
+                _ => return Err(Error::unexpected()),
+            }
         };
         self.seen = listed.as_ref().map(|of| (of.version, Instant::now())).or(self.seen);
         Ok(listed)

@@ -140,6 +140,10 @@ impl Listing {
 
     /// Ends or begins a census if that is due. Returns whether the client has its answer.
     fn go_on(&mut self, facts: &Facts, out: &mut Outbox, ticket: u64) -> bool {
+        if facts.catalog.is_in_force() {
+            out.reply(ticket, ClientResponse::Error(outdated()), Bytes::new());
+            return true;
+        }
         if self.number.is_none() {
             if facts.now >= self.began {
                 self.ask(facts, out);

@@ -59,7 +59,7 @@ fn any_part_of_the_sectors_of_a_write_leaves_the_old_content() {
 }
 
 #[test]
-fn damage_never_brings_the_older_content_back() {
+fn after_damage_only_a_salvage_gives_the_older_content() {
     let storage = Arc::new(MemStorage::new());
     let mut file = file_in(&storage);
     file.write(&[1; 70_000]).unwrap();
@@ -68,6 +68,7 @@ fn damage_never_brings_the_older_content_back() {
     for at in half..half + SECTOR {
         storage.flip_bit(FILE, at, 0);
         assert!(matches!(file.read(), Err(StateError::Damaged(_))), "byte {at}");
+        assert_eq!(file.salvage(), Some(vec![1; 70_000]));
         storage.flip_bit(FILE, at, 0);
     }
     for len in [half + SECTOR, half, 7, 0] {
