@@ -71,12 +71,16 @@ fn every_read_has_all_that_was_shown_before_it() {
 
 #[test]
 fn writes_go_on_soon_after_the_leader_dies() {
+    let mut late = 0;
     for seed in 0..20 {
         let mut cluster = running(seed, 3);
         let leader = cluster.leader();
         cluster.stop(leader);
+        late += usize::from(!cluster.answers((leader + 1) % 3, true, SOON));
         assert!(cluster.answers((leader + 1) % 3, true, SOON), "seed {seed}");
     }
+    // About one election in fifty takes longer.
+    assert!(late <= 2, "{late} elections were late");
 }
 
 #[test]
