@@ -102,19 +102,31 @@ fn read_head(record: RecordRef, records: &dyn Records) -> Option<(EntryHead, usi
     Some((EntryHead::decode(&bytes).ok()?, len))
 }
 
+/// The first bytes of a record usually have the heads of the entry and of its block. A scan that skips it needs no more.
+const READ_AHEAD: usize = 1 << 10;
+
 /// Unchecked reads of the home delta of a part's entry. The engine checks them by its own hashes.
 pub(crate) fn home_of<'r>(
     located: &Located,
     records: &'r dyn Records,
 ) -> Option<impl Fn(Range<usize>) -> Option<Bytes> + use<'r>> {
     let (key, record, slots) = *located;
-    let (head, start) = read_head(record, records)?;
+    let mut first = vec![0; READ_AHEAD.min(record.len as usize)];
+    records.read_unchecked(record, 0, &mut first)?;
+    let first = Bytes::from(first);
+    let (head, start) = match EntryHead::decode(&first) {
+        Ok(head) => (head, Entry::head_len(&first)),
+        Err(_) => read_head(record, records)?,
+    };
     // The home slot comes before the meta slot.
     let home = head.parts.first().filter(|part| head.key == key && slots.contains(part.slot))?;
     let len = home.len.min(record.len) as usize;
     Some(move |range: Range<usize>| {
         if range.start > range.end || range.end > len {
             return None;
+        }
+        if start + range.end <= first.len() {
+            return Some(first.slice(start + range.start..start + range.end));
         }
         let mut bytes = vec![0; range.len()];
         records.read_unchecked(record, start + range.start, &mut bytes)?;
