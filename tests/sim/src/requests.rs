@@ -4,6 +4,9 @@ use std::sync::Arc;
 
 use cortado_core::Input;
 use cortado_membership::MemberState;
+use cortado_protocol::catalog::CatalogRequest;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::rights::{Caller, Role};
 use rand::RngExt;
 
 use crate::client::Sent;
@@ -65,6 +68,33 @@ impl World {
             }
         };
         self.input(node, input);
+    }
+
+    /// An operator recovers the catalog when an answer asks for that. Streams and views lose nothing by it, so only their
+    /// runs may lose most voters.
+    pub(crate) fn follow_advice(&mut self, response: &ClientResponse) {
+        const ADVICE: &str = "cortado recover";
+        let is_advised =
+            matches!(response, ClientResponse::Error(error) if error.message.contains(ADVICE));
+        let knows = |node: &SimNode| {
+            let problem = node.process.as_ref().and_then(|of| of.core.catalog()?.problem);
+            problem.is_some_and(|problem| problem.contains(ADVICE))
+        };
+        if is_advised
+            && self.scenario.sessions == 0
+            && let Some(node) = self.nodes.iter().position(knows)
+        {
+            let (ticket, caller) = (self.number, Caller::new("operator", Role::Admin));
+            self.number += 1;
+            self.input(
+                node,
+                Input::Request {
+                    ticket,
+                    caller,
+                    request: ClientRequest::Catalog(CatalogRequest::Recover),
+                },
+            );
+        }
     }
 
     fn ask_soon(&mut self, client: usize, node: usize, sent: Sent) {

@@ -426,6 +426,7 @@ impl World {
             Event::Answer { client, life, ticket, response, tail }
                 if self.lives(client, life) && self.asked.get(&client) == Some(&ticket) =>
             {
+                self.follow_advice(&response);
                 self.clients[client].on_response(self.now, *response, tail);
                 self.promise_loads();
                 self.promise_parts();

@@ -443,3 +443,10 @@ fn sessions_that_only_load_files_find_the_planted_bugs_of_the_catalog_too() {
         run(seed, scenario(seed, None));
     }
 }
+
+#[test]
+fn streams_and_views_go_on_after_a_recovery_of_the_catalog() {
+    for seed in [7_300_613, 7_300_687] {
+        run(seed, Scenario::drawn(seed));
+    }
+}
