@@ -468,13 +468,14 @@ impl Facts {
         self.protocol() >= 24
     }
 
-    /// The jobs of which this node holds anything. Written parts and kept results are no jobs.
+    /// The jobs of which this node holds anything. Written parts and kept results are no jobs, and too many to visit.
     pub(crate) fn held_jobs(&self) -> impl Iterator<Item = JobId> {
-        let is_kept = |job: JobId| job.is_writer() && self.jobs.get(job).is_none();
-        self.ledger
-            .jobs()
-            .map(|(job, _)| job)
-            .filter(move |job| !job.is_written() && !is_kept(*job))
+        let ids = PartId::default().with(PartKind::Writer)..PartId::default().job();
+        let logged = self.jobs.after(Some(JobId(ids.start.0 - 1))).map(|(job, _)| job);
+        let writers = logged
+            .take_while(move |job| *job < ids.end)
+            .filter(|job| self.ledger.job(*job).is_some());
+        self.ledger.jobs_outside(ids).chain(writers)
     }
 
     /// Whether the job's specification is known.

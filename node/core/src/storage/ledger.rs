@@ -2,7 +2,7 @@
 //! its fsync.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -170,6 +170,11 @@ impl Ledger {
     pub(crate) fn jobs_from(&self, first: JobId) -> impl Iterator<Item = (JobId, &JobIndex)> {
         let jobs = self.jobs.range(first..).chain(self.jobs.range(..first));
         jobs.map(|(job, held)| (*job, held))
+    }
+
+    /// The jobs whose ids are not in a range.
+    pub(crate) fn jobs_outside(&self, ids: Range<JobId>) -> impl Iterator<Item = JobId> {
+        self.jobs.range(..ids.start).chain(self.jobs.range(ids.end..)).map(|(job, _)| *job)
     }
 
     /// Forgets a job for good; returns whether that is news.
