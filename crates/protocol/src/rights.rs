@@ -92,7 +92,7 @@ impl Caller {
     /// Whether a stream with this owner and name was started by an admin: see [`Caller::stream_name`].
     #[must_use]
     pub fn is_admins_stream(owner: &str, name: &str) -> bool {
-        Self::new(owner, Role::Client).stream_name(name) != name
+        crate::role::is_admins_stream(owner, name)
     }
 
     /// Whether it may see what belongs to this owner.

@@ -54,3 +54,8 @@ impl FromStr for Role {
         role.ok_or_else(|| NoRole(text.chars().take(64).collect()))
     }
 }
+
+/// Whether the name of a stream lacks the prefix of its owner, which only an admin may leave out.
+pub(crate) fn is_admins_stream(owner: &str, name: &str) -> bool {
+    !name.is_empty() && !name.strip_prefix(owner).is_some_and(|rest| rest.starts_with(':'))
+}

@@ -1,7 +1,7 @@
 //! One object of the catalog, and the versions that have changed it.
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Content, Object, ObjectKind, Stripes};
+use cortado_protocol::catalog::{Content, Name, Object, ObjectKind, Stripes};
 use serde::{Deserialize, Serialize};
 
 use crate::change::Table;
@@ -22,6 +22,18 @@ pub(crate) struct Entry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Reservation {
     pub(crate) session: u64,
+    pub(crate) periods_left: u8,
+}
+
+/// A stream or a materialized view.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NameEntry {
+    pub(crate) name: Name,
+    /// The last version that has changed it.
+    pub(crate) changed: u64,
+    /// Whether its reservation competes with tables and views.
+    pub(crate) is_of_sql: bool,
+    /// For so long its reservation keeps others waiting.
     pub(crate) periods_left: u8,
 }
 

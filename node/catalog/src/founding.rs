@@ -148,6 +148,8 @@ impl Founder {
 
     /// Adds a report. The last one ends a step, and returns the attempt if it may go on.
     fn count(&mut self, from: NodeId, report: Report) -> Option<Attempt> {
+        // A member that the attempt has left out may have the catalog.
+        self.attempt.take_if(|of| !of.is_forced && report.members > of.members.len());
         self.attempt.as_mut()?.reports.insert(from, report);
         let attempt = self
             .attempt

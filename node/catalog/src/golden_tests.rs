@@ -179,8 +179,14 @@ fn the_file_keeps_its_bytes() {
 fn messages_keep_their_bytes() {
     let mut golden = Golden::new(Format::Protocol, "catalog");
     let log = Some(Held { epoch: EPOCH, last: AT, seats: vec![snapshot().seats] });
-    let report =
-        Box::new(Report { seat: Seat(1), promised: BALLOT, is_copy: true, has_parts: false, log });
+    let report = Box::new(Report {
+        seat: Seat(1),
+        promised: BALLOT,
+        is_copy: true,
+        has_parts: false,
+        members: 3,
+        log,
+    });
     let released = Released {
         named: [(JobId(1), table("a"))].into(),
         done: [JobId(2)].into(),

@@ -121,6 +121,8 @@ pub(crate) struct Report {
     /// Whether its log comes from a copy of its folder, and has not followed a leader since.
     pub(crate) is_copy: bool,
     pub(crate) has_parts: bool,
+    /// The number of members that it knows.
+    pub(crate) members: usize,
     pub(crate) log: Option<Held>,
 }
 

@@ -16,9 +16,8 @@ use cortado_protocol::catalog::{Lease, NameId, NameState, Object, Verdict};
 use cortado_protocol::part::PartId;
 use serde::{Deserialize, Serialize};
 
-use self::names::NameEntry;
 use crate::change::{Change, Conflict};
-use crate::entry::Entry;
+use crate::entry::{Entry, NameEntry};
 use crate::leases::{Leases, PERIODS};
 
 /// The versions that a recovery leaves out.

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use serde::{Deserialize, Serialize};
 
 use crate::JobId;
-use crate::rights::Caller;
+use crate::role::is_admins_stream;
 use crate::view::ViewId;
 
 /// A stream, or one of its views.
@@ -53,7 +53,7 @@ impl NameState {
 pub struct Name {
     /// What has the name.
     pub id: NameId,
-    /// The name with the prefix of a client ([`Caller::stream_name`]).
+    /// The name with the prefix of a client, as in `alice:usage`.
     pub full: String,
     /// The client that the stream belongs to.
     pub owner: String,
@@ -85,7 +85,7 @@ impl Name {
     /// Whether an admin has started the stream.
     #[must_use]
     pub fn is_admins(&self) -> bool {
-        Caller::is_admins_stream(&self.owner, &self.full)
+        is_admins_stream(&self.owner, &self.full)
     }
 
     /// Whether the two compete for a name. All admins share their names, and each client has its own.

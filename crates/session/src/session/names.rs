@@ -65,9 +65,10 @@ impl Session {
     ) -> Result<Answer, Error> {
         self.backend.end();
         self.begin_statement();
-        if error.code() != SqlState::DUPLICATE_TABLE
-            || self.may_create(turn, kind, name, if_not_exists).await?
-        {
+        // The statement may have met a stream that has lost the name, too.
+        let may_have_lost = error.code() == SqlState::DUPLICATE_TABLE
+            || matches!(error, Error::NotFound(_) | Error::Ended(_));
+        if !may_have_lost || self.may_create(turn, kind, name, if_not_exists).await? {
             return Err(error);
         }
         Ok(Answer::Unchanged)

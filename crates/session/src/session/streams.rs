@@ -40,9 +40,9 @@ impl Session {
         }
         self.free_name(name).await?;
         let taken = || {
-            Error::Conflict(SqlState::DUPLICATE_TABLE.tag(format!(
-    "another statement has begun to create the stream '{name}'; choose another name, or DROP STREAM {name} first"
-)))
+            let advice = format!("choose another name, or DROP STREAM {name} first");
+            let message = format!("another statement has begun to create the stream '{name}'");
+            Error::Conflict(SqlState::DUPLICATE_TABLE.tag(format!("{message}; {advice}")))
         };
         let error =
             match streams::start(&*port, NewStream { name, text: &text, schemas: &[] }).await {

@@ -147,6 +147,7 @@ impl Replica {
             promised: self.identity.promised,
             is_copy: self.identity.is_copy,
             has_parts: view.has_parts,
+            members: view.members.len(),
             log: self.group.as_ref().map(Group::held),
         })
     }

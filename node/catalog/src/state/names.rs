@@ -6,10 +6,10 @@
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, NameId, NameState};
-use serde::{Deserialize, Serialize};
 
 use super::State;
 use crate::change::Conflict;
+use crate::entry::NameEntry;
 
 /// Most streams and views. Their names fit one answer beside those of the tables.
 const NAMES: usize = 8_000;
@@ -17,16 +17,6 @@ const NAMES: usize = 8_000;
 const REMEMBERED: usize = 1_024;
 /// The periods for which a reservation keeps others waiting.
 const PERIODS: u8 = 2;
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct NameEntry {
-    pub(super) name: Name,
-    /// The last version that has changed it.
-    changed: u64,
-    /// See [`crate::Change::Reserve`].
-    is_of_sql: bool,
-    pub(super) periods_left: u8,
-}
 
 impl State {
     /// The streams and views, ordered by id.
