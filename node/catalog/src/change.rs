@@ -89,6 +89,9 @@ pub enum Conflict {
     /// Something else is about to get it.
     #[error("another statement is creating '{0}'")]
     Reserved(String),
+    /// A definition has lost its id, and may try again with another one.
+    #[error("another statement has come first: try again")]
+    Overtaken,
     /// There are so many streams and views.
     #[error("a cluster has at most {0} streams and materialized views; drop some")]
     Crowded(usize),

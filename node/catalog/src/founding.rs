@@ -156,8 +156,8 @@ impl Founder {
             .take_if(|of| of.members.iter().all(|node| of.reports.contains_key(node)))?;
         match self.verdict.insert(verdict::judge(&attempt.reports)) {
             Verdict::Complete | Verdict::Restored => Some(attempt),
-            Verdict::Incomplete if attempt.is_forced => Some(attempt),
-            Verdict::Incomplete | Verdict::Works | Verdict::Mixed => None,
+            Verdict::Incomplete | Verdict::Partial if attempt.is_forced => Some(attempt),
+            Verdict::Incomplete | Verdict::Partial | Verdict::Works | Verdict::Mixed => None,
         }
     }
 }

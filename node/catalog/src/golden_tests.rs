@@ -184,6 +184,7 @@ fn messages_keep_their_bytes() {
         promised: BALLOT,
         is_copy: true,
         has_parts: false,
+        made_for: 2,
         members: 3,
         log,
     });

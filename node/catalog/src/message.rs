@@ -123,6 +123,8 @@ pub(crate) struct Report {
     pub(crate) has_parts: bool,
     /// The number of members that it knows.
     pub(crate) members: usize,
+    /// The size of the cluster when it was set up, less the members that have left.
+    pub(crate) made_for: usize,
     pub(crate) log: Option<Held>,
 }
 

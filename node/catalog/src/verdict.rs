@@ -20,6 +20,8 @@ pub(crate) enum Verdict {
     Restored,
     /// Commits may be on other disks only.
     Incomplete,
+    /// None has a catalog, and one of the cluster's first members is not among them.
+    Partial,
     /// They have different catalogs.
     Mixed,
 }
@@ -30,11 +32,23 @@ pub(crate) fn newest(reports: &Reports) -> Option<(NodeId, &Held)> {
     logs.max_by_key(|(_, log)| (log.epoch.ballot, log.last))
 }
 
+/// Added nodes are made for more members than the first ones. So they can't stand in for a first member, whom a peer
+/// on a new disk does not remember.
+fn without_log(reports: &Reports) -> Verdict {
+    let sizes = || reports.values().map(|of| of.made_for);
+    let first = sizes().min().unwrap_or(0);
+    if sizes().filter(|size| *size == first).count() < first {
+        Verdict::Partial
+    } else if reports.values().any(|of| of.has_parts) {
+        Verdict::Incomplete
+    } else {
+        Verdict::Complete
+    }
+}
+
 pub(crate) fn judge(reports: &Reports) -> Verdict {
     let all = || reports.values();
-    let Some((_, newest)) = newest(reports) else {
-        return if all().any(|of| of.has_parts) { Verdict::Incomplete } else { Verdict::Complete };
-    };
+    let Some((_, newest)) = newest(reports) else { return without_log(reports) };
     let is_here = |seat: Seat| all().any(|of| of.seat == seat);
     let can_win = |candidate: &Report| {
         let log = candidate.log.as_ref().filter(|log| log.epoch == newest.epoch)?;

@@ -20,6 +20,9 @@ pub struct View {
     pub live: Vec<NodeId>,
     /// Whether all members are known and answer, and the cluster wants a catalog.
     pub may_found: bool,
+    /// The size of the cluster when this node was set up, less the members that have left. Zero if the node holds
+    /// something that a first catalog has to adopt.
+    pub made_for: usize,
     /// Whether this node stores a load that has begun in a catalog.
     pub has_parts: bool,
     /// The disks that have a change before it takes effect (W).

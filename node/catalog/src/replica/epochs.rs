@@ -148,6 +148,7 @@ impl Replica {
             is_copy: self.identity.is_copy,
             has_parts: view.has_parts,
             members: view.members.len(),
+            made_for: view.made_for,
             log: self.group.as_ref().map(Group::held),
         })
     }

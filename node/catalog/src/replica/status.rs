@@ -100,6 +100,10 @@ impl Replica {
                 self.state().map_or(0, |state| state.list(|_| true, &[]).len())
             );
         }
+        if self.founder.verdict == Some(Verdict::Partial) {
+            return "one of the cluster's first nodes does not answer, and may have the catalog: start it. If \
+                    all nodes are here, give them the same `expected_nodes`".to_owned();
+        }
         if self.needs_recovery() {
             return "most voters of the catalog have lost their data folders: put these back, or run \
                     `cortado recover`, which goes on from what is left".to_owned();

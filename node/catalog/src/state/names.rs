@@ -3,9 +3,13 @@
 //! A coordinator reserves a name, writes the definition into the stream's log, and reports it here. That report is the
 //! commit: it fails if the name was taken meanwhile. A reservation keeps other streams and views waiting for a while,
 //! so that usually no definition is written in vain. A report without a reservation adopts what exists already.
+//!
+//! In a stream's log, a view replaces its namesakes with smaller ids. So a view's reservation needs the stream's greatest
+//! id, and ends those of its namesakes: a definition that is written in vain never replaces one that is committed.
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, NameId, NameState};
+use cortado_protocol::view::ViewId;
 
 use super::State;
 use crate::change::Conflict;
@@ -36,6 +40,12 @@ impl State {
         names.take_while(move |name| name.id.stream == stream)
     }
 
+    /// The greatest id of a stream's views, in any state.
+    #[must_use]
+    pub fn last_view(&self, stream: JobId) -> Option<ViewId> {
+        self.names_of(stream).last()?.id.view
+    }
+
     /// Whether a stream or a view has the name that a table wants.
     pub(super) fn is_of_stream(&self, owner: &str, name: &str) -> bool {
         self.names().any(|of| of.is_called(owner, name) && self.holds(of))
@@ -63,8 +73,12 @@ impl State {
         let full = || name.full.clone();
         match self.name(name.id) {
             Some(known) if known.is_namesake(name) => Ok(true),
-            Some(_) => Err(Conflict::Exists(full())),
-            None if self.is_taken(name, is_of_sql) => Err(Conflict::Exists(full())),
+            Some(_) if name.id.view.is_none() => Err(Conflict::Exists(full())),
+            _ if self.is_taken(name, is_of_sql) => Err(Conflict::Exists(full())),
+            Some(_) => Err(Conflict::Overtaken),
+            None if name.id.view.is_some() && name.id.view < self.last_view(name.id.stream) => {
+                Err(Conflict::Overtaken)
+            }
             None if self
                 .names
                 .values()
@@ -78,6 +92,12 @@ impl State {
     }
 
     pub(super) fn reserve(&mut self, name: &Name, is_of_sql: bool) {
+        let lapsed = self.names_of(name.id.stream).find(|of| {
+            of.id.view.is_some() && of.state == NameState::Reserved && of.is_namesake(name)
+        });
+        if let Some(lapsed) = lapsed.cloned() {
+            self.report(&Name { state: NameState::Dropped, ..lapsed });
+        }
         let name = Name { state: NameState::Reserved, ..name.clone() };
         self.put_name(NameEntry { name, changed: self.version, is_of_sql, periods_left: PERIODS });
     }

@@ -17,6 +17,7 @@ pub(crate) struct Node {
     pub(crate) file: Option<Bytes>,
     pub(crate) has_left: bool,
     pub(crate) drains: bool,
+    pub(crate) made_for: usize,
     boot: u64,
 }
 
@@ -184,6 +185,7 @@ impl Cluster {
             now: Duration::from_millis(self.ms),
             entropy: if self.reuses_seats && is_blank { 0 } else { self.nodes[node].boot },
             may_found: members == reachable,
+            made_for: self.nodes[node].made_for,
             members,
             reachable,
             live: those(|of| of.replica.is_some() && !of.drains),

@@ -238,3 +238,13 @@ fn two_of_three_nodes_may_drain_at_once_if_one_disk_is_enough() {
     cluster.nodes[..2].iter_mut().for_each(|node| (node.replica, node.has_left) = (None, true));
     assert!(cluster.answers(2, true, EVER));
 }
+
+#[test]
+fn added_nodes_begin_no_catalog_in_the_place_of_a_first_member() {
+    let mut cluster = Cluster::new(1, 3);
+    cluster.nodes.iter_mut().zip([2, 3, 3]).for_each(|(node, size)| node.made_for = size);
+    assert!(!cluster.answers(0, false, EVER));
+    cluster.add();
+    cluster.nodes[3].made_for = 2;
+    assert!(cluster.answers(0, true, EVER));
+}

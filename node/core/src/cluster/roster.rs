@@ -253,8 +253,13 @@ impl Roster {
     /// The expected number of members: the known ones, but at least the number that the cluster was
     /// made for, less those that have left.
     pub(crate) fn expected(&self, made_for: u16) -> usize {
+        self.known.len().max(self.remaining_of(made_for))
+    }
+
+    /// So many members, less those that have left.
+    pub(crate) fn remaining_of(&self, members: u16) -> usize {
         let left = self.departed.keys().filter(|node| !self.is_known(**node)).count();
-        self.known.len().max(usize::from(made_for).saturating_sub(left))
+        usize::from(members).saturating_sub(left)
     }
 }
 

@@ -537,10 +537,13 @@ impl JobLog {
         !self.has_manifest() && self.ended().is_some()
     }
 
+    pub(crate) fn is_stream(&self) -> bool {
+        self.brief.as_ref().is_some_and(|brief| brief.is_stream())
+    }
+
     /// Whether it is a stream that has not ended.
     pub(crate) fn is_running_stream(&self) -> bool {
-        let is_stream = self.brief.as_ref().is_some_and(|brief| brief.is_stream());
-        is_stream && !self.cancelled && self.manifest.is_none()
+        self.is_stream() && !self.cancelled && self.manifest.is_none()
     }
 
     /// Whether it is a stream with views that can be read, also after its end.

@@ -1,8 +1,8 @@
 //! The catalog: the inputs of this node's replica, and what waits for its outputs.
 
 use bytes::Bytes;
-use cortado_catalog::{Change, Conflict, Output, Replica};
-use cortado_protocol::catalog::{CatalogRequest, CatalogStatus, Name};
+use cortado_catalog::{Change, Output, Replica};
+use cortado_protocol::catalog::{CatalogRequest, CatalogStatus, NameId};
 use cortado_protocol::client::ClientResponse;
 use cortado_protocol::frame::FrameError;
 use cortado_protocol::peer::PeerMessage;
@@ -79,7 +79,7 @@ impl Core {
         if lists && !is_wanted {
             return self.out.reply(ticket, ClientResponse::Objects(None), Bytes::new());
         }
-        if request == CatalogRequest::Recover && self.facts.catalog.is_in_force() {
+        if request == CatalogRequest::Recover && is_wanted {
             self.facts.catalog.recover(&surroundings::view(&self.facts));
         }
         let (change, waiter) =
@@ -165,12 +165,12 @@ impl Core {
         }
     }
 
-    fn answer_reported(&mut self, job: JobId, clients: Vec<Origin>, defined: Option<Name>) {
-        let Some(lost) = defined.filter(|name| names::is_dropped(&self.facts, name.id)) else {
+    fn answer_reported(&mut self, job: JobId, clients: Vec<Origin>, defined: Option<NameId>) {
+        let Some(loss) = defined.and_then(|id| names::loss(&self.facts, id)) else {
             let progress = |job| self.coordination.progress(&self.facts, job);
             return self.answers.tell(&self.facts, &mut self.out, &progress, job, clients);
         };
-        let refused = ClientResponse::Error(requests::error_of(&Conflict::Exists(lost.full)));
+        let refused = ClientResponse::Error(requests::error_of(&loss));
         clients.into_iter().for_each(|origin| answer(&mut self.out, origin, refused.clone()));
     }
 

@@ -73,6 +73,11 @@ impl ViewLog {
         self.live.values()
     }
 
+    /// The ids of all views that there were.
+    pub(crate) fn ids(&self) -> impl Iterator<Item = ViewId> {
+        self.live.keys().chain(&self.gone).copied()
+    }
+
     /// Whether a view was dropped, or replaced by a newer one of its name.
     pub(crate) fn is_gone(&self, id: ViewId) -> bool {
         self.gone.contains(&id)

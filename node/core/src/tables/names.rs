@@ -1,6 +1,6 @@
 //! Compares the logs of streams with their names in the catalog.
 
-use cortado_catalog::Change;
+use cortado_catalog::{Change, Conflict};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, NameId, NameState};
 use cortado_protocol::job::{JobEntry, JobSpec};
@@ -95,14 +95,32 @@ pub(crate) fn reserve_view(facts: &Facts, job: JobId, view: ViewId, name: &str) 
 }
 
 /// The stream or the view that the entry with this number defines.
-pub(crate) fn defined_by(facts: &Facts, job: JobId, number: u64) -> Option<Name> {
-    let log = facts.jobs.get(job)?;
-    let stream = of_stream(job, log)?;
-    if number == JobEntry::SPEC {
-        return Some(stream);
+pub(crate) fn defined_by(facts: &Facts, job: JobId, number: u64) -> Option<NameId> {
+    let log = facts.jobs.get(job).filter(|log| log.is_stream())?;
+    let view = log.stream().views.ids().find(|view| JobEntry::number_of_view(*view) == number);
+    (view.is_some() || number == JobEntry::SPEC).then_some(NameId { stream: job, view })
+}
+
+/// Why a definition that was written and reported does not count. A view can try again with another id.
+pub(crate) fn loss(facts: &Facts, id: NameId) -> Option<Conflict> {
+    let brief = facts.jobs.get(id.stream).and_then(|log| log.brief.as_ref());
+    is_dropped(facts, id).then(|| match (id.view, brief) {
+        (None, Some(brief)) => Conflict::Exists(brief.plan_name().to_owned()),
+        _ => Conflict::Overtaken,
+    })
+}
+
+/// Whether a new view may keep an id: the catalog has reserved that id, or can still do so.
+pub(crate) fn is_usable(facts: &Facts, job: JobId, view: ViewId) -> bool {
+    match listed(facts, NameId { stream: job, view: Some(view) }) {
+        Some(name) => name.state == NameState::Reserved,
+        None => Some(view) > last_view(facts, job),
     }
-    let view = log.stream().views.all().find(|view| JobEntry::number_of_view(view.id) == number)?;
-    Some(stream.of_view(view.id, &view.spec.name, NameState::Live))
+}
+
+/// The greatest id of a view that the catalog has for a stream.
+pub(crate) fn last_view(facts: &Facts, job: JobId) -> Option<ViewId> {
+    facts.catalog.state()?.last_view(job)
 }
 
 /// Whether the catalog has dropped a stream or a view.

@@ -57,6 +57,19 @@ pub(crate) fn list(state: &State, caller: &Caller, wanted: &[JobId]) -> ClientRe
 pub(crate) fn refusal(state: &State, change: &Change) -> Option<ClientError> {
     Some(match (state.has(change).err()?, change) {
         (Conflict::Closed(load), Change::Begin { .. }) if LoadId::of(load).is_some() => outdated(),
+        // The request may be a repetition. Only a coordinator whose log has that view can tell.
+        (Conflict::Exists(_), Change::Reserve { name, .. })
+            if name.id.view.is_some()
+                && state.names_of(name.id.stream).any(|of| {
+                    of.id.view.is_some() && of.state.has_data() && of.is_namesake(name)
+                }) =>
+        {
+            let why = format!(
+                "the view '{}' exists, and its definition has not reached this node",
+                name.bare()
+            );
+            ClientError::new(ErrorKind::Unavailable, why)
+        }
         (conflict, _) => error_of(&conflict),
     })
 }
@@ -68,7 +81,7 @@ pub(crate) fn error_of(conflict: &Conflict) -> ClientError {
         }
         Conflict::Taken(_) | Conflict::OtherPlan(_) | Conflict::Merged(_) => ErrorKind::Conflict,
         Conflict::Dropped(_) | Conflict::Closed(_) => ErrorKind::NotFound,
-        Conflict::Reserved(_) => ErrorKind::Unavailable,
+        Conflict::Reserved(_) | Conflict::Overtaken => ErrorKind::Unavailable,
         Conflict::Crowded(_) => ErrorKind::BadInput,
     };
     ClientError::new(kind, conflict.to_string())

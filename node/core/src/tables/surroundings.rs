@@ -18,6 +18,11 @@ pub(crate) fn view(facts: &Facts) -> View {
         reachable: facts.members.reachable.clone(),
         live: facts.members.live.clone(),
         may_found: may_found(facts),
+        made_for: if has_unadopted(facts) {
+            0
+        } else {
+            facts.roster.remaining_of(config.expected_nodes)
+        },
         has_parts: first_part.is_some_and(|(job, _)| job.part_kind().is_some()),
         min_copies: config.min_copies.into(),
     }
@@ -32,6 +37,18 @@ pub(crate) fn may_found(facts: &Facts) -> bool {
         && facts.unreached().next().is_none()
         && facts.others().all(|peer| facts.peers.is_linked(peer) && facts.roster.is_known(peer))
         && facts.has_protocol_24()
+}
+
+/// Whether statements go on in the released way after they have waited for a catalog. A node that could begin one, and
+/// has nothing to adopt, may have lost its disk and be cut off from its cluster.
+pub(crate) fn does_without_catalog(facts: &Facts) -> bool {
+    !facts.catalog.is_in_force() && (has_unadopted(facts) || !may_found(facts))
+}
+
+/// Whether this node has a load or a stream, and no catalog.
+fn has_unadopted(facts: &Facts) -> bool {
+    facts.catalog.state().is_none()
+        && facts.jobs.iter().any(|(job, log)| LoadId::of(job).is_some() || log.is_stream())
 }
 
 /// What this node knows of the loads and the streams that have begun without a catalog.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_catalog::Change;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{CatalogRequest, Name};
+use cortado_protocol::catalog::{CatalogRequest, NameId};
 use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::rights::Caller;
 
@@ -24,7 +24,7 @@ pub(crate) enum Waiter {
     /// A request to the coordinator of a job, which goes on after this change.
     Coordinator(Origin, Box<Asked>, Change),
     /// The clients of an entry that is in a stream's log, and the name that this entry defines.
-    Recorded(JobId, Vec<Origin>, Option<Name>),
+    Recorded(JobId, Vec<Origin>, Option<NameId>),
     /// The upkeep of a job.
     Upkeep(JobId),
 }
@@ -71,7 +71,7 @@ impl Waiters {
         for (ticket, (waiter, _)) in self.0.extract_if(.., is_over) {
             match waiter {
                 Waiter::Client(client, _, CatalogRequest::List(_))
-                    if !facts.catalog.is_in_force() =>
+                    if surroundings::does_without_catalog(facts) =>
                 {
                     out.reply(client, ClientResponse::Objects(None), Bytes::new())
                 }

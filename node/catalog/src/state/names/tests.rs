@@ -1,7 +1,6 @@
 use cortado_protocol::catalog::NameState::{Cancelled, Dropped, Ended, Live, Reserved};
 use cortado_protocol::catalog::{Commit, Edit, Heading, Verdict};
 use cortado_protocol::part::{PartId, PartKind};
-use cortado_protocol::view::ViewId;
 
 use super::*;
 use crate::Change;
@@ -62,6 +61,23 @@ fn a_reservation_lapses_and_its_late_report_takes_no_name_away() {
     assert_eq!(report(&mut state, &second, Live), Some(Live));
     assert_eq!(report(&mut state, &first, Live), Some(Dropped));
     assert_eq!(reserve(&mut state, &first), Err(Conflict::Exists("x".into())));
+}
+
+#[test]
+fn of_the_reserved_views_with_one_name_only_the_greatest_id_can_be_committed() {
+    let (mut state, x) = (State::default(), stream(1, "x"));
+    let [behind, first, second] = [1, 2, 3].map(|id| x.of_view(ViewId(id), "v", Reserved));
+    report(&mut state, &x, Live);
+    assert_eq!(reserve(&mut state, &first), Ok(true));
+    while state.awaits_period() {
+        state.apply(&Change::EndPeriod(state.leases().period()));
+    }
+    assert_eq!(reserve(&mut state, &behind), Err(Conflict::Overtaken));
+    assert_eq!(reserve(&mut state, &second), Ok(true));
+    assert_eq!(report(&mut state, &first, Live), Some(Dropped));
+    assert_eq!(reserve(&mut state, &first), Err(Conflict::Overtaken));
+    assert_eq!(report(&mut state, &second, Live), Some(Live));
+    assert_eq!(reserve(&mut state, &first), Err(Conflict::Exists("v".into())));
 }
 
 #[test]

@@ -61,7 +61,7 @@ fn response(
         ClientRequest::Spec(_) => return Ok((ClientResponse::Spec(kept.spec), kept.rules.tail())),
         ClientRequest::Result { chunk: 0, .. } => return Ok((ClientResponse::Chunk, kept.bytes)),
         ClientRequest::Result { .. } => {
-            ClientResponse::error(ErrorKind::NotFound, "the result has one chunk")
+            return Err(ClientError::new(ErrorKind::NotFound, "the result has one chunk"));
         }
         ClientRequest::Status { .. } | ClientRequest::Cancel(_) => {
             ClientResponse::Status(status(facts, kept))
@@ -70,7 +70,7 @@ fn response(
         ClientRequest::Profile(_) => ClientResponse::Profile(Vec::new()),
         ClientRequest::Rejects { .. } => ClientResponse::Rejects(Vec::new()),
         ClientRequest::Stream(job, _) => {
-            ClientResponse::error(ErrorKind::BadInput, format!("job {job} is no stream"))
+            return Err(ClientError::new(ErrorKind::BadInput, format!("job {job} is no stream")));
         }
         _ => return Err(ClientError::new(ErrorKind::Ended, DONE)),
     };

@@ -65,7 +65,7 @@ fn state(facts: &Facts, (job, log): (JobId, &JobLog), progress: Option<&Progress
         Some(Manifest::Done { .. }) => JobState::Done,
         Some(Manifest::Failed { message }) => JobState::Failed { message: message.clone() },
         None if log.cancelled => JobState::Cancelled,
-        None if log.brief.as_ref().is_some_and(|brief| brief.is_stream()) => JobState::Running,
+        None if log.is_stream() => JobState::Running,
         None if verdict.is_some() => JobState::Failed { message: verdict.unwrap_or_default() },
         None => match progress.and_then(|progress| progress.place) {
             Some(0) if log.all_ends().is_some() => JobState::Finishing,

@@ -347,7 +347,7 @@ fn put(
     job: JobId,
     (set, mut files): (u32, Vec<SchemaFile>),
     rules: Rules,
-) -> Result<JobEntry, NotReady> {
+) -> Result<Answer, NotReady> {
     let log = &facts.jobs[job];
     not_ended(log)?;
     let refuse = |kind, message: String| Err(ClientError::new(kind, message).into());
@@ -360,7 +360,7 @@ fn put(
     }
     if let Some(known) = log.stream().schemas.get(&set) {
         if known.files == files {
-            return Ok(JobEntry::schemas(known.rules, set, files));
+            return Ok(Answer::Record(JobEntry::schemas(known.rules, set, files).into()));
         }
         let message = format!("schema set {set} is there already, with other content");
         return refuse(ErrorKind::Conflict, message);
@@ -385,5 +385,5 @@ fn put(
     }
     let planned = facts.plans.schemas(out, job, stream, files.clone(), rules, Budget::NEW)?;
     views::check_columns(facts, out, job, stream, planned.columns(stream))?;
-    Ok(JobEntry::schemas(rules, set, files))
+    Ok(Answer::Record(JobEntry::schemas(rules, set, files).into()))
 }

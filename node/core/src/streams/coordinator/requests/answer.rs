@@ -23,10 +23,10 @@ pub(crate) enum Answer {
     Catalog(Box<Change>),
 }
 
-/// The answer to a request that writes an entry if its text can be planned.
-pub(super) fn once_planned(entry: Result<JobEntry, NotReady>) -> Answer {
-    match entry {
-        Ok(entry) => Answer::Record(Box::new(entry)),
+/// The answer to a request whose text has to be planned first.
+pub(super) fn once_planned(answer: Result<Answer, NotReady>) -> Answer {
+    match answer {
+        Ok(answer) => answer,
         Err(NotReady::Planning) => Answer::Planning,
         Err(NotReady::Refused(refused)) => now(ClientResponse::Error(refused)),
     }

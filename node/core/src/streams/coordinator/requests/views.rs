@@ -11,13 +11,13 @@ use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::{SchemaFile, StreamResponse};
 use cortado_protocol::view::{
-    DEFINITION_BYTES, PageRequest, VIEWS, ViewRequest, ViewResponse, ViewSpec,
+    DEFINITION_BYTES, PageRequest, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec,
 };
 use cortado_protocol::{Coverage, Edge, JobId, Rules};
 use cortado_stream::views::{Manifest, Pinned, next_view_id};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 
-use super::answer::{Answer, not_ended, now};
+use super::answer::{Answer, not_ended, now, once_planned};
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
 use crate::jobs::plan_cache::NotReady;
@@ -112,11 +112,7 @@ impl Streams {
                 Answer::Later
             }
             ViewRequest::Create(spec) => {
-                match create(facts, out, job, self.with_columns(log, job)?, spec) {
-                    Ok(answer) => answer,
-                    Err(NotReady::Planning) => Answer::Planning,
-                    Err(NotReady::Refused(refused)) => return Err(refused),
-                }
+                once_planned(create(facts, out, job, self.with_columns(log, job)?, spec))
             }
             ViewRequest::Drop(view)
                 if views.get(view).is_none()
@@ -196,7 +192,9 @@ fn create(
     let views = &log.stream().views;
     stream.new_views.retain(|view, _| views.get(*view).is_none() && !views.is_gone(*view));
     let all = || views.all().map(|view| (&view.id, &view.spec)).chain(&stream.new_views);
-    match all().find(|(_, known)| known.name == spec.name) {
+    let has_lost =
+        |view: &ViewId| names::is_dropped(facts, NameId { stream: job, view: Some(*view) });
+    match all().find(|(view, known)| known.name == spec.name && !has_lost(view)) {
         Some((view, known)) if *known == spec => {
             return Ok(Answer::Record(JobEntry::View(*view, spec).into()));
         }
@@ -229,10 +227,12 @@ fn create(
     let begun = stream.reserving.extract_if(.., |_, name| *name == spec.name).next();
     let view = begun
         .map(|(view, _)| view)
-        .filter(|view| Some(*view) > views.last_of(&spec.name))
+        .filter(|view| {
+            Some(*view) > views.last_of(&spec.name) && names::is_usable(facts, job, *view)
+        })
         .unwrap_or_else(|| {
             // By the clock it also replaces a view of its name that was never acknowledged, and turns up later.
-            let last = views.last_id().max(stream.last_view);
+            let last = views.last_id().max(stream.last_view).max(names::last_view(facts, job));
             *stream.last_view.insert(next_view_id(last, facts.wall_ms, facts.has_protocol_24()))
         });
     if let Some(reserve) = names::reserve_view(facts, job, view, &spec.name) {
