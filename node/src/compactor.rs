@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
-use cortado_engine::{STACK_BYTES, lend_stack};
+use cortado_engine::lend_stack;
 use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::{Caller, Role};
@@ -26,8 +26,6 @@ const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// A table is left alone for so long after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(300);
-/// The stack of its session, beside that of the planner.
-const SESSION_BYTES: usize = 8 << 20;
 
 struct Compactor {
     me: NodeId,
@@ -47,17 +45,16 @@ pub(crate) fn start(me: NodeId, inside: &Inside, data: &Path) -> io::Result<ones
         Compactor { me, inside: inside.clone(), folder: folder.clone(), idle_at, settled, failed };
     let work =
         async |session| tokio::select! { _ = stopped => {}, () = compactor.run(session) => {} };
-    std::thread::Builder::new()
-        .name("compactor".into())
-        .stack_size(STACK_BYTES + SESSION_BYTES)
-        .spawn(move || {
+    std::thread::Builder::new().name("compactor".into()).stack_size(session::STACK_BYTES).spawn(
+        move || {
             lend_stack();
             // It exists only if an earlier process has compacted.
             let _ = fs::remove_dir_all(&folder);
             if let Err(error) = session::run(inside, &folder, work) {
                 tracing::error!(%error, "this node can't compact tables");
             }
-        })?;
+        },
+    )?;
     Ok(stop)
 }
 

@@ -23,6 +23,8 @@ const PATIENCE: Duration = Duration::from_secs(30);
 pub(crate) const WAIT_MS: u32 = 1_000;
 /// Bytes that the operators of a session without files hold before they spill.
 const MEMORY: usize = 16 << 20;
+/// The stack of a session's thread, which the planner uses, too.
+pub(crate) const STACK_BYTES: usize = cortado_engine::STACK_BYTES + (8 << 20);
 /// Pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(100);
 

@@ -16,9 +16,9 @@ pub use cortado_logical::{
 
 pub use cortado_sql::{
     Assignment, Catalog, Change, Insert, NamedQuery, NewStream, NewTable, NewView, OnConflict,
-    Origin, Parameter, Place, Query, RESULT_FILE, Setting, SqlError, Statement, StreamChange,
-    StreamColumn, TABLE_FILE, TableChange, Target, Unprepared, Work, Write, bytes_beside_rows,
-    function_names, parse, quoted,
+    Origin, Parameter, Place, Query, RESULT_FILE, Setting, Shown, SqlError, Statement,
+    StreamChange, StreamColumn, TABLE_FILE, TableChange, Target, Unprepared, Work, Write,
+    bytes_beside_rows, function_names, parse, quoted,
 };
 pub use cortado_types::{Language, SqlState};
 

@@ -1,6 +1,8 @@
 //! What a session reports while a statement runs.
 
+use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::{Mutex, PoisonError};
 
 use cortado_engine::Receipt;
 use cortado_protocol::JobId;
@@ -68,6 +70,32 @@ pub trait Listener: Observer {
 /// Ignores everything.
 impl Listener for () {
     fn tell(&self, _: Event<'_>) {}
+}
+
+/// Passes on only the warnings, and each of them once.
+pub(crate) struct Warnings<'l> {
+    to: &'l dyn Listener,
+    told: Mutex<BTreeSet<String>>,
+}
+
+impl<'l> Warnings<'l> {
+    pub(crate) fn new(to: &'l dyn Listener) -> Self {
+        Self { to, told: Mutex::default() }
+    }
+}
+
+impl Observer for Warnings<'_> {
+    fn note(&self, _: Progress<'_>) {}
+}
+
+impl Listener for Warnings<'_> {
+    fn tell(&self, event: Event<'_>) {
+        if let Event::Warning(warning) = event
+            && self.told.lock().unwrap_or_else(PoisonError::into_inner).insert(warning.to_owned())
+        {
+            self.to.tell(event);
+        }
+    }
 }
 
 /// Listens to a job that only prepares a statement. Nobody is advised to resume that job, since its end stores nothing.

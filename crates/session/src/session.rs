@@ -274,7 +274,7 @@ impl Session {
             }
             Some(Statement::Describe(query)) => self.describe(turn, query).await,
             Some(Statement::ShowTables) => self.show_tables(turn).await,
-            Some(Statement::ShowCreate(name)) => self.show_create(turn, name).await,
+            Some(Statement::ShowCreate(shown, name)) => self.show_create(turn, *shown, name).await,
             Some(Statement::CreateTable(new)) => self.create(turn, new).await,
             Some(Statement::Insert(insert)) => self.insert(turn, insert).await,
             Some(Statement::Change(change)) => self.change(turn, change).await,

@@ -88,7 +88,12 @@ pub fn statement_of(name: &str, plan: &str, columns: &Columns) -> Option<String>
     if plan.keys().any(|key| key != "name" && key != "columns") || !options.keys().all(is_option) {
         return None;
     }
-    let mut items = Vec::from_iter(file.columns.iter().map(column_text));
+    let mut items = Vec::from_iter(
+        columns
+            .iter()
+            .zip(&file.columns)
+            .map(|(column, table)| column_text(table, column.spelling())),
+    );
     if id == Value::Boolean(false) {
         options.insert("id".to_owned(), id);
     } else {
@@ -103,12 +108,10 @@ pub fn statement_of(name: &str, plan: &str, columns: &Columns) -> Option<String>
     Some(format!("CREATE STREAM {} ({}){}", quoted(name), items.join(", "), with_options(&options)))
 }
 
-fn column_text(ColumnTable { name, ty, path, required, format, zone }: &ColumnTable) -> String {
-    let ty = match &**ty {
-        "int" => "bigint",
-        "float" => "double",
-        other => other,
-    };
+fn column_text(
+    ColumnTable { name, path, required, format, zone, .. }: &ColumnTable,
+    ty: &str,
+) -> String {
     let details = [
         path.as_ref().map(|path| format!(" AS ({})", literal(path))),
         format.as_ref().map(|format| format!(" FORMAT {}", literal(format))),

@@ -96,6 +96,8 @@ fn the_job_of_a_stream_names_the_stream_and_its_views() {
         "subject,tokens\nacme,77\n"
     );
     meter.sql("DROP MATERIALIZED VIEW totals").run().exits(2, &[&format!("DROP STREAM \"{job}\"")]);
+    meter.sql("SHOW CREATE STREAM events").run().exits(2, &["a TOML plan has made it"]);
+    meter.sql("SHOW CREATE VIEW events").run().exits(2, &["write SHOW CREATE TABLE"]);
     assert_eq!(meter.csv("CREATE OR REPLACE TABLE events AS SELECT 5; FROM events"), ["5"]);
     assert_eq!(
         meter.csv(&format!(

@@ -83,3 +83,16 @@ pub struct Setting {
     /// Where the key is.
     pub place: Option<Place>,
 }
+
+/// What `SHOW CREATE` asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shown {
+    /// A table.
+    Table,
+    /// A stream.
+    Stream,
+    /// A plain view, or else a materialized one.
+    View,
+    /// A materialized view.
+    MaterializedView,
+}

@@ -15,7 +15,7 @@ use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 use std::ops::Range;
 
 use crate::changes::{Change, Insert, NewTable, TableChange};
-use crate::definitions::{NewStream, NewView, StreamChange};
+use crate::definitions::{NewStream, NewView, Shown, StreamChange};
 use crate::error::{Place, SqlError};
 use crate::query::Query;
 use crate::syntax::{self, STATEMENT_BYTES};
@@ -87,7 +87,7 @@ pub enum Statement {
         cascade: bool,
     },
     /// `SHOW CREATE … name`.
-    ShowCreate(String),
+    ShowCreate(Shown, String),
     /// `VACUUM` of one table, or of all.
     Vacuum(Option<String>),
     /// `BEGIN`.
@@ -148,7 +148,7 @@ impl Statement {
                 | Self::ShowStreams
                 | Self::ShowViews
                 | Self::ShowMaterializedViews
-                | Self::ShowCreate(_)
+                | Self::ShowCreate(..)
         )
     }
 

@@ -11,6 +11,8 @@ use crate::query::Query;
 
 /// Most bytes of one list.
 pub(crate) const LIST_BYTES: usize = 16 << 20;
+/// Most bytes of one row. The plan of a job holds its text.
+const ROW_BYTES: usize = 1 << 20;
 /// A shorter list stays in its statement.
 const SHORT_BYTES: usize = 2 << 10;
 /// A piece ends before the row that would exceed these bytes, or these lexemes.
@@ -208,6 +210,11 @@ pub(crate) fn cut(script: &str) -> Result<Cut, SqlError> {
                 LIST_BYTES >> 20
             );
             return Err(SqlError::new(message, Some(start)).coded(SqlState::LIMIT));
+        }
+        if let Some(row) = pieces.iter().find(|piece| piece.len() > ROW_BYTES) {
+            let message =
+                format!("a row of VALUES has at most {} MiB; load it from a file", ROW_BYTES >> 20);
+            return Err(SqlError::new(message, Some(place_of(row.start))).coded(SqlState::LIMIT));
         }
         let queries = Vec::from_iter(pieces.into_iter().map(|piece| {
             let at = place_of(piece.start);

@@ -14,7 +14,7 @@ use super::{Lookup, Session, Turn, columns_of, compat};
 use crate::answer::Answer;
 use crate::error::Error;
 use crate::job::{Job, Purpose};
-use crate::listener::Event;
+use crate::listener::{Event, Warnings};
 use crate::tables::Table;
 
 impl Session {
@@ -111,11 +111,11 @@ impl Session {
     ) -> Result<Written, Error> {
         let (load, mut pieces, mut misfits) =
             (self.load_id().await?, Vec::<Written>::new(), Vec::new());
+        let later = Turn { listener: &Warnings::new(turn.listener), ..turn.aside() };
         for query in queries {
             let step = table.new_rows(load, given.clone(), query.clone()).with(duplicates);
-            let mut piece = self
-                .write(if pieces.is_empty() { turn } else { turn.aside() }, table, step)
-                .await?;
+            let mut piece =
+                self.write(if pieces.is_empty() { turn } else { later }, table, step).await?;
             piece.misfits.retain(|misfit| !misfits.contains(misfit));
             misfits.append(&mut piece.misfits);
             pieces.push(piece);

@@ -1,7 +1,7 @@
 //! `SHOW CREATE`: the statement that makes something again.
 
 use cortado_engine::Type;
-use cortado_engine::sql::{NamedQuery, Query, SqlState, StoredColumn, quoted};
+use cortado_engine::sql::{NamedQuery, Query, Shown, SqlState, StoredColumn, quoted};
 use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
 use cortado_stream::{SchemaSet, statement_of, with_options};
 
@@ -18,21 +18,35 @@ impl Session {
     pub(super) async fn show_create(
         &mut self,
         turn: Turn<'_>,
+        shown: Shown,
         name: &str,
     ) -> Result<Answer, Error> {
-        let statement = match self.backend.resolve(name).await?.filter(|of| of.exists) {
-            Some(of) if of.kind == ObjectKind::Table => {
+        let object = self.backend.resolve(name).await?.filter(|of| of.exists);
+        let statement = match (shown, object) {
+            (Shown::Table, Some(of)) if of.kind == ObjectKind::Table => {
                 Some(of_table(&self.backend.table(of.id, Stripes::NONE).await?))
             }
-            Some(of) => Some(self.of_query(turn, &of).await?),
-            None if self.backend.port().is_some() => self.of_stream_or_view(turn, name).await?,
-            None => None,
+            (Shown::View, Some(of)) if of.kind == ObjectKind::View => {
+                Some(self.of_query(turn, &of).await?)
+            }
+            _ if self.backend.port().is_none() => None,
+            (Shown::Table, _) => None,
+            (Shown::Stream, _) => self.of_stream(turn, name).await?,
+            (Shown::View | Shown::MaterializedView, _) => self.of_view(turn, name).await?,
         };
         if statement.is_none() {
-            return Err(Error::coded(
-                SqlState::UNDEFINED_TABLE,
-                self.missing(Kind::Table, name).await?,
-            ));
+            let wanted = match shown {
+                Shown::Table => Kind::Table,
+                Shown::Stream => Kind::Stream,
+                Shown::View | Shown::MaterializedView => Kind::View,
+            };
+            return Err(match self.backend.kind_of(name).await?.filter(|kind| *kind != wanted) {
+                Some(kind) => Error::coded(
+                    SqlState::WRONG_KIND,
+                    format!("'{name}' is a {kind}; write SHOW CREATE {}", kind.keywords()),
+                ),
+                None => Error::coded(SqlState::UNDEFINED_TABLE, self.missing(wanted, name).await?),
+            });
         }
         Rows::of(&self.options.temporary, &[("statement", Type::Text)], [vec![statement]])
             .map(Answer::Rows)
@@ -50,29 +64,28 @@ impl Session {
         Ok(format!("CREATE VIEW {} ({}) AS {text}", quoted(&view.name), list(names)))
     }
 
-    async fn of_stream_or_view(
-        &mut self,
-        turn: Turn<'_>,
-        name: &str,
-    ) -> Result<Option<String>, Error> {
+    async fn of_stream(&mut self, turn: Turn<'_>, name: &str) -> Result<Option<String>, Error> {
         let (port, directory) = self.backend.streams().await?;
-        if let Some(stream) = directory.readable_stream(&*port, name).await? {
-            let (schema, _) = stream.typed_schema(&*port).await?;
-            if schema.files.iter().any(|file| file.name != SchemaSet::COLUMNS_FILE) {
-                turn.listener.tell(Event::Warning(
-                    "the stream also has JSON Schemas, which no statement can give it",
-                ));
-            }
-            let refused = || {
-                Error::coded(
-                    SqlState::UNSUPPORTED,
-                    format!("only its TOML plan can make the stream '{name}' again"),
-                )
-            };
-            return statement_of(stream.listed.bare(), &schema.text, &schema.columns)
-                .map(Some)
-                .ok_or_else(refused);
+        let Some(stream) = directory.stream(name) else { return Ok(None) };
+        let (schema, _) = stream.typed_schema(&*port).await?;
+        if schema.files.iter().any(|file| file.name != SchemaSet::COLUMNS_FILE) {
+            turn.listener.tell(Event::Warning(
+                "the stream also has JSON Schemas, which no statement can give it",
+            ));
         }
+        let refused = || {
+            Error::coded(
+                SqlState::UNSUPPORTED,
+                format!("only its TOML plan can make the stream '{name}' again"),
+            )
+        };
+        statement_of(stream.listed.bare(), &schema.text, &schema.columns)
+            .map(Some)
+            .ok_or_else(refused)
+    }
+
+    async fn of_view(&mut self, turn: Turn<'_>, name: &str) -> Result<Option<String>, Error> {
+        let (port, directory) = self.backend.streams().await?;
         let Some(named) = directory.view(name) else { return Ok(None) };
         self.backend.require_catalog().await?;
         let Some(open) = named.open(&*port).await? else { return Ok(None) };

@@ -143,19 +143,19 @@ impl Session {
         turn: Turn<'_>,
     ) -> Result<Vec<Vec<Option<String>>>, Error> {
         let (port, directory) = self.backend.streams().await?;
-        let mut rows = Vec::new();
+        let (mut rows, mut stream, mut statuses) = (Vec::new(), None, Vec::new());
         for named in directory.views() {
-            let Some(status) = named.status(&*port).await? else { continue };
-            self.warn_if_hidden(
-                turn,
-                &named.name(),
-                NameId { stream: named.stream.job(), view: Some(named.id) },
-            )
-            .await?;
+            let job = named.stream.job();
+            if stream.replace(job) != Some(job) {
+                statuses = requests::list(&*port, job).await?;
+            }
+            let Some(status) = statuses.iter().find(|of| of.id == named.id).cloned() else {
+                continue;
+            };
+            self.warn_if_hidden(turn, &named.name(), NameId { stream: job, view: Some(named.id) })
+                .await?;
             let cached = self.views.get(port.caller(), &named.name());
-            let open = match cached
-                .filter(|of| of.id == named.id && of.stream.job() == named.stream.job())
-            {
+            let open = match cached.filter(|of| of.id == named.id && of.stream.job() == job) {
                 None => named.open(&*port).await?,
                 cached => cached,
             };

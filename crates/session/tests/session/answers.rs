@@ -132,3 +132,17 @@ fn a_long_list_of_values_is_one_statement_with_one_key() {
     );
     assert_eq!(bench.answer(&script("")).unwrap_err().code().to_string(), "23505");
 }
+
+#[test]
+fn the_last_row_of_a_long_list_gets_its_warning_or_its_error() {
+    let (bench, rows) = (Bench::with(&[]), "('x'),".repeat(2_000));
+    let script = |last: &str| {
+        format!(
+            "CREATE TABLE t (v text); INSERT INTO t VALUES {rows} ({last}); SELECT count(*) FROM t"
+        )
+    };
+    let converted = "(timestamp '2024-06-01' AT TIME ZONE 'America/Chicago')::text";
+    bench.expect(&script(converted), "2001", Some("is a time in UTC"));
+    let error = bench.answer(&script(&format!("'{}'", "x".repeat(1 << 20)))).unwrap_err();
+    assert!(error.to_string().contains("a row of VALUES has at most 1 MiB"));
+}

@@ -4,13 +4,11 @@
 use std::io;
 use std::sync::Mutex;
 
-use cortado_engine::{STACK_BYTES, lend_stack};
+use cortado_engine::lend_stack;
 use tokio::runtime::{Builder, Runtime};
 
+use crate::session::STACK_BYTES;
 use crate::system::lock::lock;
-
-/// The stack of a session, beside that of the planner.
-const SESSION_BYTES: usize = 8 << 20;
 
 /// It lasts as long as the process, since the timers of a statement would panic without it.
 static RUNTIME: Mutex<Option<Runtime>> = Mutex::new(None);
@@ -27,7 +25,7 @@ fn start() -> io::Result<Runtime> {
     Builder::new_multi_thread()
         .worker_threads(1)
         .thread_name("statement")
-        .thread_stack_size(STACK_BYTES + SESSION_BYTES)
+        .thread_stack_size(STACK_BYTES)
         .on_thread_start(lend_stack)
         .enable_time()
         .build()

@@ -12,6 +12,7 @@ use sqlparser::tokenizer::Token;
 
 use super::{Problem, Reader, Statement};
 use crate::changes::{Assignment, NewTable, TableChange};
+use crate::definitions::Shown;
 use crate::query::{Query, quoted};
 
 const CONSTRAINTS: &str = "a table can have PRIMARY KEY, NOT NULL and DEFAULT";
@@ -48,9 +49,14 @@ impl Reader<'_> {
         } else if self.takes(&[SHOW, TABLES]) {
             Statement::ShowTables
         } else if self.takes(&[SHOW, CREATE]) {
-            self.takes(&[MATERIALIZED]);
-            self.parser.expect_one_of_keywords(&[TABLE, STREAM, VIEW])?;
-            Statement::ShowCreate(self.known_name("table")?)
+            let is_materialized = self.takes(&[MATERIALIZED]);
+            let (shown, what) = match self.parser.expect_one_of_keywords(&[TABLE, STREAM, VIEW])? {
+                TABLE => (Shown::Table, "table"),
+                STREAM => (Shown::Stream, "stream"),
+                _ if is_materialized => (Shown::MaterializedView, "view"),
+                _ => (Shown::View, "view"),
+            };
+            Statement::ShowCreate(shown, self.known_name(what)?)
         } else if self.takes(&[VACUUM]) {
             self.takes(&[FULL]);
             let has_name = self.parser.peek_token_ref().token != Token::EOF;
