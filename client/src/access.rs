@@ -8,13 +8,11 @@ use cortado_protocol::access::{Access, AccessRequest, Scopes, Token};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::frame;
 use cortado_protocol::rights::Role;
-use cortado_transport::{Profile, checked_name, fingerprint};
+use cortado_transport::{Profile, checked_name};
 use ring::digest::{SHA256, digest};
 use ring::rand::{SecureRandom, SystemRandom};
-use rustls_pki_types::CertificateDer;
-use rustls_pki_types::pem::PemObject;
 
-use crate::authorities::{Authorities, internal};
+use crate::authorities::{Authorities, fingerprint_of, internal};
 use crate::cluster::unexpected;
 use crate::{Cluster, Error};
 
@@ -157,12 +155,9 @@ pub async fn revoke(cluster: &Cluster, what: &str) -> Result<Revoked, Error> {
         } else {
             path.to_owned()
         };
-        let pem = fs::read(&file).map_err(|source| Error::io("read", &file, source))?;
-        let certificate = CertificateDer::from_pem_slice(&pem).map_err(|_| {
-            Error::BadInput(format!("{} holds no certificate (PEM)", file.display()))
-        })?;
-        accepted(cluster, AccessRequest::Revoke(fingerprint(&certificate))).await?;
-        cluster.bar(fingerprint(&certificate));
+        let certificate = fingerprint_of(&file)?;
+        accepted(cluster, AccessRequest::Revoke(certificate)).await?;
+        cluster.bar(certificate);
         return Ok(Revoked::Certificate(file));
     }
     let id = token_id(what).ok_or_else(|| {

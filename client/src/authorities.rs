@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 
 use cortado_protocol::NodeId;
 use cortado_protocol::rights::Role;
-use cortado_transport::{Authority, Party, Profile};
+use cortado_transport::{Authority, Party, Profile, fingerprint};
+use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject;
 use serde::{Deserialize, Serialize};
 
 use crate::{Error, files};
@@ -137,6 +139,19 @@ impl NodeFiles {
     pub(crate) fn key_in(&self, folder: &Path) -> PathBuf {
         folder.join(&self.key)
     }
+
+    /// The fingerprint of its certificate.
+    pub(crate) fn fingerprint_in(&self, folder: &Path) -> Result<u64, Error> {
+        fingerprint_of(&folder.join(&self.cert))
+    }
+}
+
+/// The fingerprint of the certificate in a file.
+pub(crate) fn fingerprint_of(file: &Path) -> Result<u64, Error> {
+    let pem = fs::read(file).map_err(|source| Error::io("read", file, source))?;
+    let certificate = CertificateDer::from_pem_slice(&pem)
+        .map_err(|_| Error::BadInput(format!("{} holds no certificate (PEM)", file.display())))?;
+    Ok(fingerprint(&certificate))
 }
 
 impl Default for NodeFiles {

@@ -173,7 +173,7 @@ async fn run_with(
         Command::Verify { job, recompute } => {
             job_commands::verify(&cluster, job, recompute.as_deref(), output).await
         }
-        Command::Explain { job } => job_commands::explain(&cluster, job, output).await,
+        Command::Explain { job } => job_commands::explain(cluster, job, output).await,
         Command::Rules { job } => job_commands::rules(&cluster, job, output).await,
         Command::Rejects { job, table } => {
             job_commands::rejects(&cluster, job, table.as_deref(), output).await
@@ -182,7 +182,7 @@ async fn run_with(
         Command::Ring => cluster_commands::ring(&cluster, output).await,
         Command::Log { follow } => log_command::log(cluster, follow, output).await,
         Command::Drain { node } => cluster_commands::drain(&cluster, node, output).await,
-        Command::Recover => catalog_command::recover(&cluster, output).await,
+        Command::Recover => catalog_command::recover(&cluster, asks || global.yes, output).await,
         Command::Forget { node } => cluster_commands::forget(&cluster, node, output).await,
         Command::Events(command) => events_command::run(cluster, command, output).await,
         Command::Chaos(command) => {

@@ -38,6 +38,7 @@ use crate::Error;
 pub(crate) use causes::Causes;
 use connections::Connections;
 pub(crate) use connections::NoAnswer;
+pub(crate) use revocations::FILE as REVOKED_FILE;
 use revocations::Revocations;
 
 /// How long a node has to answer a request that it can answer alone: a short time, so that a dead
@@ -320,6 +321,11 @@ impl Cluster {
     pub(crate) fn bar(&self, certificate: u64) {
         self.revocations.add(&[certificate]);
         self.connections.drop_barred();
+    }
+
+    /// Whether the profile knows that a certificate opens nothing.
+    pub(crate) fn is_barred(&self, certificate: u64) -> bool {
+        self.revocations.has(certificate)
     }
 
     /// Whether a request revokes the certificate of this node. Such a node could confirm it, and tell nobody.

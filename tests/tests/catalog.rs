@@ -97,6 +97,7 @@ fn after_the_loss_of_most_voters_jobs_go_on_and_tables_wait_for_a_recovery() {
             .contains("start node-1, node-2")
             .then_some(())
     });
+    cluster.cortado(&["recover"]).run().exits(2, &["node-1, node-2 may have changes"]);
     for node in ["node-1", "node-2"] {
         cluster.local("wipe-disk").args(&[node]).run().ok();
         cluster.start(node);
@@ -300,4 +301,33 @@ fn the_catalog_outlasts_a_torn_sector_on_every_voter() {
     }
     all.into_iter().for_each(|node| cluster.start(node));
     assert_eq!(sql(&cluster, "INSERT INTO t VALUES (1); SELECT sum(n) FROM t"), "8");
+}
+
+#[test]
+fn explain_tells_a_refused_load_from_one_whose_rows_are_stored() {
+    let cluster = Cluster::up(1);
+    fs::write(cluster.path("two.csv"), "n\n1\n2\n").unwrap();
+    sql(&cluster, "CREATE TABLE t (n int PRIMARY KEY)");
+    let insert = format!("INSERT INTO t FROM '{}'", cluster.path("two.csv").display());
+    let stored = cluster.cortado(&["sql", &insert]).run().ok();
+    let refused = cluster.cortado(&["sql", &insert]).run().exits(1, &["stored none", "23505"]);
+    sql(&cluster, "INSERT INTO t VALUES (3); VACUUM t");
+    for (ran, said) in [(stored, "the table 't' has its rows"), (refused, "no table has rows")] {
+        let job = ran.stderr.lines().find_map(|line| line.strip_prefix("job ")).unwrap();
+        assert!(cluster.cortado(&["explain", job]).run().ok().stdout.contains(said), "{said}");
+    }
+}
+
+#[test]
+fn added_nodes_wait_for_a_first_node_until_a_recovery_gives_it_up() {
+    let cluster = Cluster::up(2);
+    cluster.local("add").args(&["--count", "2"]).run().ok();
+    cluster.local("down").run().ok();
+    for node in ["node-1", "node-3", "node-4"] {
+        cluster.local("wipe-disk").args(&[node]).run().ok();
+        cluster.start(node);
+    }
+    cluster.cortado(&["sql", "SHOW TABLES", "--timeout", "15"]).run().exits(5, &["first nodes"]);
+    assert_eq!(cluster.json(&["recover"])["recovered"], true);
+    assert_eq!(sql(&cluster, "CREATE TABLE t AS SELECT 7; FROM t"), "7");
 }

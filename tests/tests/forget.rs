@@ -76,3 +76,16 @@ fn a_forgotten_node_stays_forgotten_and_may_join_again_with_a_new_certificate() 
     cluster.run_coffee(data.dir(), &job_id(3), "again").run().ok();
     data.check_reports(&cluster.path("again"));
 }
+
+#[test]
+fn a_local_cluster_grows_without_its_forgotten_node_and_is_wiped_whole() {
+    let cluster = Cluster::up(4);
+    cluster.kill("node-4");
+    await_down(&cluster, &["node-4"]);
+    cluster.cortado(&["forget", "node-4"]).run().ok();
+    cluster.local("add").run().ok();
+    let seen = cluster.members_seen_by("node-5").unwrap();
+    assert_eq!(Vec::from_iter(seen.keys()), ["node-1", "node-2", "node-3", "node-5"]);
+    cluster.local("down").args(&["--wipe"]).run().ok();
+    assert!(!cluster.dir().exists());
+}

@@ -186,7 +186,7 @@ fn a_caller_reads_only_its_own_files_and_tables() {
 
     let rita = Caller::new(&cluster, "rita", "reader");
     assert_eq!(rita.rows("SELECT count(*) FROM t"), json!([[3]]));
-    rita.refused("DROP TABLE t", 403, "the role client");
+    assert_eq!(rita.refused("DROP TABLE t", 403, "the role client")["code"], "42501");
     assert_eq!(rita.rows("SHOW TABLES")[0][1], "alice");
     let status = |headers: &[_], sql: &str| {
         rita.http.send("POST", "/api/v1/sql", headers, sql.as_bytes()).status

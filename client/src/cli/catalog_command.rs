@@ -31,30 +31,40 @@ pub(super) fn line(status: Option<&CatalogStatus>) -> String {
     )
 }
 
-pub(super) async fn recover(cluster: &Cluster, output: Output) -> Result<(), Error> {
-    let Some(before) = cluster.overview().await?.2 else {
-        return Err(Error::BadInput(
-            "the catalog has not begun, so there is nothing to recover".to_owned(),
-        ));
+/// Voters that are only down have intact changes, so a recovery without them has to be `confirmed`.
+pub(super) async fn recover(
+    cluster: &Cluster,
+    confirmed: bool,
+    output: Output,
+) -> Result<(), Error> {
+    let (view, _, before) = cluster.overview().await?;
+    let is_here = |node: &NodeId| {
+        view.members.iter().any(|of| of.id == *node && of.state != MemberState::Down)
     };
+    let absent =
+        Vec::from_iter(before.iter().flat_map(|of| &of.voters).filter(|node| !is_here(node)));
+    let absent = NodeId::join(absent, ", ");
+    if !confirmed && !absent.is_empty() {
+        return Err(Error::BadInput(format!(
+            "{absent} may have changes that a recovery would lose: start them first, with empty data \
+             folders if their disks are lost, or add --yes"
+        )));
+    }
     cluster.request(&ClientRequest::Catalog(CatalogRequest::Recover)).await?;
     // A load is in the catalog before it is a job. In this order, a new one is never taken for unlisted.
     let mut unlisted = job::list::<ListedJob>(cluster).await?;
     let listed = listed_loads(cluster).await?;
-    let (view, _, after) = cluster.overview().await?;
-    let is_recovered = after.as_ref().is_none_or(|after| after.epoch != before.epoch);
+    let after = cluster.overview().await?.2;
+    let is_recovered =
+        after.as_ref().zip(before).is_none_or(|(after, before)| after.epoch != before.epoch);
     unlisted.retain(|of| of.job.is_load() && !listed.contains(&of.job));
     if is_recovered {
         warn(LOSS);
-        let is_here = |node: &NodeId| {
-            view.members.iter().any(|of| of.id == *node && of.state != MemberState::Down)
-        };
-        let absent = Vec::from_iter(before.voters.into_iter().filter(|node| !is_here(node)));
         if !absent.is_empty() {
             warn(&format!(
-                "start {} only with empty data folders, or while they reach these nodes: among \
-                 themselves, they would acknowledge changes that are lost later",
-                NodeId::join(&absent, ", ")
+                "start {absent} only with empty data folders, or while they reach these nodes: among \
+                 themselves, they would acknowledge changes that are lost later. Once they are back, \
+                 this command lists the loads that only they had"
             ));
         }
     }

@@ -79,6 +79,8 @@ pub(super) async fn forget(cluster: &Cluster, node: NodeId, output: Output) -> R
     let risk = risk_of_forgetting(cluster, node).await?;
     match cluster.request(&ClientRequest::Forget(node)).await? {
         (ClientResponse::Accepted, _) => {
+            // A view tells the profile of the barred certificate. Without one, the next command does.
+            let _ = cluster.view().await;
             risk.iter().for_each(|risk| warn(risk));
             output.show(&json!({ "node": node, "state": "forgotten" }), |_| {
                 format!(

@@ -44,9 +44,13 @@ pub(super) async fn status(cluster: &Cluster, id: JobId, output: Output) -> Resu
     output.show(&cortado_report::Job::from(&status), |_| job_text::status(&status))
 }
 
-pub(super) async fn explain(cluster: &Cluster, id: JobId, output: Output) -> Result<(), Error> {
-    let status = job::status(cluster, id, Duration::ZERO).await?;
-    let sentence = job_text::explain(&status);
+pub(super) async fn explain(cluster: Arc<Cluster>, id: JobId, output: Output) -> Result<(), Error> {
+    let status = job::status(&cluster, id, Duration::ZERO).await?;
+    let sentence = if id.is_writer() && status.state == JobState::Done {
+        job_text::outcome(session_on(cluster, Default::default()).table_of_job(id).await?)
+    } else {
+        job_text::explain(&status)
+    };
     output.show(&json!({ "job": id, "explanation": sentence }), |_| sentence.clone())
 }
 

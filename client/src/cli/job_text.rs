@@ -43,6 +43,18 @@ pub(super) fn status(status: &JobStatus) -> String {
     text
 }
 
+/// What has become of the rows that a job has computed for a statement.
+pub(super) fn outcome(table: Option<String>) -> String {
+    match table {
+        Some(table) => format!("done: the table '{table}' has its rows"),
+        None => {
+            "done, and no table has rows that it has inserted: its statement has not committed, \
+                 has inserted none, or they were deleted since"
+                .into()
+        }
+    }
+}
+
 /// What the job waits for, as one sentence.
 pub(super) fn explain(status: &JobStatus) -> String {
     let waits = |what: &str| match &status.waits_for {
@@ -54,6 +66,10 @@ pub(super) fn explain(status: &JobStatus) -> String {
         JobState::Uploading => waits("uploading"),
         JobState::Running => waits("running"),
         JobState::Finishing => waits("finishing"),
+        JobState::Done if status.job.is_writer() => format!(
+            "done: its rows count if its statement has committed; see `cortado explain {}`",
+            status.job
+        ),
         JobState::Done => "done: it waits for nothing".into(),
         JobState::Failed { message } => format!("failed: {message}"),
         JobState::Cancelled => "cancelled".into(),

@@ -12,7 +12,7 @@ use cortado_transport::Register;
 use crate::Error;
 
 /// The name of the file in a profile's folder.
-const FILE: &str = "revoked";
+pub(crate) const FILE: &str = "revoked";
 
 /// The file of a profile, and the register that its connections use.
 pub(super) struct Revocations {
@@ -36,11 +36,15 @@ impl Revocations {
     /// Bars the certificates in the tail of a node's view; returns whether any is new. Older nodes send none.
     pub(super) fn learn(&self, tail: &[u8]) -> bool {
         let (_, mut new): (Versions, Vec<u64>) = frame::first_of_postcard(tail).unwrap_or_default();
-        new.retain(|fingerprint| !self.register.is_barred(*fingerprint));
+        new.retain(|fingerprint| !self.has(*fingerprint));
         if !new.is_empty() {
             self.add(&new);
         }
         !new.is_empty()
+    }
+
+    pub(super) fn has(&self, fingerprint: u64) -> bool {
+        self.register.is_barred(fingerprint)
     }
 
     /// Bars these certificates, and appends them to the file, which other processes may do, too.

@@ -171,7 +171,9 @@ impl Configuration {
         set("node", Some(node.name.as_str().into()));
         set("bind", Some(bind.into()));
         set("advertise", host.address().map(|address| address.to_string().into()));
-        set("expected_nodes", Some(i64::try_from(seeds + 1).unwrap_or(i64::MAX).into()));
+        // One seed may be a name of several nodes.
+        let copied = self.settings.get("expected_nodes").and_then(Value::as_integer);
+        set("expected_nodes", i64::try_from(seeds + 1).ok().max(copied).map(Value::from));
         set("http_advertise", node.published_http.map(|address| address.to_string().into()));
         set("tls", Some(Value::try_from(NodeFiles::default()).map_err(internal)?));
         // The other node's own address does not exist on the new host.

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::NodeFolder;
 use crate::authorities::Authorities;
+use crate::cluster::REVOKED_FILE;
 use crate::{Error, Timing};
 
 /// Marks the folder as a local cluster.
@@ -16,7 +17,7 @@ const MARKER: &str = "cluster.toml";
 /// Locked while a command changes the folder.
 const LOCK: &str = ".lock";
 /// The profile's files.
-const PROFILE: [&str; 4] = ["profile.toml", "ca.pem", "client.pem", "client.key"];
+const PROFILE: [&str; 5] = ["profile.toml", "ca.pem", "client.pem", "client.key", REVOKED_FILE];
 
 /// The options of the user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -187,16 +187,18 @@ fn check(nodes: u16, options: &Options<impl NodeCount>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Starts all stopped nodes, and waits until every node sees every node alive.
+/// Starts all stopped nodes that are not forgotten, and waits until each sees all of them alive.
 async fn start_all(folder: &Folder) -> Result<UpReport, Error> {
-    let nodes = folder.nodes()?;
+    let (cluster, mut nodes) = (Cluster::from_folder(folder.path())?, folder.nodes()?);
+    nodes.retain(|node| {
+        !node.config.tls.fingerprint_in(node.path()).is_ok_and(|own| cluster.is_barred(own))
+    });
     let mut started = Vec::new();
     for node in &nodes {
         if node.start()? {
             started.push(node.name());
         }
     }
-    let cluster = Cluster::from_folder(folder.path())?;
     let deadline = Instant::now() + time_for(nodes.len());
     let mut waiting: Vec<&NodeFolder> = nodes.iter().collect();
     let mut first = None;

@@ -89,8 +89,8 @@ impl Error {
 
     /// The error for a name that an unfinished load has.
     pub(crate) fn being_created(Object { id, name, .. }: &Object) -> Self {
-        Self::Conflict(SqlState::DUPLICATE_TABLE.tag(format!("the job {id} has begun to create the table '{name}' with other files, another query or another \
-             release; `cortado resume {id} --data DIR` continues it, and `DROP TABLE {name}` gives it up")))
+        Self::Conflict(SqlState::DUPLICATE_TABLE.tag(format!("the job {id} has begun to create the table '{name}', from another statement, other files or \
+             another release; `cortado resume {id} --data DIR` continues it, and `DROP TABLE {name}` gives it up")))
     }
 
     pub(crate) fn is_stale(&self) -> bool {

@@ -7,6 +7,7 @@ mod compat;
 mod defining;
 mod describing;
 mod idempotency;
+mod job_rows;
 mod joins;
 mod keeping;
 mod loading;

@@ -386,8 +386,14 @@ fn the_catalog_adopts_tables_while_sessions_change_them_and_nodes_crash() {
 }
 
 #[test]
-fn a_wiped_node_and_a_new_one_begin_no_catalog_of_their_own() {
+fn a_wiped_node_and_new_ones_begin_no_catalog_of_their_own() {
     run(7_011_393, without_writers(7_011_393));
+    run(7_300_651, Scenario::drawn(7_300_651));
+}
+
+#[test]
+fn a_repeated_creation_of_a_view_does_not_lose_to_its_first_attempt() {
+    assert!(run(7_300_951, Scenario::drawn(7_300_951)).views.rows > 0);
 }
 
 #[test]

@@ -40,9 +40,17 @@ impl Session {
         }
         self.check_defaults(turn, &table).await?;
         self.backend.transaction().await?.write(&table, Stripes::NONE);
-        self.check_views(turn, vec![old_name], false)
-            .await
-            .map(|()| Answer::AlteredTable(table.name))
+        self.check_views(turn, vec![old_name], false).await?;
+        if table.key().is_empty()
+            && before
+                .iter()
+                .zip(&table.columns)
+                .any(|(old, new)| old.constraints.key.is_some() && new.is_dropped())
+        {
+            let warning = format!("the table '{}' has no primary key any more", table.name);
+            turn.listener.tell(Event::Warning(&warning));
+        }
+        Ok(Answer::AlteredTable(table.name))
     }
 
     async fn alter(
@@ -74,7 +82,7 @@ impl Session {
             TableChange::Drop { column, if_exists: true } if table.place(column).is_err() => {
                 turn.listener.tell(Event::Note(&format!("there is no column '{column}'")));
             }
-            TableChange::Drop { column, .. } => drop_column(turn, table, table.place(column)?)?,
+            TableChange::Drop { column, .. } => drop_column(table, table.place(column)?)?,
             TableChange::RenameColumn { column, to } => {
                 let at = table.place(column)?;
                 check_name(table, to, at)?;
@@ -203,16 +211,12 @@ fn add_column(table: &mut Table, column: StoredColumn) -> Result<(), Error> {
     Ok(())
 }
 
-fn drop_column(turn: Turn<'_>, table: &mut Table, at: usize) -> Result<(), Error> {
+fn drop_column(table: &mut Table, at: usize) -> Result<(), Error> {
     if table.names().count() == 1 {
         return Err(invalid("a table needs a column; write DROP TABLE".to_owned()));
     }
     if table.columns[at].constraints.key.is_some() {
         table.columns.iter_mut().for_each(|column| column.constraints.key = None);
-        turn.listener.tell(Event::Warning(&format!(
-            "the table '{}' has no primary key any more",
-            table.name
-        )));
     }
     let column = &mut table.columns[at];
     (column.name, column.constraints) = (format!("{HIDDEN}{at}"), Constraints::default());

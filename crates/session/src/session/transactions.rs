@@ -103,6 +103,12 @@ impl Session {
         loop {
             let outcome = self.run_and_commit(turn, is_change).await;
             if !self.again(&mut attempts, outcome.as_ref().err()).await? {
+                // Its job may have reported a complete result.
+                if self.intake.files != 0
+                    && outcome.as_ref().is_err_and(|error| !matches!(error, Error::Unreachable(_)))
+                {
+                    turn.listener.tell(Event::Note("the statement has stored none of these rows"));
+                }
                 let (answer, crowded) = outcome?;
                 self.relieve(turn, crowded).await;
                 return Ok(answer);

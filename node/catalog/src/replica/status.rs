@@ -102,7 +102,7 @@ impl Replica {
         }
         if self.founder.verdict == Some(Verdict::Partial) {
             return "one of the cluster's first nodes does not answer, and may have the catalog: start it. If \
-                    all nodes are here, give them the same `expected_nodes`".to_owned();
+                    no node is missing, or it is lost for good, run `cortado recover`".to_owned();
         }
         if self.needs_recovery() {
             return "most voters of the catalog have lost their data folders: put these back, or run \

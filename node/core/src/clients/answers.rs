@@ -16,6 +16,7 @@ use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{EntryKey, JobId};
 
 use crate::facts::Facts;
+use crate::jobs::log::dropped;
 use crate::jobs::progress::{Progress, ProgressOf, Step};
 use crate::jobs::purpose::{Asked, Origin};
 use crate::outbox::Outbox;
@@ -175,7 +176,7 @@ impl Answers {
     pub(crate) fn forget(&mut self, out: &mut Outbox, job: JobId, reason: Reason) -> Vec<Origin> {
         let Some(mut clients) = self.clients.remove(&job) else { return Vec::new() };
         let deletions = std::mem::take(&mut clients.deletions);
-        clients.answer_all(out, &ClientResponse::error(ErrorKind::NotFound, reason.tell(job)));
+        clients.answer_all(out, &ClientResponse::Error(dropped(job, reason)));
         deletions
     }
 

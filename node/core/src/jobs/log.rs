@@ -254,7 +254,12 @@ pub(crate) const DONE: &str = "the job is done";
 
 /// Why nothing of a job that was dropped is taken any more.
 pub(crate) fn dropped(job: JobId, reason: Reason) -> ClientError {
-    ClientError::new(ErrorKind::NotFound, reason.tell(job))
+    let mut message = reason.tell(job);
+    if job.is_load() && reason == Reason::Deleted {
+        message += ", by `cortado delete` or by a statement that has dropped, replaced or rewritten its \
+                    table. A load that was unfinished then has stored nothing";
+    }
+    ClientError::new(ErrorKind::NotFound, message)
 }
 
 /// A sign of life.

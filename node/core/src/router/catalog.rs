@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cortado_catalog::{Change, Output, Replica};
 use cortado_protocol::catalog::{CatalogRequest, CatalogStatus, NameId};
-use cortado_protocol::client::ClientResponse;
+use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::frame::FrameError;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::rights::Caller;
@@ -18,6 +18,13 @@ use crate::storage::state_files::Then;
 use crate::tables::upkeep::Duty;
 use crate::tables::waiting::Waiter;
 use crate::tables::{names, requests, surroundings};
+
+fn not_begun() -> ClientResponse {
+    ClientResponse::error(
+        ErrorKind::BadInput,
+        "the catalog has not begun, so there is nothing to recover",
+    )
+}
 
 impl Core {
     /// The catalog as this node knows it; `None` unless it is in force.
@@ -73,22 +80,24 @@ impl Core {
     ) {
         self.fix_protocol();
         let is_wanted = self.facts.catalog.is_in_force() || surroundings::may_found(&self.facts);
-        let is_stale = self.facts.config.planted == Some(PlantedBug::StaleRead)
-            && self.facts.catalog.state().is_some();
-        let lists = matches!(request, CatalogRequest::List(_));
-        if lists && !is_wanted {
-            return self.out.reply(ticket, ClientResponse::Objects(None), Bytes::new());
+        match request {
+            CatalogRequest::List(_) if !is_wanted => {
+                return self.reply(ticket, ClientResponse::Objects(None));
+            }
+            CatalogRequest::List(_) if self.reads_stale() => {
+                return self.on_catalog_ready(Waiter::Client(ticket, caller, request));
+            }
+            CatalogRequest::Recover if !is_wanted => return self.reply(ticket, not_begun()),
+            CatalogRequest::Recover => self.facts.catalog.recover(&surroundings::view(&self.facts)),
+            _ => {}
         }
-        if request == CatalogRequest::Recover && is_wanted {
-            self.facts.catalog.recover(&surroundings::view(&self.facts));
-        }
-        let (change, waiter) =
-            (requests::change(&caller, &request), Waiter::Client(ticket, caller, request));
-        if lists && is_stale {
-            self.on_catalog_ready(waiter)
-        } else {
-            self.ask_catalog(change, waiter)
-        }
+        let change = requests::change(&caller, &request);
+        self.ask_catalog(change, Waiter::Client(ticket, caller, request));
+    }
+
+    fn reads_stale(&self) -> bool {
+        self.facts.config.planted == Some(PlantedBug::StaleRead)
+            && self.facts.catalog.state().is_some()
     }
 
     /// Begins a change, or without one a read.

@@ -55,7 +55,8 @@ impl Running {
 
     fn run(&mut self, sql: &str, options: Options) -> Result<(Outcome, TempDir), SqlProblem> {
         let script = Script::parse(sql)?;
-        check(&script, &self.caller)?;
+        check(&script)?;
+        check_rights(&script, &self.caller)?;
         script.check_closed()?;
         let folder = abandoned::new_folder(self.site.data()?).map_err(Refused::from)?;
         let mut session = self.session(options, folder.path())?;
@@ -123,7 +124,7 @@ fn needs_token() -> Refused {
 }
 
 /// Refuses a script before any of it runs.
-fn check(script: &Script, caller: &Caller) -> Result<(), Refused> {
+fn check(script: &Script) -> Result<(), Refused> {
     let statements = script.statements();
     if statements.is_empty() {
         return Err(Refused::bad(
@@ -137,11 +138,15 @@ fn check(script: &Script, caller: &Caller) -> Result<(), Refused> {
              save the response",
         ));
     }
-    if !statements.iter().any(Statement::is_change) {
+    Ok(())
+}
+
+fn check_rights(script: &Script, caller: &Caller) -> Result<(), SqlProblem> {
+    if !script.statements().iter().any(Statement::is_change) {
         return Ok(());
     }
     if caller.name.is_empty() {
-        return Err(needs_token());
+        return Err(needs_token().into());
     }
-    Ok(caller.may(Right::Submit)?)
+    Ok(caller.may(Right::Submit).map_err(Error::from)?)
 }

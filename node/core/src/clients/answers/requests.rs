@@ -21,7 +21,7 @@ use super::{cancellation, kept, loads};
 use crate::cluster::placement::names_of;
 use crate::config::PlantedBug;
 use crate::facts::Facts;
-use crate::jobs::log::{JobLog, up_to};
+use crate::jobs::log::{JobLog, dropped, up_to};
 use crate::jobs::progress::{ProgressOf, Step};
 use crate::jobs::purpose::{Asked, Origin, Purpose};
 use crate::jobs::task::Task;
@@ -96,7 +96,7 @@ impl Answers {
             {
                 return Next::Deleted(job, origin);
             }
-            answer(out, origin, ClientResponse::error(ErrorKind::NotFound, proof.reason.tell(job)));
+            answer(out, origin, ClientResponse::Error(dropped(job, proof.reason)));
             return Next::Nothing;
         }
         let rules = match asked.request {
@@ -160,11 +160,7 @@ impl Answers {
                 answer(out, origin, ClientResponse::error(ErrorKind::BadInput, message));
             }
             ClientRequest::Stream(..) if names::is_dropped(facts, NameId::of(job)) => {
-                answer(
-                    out,
-                    origin,
-                    ClientResponse::error(ErrorKind::NotFound, Reason::Deleted.tell(job)),
-                );
+                answer(out, origin, ClientResponse::Error(dropped(job, Reason::Deleted)));
             }
             ClientRequest::Stream(_, request) if takes_numbers(&request) && !finds_all(facts) => {
                 let message = format!(

@@ -37,7 +37,8 @@ impl Node {
     /// Lets the replica do all that it can.
     fn advance(&mut self) {
         let members = vec![self.facts.config.node];
-        let view = View { members, may_found: true, ..surroundings::view(&self.facts) };
+        let view =
+            View { members, may_found: true, made_for: 1, ..surroundings::view(&self.facts) };
         let replica = &mut self.facts.catalog;
         if replica.owes_promise() {
             replica.promise(&view, Released::default());
