@@ -41,7 +41,9 @@ impl World {
             node.storage.set_capacity(None);
             node.storage.fail_syncs(0);
         }
-        self.wait_until_none(SETTLE, |world| {
+        // Through the smallest queues, a returning node fetches two batches in a round trip.
+        let limit = if self.scenario.queues.is_some() { 3 * SETTLE } else { SETTLE };
+        self.wait_until_none(limit, |world| {
             let open = world.missing_copies().or_else(|| world.different_views());
             let is_deleted =
                 |of: &Actor, job| of.has_deleted() || world.history.borrow().has_deleted(job);

@@ -403,11 +403,13 @@ impl Ledger {
     /// with the lowest id among those that offer any. This order is the same on all nodes, so none refuses
     /// that job. It ends, and the next one follows. The same holds for streams, which free memory when
     /// windows are retired.
+    ///
+    /// The first block of a written part needs no turn. Most parts have no other one, and compaction bounds their number.
     fn lack(&mut self, config: &Config, key: &EntryKey) -> Option<NotStored> {
         if self.fresh_bytes > config.memory.appends {
             return Some(NotStored::Behind(config.memory.appends as u64));
         }
-        if self.index_bytes <= config.memory.index {
+        if self.index_bytes <= config.memory.index || key.job.is_written() && key.number == 0 {
             return None;
         }
         let of_stream = key.edge.is_of_stream();

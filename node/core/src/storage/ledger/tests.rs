@@ -2,6 +2,7 @@
 
 use cortado_protocol::entry::Source;
 use cortado_protocol::expiry::Reason;
+use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::{Coverage, LogId, Slot};
 
@@ -211,6 +212,18 @@ fn while_bytes_wait_for_the_disk_only_what_is_new_in_the_cluster_is_refused() {
     bench.said();
     bench.sync(ticket);
     assert!(bench.store(&[2], b"x", false));
+}
+
+#[test]
+fn a_full_index_takes_small_parts_of_tables_at_once() {
+    let mut bench = Bench::new();
+    bench.config.memory.index = 0;
+    assert!(bench.store(&[0], b"x", false));
+    bench.ledger.measure(Duration::from_secs(1));
+    for random in 1..4 {
+        let part = PartId { random, ..PartId::default() }.with(PartKind::Rows);
+        assert!(bench.store_of(part, &[0], b"x", false));
+    }
 }
 
 #[test]
