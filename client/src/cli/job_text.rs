@@ -45,14 +45,9 @@ pub(super) fn status(status: &JobStatus) -> String {
 
 /// What has become of the rows that a job has computed for a statement.
 pub(super) fn outcome(table: Option<String>) -> String {
-    match table {
-        Some(table) => format!("done: the table '{table}' has its rows"),
-        None => {
-            "done, and no table has rows that it has inserted: its statement has not committed, \
-                 has inserted none, or they were deleted since"
-                .into()
-        }
-    }
+    const ABSENT: &str = "done, and no table has rows that it has inserted: its statement has not \
+                          committed, has inserted none, or they were deleted since";
+    table.map_or_else(|| ABSENT.into(), |table| format!("done: the table '{table}' has its rows"))
 }
 
 /// What the job waits for, as one sentence.
