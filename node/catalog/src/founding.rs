@@ -38,6 +38,8 @@ struct Attempt {
     /// Whether an operator accepts a loss.
     is_forced: bool,
     members: Vec<NodeId>,
+    /// The seats that have answered the probe.
+    seats: Vec<Seat>,
     reports: Reports,
     released: Released,
     until: Duration,
@@ -77,6 +79,7 @@ impl Founder {
             ballot: None,
             is_forced,
             members,
+            seats: Vec::new(),
             reports,
             released,
             until: view.now + ATTEMPT,
@@ -113,6 +116,7 @@ impl Founder {
             let number = reports.values().map(|of| of.promised.number + 1).max().unwrap_or(1);
             self.attempt = Some(Attempt {
                 ballot: Some(Ballot { number, founder }),
+                seats: reports.values().map(|of| of.seat).collect(),
                 ask_at: Duration::ZERO,
                 ..attempt
             });
@@ -130,6 +134,11 @@ impl Founder {
         let Some(attempt) = self.attempt.as_mut().filter(|of| of.ballot == Some(ballot)) else {
             return;
         };
+        // A member on a new disk may have forgotten a greater ballot, whose epoch the earlier promises do not show.
+        if !attempt.seats.contains(&report.seat) {
+            self.attempt = None;
+            return;
+        }
         attempt.released.merge(released);
         let Some(Attempt { reports, released, .. }) = self.count(from, report) else { return };
         let first = verdict::newest(&reports).map_or(from, |(node, _)| node);

@@ -392,6 +392,11 @@ fn a_wiped_node_and_new_ones_begin_no_catalog_of_their_own() {
 }
 
 #[test]
+fn a_wiped_node_does_not_complete_a_founding_that_was_overtaken() {
+    run(7_519_964, Scenario::drawn(7_519_964));
+}
+
+#[test]
 fn a_repeated_creation_of_a_view_does_not_lose_to_its_first_attempt() {
     assert!(run(7_300_951, Scenario::drawn(7_300_951)).views.rows > 0);
 }
