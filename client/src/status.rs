@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::JobStatus;
 
 use crate::cluster::unexpected;
@@ -33,7 +34,7 @@ pub(crate) async fn status_after(
 const AGAIN_AFTER: Duration = Duration::from_millis(200);
 
 /// Asks for a job that was acknowledged, and therefore exists. A node that denies that may have joined
-/// during a cut and not know the job yet. It is asked again for the cluster's patience.
+/// during a cut and not know the job yet. It is asked again for the cluster's patience, unless it knows of a deletion.
 pub(crate) async fn of_known_job<T, F: Future<Output = Result<T, Error>>>(
     cluster: &Cluster,
     ask: impl Fn() -> F,
@@ -41,7 +42,9 @@ pub(crate) async fn of_known_job<T, F: Future<Output = Result<T, Error>>>(
     let since = Instant::now();
     loop {
         match ask().await {
-            Err(Error::NotFound(_)) if since.elapsed() < cluster.patience() => {
+            Err(Error::NotFound(why))
+                if !Reason::is_deletion(&why) && since.elapsed() < cluster.patience() =>
+            {
                 tokio::time::sleep(AGAIN_AFTER).await;
             }
             other => return other,

@@ -129,6 +129,72 @@ fn ctrl_c_cancels_the_job_and_frees_the_name_of_its_table() {
 }
 
 #[test]
+fn loads_with_keys_and_joins_are_resumed_and_count_once() {
+    let (data, cluster) = (numbers(), Cluster::up(1));
+    let run = |text: &str| sql(&data, text).env("CORTADO_CLUSTER", cluster.dir()).run();
+    let resume =
+        |job: &str| cluster.cortado(&["resume", job, "--data", &path_text(data.path())]).run();
+    run("CREATE TABLE t (n bigint PRIMARY KEY, m bigint); INSERT INTO t VALUES (1, 0);
+             CREATE TABLE rates AS SELECT 2 AS rate; CREATE TABLE plain (n bigint)")
+    .ok();
+    for (statement, check, sums) in [
+        (
+            "INSERT INTO t SELECT n, 1 FROM 'numbers.csv' ON CONFLICT (n) DO UPDATE SET m = 5",
+            "SELECT sum(m) AS n FROM t",
+            "20004",
+        ),
+        (
+            "INSERT INTO plain SELECT n * rate FROM 'numbers.csv', rates",
+            "SELECT sum(n) AS n FROM plain",
+            "400020000",
+        ),
+        (
+            "CREATE OR REPLACE TABLE t AS SELECT n FROM 'numbers.csv'",
+            "SELECT sum(n) AS n FROM t",
+            "200010000",
+        ),
+    ] {
+        let (running, job) = held(&cluster, &data, statement);
+        running.kill();
+        resume(&job).exits(0, &["resumed", "stored 20,000 rows"]);
+        resume(&job).exits(0, &["has stored these rows already"]);
+        assert_eq!(run(check).ok().stdout, format!("n\n{sums}\n"));
+    }
+
+    let (running, job) =
+        held(&cluster, &data, "INSERT INTO plain SELECT n * rate FROM 'numbers.csv', rates");
+    running.kill();
+    run("UPDATE rates SET rate = 3").ok();
+    resume(&job).exits(2, &["40001"]);
+
+    // The first client comes back after another one has finished its statement.
+    let (running, job) =
+        held(&cluster, &data, "INSERT INTO plain SELECT n * rate FROM 'numbers.csv', rates");
+    resume(&job).exits(0, &["stored 20,000 rows"]);
+    running.allow(100);
+    running.wait().exits(2, &["another client has resumed"]);
+    assert_eq!(run("SELECT count(*) AS n FROM plain").ok().stdout, "n\n40000\n");
+}
+
+#[test]
+fn a_load_begins_again_if_its_table_is_replaced_or_rewritten() {
+    let (data, cluster) = (numbers(), Cluster::up(1));
+    let run = |text: &str| sql(&data, text).env("CORTADO_CLUSTER", cluster.dir()).run().ok();
+    run("CREATE TABLE t (n bigint)");
+    for (change, rows) in [
+        ("CREATE OR REPLACE TABLE t AS SELECT 0 AS n", 20_001),
+        ("ALTER TABLE t ADD COLUMN m bigint DEFAULT 7", 40_001),
+    ] {
+        let (running, _) = held(&cluster, &data, "INSERT INTO t (n) SELECT n FROM 'numbers.csv'");
+        run(change);
+        running.allow(1_000);
+        running.wait().exits(0, &["inserted 20,000 rows"]);
+        assert_eq!(run("SELECT count(*) AS n FROM t").stdout, format!("n\n{rows}\n"));
+    }
+    assert_eq!(run("SELECT sum(m) AS m FROM t").stdout, "m\n280007\n");
+}
+
+#[test]
 fn a_killed_load_shows_no_rows_until_it_is_resumed() {
     let (data, cluster) = (numbers(), Cluster::up(1));
     let run = |text: &str| sql(&data, text).env("CORTADO_CLUSTER", cluster.dir()).run();

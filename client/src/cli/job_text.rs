@@ -45,8 +45,8 @@ pub(super) fn status(status: &JobStatus) -> String {
 
 /// What has become of the rows that a job has computed for a statement.
 pub(super) fn outcome(table: Option<String>) -> String {
-    const ABSENT: &str = "done, and no table has rows that it has inserted: its statement has not \
-                          committed, has inserted none, or they were deleted since";
+    const ABSENT: &str = "done, and no table has rows that it has inserted: its statement inserts none, \
+                          has not committed, or its rows were deleted since";
     table.map_or_else(|| ABSENT.into(), |table| format!("done: the table '{table}' has its rows"))
 }
 

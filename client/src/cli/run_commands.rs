@@ -10,7 +10,7 @@ use cortado_engine::sql::SqlState;
 use cortado_protocol::job::{JobSpec, TableFiles};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::{JobId, Rules};
-use cortado_session::{Options, Planned, Script, terms};
+use cortado_session::{Answer, Options, Planned, Script, Session, terms};
 use serde_json::json;
 
 use super::args::{ResumeArguments, RunArguments, Types};
@@ -287,13 +287,16 @@ pub(super) async fn resume(
                 .to_owned(),
         ));
     }
-    if job.writes_table() && !job.is_load() {
+    if job.is_writer() && detach {
         return Err(Error::BadInput(format!(
-            "only the statement of job {job} can commit its rows; run that statement again"
+            "the rows of job {job} need this client until they are committed; leave out --detach"
         )));
     }
     let again = || format!("resume {job}");
     let resumed = detachable(job, &rest, again, async {
+        if job.is_writer() {
+            Session::resumable(job, &PlanSource::of_job(&job::spec(&cluster, job).await?)?.plan)?;
+        }
         let (spec, _) = job::open(&cluster, job, &rest.data).await?;
         rest.announce(job, output)?;
         go_on(&cluster, Arc::new(spec), &rest, output).await
@@ -337,6 +340,14 @@ async fn go_on(
     let status = job::wait(cluster, &spec, &rest.data, &progress).await?;
     progress.finish();
     rest.done.store(true, Ordering::Relaxed);
+    if spec.job.is_writer() {
+        let mut session = session_on(Arc::clone(cluster), Options::default());
+        if let Answer::Created { table, rows } | Answer::Inserted { table, rows } =
+            session.resume(spec.job, &SqlProgress::new()).await?
+        {
+            output::note(&format!("stored {} in {table}", output::row_count(rows)));
+        }
+    }
     let finished = finish(cluster, &status, &rest.to, output).await;
     if let Err(Error::Io { .. }) = &finished {
         output::note(&format!(

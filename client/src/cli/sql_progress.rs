@@ -97,7 +97,7 @@ impl Listener for SqlProgress {
             Event::Done { job, receipt } => self.done(job, receipt),
             Event::Left { job, data } => {
                 self.bar.finish();
-                let rows = if job.is_load() { "" } else { " --format csv" };
+                let rows = if job.writes_table() { "" } else { " --format csv" };
                 let data = quoted(data);
                 output::note(&format!("go on with: cortado resume {job} --data {data}{rows}"));
             }

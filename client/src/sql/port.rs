@@ -21,6 +21,10 @@ pub(crate) fn session_on(cluster: Arc<Cluster>, options: Options) -> Session {
 }
 
 impl Port for Through<Arc<Cluster>> {
+    fn can_resume(&self) -> bool {
+        true
+    }
+
     fn upload<'a>(
         &'a self,
         spec: &'a Arc<JobSpec>,

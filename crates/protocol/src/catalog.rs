@@ -6,7 +6,7 @@ mod object;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::commit::{Commit, Edit, Heading, Verdict};
+pub use self::commit::{Commit, Edit, Fate, Heading, Verdict};
 pub use self::name::{Name, NameId, NameState};
 pub use self::object::{Content, Counters, Object, ObjectKind, Stripes};
 use crate::version::Versions;
@@ -18,7 +18,7 @@ pub enum CatalogRequest {
     /// Lists the objects that the caller may see. Those with these ids come with their contents, and so do the next
     /// ones while the answer is small. Answered by [`ClientResponse::Objects`](crate::client::ClientResponse::Objects).
     List(Vec<JobId>),
-    /// Removes a load, unless it is committed.
+    /// Gives up a load or a resumable statement, unless it is committed.
     Abort(JobId),
     /// Ends a transaction. Answered by [`ClientResponse::Verdict`](crate::client::ClientResponse::Verdict).
     Commit(Box<Commit>),
@@ -28,6 +28,9 @@ pub enum CatalogRequest {
     Hold(Lease),
     /// Lets the nodes delete the unlisted parts that a recovery has kept.
     FreeUnlisted,
+    /// Asks what has become of a load or a resumable statement. Answered by
+    /// [`ClientResponse::Fate`](crate::client::ClientResponse::Fate).
+    Fate(JobId),
 }
 
 /// Keeps, for a while, the parts that a transaction reads and writes, and the tables that its session has reserved.

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::access::{AccessRequest, Token};
-use crate::catalog::{CatalogRequest, Objects, Verdict};
+use crate::catalog::{CatalogRequest, Fate, Objects, Verdict};
 use crate::chaos;
 use crate::event::Event;
 use crate::job::{JobSpec, JobStatus, ListedJob};
@@ -271,6 +271,8 @@ pub enum ClientResponse {
     Objects(Option<Objects>),
     /// To [`CatalogRequest::Commit`].
     Verdict(Verdict),
+    /// To [`CatalogRequest::Fate`].
+    Fate(Fate),
 }
 
 /// What one stage of a job has done.

@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{JobId, NodeId};
 
+const DELETED: &str = "was deleted";
+
 /// A member's answer to the proposal to drop a job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ExpireAnswer {
@@ -38,8 +40,14 @@ impl Reason {
     pub fn tell(self, job: JobId) -> String {
         match self {
             Self::Expired => format!("job {job} is gone: its time to live is over"),
-            Self::Deleted => format!("job {job} was deleted"),
+            Self::Deleted => format!("job {job} {DELETED}"),
         }
+    }
+
+    /// Whether a message begins with the sentence of [`Reason::Deleted`].
+    #[must_use]
+    pub fn is_deletion(message: &str) -> bool {
+        message.splitn(3, ' ').nth(2).is_some_and(|rest| rest.starts_with(DELETED))
     }
 }
 

@@ -133,7 +133,9 @@ impl ClientRequest {
             }
             Self::Drain(_) | Self::Forget(_) | Self::Chaos(_) | Self::Access(_) => Right::Operate,
             Self::Catalog(CatalogRequest::List(_) | CatalogRequest::Hold(_)) => Right::Any,
-            Self::Catalog(CatalogRequest::Abort(_) | CatalogRequest::Commit(_)) => Right::Change,
+            Self::Catalog(
+                CatalogRequest::Abort(_) | CatalogRequest::Commit(_) | CatalogRequest::Fate(_),
+            ) => Right::Change,
             Self::Catalog(CatalogRequest::Recover | CatalogRequest::FreeUnlisted) => Right::Operate,
             Self::Blocks(BlockRequest::Put { .. }) | Self::Keep(_) | Self::Discard(_) => {
                 Right::Change

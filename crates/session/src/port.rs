@@ -39,6 +39,11 @@ pub trait Port: Requests {
         observer: &'a dyn Observer,
     ) -> Reply<'a, JobStatus>;
 
+    /// Whether a user can continue the jobs that the session leaves.
+    fn can_resume(&self) -> bool {
+        false
+    }
+
     /// Waits until a query over so many bytes of views may compute. `None` if the session has the process to itself.
     fn allowance(&self, _bytes: u64) -> Reply<'_, Option<Allowance>> {
         Box::pin(async { Ok(None) })

@@ -10,8 +10,8 @@ use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use cortado_engine::Durability;
 use cortado_engine::sql::StoredTable;
+use cortado_engine::{Budget, Durability, Plan};
 use cortado_protocol::catalog::{Name, Objects};
 use cortado_protocol::client::{ClientRequest, ClientResponse, StageProfile};
 use cortado_protocol::job::{JobSpec, JobStatus};
@@ -23,7 +23,7 @@ use crate::error::Error;
 use crate::job::{Done, Job, Purpose};
 use crate::listener::{Event, Listener};
 use crate::port::Port;
-use crate::requests::status_after;
+use crate::requests::{self, status_after};
 use crate::staging::Staging;
 use crate::terms;
 use crate::views::directory::Directory;
@@ -132,13 +132,10 @@ impl Remote {
         listener: &dyn Listener,
     ) -> Result<Arc<JobSpec>, Error> {
         let spec = Arc::new(match purpose {
-            Purpose::Query => {
-                self.submit(
-                    job,
-                    job.prepared.plan.write().map_or_else(terms::new_job_id, |of| of.writer.job()),
-                )
-                .await?
-            }
+            Purpose::Query => match job.prepared.plan.write() {
+                Some(write) => self.submit_write(job, write.writer.job()).await?,
+                None => self.submit(job, terms::new_job_id()).await?,
+            },
             Purpose::Create => self.submit_head(job).await?,
             Purpose::Insert { table, version } => self.submit_insert(job, table, version).await?,
         });
@@ -178,6 +175,16 @@ impl Remote {
         Ok(done)
     }
 
+    /// The plan and the result of a job that is done.
+    pub(crate) async fn result_of(&self, job: JobId) -> Result<(Plan, Done), Error> {
+        let spec = requests::spec(&*self.port, job).await?;
+        let plan = Plan::parse_within(&spec.plan_toml, Budget::ACCEPTED).map_err(|error| {
+            Error::Incomplete(format!("the plan of job {job} can't be read: {error}"))
+        })?;
+        let status = status_after(&*self.port, ClientRequest::Status { job, wait_ms: 0 }).await?;
+        Ok((plan, fetching::fetch(&self.port, &status, &self.temporary).await?))
+    }
+
     /// After an error, says how the running job can be continued, or cancels it if it can't be.
     async fn settle<T>(
         &mut self,
@@ -187,7 +194,10 @@ impl Remote {
     ) -> Result<T, Error> {
         match (&step, self.running) {
             (Ok(_), _) | (_, None) => {}
-            (Err(Error::Ended(_) | Error::NotFound(_)), _) => self.running = None,
+            (Err(Error::Ended(_) | Error::NotFound(_)), Some(id)) => {
+                self.running = None;
+                self.check_not_overtaken(id).await?;
+            }
             (Err(Error::Unreachable(_)), Some(id)) => {
                 job.staging.iter().for_each(Staging::keep);
                 listener.tell(Event::Left { job: id, data: &job.root });

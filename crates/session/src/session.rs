@@ -15,6 +15,7 @@ mod misfits;
 mod names;
 mod planning;
 mod queries;
+mod resuming;
 mod showing;
 mod streams;
 mod transactions;
@@ -35,6 +36,7 @@ use cortado_protocol::catalog::ObjectKind;
 use cortado_protocol::job::{JobSpec, JobStatus, TableFiles};
 use cortado_protocol::part::PartId;
 
+use self::resuming::Rest;
 use crate::answer::Answer;
 use crate::backend::Backend;
 use crate::files::{Options, Seen};
@@ -102,6 +104,8 @@ struct Intake {
     load: Option<PartId>,
     /// A hash of the files that it has written into tables.
     files: u64,
+    /// Whether the catalog knows that id, so that another client can finish the statement.
+    is_resumable: bool,
 }
 
 /// A load that is no job, and is to leave a kept result.
@@ -145,13 +149,23 @@ struct Turn<'a> {
     depth: Depth,
     /// The tables that a generated query reads under hidden names.
     sources: Option<&'a BTreeMap<String, StoredTable>>,
+    /// What follows this step of a load.
+    rest: Option<&'a Rest>,
     /// Whether the user has not asked for this step.
     is_aside: bool,
 }
 
 impl<'a> Turn<'a> {
     const fn new(script: &'a Script, at: usize, listener: &'a dyn Listener) -> Self {
-        Self { script, at, listener, depth: Depth::Sample, sources: None, is_aside: false }
+        Self {
+            script,
+            at,
+            listener,
+            depth: Depth::Sample,
+            sources: None,
+            rest: None,
+            is_aside: false,
+        }
     }
 
     /// The turn of a step that the user has not asked for, and hears nothing of.
@@ -244,6 +258,10 @@ impl Session {
         let intake = self.intake;
         match self.attempt(turn).await {
             Err(error) if error.code() == SqlState::WRONG_GUESS => {
+                let error = self.give_up(error).await;
+                if error.code() != SqlState::WRONG_GUESS {
+                    return Err(error);
+                }
                 self.intake = intake;
                 turn.listener.tell(Event::Note(BEGINS_AGAIN));
                 self.attempt(Turn { depth: Depth::AfterMisfit, ..turn }).await

@@ -27,7 +27,7 @@ pub enum Change {
     },
     /// All of a pending load is on W disks.
     Commit(JobId),
-    /// Removes a load, unless it is committed.
+    /// Gives up a load or a resumable statement, unless it is committed.
     Abort(JobId),
     /// Removes a load. The first one takes its table along.
     Remove(JobId),
@@ -57,6 +57,13 @@ pub enum Change {
     },
     /// What a stream's log says of the stream and of its views.
     Report(Vec<Name>),
+    /// The job of a resumable statement is submitted.
+    Open {
+        /// That job.
+        writer: JobId,
+        /// The client that it belongs to.
+        owner: String,
+    },
 }
 
 /// Why a change has no effect.

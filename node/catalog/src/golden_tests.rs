@@ -2,7 +2,8 @@
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{
-    Commit, Counters, Edit, Heading, Lease, Name, NameId, NameState, ObjectKind, Stripes, Verdict,
+    Commit, Counters, Edit, Fate, Heading, Lease, Name, NameId, NameState, ObjectKind, Stripes,
+    Verdict,
 };
 use cortado_protocol::part::{Part, PartId, PartKind};
 use cortado_protocol::view::ViewId;
@@ -140,6 +141,16 @@ fn details(golden: &mut Golden) {
     all.extend([HOLD, Change::EndPeriod(0), Change::EndPeriod(1)]);
     let name = names()[0].of_view(ViewId(3), "w", NameState::Reserved);
     all.extend([Change::Report(names()), Change::Reserve { name, is_of_sql: true }]);
+    let writer = PartId { version: 9, kind: PartKind::Writer, creates: false, random: 1 }.job();
+    all.extend(
+        [writer, JobId(writer.0 + 1)].map(|writer| Change::Open { writer, owner: "ci".into() }),
+    );
+    let closing = Commit { id: 9, closes: Some(writer), ..Commit::default() };
+    all.push(Change::Transaction { commit: closing.into(), client: None });
+    golden.value(
+        "Fate",
+        &vec![Fate::Open, Fate::Committed, Fate::GivenUp, Fate::Overtaken, Fate::Unknown],
+    );
     let mut state = State::default();
     all.iter().for_each(|change| state.apply(change));
     golden.value("Change", &all);

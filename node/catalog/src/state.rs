@@ -8,11 +8,12 @@ mod names;
 #[cfg(test)]
 mod tests;
 mod transactions;
+mod writers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Lease, NameId, NameState, Object, Verdict};
+use cortado_protocol::catalog::{Fate, Lease, NameId, NameState, Object, Verdict};
 use cortado_protocol::part::PartId;
 use serde::{Deserialize, Serialize};
 
@@ -36,8 +37,10 @@ pub struct State {
     loads: BTreeMap<JobId, Load>,
     /// Removed loads whose records may still be on disks.
     garbage: BTreeSet<JobId>,
-    /// Removed loads, which never begin again.
-    removed: BTreeSet<PartId>,
+    /// The resumable statements that can still commit, with their owners.
+    writers: BTreeMap<JobId, String>,
+    /// Removed loads and closed statements, which never begin again.
+    removed: BTreeMap<PartId, Fate>,
     /// Neither does a load whose client has read an earlier version than this.
     floor: u64,
     /// The last commits, the oldest first.
@@ -143,7 +146,8 @@ impl State {
             Change::Commit(load) => {
                 self.phase(*load).ok_or(Conflict::Closed(*load))? != Phase::Pending
             }
-            Change::Abort(load) => self.phase(*load) != Some(Phase::Pending),
+            Change::Abort(load) => self.fate(*load) != Fate::Open,
+            Change::Open { writer, .. } => self.has_opened(*writer)?,
             Change::Remove(load) => self.is_removed(*load)?,
             Change::Collected(load) => !self.garbage.contains(load),
             Change::Expire(load) => !matches!(self.phase(*load), Some(Phase::Retired { .. })),
@@ -165,11 +169,14 @@ impl State {
         match change {
             Change::Begin { load, table, spec } => self.begin(*load, table, *spec),
             Change::Commit(load) => self.commit_load(*load),
+            Change::Open { writer, owner } => _ = self.writers.insert(*writer, owner.clone()),
+            Change::Abort(writer) if writer.is_writer() => self.close(*writer, Fate::GivenUp),
             Change::Abort(load) | Change::Remove(load) if self.objects.contains_key(load) => {
-                self.drop_object(*load)
+                self.remove_load(*load, Fate::GivenUp);
+                self.drop_object(*load);
             }
             Change::Abort(load) | Change::Remove(load) | Change::Expire(load) => {
-                self.remove_load(*load)
+                self.remove_load(*load, Fate::GivenUp)
             }
             Change::Collected(load) => _ = self.garbage.remove(load),
             Change::Transaction { commit, client } => self.decide(commit, client.as_deref()),
@@ -186,6 +193,8 @@ impl State {
         self.version += SKIPPED;
         (self.floor, self.forgotten, self.recovered) = (self.version, self.version, self.version);
         self.leases = Leases::starting_at(self.version);
+        // Their commits may be among the lost changes.
+        self.writers.clear();
         // Their reports may be among the lost changes.
         self.names.retain(|_, entry| entry.name.state != NameState::Reserved);
     }

@@ -262,9 +262,8 @@ impl Facts {
 
     /// Whether a part is in no table, and never will be.
     pub(crate) fn is_garbage(&self, part: JobId) -> bool {
-        let is_unlisted = |state: &State| {
-            !state.leases().is_open(part.version()) && state.parts().all(|listed| listed != part)
-        };
+        let is_unlisted =
+            |state: &State| !state.is_open(part) && state.parts().all(|listed| listed != part);
         self.ledger.is_forgotten(part)
             || part.is_written() && self.catalog.state().is_some_and(is_unlisted)
     }

@@ -1,6 +1,7 @@
 //! What the statements say that change tables. Expressions are texts whose syntax is checked.
 
 use cortado_logical::Constraints;
+use serde::{Deserialize, Serialize};
 
 use crate::query::Query;
 
@@ -39,7 +40,7 @@ pub struct Insert {
 }
 
 /// `ON CONFLICT`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OnConflict {
     /// The columns of the key, if they are named.
     pub key: Vec<String>,
@@ -50,7 +51,7 @@ pub struct OnConflict {
 }
 
 /// `column = value`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Assignment {
     /// The column.
     pub column: String,

@@ -70,6 +70,9 @@ pub struct Write {
     pub duplicates: Duplicates,
     /// The ids of deleted rows.
     pub mask: Option<Query>,
+    /// What is left of the statement afterwards, if another client can finish it: JSON that only sessions read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rest: Option<String>,
 }
 
 impl Write {

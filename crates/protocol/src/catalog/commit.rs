@@ -29,6 +29,8 @@ pub struct Commit {
     pub edits: Vec<Edit>,
     /// Tables that no other session may change until the next commit of this one, or the end of its lease.
     pub reserves: Vec<JobId>,
+    /// The resumable statement that it ends. Only one commit can do so.
+    pub closes: Option<JobId>,
 }
 
 /// The changes of one object.
@@ -112,5 +114,20 @@ pub enum Verdict {
     /// The catalog has no room for it.
     Full,
     /// The catalog does not remember so far back. The commit has no effect from now on, but may have had one.
+    Unknown,
+}
+
+/// What has become of a load, or of a resumable statement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Fate {
+    /// It can still commit.
+    Open,
+    /// It has stored its rows.
+    Committed,
+    /// It has stored nothing, and never will.
+    GivenUp,
+    /// The same, because a statement has dropped, replaced or rewritten its table.
+    Overtaken,
+    /// The catalog does not remember so far back.
     Unknown,
 }

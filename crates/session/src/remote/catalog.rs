@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use cortado_engine::sql::SqlState;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{CatalogRequest, Commit, Lease, Objects, Verdict};
+use cortado_protocol::catalog::{CatalogRequest, Commit, Fate, Lease, Objects, Verdict};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use tokio::task::JoinSet;
 
@@ -48,6 +48,13 @@ impl CatalogClient {
 
     pub(crate) async fn ask(&self, request: CatalogRequest) -> Result<ClientResponse, Error> {
         Ok(self.port.ask(ClientRequest::Catalog(request)).await?.0)
+    }
+
+    pub(crate) async fn fate(&self, job: JobId) -> Result<Fate, Error> {
+        match self.ask(CatalogRequest::Fate(job)).await? {
+            ClientResponse::Fate(fate) => Ok(fate),
+            _ => Err(Error::unexpected()),
+        }
     }
 
     /// `None` before the catalog has begun.

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use cortado_engine::sql::{SqlState, StoredTable};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{CatalogRequest, Object};
+use cortado_protocol::catalog::{CatalogRequest, Fate, Object};
 use cortado_protocol::job::{JobSpec, JobState};
 use cortado_protocol::part::PartId;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -68,9 +68,28 @@ impl Remote {
         } else {
             compat::insert_id(table)
         };
+        self.submit_write(job, id).await
+    }
+
+    /// A statement begins again if the catalog does not take its id any more.
+    pub(super) async fn submit_write(&mut self, job: &Job, id: JobId) -> Result<JobSpec, Error> {
         match self.submit_load(job, id).await {
             Err(Error::NotFound(_)) => Err(Error::stale()),
             submitted => submitted,
+        }
+    }
+
+    /// A load begins again if a statement has dropped, replaced or rewritten its table.
+    pub(super) async fn check_not_overtaken(&self, job: JobId) -> Result<(), Error> {
+        if !job.is_load() || !self.catalog.has_begun() {
+            return Ok(());
+        }
+        match self.catalog.fate(job).await? {
+            Fate::Overtaken => Err(Error::stale()),
+            Fate::Committed => Err(Error::Ended(format!(
+                "the load {job} has stored its rows, and a later statement has deleted its job; do not run it again"
+            ))),
+            Fate::Open | Fate::GivenUp | Fate::Unknown => Ok(()),
         }
     }
 

@@ -36,7 +36,8 @@ impl Session {
     }
 
     async fn find_table(&mut self, turn: Turn<'_>, load: JobId) -> Result<Option<String>, Error> {
-        if let Some(created) = self.backend.transaction().await?.object(load) {
+        if let Some(created) = self.backend.transaction().await?.object(load).filter(|of| of.exists)
+        {
             return Ok(Some(created.name.clone()));
         }
         let query = Query::generated(format!("SELECT 1 FROM t WHERE {} LIMIT 1", is_of(load)));

@@ -1,14 +1,16 @@
 //! `CREATE TABLE` and `INSERT`.
 //!
 //! A statement that only filters and computes the rows of one file pattern is a *load*: a job that keeps its batches, and
-//! commits without its client. So it can be resumed. All other rows become parts that the transaction commits.
+//! commits without its client. All other rows become parts that the transaction commits.
 
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
-    self, Catalog, Duplicates, Insert, Loaded, NewTable, OnConflict, Query, SqlState, Work,
+    self, Catalog, Constraints, Duplicates, Insert, Loaded, NewTable, OnConflict, Query, SqlState,
+    Work,
 };
 use cortado_protocol::catalog::{Content, ObjectKind, Stripes};
 
+use super::resuming::Rest;
 use super::writing::warn;
 use super::{Lookup, Session, Turn, columns_of, compat};
 use crate::answer::Answer;
@@ -37,16 +39,28 @@ impl Session {
             return Ok(answer);
         }
         let step = table.new_rows(load, Vec::new(), query.clone());
-        let new = self.write(turn, &mut table, step).await?;
+        let rest = Rest::Create { replaces: *replaces, constraints: constraints.clone() };
+        let new = self.write(Turn { rest: Some(&rest), ..turn }, &mut table, step).await?;
+        self.create_with(turn, table, constraints, &new).await
+    }
+
+    /// Creates a table from staged rows.
+    pub(super) async fn create_with(
+        &mut self,
+        turn: Turn<'_>,
+        mut table: Table,
+        constraints: &[Constraints],
+        new: &Written,
+    ) -> Result<Answer, Error> {
         table
             .columns
             .iter_mut()
             .zip(constraints)
             .for_each(|(column, own)| column.constraints = own.clone());
         self.check_defaults(turn, &table).await?;
-        self.describe_own_load(&table, &new);
-        table.append_load(&new);
-        let replaced = self.take_name(name).await?;
+        self.describe_own_load(&table, new);
+        table.append_load(new);
+        let replaced = self.take_name(&table.name).await?;
         self.backend.transaction().await?.write(&table, Stripes::ALL);
         self.check_views(turn, replaced, false).await?;
         Ok(self.detached_or(Answer::Created { table: table.name, rows: new.rows.rows }))
@@ -87,7 +101,13 @@ impl Session {
         };
         let queries =
             if insert.pieces.is_empty() { std::slice::from_ref(query) } else { &insert.pieces };
-        let new = self.stage(turn, &mut table, given, queries, duplicates).await?;
+        let rest = Rest::Insert {
+            table: table.id,
+            alias: insert.alias.clone(),
+            conflict: conflict.cloned(),
+        };
+        let staging = Turn { rest: Some(&rest), ..turn };
+        let new = self.stage(staging, &mut table, given, queries, duplicates).await?;
         self.describe_own_load(&table, &new);
         let rows = self.add(turn, &mut table, &new, &insert.alias, conflict).await?;
         Ok(self.detached_or(Answer::Inserted { table: table.name, rows }))
@@ -131,7 +151,7 @@ impl Session {
     }
 
     /// Puts staged rows into their table. Returns the number of rows that are inserted or updated.
-    async fn add(
+    pub(super) async fn add(
         &mut self,
         turn: Turn<'_>,
         table: &mut Table,

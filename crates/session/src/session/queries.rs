@@ -35,6 +35,18 @@ pub(super) struct Ready {
     pages: BTreeMap<String, Pages>,
 }
 
+impl Ready {
+    /// Adds to a plan that writes what is left of its statement.
+    pub(super) fn note_rest(&mut self, turn: Turn<'_>, rest: String) -> Result<(), Error> {
+        if let Work::Write(write) = &mut self.work {
+            write.rest = Some(rest);
+        }
+        let name = self.prepared.plan.name();
+        self.prepared = prepare_again(turn, name, &self.work, &self.sources.catalog)?;
+        Ok(())
+    }
+}
+
 impl Session {
     pub(super) async fn query(
         &mut self,

@@ -101,7 +101,10 @@ impl Session {
     async fn alone(&mut self, turn: Turn<'_>, is_change: bool) -> Result<Answer, Error> {
         let mut attempts = Attempts::new(is_change);
         loop {
-            let outcome = self.run_and_commit(turn, is_change).await;
+            let outcome = match self.run_and_commit(turn, is_change).await {
+                Err(error) => Err(self.give_up(error).await),
+                outcome => outcome,
+            };
             if !self.again(&mut attempts, outcome.as_ref().err()).await? {
                 // Its job may have reported a complete result.
                 if self.intake.files != 0

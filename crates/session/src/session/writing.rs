@@ -71,13 +71,18 @@ impl Session {
         };
         write.writer = first.unwrap_or(self.backend.new_id().await?);
         write.slots = self.backend.terms().await?.0;
-        let turn = Turn { sources: Some(&sources), listener: &Unresumable(turn.listener), ..turn };
+        let turn = Turn { sources: Some(&sources), ..turn };
         let name = match write.origin {
             Origin::New(_) => &table.name,
             Origin::Changed(_) => PLAN,
             Origin::Merged => "compaction",
         };
-        let ready = self.ready(turn, name, Work::Write(Box::new(write))).await?;
+        let mut ready = self.ready(turn, name, Work::Write(Box::new(write))).await?;
+        let unresumable = Unresumable(turn.listener);
+        let turn = match self.make_resumable(turn, table, &mut ready).await? {
+            true => turn,
+            false => Turn { listener: &unresumable, ..turn },
+        };
         let (prepared, done) =
             self.compute(turn, ready).await.map_err(|error| with_digits(error, table))?;
         check_accepted(&done.receipt)?;

@@ -19,6 +19,7 @@ pub struct Transaction {
     edits: BTreeMap<JobId, Edit>,
     reads: BTreeMap<JobId, Stripes>,
     reads_names: bool,
+    closes: Option<JobId>,
 }
 
 impl Transaction {
@@ -72,6 +73,11 @@ impl Transaction {
     /// It depends on which objects exist.
     pub const fn read_names(&mut self) {
         self.reads_names = true;
+    }
+
+    /// Its commit ends this resumable statement.
+    pub const fn close(&mut self, writer: JobId) {
+        self.closes = Some(writer);
     }
 
     /// Takes a new state of a table, in which these rows have changed.
@@ -131,6 +137,7 @@ impl Transaction {
             snapshot: self.version,
             reads,
             reads_names: self.reads_names,
+            closes: self.closes,
             ..Commit::default()
         };
         for (id, listed) in &self.listed {

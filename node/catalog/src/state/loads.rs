@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_protocol::catalog::{Fate, ObjectKind, Stripes};
 use cortado_protocol::part::{Part, PartId};
 
 use super::{Load, Phase, State};
 use crate::change::{Conflict, Table};
 use crate::entry::Entry;
 
-/// Removed loads that are remembered by their ids. A version stands for all earlier ones.
+/// Removed loads and closed statements that are remembered by their ids. A version stands for all earlier ones.
 pub(super) const REMEMBERED: usize = 1_024;
 
 impl State {
@@ -78,12 +78,30 @@ impl State {
         self.loads.insert(id, load);
     }
 
+    /// What has become of a load, or of a resumable statement.
+    #[must_use]
+    pub fn fate(&self, job: JobId) -> Fate {
+        match self.phase(job) {
+            Some(Phase::Pending) => Fate::Open,
+            Some(_) => Fate::Committed,
+            None if self.writers.contains_key(&job) => Fate::Open,
+            None if self.unused(job).is_some() => Fate::GivenUp,
+            None => PartId::of(job)
+                .and_then(|id| self.removed.get(&id).copied())
+                .unwrap_or(Fate::Unknown),
+        }
+    }
+
+    /// The fields of an id, if nothing with that id has ended.
+    pub(super) fn unused(&self, job: JobId) -> Option<PartId> {
+        PartId::of(job).filter(|id| {
+            (self.floor..=self.version).contains(&id.version) && !self.removed.contains_key(id)
+        })
+    }
+
     /// The table that a new load goes into.
     fn target(&self, load: JobId, table: &Table) -> Result<JobId, Conflict> {
-        let is_open = |id: &PartId| {
-            (self.floor..=self.version).contains(&id.version) && !self.removed.contains(id)
-        };
-        let id = PartId::of(load).filter(is_open).ok_or(Conflict::Closed(load))?;
+        let id = self.unused(load).ok_or(Conflict::Closed(load))?;
         let mut named = self.objects.iter().filter(|(_, of)| of.named == *table);
         if id.creates {
             let is_free = named.next().is_none() && !self.is_of_stream(&table.owner, &table.name);
@@ -120,10 +138,11 @@ impl State {
         let loads = self.loads.iter().filter(|(_, load)| load.table == table && which(load.phase));
         Vec::from_iter(loads.map(|(id, _)| *id))
             .into_iter()
-            .for_each(|load| self.remove_load(load));
+            .for_each(|load| self.remove_load(load, Fate::Overtaken));
     }
 
-    pub(super) fn remove_load(&mut self, id: JobId) {
+    /// `if_pending` is its fate, unless it has committed.
+    pub(super) fn remove_load(&mut self, id: JobId, if_pending: Fate) {
         let Some(load) = self.loads.remove(&id) else { return };
         if let Some(entry) = self.objects.get_mut(&load.table) {
             let content = &mut entry.content;
@@ -139,9 +158,13 @@ impl State {
             }
         }
         self.garbage.insert(id);
-        self.removed.extend(PartId::of(id));
+        self.remember(id, if load.phase == Phase::Pending { if_pending } else { Fate::Committed });
+    }
+
+    pub(super) fn remember(&mut self, job: JobId, fate: Fate) {
+        self.removed.extend(PartId::of(job).map(|id| (id, fate)));
         if self.removed.len() > REMEMBERED
-            && let Some(oldest) = self.removed.pop_first()
+            && let Some((oldest, _)) = self.removed.pop_first()
         {
             self.floor = self.floor.max(oldest.version + 1);
         }

@@ -126,3 +126,44 @@ fn an_old_part_is_committed_only_under_a_lease_that_came_in_time() {
         assert_eq!(send(&mut state, &commit), Some(verdict));
     }
 }
+
+#[test]
+fn the_parts_of_a_resumable_statement_stay_open_for_one_commit() {
+    let mut state = State::default();
+    let (table, _) = load(&mut state, "t", true);
+    let id = PartId { version: state.version(), kind: PartKind::Writer, creates: false, random: 1 };
+    let (writer, part) = (id.job(), id.with(PartKind::Rows));
+    let open = Change::Open { writer, owner: "ann".into() };
+    state.apply(&open);
+    for _ in 0..10 {
+        state.apply(&Change::EndPeriod(state.leases().period()));
+    }
+    assert!(state.is_open(part) && !state.leases().is_open(part.version()));
+    for (id, verdict) in [(1, Verdict::Committed), (2, Verdict::Stale)] {
+        let added = vec![Part { id: part, rows: 1, ..Part::default() }];
+        let edits = vec![Edit { object: table, added, ..Edit::default() }];
+        let commit = Commit { id, edits, closes: Some(writer), ..Commit::default() };
+        state.apply(&Change::Transaction { commit: commit.clone().into(), client: None });
+        assert_eq!(state.verdict(&commit), Some(verdict));
+        state.apply(&open);
+        state.apply(&Change::Abort(writer));
+    }
+    assert_eq!((state.fate(writer), content(&state).parts.len()), (Fate::Committed, 1));
+}
+
+#[test]
+fn the_fate_of_a_removed_load_says_whether_it_may_run_again() {
+    let mut state = State::default();
+    let (head, _) = load(&mut state, "t", true);
+    let [aborted, overtaken] = [1, 2].map(|random| {
+        let (load, change) = begin(&state, "t", false, random);
+        state.apply(&change);
+        load
+    });
+    state.apply(&Change::Abort(aborted));
+    state.apply(&Change::Remove(head));
+    assert_eq!(
+        [head, aborted, overtaken].map(|load| state.fate(load)),
+        [Fate::Committed, Fate::GivenUp, Fate::Overtaken]
+    );
+}

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use cortado_protocol::catalog::{Commit, Edit, Heading, Stripes, Verdict};
+use cortado_protocol::catalog::{Commit, Edit, Fate, Heading, Stripes, Verdict};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::part::Part;
 
@@ -50,18 +50,21 @@ impl State {
         if verdict == Verdict::Committed {
             commit.drops.iter().for_each(|id| self.drop_object(*id));
             commit.edits.iter().for_each(|edit| self.edit(edit));
+            commit.closes.into_iter().for_each(|writer| self.close(writer, Fate::Committed));
         }
     }
 
     fn judge(&self, commit: &Commit, client: Option<&str>) -> Verdict {
-        let Commit { snapshot, reads, drops, edits, reserves, .. } = commit;
+        let Commit { snapshot, reads, drops, edits, reserves, closes, .. } = commit;
         let entries = |which: fn(&&Edit) -> bool| {
             let edited = edits.iter().filter(which).map(|edit| &edit.object);
             edited.chain(drops).chain(reserves).filter_map(|id| self.objects.get(id))
         };
         let headings = edits.iter().filter_map(|edit| edit.heading.as_ref());
-        let mut owners =
-            entries(|_| true).map(|of| &of.named.owner).chain(headings.map(|of| &of.owner));
+        let mut owners = entries(|_| true)
+            .map(|of| &of.named.owner)
+            .chain(headings.map(|of| &of.owner))
+            .chain(closes.and_then(|writer| self.writers.get(&writer)));
         let mut reserved = entries(|edit| edit.written != Stripes::NONE || edit.heading.is_some())
             .flat_map(|of| of.reserved);
         let is_current = || {
@@ -70,6 +73,7 @@ impl State {
                     self.objects.get(id).is_some_and(|of| of.is_as_of(*snapshot, *read))
                 })
                 && !(commit.reads_names && self.named > *snapshot)
+                && closes.is_none_or(|writer| self.writers.contains_key(&writer))
                 && edits.iter().all(|edit| self.fits(edit))
                 && self.has_free_names(commit)
         };
@@ -92,7 +96,7 @@ impl State {
     fn fits(&self, edit: &Edit) -> bool {
         let entry = self.objects.get(&edit.object);
         let is_kept = |Part { id, .. }: &Part| match id.is_written() {
-            true => self.leases.is_open(id.version()),
+            true => self.is_open(*id),
             false => entry.is_some_and(|of| of.content.loads.contains(id)),
         };
         entry.is_none() == edit.creates

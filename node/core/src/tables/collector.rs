@@ -56,7 +56,7 @@ impl Collector {
         Some(Collection { parts, change: is_due.then_some(Change::EndPeriod(period)) })
     }
 
-    /// The parts here that no table has, except those that a recovery may have lost.
+    /// The parts here that no table has or awaits, except those that a recovery may have lost.
     fn unlisted(&mut self, facts: &Facts, state: &State) -> Vec<JobId> {
         let listed = BTreeSet::from_iter(
             state.parts().filter(|_| facts.config.planted != Some(PlantedBug::CollectListed)),
@@ -67,14 +67,15 @@ impl Collector {
         self.recovered.extend(listed.iter().filter(|part| part.version() < self.recovery));
         let is_known =
             |part: &JobId| part.version() >= self.recovery || self.recovered.contains(part);
-        facts.ledger.written().filter(|part| !listed.contains(part)).filter(is_known).collect()
+        let is_wanted = |part: JobId| listed.contains(&part) || state.awaits(part);
+        facts.ledger.written().filter(|part| !is_wanted(*part)).filter(is_known).collect()
     }
 }
 
 /// Whether a start may leave out a part that this state does not list.
 pub(crate) fn is_needless(state: &State, part: JobId) -> bool {
     let (leases, version) = (state.leases(), part.version());
-    version >= state.recovery() && !leases.is_open(version) && !leases.are_held(version..u64::MAX)
+    version >= state.recovery() && !state.is_open(part) && !leases.are_held(version..u64::MAX)
 }
 
 #[cfg(test)]

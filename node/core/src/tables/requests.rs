@@ -34,9 +34,10 @@ pub(crate) fn answer(
             return Ok(ClientResponse::Verdict(state.verdict(commit).unwrap_or(Verdict::Unknown)));
         }
         CatalogRequest::Recover | CatalogRequest::Hold(_) => return Ok(ClientResponse::Accepted),
+        CatalogRequest::Fate(job) => return Ok(ClientResponse::Fate(state.fate(*job))),
         CatalogRequest::FreeUnlisted => Change::FreeUnlisted(state.version()),
         CatalogRequest::Abort(load) => {
-            match state.table_of(*load).map(|table| caller.may_with(Right::Change, &table.owner)) {
+            match state.owner_of(*load).map(|owner| caller.may_with(Right::Change, owner)) {
                 Some(Err(refused)) => return Ok(ClientResponse::Error(refused)),
                 _ => Change::Abort(*load),
             }

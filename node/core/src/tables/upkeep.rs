@@ -31,7 +31,7 @@ pub(crate) enum Duty {
 #[derive(Default)]
 pub(crate) struct Upkeep {
     look_at: Duration,
-    /// The pending loads without a specification here, and since when. Their clients may have died while they submitted.
+    /// The pending loads and statements without a specification here, and since when. Their clients may have died while they submitted.
     unknown: BTreeMap<JobId, Duration>,
     renew_at: Duration,
     /// The jobs that read parts at the last renewal, each with the version of its newest part.
@@ -48,9 +48,9 @@ impl Upkeep {
                 .loads()
                 .filter(|(load, phase)| *phase != Phase::Committed && facts.is_coordinator(*load))
         };
-        let pending = Vec::from_iter(
-            own().filter(|(_, phase)| *phase == Phase::Pending).map(|(load, _)| load),
-        );
+        let pending = own().filter(|(_, phase)| *phase == Phase::Pending).map(|(load, _)| load);
+        let writers = state.writers().filter(|job| facts.is_coordinator(*job));
+        let pending = Vec::from_iter(pending.chain(writers));
         let expired =
             own().filter(|(load, phase)| is_expired(facts, state, *load, *phase)).take(AT_ONCE);
         let expired = expired.map(|(load, _)| (load, Duty::Change(Change::Expire(load))));

@@ -1,7 +1,7 @@
 //! The requests and the answers about the catalog and about blocks.
 
 use cortado_protocol::catalog::{
-    CatalogRequest, Commit, Content, Counters, Edit, Heading, Lease, Name, NameId, NameState,
+    CatalogRequest, Commit, Content, Counters, Edit, Fate, Heading, Lease, Name, NameId, NameState,
     Object, ObjectKind, Objects, Stripes, Verdict,
 };
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -68,6 +68,7 @@ fn commit() -> Commit {
         drops: vec![JobId(6)],
         edits: vec![flagged(true), flagged(false), edit],
         reserves: vec![JobId(7)],
+        closes: Some(JobId(8)),
     }
 }
 
@@ -101,6 +102,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
         CatalogRequest::Recover,
         CatalogRequest::Hold(Lease { version: 1, session: 2 }),
         CatalogRequest::FreeUnlisted,
+        CatalogRequest::Fate(load),
     ];
     let span =
         Span { column: 1, from: Some(Bound::Number(-2)), to: Some(Bound::Prefix(b"z".to_vec())) };
@@ -153,4 +155,8 @@ pub(super) fn responses() -> impl Iterator<Item = ClientResponse> {
         .map(ClientResponse::Verdict)
         .into_iter()
         .chain([listed, ClientResponse::Stream(StreamResponse::View(options))])
+        .chain(
+            [Fate::Open, Fate::Committed, Fate::GivenUp, Fate::Overtaken, Fate::Unknown]
+                .map(ClientResponse::Fate),
+        )
 }

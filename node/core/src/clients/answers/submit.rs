@@ -50,7 +50,10 @@ impl Answers {
         if new_load.is_some() && !searched {
             return self.search(facts, out, (origin, job), asked);
         }
-        let next = checked.and_then(|Accepted { rules, spec, new_stream }| {
+        let next = checked.and_then(|Accepted { rules, spec, new_stream, new_writer }| {
+            if let Some(open) = new_writer.filter(|open| !facts.has_applied(open)) {
+                return Ok(Next::Catalog(open, origin, Box::new(asked)));
+            }
             if let Some(reserve) =
                 new_stream.and_then(|plan| names::reserve_stream(facts, &spec, plan.has_columns()))
             {
@@ -108,6 +111,8 @@ struct Accepted {
     /// Its specification with its owner.
     spec: JobSpec,
     new_stream: Option<Arc<StreamPlan>>,
+    /// Opens it, if it is a new statement that can be resumed.
+    new_writer: Option<Change>,
 }
 
 /// Checks whether a job can be accepted.
@@ -128,7 +133,7 @@ fn submitted(
         let spec = JobSpec { owner: brief.owner().to_owned(), ..spec };
         if brief.is_of(&spec) {
             // This node has the entry, but perhaps fewer than W nodes: the owners are asked again.
-            return Ok(Accepted { rules: brief.rules, spec, new_stream: None });
+            return Ok(Accepted { rules: brief.rules, spec, new_stream: None, new_writer: None });
         }
         let message = format!("job {job} was submitted before with another plan or file list");
         return refuse(ErrorKind::Conflict, message);
@@ -161,8 +166,11 @@ fn submitted(
             ClientError::new(refused.kind, format!("the {kind} '{name}': {refused}"))
         })?;
     }
+    let resumable = bound.plan.write().filter(|write| write.rest.is_some());
+    let new_writer =
+        resumable.map(|write| Change::Open { writer: job, owner: write.owner.clone() });
     match room_for_a_job(facts, &spec.owner, bound.bytes) {
-        Ok(()) => Ok(Accepted { rules, spec, new_stream: bound.stream.clone() }),
+        Ok(()) => Ok(Accepted { rules, spec, new_stream: bound.stream.clone(), new_writer }),
         Err(message) => refuse(ErrorKind::BadInput, message),
     }
 }
