@@ -10,6 +10,7 @@
 #   scripts/bench.sh --tpch [--scale 10] [--memory-mib 512] [--kill] [--seed 7] [--queries 1,9]    SQL against DuckDB
 #   scripts/bench.sh --meters [--scale 0.1] [--runs 3] [--minutes 60]    views of streams; see results/meters.md
 #   scripts/bench.sh --tables [--scale 0.1] [--writers 12] [--key]    inserts and updates; see results/tables.md
+#   scripts/bench.sh --serve [--scale 0.1]    look-ups and posts; needs wrk and PostgreSQL; see results/serve.md
 #   BENCH_DIR=/elsewhere scripts/bench.sh          BENCH_BIN=DIR: programs built before
 #   BENCH_MEASURES='jobs start' scripts/bench.sh --storage    only these methods of bench/storage.py
 #   BENCH_MEASURES=against BENCH_AGAINST=DIR scripts/bench.sh --events    by turns with the programs in DIR
@@ -62,5 +63,7 @@ if [[ " $* " == *" --tpch "* ]]; then
     script=bench/queries.py
 elif [[ " $* " == *" --tables "* ]]; then
     script=bench/tables.py
+elif [[ " $* " == *" --serve "* ]]; then
+    script=bench/serve.py
 fi
 exec "$python" "$script" --bin "${BENCH_BIN:-$target/release}" --work "$work" "$@"

@@ -12,6 +12,7 @@
 
 mod port;
 
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use cortado_protocol::job::JobStatus;
@@ -22,7 +23,12 @@ pub(crate) use self::port::session_on;
 use crate::{Cluster, Error};
 
 /// Runs statements. A transaction may span several calls, and is rolled back if the session is dropped.
-pub struct Session(cortado_session::Session, Warnings);
+pub struct Session {
+    session: cortado_session::Session,
+    warnings: Warnings,
+    /// The folder for the files of rows.
+    temporary: PathBuf,
+}
 
 #[derive(Default)]
 struct Warnings(Mutex<Vec<String>>);
@@ -49,13 +55,28 @@ impl Session {
     /// A session whose jobs and tables are in a cluster.
     #[must_use]
     pub fn new(cluster: Arc<Cluster>, options: Options) -> Self {
-        Self(session_on(cluster, options), Warnings::default())
+        Self {
+            temporary: options.temporary.clone(),
+            session: session_on(cluster, options),
+            warnings: Warnings::default(),
+        }
     }
 
     /// A session that computes in this process. Its tables are in memory, and end with it.
     #[must_use]
     pub fn in_process(options: Options) -> Self {
-        Self(cortado_session::Session::in_process(options), Warnings::default())
+        let temporary = options.temporary.clone();
+        Self {
+            session: cortado_session::Session::in_process(options),
+            warnings: Warnings::default(),
+            temporary,
+        }
+    }
+
+    /// Whether the cluster keeps the results of queries under the ids of their jobs. By default it does.
+    #[must_use]
+    pub fn keeping(self, keeps: bool) -> Self {
+        Self { session: self.session.keeping(keeps), ..self }
     }
 
     /// Runs all statements of a text, and returns the answer of the last one. After dropping the future, call
@@ -65,11 +86,16 @@ impl Session {
     /// [`Error::BadInput`] for a mistake in a statement or its files, [`Error::Ended`] if its job fails; otherwise
     /// like [`Cluster::request`]. The statements before the failed one have run.
     pub async fn run(&mut self, text: &str) -> Result<Answer, Error> {
-        self.1.all().clear();
-        let (script, mut answer) =
-            (Script::parse(text).inspect_err(|_| self.0.fail_transaction())?, Answer::Unchanged);
+        self.warnings.all().clear();
+        let (script, mut answer) = (
+            Script::parse(text).inspect_err(|_| self.session.fail_transaction())?,
+            Answer::Unchanged,
+        );
         for at in 0..script.statements().len() {
-            answer = answer.then(self.0.execute(&script, at, &self.1).await?);
+            answer = answer.then(self.session.execute(&script, at, &self.warnings).await?);
+        }
+        if let Answer::Rows(rows) | Answer::Copy { rows, .. } = &mut answer {
+            rows.spill(&self.temporary)?;
         }
         Ok(answer)
     }
@@ -77,7 +103,7 @@ impl Session {
     /// The warnings of the last [`Session::run`].
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        self.1.all().clone()
+        self.warnings.all().clone()
     }
 
     /// Cancels the job of a statement that was given up. Returns its state, if a cluster has it: it may be done.
@@ -85,6 +111,6 @@ impl Session {
     /// # Errors
     /// Like [`Cluster::request`].
     pub async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
-        Ok(self.0.cancel().await?)
+        Ok(self.session.cancel().await?)
     }
 }

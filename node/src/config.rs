@@ -130,6 +130,9 @@ pub struct Settings {
     /// Most MiB of a request with events, packed and unpacked.
     #[serde(default = "sixteen")]
     pub http_events_mib: u16,
+    /// A statement over HTTP that takes so many milliseconds is logged; 0 logs none.
+    #[serde(default = "thousand")]
+    pub slow_statement_ms: u64,
     /// Certificate and chain for HTTP (PEM); with it everything goes through TLS.
     pub http_cert: Option<PathBuf>,
     /// Its key.
@@ -264,6 +267,9 @@ const fn sixty_four() -> u8 {
 }
 const fn sixteen() -> u16 {
     16
+}
+const fn thousand() -> u64 {
+    1_000
 }
 const fn twenty() -> u64 {
     20

@@ -109,6 +109,6 @@ pub(crate) fn run<T>(
     work: impl AsyncFnOnce(Session) -> T,
 ) -> io::Result<T> {
     let options = Options { memory: MEMORY, temporary: folder.to_owned(), ..Options::default() };
-    let session = Session::new(Arc::new(inside), Arc::new(OwnFiles), options);
+    let session = Session::new(Arc::new(inside), Arc::new(OwnFiles), Arc::default(), options);
     Ok(Builder::new_current_thread().enable_time().build()?.block_on(work(session)))
 }

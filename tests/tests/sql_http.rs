@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod serving;
+
 use std::fs;
 use std::io::Write;
 use std::net::TcpStream;

@@ -87,11 +87,14 @@ pub(super) async fn recover(
 async fn listed_loads(cluster: &Cluster) -> Result<BTreeSet<JobId>, Error> {
     let (mut listed, mut wanted) = (BTreeSet::new(), Vec::new());
     loop {
-        let objects =
-            match cluster.request(&ClientRequest::Catalog(CatalogRequest::List(wanted))).await?.0 {
-                ClientResponse::Objects(Some(all)) => all.objects,
-                other => return Err(unexpected(&other)),
-            };
+        let objects = match cluster
+            .request(&ClientRequest::Catalog(CatalogRequest::List { wanted, known: None }))
+            .await?
+            .0
+        {
+            ClientResponse::Objects(Some(all)) => all.objects,
+            other => return Err(unexpected(&other)),
+        };
         for (id, content) in objects.iter().filter_map(|of| Some((of.id, of.content.as_ref()?))) {
             listed.extend(content.parts.iter().map(|part| part.id).chain([id]));
             listed.extend(content.loads.iter().chain(&content.other_loads));

@@ -31,8 +31,9 @@ pub(super) async fn run(
     asks: bool,
 ) -> Result<(), Error> {
     let printer = Printer::new(&arguments, output)?;
-    let SqlArguments { statements, file, data, types, read, detach, idempotency_key, .. } =
-        arguments;
+    let SqlArguments {
+        statements, file, data, types, read, detach, no_keep, idempotency_key, ..
+    } = arguments;
     if !data.is_dir() {
         let message =
             format!("--data {}: expected the folder that holds the files", data.display());
@@ -67,7 +68,7 @@ pub(super) async fn run(
     };
     let is_local = cluster.is_none();
     let session = match cluster {
-        Some(cluster) => session_on(cluster, options),
+        Some(cluster) => session_on(cluster, options).keeping(!no_keep),
         None => {
             output::note("no cluster is configured, so this process computes (see --cluster)");
             Session::in_process(options)

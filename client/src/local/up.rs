@@ -217,11 +217,7 @@ async fn start_all(folder: &Folder) -> Result<UpReport, Error> {
     let view = first.ok_or_else(|| Error::BadInput("the cluster has no nodes".into()))?;
     // The catalog begins only while all nodes run. This waits for it, and `cortado nodes` says why if it does not come.
     let _ = cluster
-        .ask(
-            nodes[0].client_addr(),
-            &ClientRequest::Catalog(CatalogRequest::List(Vec::new())),
-            ANSWER_TIME,
-        )
+        .ask(nodes[0].client_addr(), &ClientRequest::Catalog(CatalogRequest::LIST), ANSWER_TIME)
         .await;
     let durability = Durability {
         nodes: nodes.len() as u16,

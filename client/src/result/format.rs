@@ -56,7 +56,12 @@ pub(super) fn convert(
     (csv, path): (&Path, &Path),
 ) -> Result<ResultFile, Error> {
     let temporary = files::temporary(path);
-    let report = Report { csv, columns: plan.columns_of(&file.name), marks_nulls: plan.is_sql() };
+    let report = Report {
+        csv,
+        in_memory: None,
+        columns: plan.columns_of(&file.name),
+        marks_nulls: plan.is_sql(),
+    };
     let written = write(format, &report, &temporary);
     if written.is_err() {
         let _ = std::fs::remove_file(&temporary);
@@ -82,11 +87,7 @@ pub(crate) fn write_report(
 ) -> Result<(), Error> {
     let failed = |source| Error::io("write", to, source);
     match format {
-        ResultFormat::Csv => {
-            let csv =
-                File::open(report.csv).map_err(|source| Error::io("read", report.csv, source));
-            std::io::copy(&mut csv?, out).map(drop).map_err(failed)
-        }
+        ResultFormat::Csv => std::io::copy(&mut report.open()?, out).map(drop).map_err(failed),
         ResultFormat::Ndjson => Ok(JsonRows::of(report)?.write_objects(out, to)?),
         ResultFormat::Parquet => parquet::write(report, out, failed),
     }

@@ -17,7 +17,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// A session that sends the files of this machine to a cluster.
 pub(crate) fn session_on(cluster: Arc<Cluster>, options: Options) -> Session {
-    Session::new(Arc::new(Through(cluster)), Arc::new(OwnFiles), options)
+    Session::new(Arc::new(Through(cluster)), Arc::new(OwnFiles), Arc::default(), options)
 }
 
 impl Port for Through<Arc<Cluster>> {

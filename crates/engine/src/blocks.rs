@@ -1,11 +1,12 @@
 //! The blocks of tables: those that a plan reads, and those that it writes.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use cortado_exec::dataflow::Source;
 use cortado_exec::operators::pack::Packed;
 use cortado_exec::spill::Block;
-pub use cortado_exec::stored::{StoredBatch, in_memory};
+pub use cortado_exec::stored::{CachedBlock, StoredBatch, in_memory};
 use cortado_logical::{Misfit, StoredColumn};
 use cortado_protocol::catalog::Stripes;
 use cortado_protocol::part::{Part, PartKind, Span, Wanted};
@@ -18,6 +19,9 @@ use crate::plan::Plan;
 
 /// The blocks of some parts, by part and number. Cloning copies no bytes.
 pub type Blocks = BTreeMap<JobId, BTreeMap<u64, Block>>;
+
+/// Further blocks of some parts, each with its number.
+pub type CachedBlocks = BTreeMap<JobId, Vec<(u64, Arc<CachedBlock>)>>;
 
 /// The result of a job that writes. No table has its parts until they are committed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

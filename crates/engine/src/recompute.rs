@@ -14,10 +14,10 @@ use cortado_protocol::job::{BatchHeader, JobSpec};
 use cortado_protocol::{META_SLOT, Slot, client_key};
 use cortado_types::Field;
 
-use crate::blocks::{Blocks, in_memory};
+use crate::blocks::{Blocks, CachedBlocks, in_memory};
 use crate::map::{Mapped, map_batch};
 use crate::plan::Plan;
-use crate::receipt::Durability;
+use crate::receipt::{Durability, Receipt};
 use crate::stages::{Batches, Held, Source, Stages, compute_watched};
 use crate::summary::SummaryFold;
 use crate::view::page;
@@ -31,6 +31,8 @@ pub struct Outcome {
     pub blocks: Blocks,
     /// The rows that each stage has sent.
     pub rows_by_stage: Vec<u64>,
+    /// What the last file says.
+    pub receipt: Receipt,
 }
 
 /// Computes a job from its batches, in any order. It keeps what they are mapped to.
@@ -45,6 +47,8 @@ pub struct Recompute {
     pages: BTreeMap<String, Vec<Block>>,
     bytes: usize,
     stored: Blocks,
+    cached: CachedBlocks,
+    partitions: u8,
     within: Option<(usize, Arc<dyn Scratch + Send + Sync>, Spool)>,
 }
 
@@ -78,6 +82,8 @@ impl Recompute {
             pages: BTreeMap::new(),
             bytes: 0,
             stored: Blocks::default(),
+            cached: CachedBlocks::default(),
+            partitions: Self::SLOTS as u8,
             within: None,
         })
     }
@@ -92,6 +98,18 @@ impl Recompute {
     #[must_use]
     pub fn reading(self, stored: Blocks) -> Self {
         Self { stored, ..self }
+    }
+
+    /// The same job with further blocks of its stored tables.
+    #[must_use]
+    pub fn reading_cached(self, cached: CachedBlocks) -> Self {
+        Self { cached, ..self }
+    }
+
+    /// The same job in one partition, unless it has files. That costs few rows less.
+    #[must_use]
+    pub fn unpartitioned(self) -> Self {
+        Self { partitions: if self.layouts.is_empty() { 1 } else { self.partitions }, ..self }
     }
 
     /// Adds a batch.
@@ -159,14 +177,10 @@ impl Recompute {
             .as_ref()
             .map_or_else(Space::unlimited, |(memory, scratch, _)| Space::new(*memory, &**scratch));
         let mut rows_by_stage = Vec::new();
-        let mut merged = compute_watched(
-            &Stages::new(&self.plan, Self::SLOTS as u8),
-            &self,
-            &space,
-            |output| {
+        let mut merged =
+            compute_watched(&Stages::new(&self.plan, self.partitions), &self, &space, |output| {
                 rows_by_stage.push(output.sizes().iter().map(|size| size.rows).sum());
-            },
-        )?;
+            })?;
         self.summaries.complete(&self.spec, &mut merged)?;
         rows_by_stage.push(merged.reports.iter().map(|report| report.rows).sum());
         let ends: Vec<_> = self.batches.iter().map(|batches| batches.len() as u64).collect();
@@ -182,7 +196,7 @@ impl Recompute {
         if self.plan.target().is_some() {
             blocks.insert(self.spec.job, (0..).zip(self.batches.concat()).collect());
         }
-        Ok(Outcome { reports: merged.reports, blocks, rows_by_stage })
+        Ok(Outcome { reports: merged.reports, blocks, rows_by_stage, receipt })
     }
 
     /// The result files of [`Recompute::run`], in memory.
@@ -205,6 +219,8 @@ impl Batches for Recompute {
                 self.batches[table].iter().try_for_each(|batch| visit(Held::Whole(batch.read()?)))
             }
             Source::Load { load, .. } => {
+                let mut cached = self.cached.get(&load.job).into_iter().flatten();
+                cached.try_for_each(|(number, block)| visit(Held::Cached(*number, block)))?;
                 let mut blocks = self.stored.get(&load.job).into_iter().flatten();
                 blocks.try_for_each(|(number, block)| {
                     visit(Held::Parts(*number, &in_memory(&block.read()?)))

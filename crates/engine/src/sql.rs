@@ -15,11 +15,12 @@ pub use cortado_logical::{
 };
 
 pub use cortado_sql::{
-    Assignment, Catalog, Change, Insert, NamedQuery, NewStream, NewTable, NewView, OnConflict,
-    Origin, Parameter, Place, Query, RESULT_FILE, Setting, Shown, SqlError, Statement,
+    Assignment, Catalog, Change, Insert, NamedQuery, NewStream, NewTable, NewView, OUTLINE_BYTES,
+    OnConflict, Origin, Parameter, Place, Query, RESULT_FILE, Setting, Shown, SqlError, Statement,
     StreamChange, StreamColumn, TABLE_FILE, TableChange, Target, Unprepared, Work, Write,
-    bytes_beside_rows, function_names, parse, quoted,
+    bytes_beside_rows, function_names, outline, parse, quoted,
 };
 pub use cortado_types::{Language, SqlState};
 
 pub use self::prepare::{Prepared, prepare};
+pub use crate::plan::sql::work_in;

@@ -36,5 +36,6 @@ pub use self::draft::Draft;
 pub use self::folder::{EmitState, Folder};
 pub use self::json::{EmitRow, is_text_in_json};
 pub use self::merger::Merger;
+pub use self::page::pack_pages;
 pub use self::recount::Events;
 pub use counter::Counter;

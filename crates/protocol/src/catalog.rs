@@ -15,9 +15,15 @@ use crate::{JobId, NodeId, frame};
 /// A request that any node answers from its own copy of the catalog, once the leader has confirmed that copy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CatalogRequest {
-    /// Lists the objects that the caller may see. Those with these ids come with their contents, and so do the next
-    /// ones while the answer is small. Answered by [`ClientResponse::Objects`](crate::client::ClientResponse::Objects).
-    List(Vec<JobId>),
+    /// Lists the objects that the caller may see. Answered by
+    /// [`ClientResponse::Objects`](crate::client::ClientResponse::Objects).
+    List {
+        /// These come with their contents, and so do the next ones while the answer is small.
+        wanted: Vec<JobId>,
+        /// The version of a list that the caller has. If that is still the version, the answer is
+        /// [`ClientResponse::Accepted`](crate::client::ClientResponse::Accepted).
+        known: Option<u64>,
+    },
     /// Gives up a load or a resumable statement, unless it is committed.
     Abort(JobId),
     /// Ends a transaction. Answered by [`ClientResponse::Verdict`](crate::client::ClientResponse::Verdict).
@@ -31,6 +37,11 @@ pub enum CatalogRequest {
     /// Asks what has become of a load or a resumable statement. Answered by
     /// [`ClientResponse::Fate`](crate::client::ClientResponse::Fate).
     Fate(JobId),
+}
+
+impl CatalogRequest {
+    /// The request of a caller that has no list yet.
+    pub const LIST: Self = Self::List { wanted: Vec::new(), known: None };
 }
 
 /// Keeps, for a while, the parts that a transaction reads and writes, and the tables that its session has reserved.
@@ -51,6 +62,8 @@ pub struct Objects {
     pub objects: Vec<Object>,
     /// The streams and their views, ordered by id.
     pub names: Vec<Name>,
+    /// Whether they come from a node without a leader. Other changes may then get the same version.
+    pub is_provisional: bool,
 }
 
 /// The catalog as one node knows it.

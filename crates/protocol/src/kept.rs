@@ -1,10 +1,10 @@
-//! Kept results: a statement that its session has computed leaves one entry, which answers for it like a job that is
-//! done. It has no job log, and it ends without agreement and without a tombstone.
+//! Kept results: a statement that is no durable job leaves one entry, which answers for it like a job that has ended. It
+//! has no job log, and it goes without agreement and without a tombstone.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::job::{JobSpec, ResultFile};
+use crate::job::{JobSpec, Manifest};
 use crate::limits::RESULT_NUMBERS;
 use crate::{Edge, EntryKey, JobId, Rules};
 
@@ -17,23 +17,34 @@ pub struct KeptResult {
     pub rules: Rules,
     /// When it ran, in seconds since the Unix epoch.
     pub made: u32,
-    /// Its files. The last one is the receipt.
-    pub files: Vec<ResultFile>,
-    /// Their bytes, one after the other.
+    /// Its outcome; `None` if it was cancelled.
+    pub manifest: Option<Manifest>,
+    /// Its only chunk, if its session has computed it. Otherwise its chunks are entries, like those of a job.
     pub bytes: Bytes,
 }
 
-impl EntryKey {
-    /// The key of a kept result: a chunk that the result of no job reaches.
+impl KeptResult {
+    /// The key of its entry.
     #[must_use]
-    pub const fn of_kept(job: JobId) -> Self {
-        Self { job, edge: Edge::RESULT, number: RESULT_NUMBERS - 1 }
+    pub fn key(&self) -> EntryKey {
+        let [result, failure] = EntryKey::of_kept(self.spec.job);
+        if matches!(self.manifest, Some(Manifest::Done { .. })) { result } else { failure }
+    }
+}
+
+impl EntryKey {
+    /// The keys of a kept result and of a kept failure: chunks that the result of no job reaches. The first one wins.
+    #[must_use]
+    pub fn of_kept(job: JobId) -> [Self; 2] {
+        [1, 2].map(|back| Self { job, edge: Edge::RESULT, number: RESULT_NUMBERS - back })
     }
 
-    /// Whether it is the key of a kept result.
+    /// Whether it is the key of a kept result, or of one of its chunks.
     #[must_use]
     pub fn is_kept(self) -> bool {
-        self == Self::of_kept(self.job) && self.job.is_writer()
+        self.edge == Edge::RESULT
+            && (self.job.is_query()
+                || self.job.is_writer() && Self::of_kept(self.job).contains(&self))
     }
 
     /// Whether the entry belongs to a job with a log. Blocks of written parts and kept results do not.

@@ -39,6 +39,7 @@ pub mod limits;
 pub mod listing;
 pub mod part;
 pub mod peer;
+mod query;
 mod record;
 pub mod refill;
 pub mod rights;

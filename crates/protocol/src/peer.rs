@@ -497,6 +497,13 @@ pub enum PeerMessage {
     },
     /// The tail is a message between the replicas of the catalog.
     Catalog,
+    /// From a stream's coordinator to all members, when its views have taken in large batches. It is not answered.
+    Pace {
+        /// The stream.
+        job: JobId,
+        /// For each such publisher, the first batch that has to wait for the views.
+        limits: Vec<(Edge, u64)>,
+    },
 }
 
 impl PeerMessage {
@@ -510,7 +517,11 @@ impl PeerMessage {
             } => 23,
             Self::Work { work: Work::Views, .. } | Self::AskHeld { .. } | Self::Held { .. } => 23,
             Self::LogInDoubt => 23,
-            Self::Standing(_) | Self::Refill(_) | Self::Refilled { .. } | Self::Catalog => 24,
+            Self::Standing(_)
+            | Self::Refill(_)
+            | Self::Refilled { .. }
+            | Self::Catalog
+            | Self::Pace { .. } => 24,
             Self::Access(access) => access.since(),
             Self::Keep { fact, .. } => match &**fact {
                 Fact::Access(access) => access.since(),

@@ -120,6 +120,12 @@ impl ClientRequest {
         match self {
             Self::Cluster | Self::Ring | Self::Log { .. } => Right::Any,
             Self::Jobs { .. } | Self::JobStates { .. } | Self::Loads { .. } => Right::Any,
+            // Such a query changes nothing. Its coordinator checks whose it is.
+            Self::SubmitUnder(..) | Self::Cancel(_)
+                if self.job().is_some_and(crate::JobId::keeps_nothing) =>
+            {
+                Right::Look
+            }
             Self::Submit(_) | Self::SubmitUnder(..) => Right::Submit,
             Self::Spec(_)
             | Self::Rules(_)
@@ -132,7 +138,7 @@ impl ClientRequest {
                 Right::Change
             }
             Self::Drain(_) | Self::Forget(_) | Self::Chaos(_) | Self::Access(_) => Right::Operate,
-            Self::Catalog(CatalogRequest::List(_) | CatalogRequest::Hold(_)) => Right::Any,
+            Self::Catalog(CatalogRequest::List { .. } | CatalogRequest::Hold(_)) => Right::Any,
             Self::Catalog(
                 CatalogRequest::Abort(_) | CatalogRequest::Commit(_) | CatalogRequest::Fate(_),
             ) => Right::Change,

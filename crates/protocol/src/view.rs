@@ -27,7 +27,7 @@ pub type BatchSet = BTreeMap<Edge, Coverage>;
 pub const MIXED_KEYS: Edge = Edge::JOB;
 
 /// Tells the views of a stream apart. Of the views that had one name, the last one has the greatest id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ViewId(pub u64);
 
 /// What `CREATE MATERIALIZED VIEW` says.

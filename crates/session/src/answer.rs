@@ -86,6 +86,8 @@ pub enum Answer {
     Committed,
     /// A transaction has ended without an effect.
     RolledBack,
+    /// `SET` or `RESET` has changed a setting of the session.
+    Set,
 }
 
 impl Answer {

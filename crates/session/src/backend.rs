@@ -82,9 +82,9 @@ impl Backend {
         let transaction = match (self.transaction.take(), &mut self.remote) {
             (Some(transaction), _) => transaction,
             (None, Some(remote)) => Transaction::new(remote.begin().await?),
-            (None, None) => {
-                Transaction::new(Objects { objects: self.kept.clone(), ..Objects::default() })
-            }
+            (None, None) => Transaction::new(
+                Objects { objects: self.kept.clone(), ..Objects::default() }.into(),
+            ),
         };
         Ok(self.transaction.insert(transaction))
     }
@@ -114,7 +114,7 @@ impl Backend {
         let is_brief = self.transaction().await?.object(id).is_some_and(|of| of.content.is_none());
         if let Some(remote) = self.cluster().filter(|_| is_brief) {
             let later = remote.catalog.list_with(id).await?;
-            self.transaction().await?.complete(later);
+            self.transaction().await?.complete(&later);
         }
         let transaction = self.transaction().await?;
         transaction.read(id, rows);
@@ -135,6 +135,14 @@ impl Backend {
         definition_of(&self.object(id, Stripes::NONE).await?)
     }
 
+    /// See [`Port::lengthen`].
+    pub(crate) async fn lengthen(&self) -> Result<(), Error> {
+        match &self.remote {
+            Some(remote) => remote.port.lengthen().await,
+            None => Ok(()),
+        }
+    }
+
     /// Runs a job to its end.
     pub(crate) async fn run(
         &mut self,
@@ -143,17 +151,17 @@ impl Backend {
         options: &Options,
         listener: &dyn Listener,
     ) -> Result<Done, Error> {
+        self.lengthen().await?;
         let read = job.prepared.plan.wanted_blocks();
         self.send(read.iter().map(|(wanted, _)| wanted.part).collect()).await?;
         let done = match self.cluster() {
             None => local::run(job, self.blocks.clone(), options, listener).await?,
-            Some(remote) => {
-                let spec = remote.start(&job, purpose, listener).await?;
-                remote.finish(&job, &spec, listener).await?
-            }
+            Some(remote) => remote.run(&job, purpose, listener).await?,
         };
-        rejects::tell(&done.receipt, listener);
-        listener.tell(Event::Done { job: done.job, receipt: &done.receipt });
+        if !matches!(purpose, Purpose::Transient { keeps: false, .. }) {
+            rejects::tell(&done.receipt, listener);
+            listener.tell(Event::Done { job: done.job, receipt: &done.receipt });
+        }
         Ok(done)
     }
 

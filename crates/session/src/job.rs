@@ -2,15 +2,14 @@
 
 use std::path::PathBuf;
 
-use bytes::Bytes;
 use cortado_engine::blocks::Blocks;
 use cortado_engine::sql::Prepared;
 use cortado_engine::{Receipt, Type};
 use cortado_protocol::JobId;
 use cortado_protocol::job::{JobSpec, TableFiles};
 use serde::de::DeserializeOwned;
-use tempfile::NamedTempFile;
 
+use crate::csv::Csv;
 use crate::finder::Finder;
 use crate::rows::Rows;
 use crate::staging::Staging;
@@ -77,17 +76,12 @@ impl Job {
 pub(crate) enum Purpose {
     /// They are its result.
     Query,
+    /// The same, but the job has no log. It `keeps` its result, or else only this session gets it.
+    Transient { keeps: bool, is_profiled: bool },
     /// They are a new table.
     Create,
     /// They are added to a table, as this version of the catalog defines it.
     Insert { table: JobId, version: u64 },
-}
-
-/// The first result file of a job.
-pub(crate) enum ResultFile {
-    Temporary(NamedTempFile),
-    /// What this process has written into parts.
-    Description(Bytes),
 }
 
 /// A job that is done.
@@ -96,31 +90,29 @@ pub(crate) struct Done {
     pub(crate) job: Option<JobId>,
     pub(crate) receipt: Receipt,
     /// Its first result file, and the rows in it.
-    pub(crate) file: ResultFile,
+    pub(crate) file: Csv,
     pub(crate) rows: u64,
-    /// The rows that each stage has made, if the job ran in this process.
-    pub(crate) rows_by_stage: Vec<u64>,
+    /// The rows that each stage has made, and its milliseconds on the nodes; as far as they are known.
+    pub(crate) stages: Vec<(u64, Option<u64>)>,
     /// The blocks that it has made, if it ran in this process.
     pub(crate) blocks: Blocks,
 }
 
 impl Done {
     /// The rows of a query with these columns.
-    pub(crate) fn into_rows(self, columns: Vec<(String, Type)>) -> Result<Rows, Error> {
-        let ResultFile::Temporary(file) = self.file else {
-            return Err(Error::Incomplete("a statement that writes has no rows".to_owned()));
-        };
-        let receipt = Some(Box::new(self.receipt));
-        Ok(Rows { columns, count: self.rows, job: self.job, receipt, file })
+    pub(crate) fn into_rows(self, columns: Vec<(String, Type)>) -> Rows {
+        Rows {
+            columns,
+            count: self.rows,
+            job: self.job,
+            receipt: Some(Box::new(self.receipt)),
+            file: self.file,
+        }
     }
 
     /// What a load has stored.
     pub(crate) fn loaded<T: DeserializeOwned>(&self) -> Result<T, Error> {
-        let path = match &self.file {
-            ResultFile::Temporary(file) => file.path(),
-            ResultFile::Description(bytes) => return loaded(bytes),
-        };
-        loaded(&std::fs::read(path).map_err(|source| Error::io("read", path, source))?)
+        loaded(&self.file.read()?)
     }
 }
 

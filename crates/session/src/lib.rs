@@ -1,8 +1,9 @@
-//! Runs SQL: plans each statement, runs its jobs or reads its views, and keeps the rows in a temporary file.
+//! Runs SQL: plans each statement, and computes it in place or on the nodes. Many rows go to a temporary file.
 //! `cortado sql` and `POST /api/v1/sql` share it.
 //!
 //! ```text
 //! Script ──▶ Session ──┬─▶ Finder: what the files of a pattern are
+//!                      ├─▶ Shared: the caches and the read rounds of a process
 //!                      └─▶ Port: a cluster; without one, this process computes
 //! ```
 //!
@@ -12,6 +13,7 @@ mod answer;
 mod backend;
 mod blocking;
 mod chunks;
+mod csv;
 mod error;
 mod files;
 mod finder;
@@ -31,6 +33,7 @@ mod requests;
 mod rows;
 mod script;
 mod session;
+pub mod shared;
 mod sources;
 mod staging;
 pub mod streams;
@@ -56,5 +59,5 @@ pub use self::requests::{Reply, Requests};
 pub use self::rows::{Rows, type_name};
 pub use self::script::Script;
 pub use self::session::{Planned, Session};
+pub use self::shared::Shared;
 pub use self::staging::Staging;
-pub use self::views::cache::ViewCache;

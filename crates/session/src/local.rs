@@ -5,31 +5,34 @@ mod compute;
 pub(crate) mod scratch;
 
 use std::collections::BTreeMap;
-use std::io::Write;
+
 use std::sync::Arc;
 
-use cortado_engine::blocks::Blocks;
+use cortado_engine::blocks::{Blocks, CachedBlocks};
 use cortado_engine::sql::Prepared;
 use cortado_engine::{Durability, Outcome, Plan, Recompute};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::PartId;
 use tokio::sync::watch;
 
-use self::compute::failed;
+pub(crate) use self::compute::failed;
 use self::scratch::{GiveUp, TemporaryFiles};
 use crate::blocking::blocking;
+use crate::csv::{Csv, CsvWriter};
 use crate::files::Options;
-use crate::job::{Done, Job, ResultFile, parse_receipt};
+use crate::job::{Done, Job};
 use crate::listener::{Event, Listener};
 use crate::port::Port;
 use crate::views::pages::Pages;
-use crate::{Error, temporary, terms};
+use crate::{Error, terms};
 
 /// The owner of all tables.
 pub(crate) const OWNER: &str = "local";
 pub(crate) const SLOTS: u8 = Recompute::SLOTS as u8;
 /// A receipt has to name some copies.
-const DURABILITY: Durability = Durability { replicas: 1, min_copies: 1 };
+pub(crate) const DURABILITY: Durability = Durability { replicas: 1, min_copies: 1 };
+/// Bytes that the operators of a brief plan may hold.
+const BRIEF_MEMORY: usize = 8 << 20;
 
 /// Computes a job over its files and these blocks. Dropping the future ends the work at its next chunk.
 pub(crate) async fn run(
@@ -53,7 +56,7 @@ pub(crate) async fn run(
             read.send_modify(|all| *all += bytes);
             scratch.check_wanted()
         })?;
-        done(plan, computed.run(DURABILITY).map_err(failed)?, &scratch)
+        done(computed.run(DURABILITY).map_err(failed)?, &scratch)
     });
     let telling = async {
         while reads.changed().await.is_ok() {
@@ -63,7 +66,47 @@ pub(crate) async fn run(
     tokio::join!(computing, telling).0
 }
 
-/// Computes a plan over the pages of its views and the blocks of its tables. Dropping the future ends the work at its next
+/// Computes a plan on this thread, without a file. Returns `None` if it is not brief.
+pub(crate) fn at_once(
+    (plan, spec): (&Plan, &JobSpec),
+    pages: &BTreeMap<String, Pages>,
+    (own, cached): (Blocks, CachedBlocks),
+    durability: Durability,
+) -> Result<Option<Done>, Error> {
+    let scratch = TemporaryFiles::new("".as_ref(), None).brief();
+    let computed = Recompute::new(plan, spec)
+        .map_err(failed)?
+        .unpartitioned()
+        .reading(own)
+        .reading_cached(cached);
+    let mut computed = computed.within(BRIEF_MEMORY, Arc::new(scratch.clone()));
+    let outcome = add_pages(&mut computed, pages, &scratch)
+        .and_then(|()| computed.run(durability).map_err(failed));
+    if scratch.is_given_up() {
+        return Ok(None);
+    }
+    let outcome = outcome?;
+    let is_small = outcome.reports.iter().all(|report| report.content.len() <= Csv::MEMORY_BYTES);
+    is_small.then(|| done(outcome, &scratch)).transpose()
+}
+
+fn add_pages(
+    computed: &mut Recompute,
+    pages: &BTreeMap<String, Pages>,
+    scratch: &TemporaryFiles,
+) -> Result<(), Error> {
+    for (view, page) in
+        pages.iter().flat_map(|(view, pages)| pages.blocks.iter().map(move |page| (view, page)))
+    {
+        scratch.check_wanted()?;
+        computed
+            .add_page(view, page.read().map_err(|error| failed(error.into()))?)
+            .map_err(failed)?;
+    }
+    Ok(())
+}
+
+/// Computes a plan on another thread, over the pages of its views and the blocks of its tables. Dropping the future ends the work at its next
 /// chunk.
 pub(crate) async fn in_place(
     port: Arc<dyn Port>,
@@ -73,7 +116,8 @@ pub(crate) async fn in_place(
     options: &Options,
 ) -> Result<Done, Error> {
     let of_blocks = blocks.values().flat_map(BTreeMap::values).map(|block| block.len() as u64);
-    let allowance = port.allowance(pages.values().map(Pages::bytes).chain(of_blocks).sum()).await?;
+    let allowance =
+        port.allowance(pages.values().map(|of| of.bytes).chain(of_blocks).sum()).await?;
     let memory = allowance.as_ref().map_or(options.memory, |of| of.memory);
     let time = allowance.as_ref().map(|of| of.time);
     let scratch = TemporaryFiles::new(&options.temporary, Some(port));
@@ -83,16 +127,8 @@ pub(crate) async fn in_place(
         let spec = job.spec(terms::new_job_id(), SLOTS);
         let computed = Recompute::new(&job.prepared.plan, &spec).map_err(failed)?;
         let mut computed = computed.within(memory, Arc::new(scratch.clone())).reading(blocks);
-        for (view, pages) in pages {
-            for page in pages.read() {
-                scratch.check_wanted()?;
-                let page = page.map_err(|source| {
-                    Error::io("read a temporary file in", &scratch.folder, source)
-                })?;
-                computed.add_page(&view, page).map_err(failed)?;
-            }
-        }
-        done(&job.prepared.plan, computed.run(DURABILITY).map_err(failed)?, &scratch)
+        add_pages(&mut computed, &pages, &scratch)?;
+        done(computed.run(DURABILITY).map_err(failed)?, &scratch)
     });
     let Some(time) = time else { return computing.await };
     tokio::time::timeout(time, computing).await.map_err(|_| {
@@ -104,26 +140,17 @@ pub(crate) async fn in_place(
 }
 
 fn done(
-    plan: &Plan,
-    Outcome { reports, rows_by_stage, blocks }: Outcome,
+    Outcome { reports, rows_by_stage, blocks, receipt }: Outcome,
     scratch: &TemporaryFiles,
 ) -> Result<Done, Error> {
-    let [report, .., receipt] = &reports[..] else {
+    let [report, _, ..] = &reports[..] else {
         return Err(Error::Incomplete("the query has no result".to_owned()));
     };
-    let file = if plan.write().is_some() {
-        ResultFile::Description(report.content.read().map_err(|error| failed(error.into()))?)
-    } else {
-        let folder = &scratch.folder;
-        let mut file = temporary::file(folder)?;
-        for block in report.content.blocks() {
-            let bytes = block.read().map_err(|error| failed(error.into()))?;
-            scratch.check_room(bytes.len()).map_err(temporary::failed(folder))?;
-            file.write_all(&bytes).map_err(temporary::failed(folder))?;
-        }
-        ResultFile::Temporary(file)
-    };
-    let receipt = receipt.content.read().map_err(|error| failed(error.into()))?;
-    let receipt = parse_receipt(&receipt)?;
-    Ok(Done { job: None, receipt, file, rows: report.rows, rows_by_stage, blocks })
+    let mut file = CsvWriter::new(&scratch.folder, report.content.len())?;
+    for block in report.content.blocks() {
+        let bytes = block.read().map_err(|error| failed(error.into()))?;
+        file.write(&bytes, || scratch.check_room(bytes.len()))?;
+    }
+    let stages = rows_by_stage.into_iter().map(|rows| (rows, None)).collect();
+    Ok(Done { job: None, receipt, file: file.finish(), rows: report.rows, stages, blocks })
 }

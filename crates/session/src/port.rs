@@ -44,6 +44,11 @@ pub trait Port: Requests {
         false
     }
 
+    /// Says that the statement is not brief, and waits until another such statement may run.
+    fn lengthen(&self) -> Reply<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Waits until a query over so many bytes of views may compute. `None` if the session has the process to itself.
     fn allowance(&self, _bytes: u64) -> Reply<'_, Option<Allowance>> {
         Box::pin(async { Ok(None) })

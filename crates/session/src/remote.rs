@@ -1,19 +1,18 @@
 //! Runs the jobs of a session on a cluster. `docs/internals/protocol.md` describes the steps for stored tables.
 
 pub(crate) mod blocks;
-mod catalog;
+pub(crate) mod catalog;
 pub(crate) mod compat;
 mod fetching;
 mod loads;
+mod transient;
 
-use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use cortado_engine::sql::StoredTable;
 use cortado_engine::{Budget, Durability, Plan};
 use cortado_protocol::catalog::{Name, Objects};
-use cortado_protocol::client::{ClientRequest, ClientResponse, StageProfile};
+use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::{JobId, Rules};
 use tokio::task::JoinHandle;
@@ -24,6 +23,7 @@ use crate::job::{Done, Job, Purpose};
 use crate::listener::{Event, Listener};
 use crate::port::Port;
 use crate::requests::{self, status_after};
+use crate::shared::{Listed, Shared};
 use crate::staging::Staging;
 use crate::terms;
 use crate::views::directory::Directory;
@@ -42,8 +42,7 @@ pub(crate) struct Remote {
     /// The folder for results.
     temporary: PathBuf,
     pub(crate) catalog: CatalogClient,
-    /// What loads say about themselves. That never changes, so each is asked once.
-    descriptions: HashMap<JobId, StoredTable>,
+    pub(crate) shared: Arc<Shared>,
     terms: Option<Terms>,
     /// The streams. A statement lists them once.
     directory: Option<Arc<Directory>>,
@@ -54,10 +53,10 @@ pub(crate) struct Remote {
 }
 
 impl Remote {
-    pub(crate) fn new(port: Arc<dyn Port>, temporary: PathBuf) -> Self {
-        let catalog = CatalogClient::new(Arc::clone(&port));
-        let (descriptions, terms, directory, submission, running) = Default::default();
-        Self { port, temporary, catalog, descriptions, terms, directory, submission, running }
+    pub(crate) fn new(port: Arc<dyn Port>, shared: Arc<Shared>, temporary: PathBuf) -> Self {
+        let catalog = CatalogClient::new(Arc::clone(&port), Arc::clone(&shared));
+        let (terms, directory, submission, running) = Default::default();
+        Self { port, temporary, catalog, shared, terms, directory, submission, running }
     }
 
     /// Forgets what an earlier statement has seen.
@@ -78,27 +77,31 @@ impl Remote {
         }
         let names = match self.catalog.has_begun() {
             true => self.list().await?.names,
-            false => compat::names(&*self.port).await?,
+            false => compat::names(&*self.port).await?.into(),
         };
         Ok(self.learn(names))
     }
 
-    fn learn(&mut self, names: Vec<Name>) -> Arc<Directory> {
+    fn learn(&mut self, names: Arc<[Name]>) -> Arc<Directory> {
         Arc::clone(self.directory.insert(Arc::new(Directory::new(self.port.caller(), names))))
     }
 
     pub(crate) async fn terms(&mut self) -> Result<Terms, Error> {
-        if let Some(terms) = self.terms {
-            return Ok(terms);
+        if let Some(terms) = self.terms.or_else(|| self.shared.terms()) {
+            return Ok(*self.terms.insert(terms));
         }
         let (view, rules) = self.port.terms().await?;
         terms::check_sql(rules)?;
         let durability = Durability { replicas: view.replicas, min_copies: view.min_copies };
-        Ok(*self.terms.insert(Terms { slots: view.slots, rules, durability }))
+        let terms = Terms { slots: view.slots, rules, durability };
+        if rules == Rules::NEWEST {
+            self.shared.set_terms(terms);
+        }
+        Ok(*self.terms.insert(terms))
     }
 
     /// The objects that the caller may see.
-    async fn list(&mut self) -> Result<Objects, Error> {
+    async fn list(&mut self) -> Result<Listed, Error> {
         if self.terms().await?.rules >= Rules::V3
             && let Some(listed) = self.catalog.list().await?
         {
@@ -110,18 +113,32 @@ impl Remote {
                 self.terms = None;
                 self.catalog.list().await?.ok_or(error)
             }
-            objects => Ok(Objects { objects: objects?, ..Objects::default() }),
+            objects => Ok(Objects { objects: objects?, ..Objects::default() }.into()),
         }
     }
 
     /// The same, for a new transaction.
-    pub(crate) async fn begin(&mut self) -> Result<Objects, Error> {
-        let mut listed = self.list().await?;
+    pub(crate) async fn begin(&mut self) -> Result<Listed, Error> {
+        let listed = self.list().await?;
         if self.catalog.has_begun() {
-            self.learn(std::mem::take(&mut listed.names));
+            self.learn(Arc::clone(&listed.names));
             self.catalog.begin_lease(listed.version);
         }
         Ok(listed)
+    }
+
+    /// Runs a job to its end, and fetches its result.
+    pub(crate) async fn run(
+        &mut self,
+        job: &Job,
+        purpose: Purpose,
+        listener: &dyn Listener,
+    ) -> Result<Done, Error> {
+        if let Purpose::Transient { keeps, is_profiled } = purpose {
+            return self.query(job, keeps, is_profiled, listener).await;
+        }
+        let spec = self.start(job, purpose, listener).await?;
+        self.finish(job, &spec, listener).await
     }
 
     /// Submits a job and uploads its files.
@@ -132,7 +149,7 @@ impl Remote {
         listener: &dyn Listener,
     ) -> Result<Arc<JobSpec>, Error> {
         let spec = Arc::new(match purpose {
-            Purpose::Query => match job.prepared.plan.write() {
+            Purpose::Query | Purpose::Transient { .. } => match job.prepared.plan.write() {
                 Some(write) => self.submit_write(job, write.writer.job()).await?,
                 None => self.submit(job, terms::new_job_id()).await?,
             },
@@ -156,6 +173,7 @@ impl Remote {
         let submitted = self.submission.insert(submission).await;
         self.submission = None;
         submitted.map_err(|error| Error::Unreachable(error.to_string()))??;
+        self.shared.running.submitted(self.catalog.session, id);
         self.running = Some(id);
         Ok(spec)
     }
@@ -199,7 +217,7 @@ impl Remote {
                 self.check_not_overtaken(id).await?;
             }
             (Err(Error::Unreachable(_)), Some(id)) => {
-                job.staging.iter().for_each(Staging::keep);
+                job.staging.iter().filter(|_| self.port.can_resume()).for_each(Staging::keep);
                 listener.tell(Event::Left { job: id, data: &job.root });
             }
             // The first error says more than a failed cancellation, after which the job expires.
@@ -213,18 +231,29 @@ impl Remote {
         if std::mem::take(&mut self.catalog.has_sent) {
             return Err(unknown_outcome("the commit was under way"));
         }
+        self.cancel_job().await
+    }
+
+    async fn cancel_job(&mut self) -> Result<Option<JobStatus>, Error> {
         if let Some(submission) = self.submission.take()
             && let Ok(Ok(status)) = submission.await
         {
             self.running = Some(status.job);
         }
         let Some(job) = self.running.take() else { return Ok(None) };
-        status_after(&*self.port, ClientRequest::Cancel(job)).await.map(Some)
+        match status_after(&*self.port, ClientRequest::Cancel(job)).await {
+            Ok(_) if job.keeps_nothing() => Ok(None),
+            Err(Error::NotFound(_)) if job.is_query() => Ok(None),
+            status => status.map(Some),
+        }
     }
 
-    pub(crate) async fn profile(&self, job: JobId) -> Result<Vec<StageProfile>, Error> {
+    /// The rows and the milliseconds of each stage of a job; none if its coordinator has changed.
+    pub(crate) async fn profile(&self, job: JobId) -> Result<Vec<(u64, Option<u64>)>, Error> {
         match self.port.ask(ClientRequest::Profile(job)).await? {
-            (ClientResponse::Profile(stages), _) => Ok(stages),
+            (ClientResponse::Profile(stages), _) => {
+                Ok(stages.iter().map(|of| (of.rows, Some(of.millis))).collect())
+            }
             _ => Err(Error::unexpected()),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::BufReader;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 use cortado_engine::csv::{ResultRow, ResultRows};
@@ -10,10 +10,12 @@ use cortado_engine::{ColumnType, Type};
 
 use crate::Error;
 
-/// A report as CSV on disk.
+/// A report as CSV.
 pub struct Report<'p> {
     /// The file.
     pub csv: &'p Path,
+    /// Its bytes, if there is no such file.
+    pub in_memory: Option<&'p [u8]>,
     /// The names and types of its columns.
     pub columns: Vec<(&'p str, ColumnType)>,
     /// Whether it tells null from the empty text, as results of SQL do.
@@ -23,20 +25,31 @@ pub struct Report<'p> {
 /// Reads the rows of a report.
 pub struct ReportRows<'r> {
     report: &'r Report<'r>,
-    file: BufReader<File>,
+    file: Box<dyn BufRead + Send + 'r>,
     rows: ResultRows,
 }
 
-impl Report<'_> {
+impl<'p> Report<'p> {
+    /// The header and the rows.
+    ///
+    /// # Errors
+    /// If the file can't be opened.
+    pub fn open(&self) -> Result<Box<dyn BufRead + Send + 'p>, Error> {
+        Ok(match self.in_memory {
+            Some(bytes) => Box::new(bytes),
+            None => Box::new(BufReader::new(
+                File::open(self.csv).map_err(|source| Error::io("read", self.csv, source))?,
+            )),
+        })
+    }
+
     /// Its rows after the header. A report is read several times: how its numbers are written depends on
     /// all of them.
     ///
     /// # Errors
     /// If the file can't be read.
     pub fn rows(&self) -> Result<ReportRows<'_>, Error> {
-        let file = File::open(self.csv).map_err(|source| Error::io("read", self.csv, source))?;
-        let mut rows =
-            ReportRows { report: self, file: BufReader::new(file), rows: ResultRows::default() };
+        let mut rows = ReportRows { report: self, file: self.open()?, rows: ResultRows::default() };
         rows.read()?;
         Ok(rows)
     }

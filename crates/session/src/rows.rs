@@ -1,14 +1,13 @@
-//! The rows of a result, in a temporary file.
+//! The rows of a result.
 
-use std::fs::File;
-use std::io::{self, BufReader, BufWriter, Write};
+use std::io::{self, Write};
 use std::path::Path;
 
 use cortado_engine::csv::{ResultRow, ResultRows};
 use cortado_engine::{Chunk, ColumnType, Receipt, ResultChunks, Type};
 use cortado_protocol::JobId;
-use tempfile::NamedTempFile;
 
+use crate::csv::{Csv, CsvWriter};
 use crate::report::Report;
 use crate::{Error, temporary};
 
@@ -24,7 +23,7 @@ pub struct Rows {
     pub job: Option<JobId>,
     /// The receipt, if a job has computed them.
     pub receipt: Option<Box<Receipt>>,
-    pub(crate) file: NamedTempFile,
+    pub(crate) file: Csv,
 }
 
 /// The name of a type in `CAST` and in `--types`.
@@ -34,7 +33,7 @@ pub fn type_name(ty: Type) -> String {
 }
 
 impl Rows {
-    /// Rows that no job has computed, in a file in `folder`.
+    /// Rows that no job has computed. Many go to a file in `folder`.
     ///
     /// # Errors
     /// If the file can't be written.
@@ -49,20 +48,31 @@ impl Rows {
             }
             value => value.unwrap_or_default(),
         };
-        let (mut file, mut count, failed) =
-            (temporary::file(folder)?, 0, temporary::failed(folder));
+        let (mut text, mut count) = (String::new(), 0);
         let header = columns.iter().map(|(name, _)| Some((*name).to_owned())).collect();
-        let mut out = BufWriter::new(&mut file);
         for row in std::iter::once(header).chain(rows.into_iter().inspect(|_| count += 1)) {
-            let fields: Vec<_> = row.into_iter().map(field).collect();
-            writeln!(out, "{}", fields.join(",")).map_err(failed)?;
+            text += &(Vec::from_iter(row.into_iter().map(field)).join(",") + "\n");
         }
-        out.into_inner().map_err(|error| failed(error.into_error()))?;
+        let mut file = CsvWriter::new(folder, text.len() as u64)?;
+        file.write(text.as_bytes(), || Ok(()))?;
         let columns = columns.iter().map(|(name, ty)| ((*name).to_owned(), *ty)).collect();
-        Ok(Self { columns, count, job: None, receipt: None, file })
+        Ok(Self { columns, count, job: None, receipt: None, file: file.finish() })
     }
 
-    /// The file with the header and the rows. It vanishes with this value.
+    /// Moves rows that are in memory to a file in `folder`, so that they have a [path](Self::path).
+    ///
+    /// # Errors
+    /// If the file can't be written.
+    pub fn spill(&mut self, folder: &Path) -> Result<(), Error> {
+        if let Some(bytes) = self.file.in_memory() {
+            let mut file = temporary::file(folder)?;
+            file.write_all(bytes).map_err(temporary::failed(folder))?;
+            self.file = Csv::File(file);
+        }
+        Ok(())
+    }
+
+    /// The file with the header and the rows. It vanishes with this value. All rows from `cortado::sql` have one.
     #[must_use]
     pub fn path(&self) -> &Path {
         self.file.path()
@@ -73,7 +83,7 @@ impl Rows {
     /// # Errors
     /// If the temporary file can't be read.
     pub fn csv(&self) -> Result<String, Error> {
-        std::fs::read_to_string(self.path()).map_err(|source| self.unreadable(source))
+        io::read_to_string(self.report().open()?).map_err(|source| self.unreadable(source))
     }
 
     /// The values of the first rows; `None` is null.
@@ -93,7 +103,7 @@ impl Rows {
     /// If the temporary file can't be read.
     pub fn chunks(&self) -> Result<impl Iterator<Item = Result<Chunk, Error>>, Error> {
         let failed = |source| self.unreadable(source);
-        let file = BufReader::new(File::open(self.path()).map_err(failed)?);
+        let file = self.report().open()?;
         let chunks =
             ResultChunks::new(file, self.columns.iter().map(|(_, ty)| *ty)).map_err(failed)?;
         Ok(chunks.map(move |chunk| chunk.map_err(failed)))
@@ -102,7 +112,7 @@ impl Rows {
     /// Visits the first rows.
     pub(crate) fn visit(&self, most: usize, mut each: impl FnMut(&ResultRow)) -> Result<(), Error> {
         let failed = |source| self.unreadable(source);
-        let mut file = BufReader::new(File::open(self.path()).map_err(failed)?);
+        let mut file = self.report().open()?;
         let mut rows = ResultRows::default();
         rows.read(&mut file).map_err(failed)?;
         for _ in 0..most {
@@ -118,7 +128,12 @@ impl Rows {
         let columns = self.columns.iter();
         let columns =
             columns.map(|(name, ty)| (name.as_str(), ColumnType { ty: *ty, nullable: true }));
-        Report { csv: self.path(), columns: columns.collect(), marks_nulls: true }
+        Report {
+            csv: self.path(),
+            in_memory: self.file.in_memory(),
+            columns: columns.collect(),
+            marks_nulls: true,
+        }
     }
 
     fn unreadable(&self, source: io::Error) -> Error {

@@ -78,6 +78,12 @@ impl Script {
         }
     }
 
+    /// The statement with this index, without its values.
+    #[must_use]
+    pub fn outline(&self, at: usize) -> String {
+        sql::outline(&self.text, at)
+    }
+
     pub(crate) fn text(&self) -> &str {
         &self.text
     }

@@ -1,9 +1,12 @@
 //! Runs statements one after the other.
 
+mod activity;
 mod altering;
 mod changing;
 mod compacting;
 mod compat;
+mod computing;
+mod copying;
 mod defining;
 mod describing;
 mod idempotency;
@@ -18,6 +21,7 @@ mod queries;
 mod resuming;
 mod showing;
 mod streams;
+mod timeout;
 mod transactions;
 mod views;
 mod writing;
@@ -25,6 +29,7 @@ mod writing;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use cortado_dataset::Depth;
 use cortado_engine::sql::{
@@ -48,8 +53,8 @@ use crate::port::Port;
 use crate::remote::Remote;
 use crate::requests::Reply;
 use crate::script::Script;
+use crate::shared::Shared;
 use crate::staging::Staging;
-use crate::views::cache::ViewCache;
 use crate::{Error, losses};
 
 /// The name of a query's plan in lists of jobs.
@@ -63,7 +68,11 @@ pub struct Session {
     options: Options,
     seen: Seen,
     pipes: Pipes,
-    views: ViewCache,
+    shared: Arc<Shared>,
+    /// Whether statements leave kept results.
+    keeps: bool,
+    /// `statement_timeout`; zero is no limit.
+    timeout: Duration,
     /// The columns of the tables, streams and views that statements have named.
     stored_columns: BTreeSet<String>,
     /// Whether more scripts may follow, so that an option which names nothing so far is no mistake.
@@ -82,6 +91,8 @@ pub struct Session {
 struct Block {
     is_read_only: bool,
     has_failed: bool,
+    /// The session's timeout before it.
+    timeout: Duration,
     /// The place of `BEGIN` in its script.
     at: usize,
     ran: Vec<Ran>,
@@ -168,6 +179,10 @@ impl<'a> Turn<'a> {
         }
     }
 
+    fn statement(self) -> Option<&'a Statement> {
+        self.script.statements().get(self.at)
+    }
+
     /// The turn of a step that the user has not asked for, and hears nothing of.
     fn aside(self) -> Self {
         Self { listener: &(), is_aside: true, ..self }
@@ -179,20 +194,31 @@ impl<'a> Turn<'a> {
 }
 
 impl Session {
-    /// A session whose jobs and tables are in a cluster.
+    /// A session whose jobs and tables are in a cluster. It shares its caches with other sessions of that cluster.
     #[must_use]
-    pub fn new(port: Arc<dyn Port>, finder: Arc<dyn Finder>, options: Options) -> Self {
-        Self::on(Backend::on(Remote::new(port, options.temporary.clone())), finder, options)
+    pub fn new(
+        port: Arc<dyn Port>,
+        finder: Arc<dyn Finder>,
+        shared: Arc<Shared>,
+        options: Options,
+    ) -> Self {
+        let remote = Remote::new(port, Arc::clone(&shared), options.temporary.clone());
+        Self::on(Backend::on(remote), finder, shared, options)
     }
 
     /// A session that computes in this process. Its tables are in memory, and end with it.
     #[must_use]
     pub fn in_process(options: Options) -> Self {
-        Self::on(Backend::default(), Arc::new(OwnFiles), options)
+        Self::on(Backend::default(), Arc::new(OwnFiles), Arc::default(), options)
     }
 
-    fn on(backend: Backend, finder: Arc<dyn Finder>, options: Options) -> Self {
-        let (seen, pipes, views, stored_columns, is_open_ended, block, idempotency_key, intake) =
+    fn on(
+        backend: Backend,
+        finder: Arc<dyn Finder>,
+        shared: Arc<Shared>,
+        options: Options,
+    ) -> Self {
+        let (seen, pipes, timeout, stored_columns, is_open_ended, block, idempotency_key, intake) =
             Default::default();
         Self {
             backend,
@@ -200,7 +226,9 @@ impl Session {
             options,
             seen,
             pipes,
-            views,
+            shared,
+            keeps: true,
+            timeout,
             stored_columns,
             is_open_ended,
             block,
@@ -210,10 +238,10 @@ impl Session {
         }
     }
 
-    /// Shares what it learns about views with other sessions of the same cluster.
+    /// Whether queries and small inserts leave their results under the ids of jobs. By default they do.
     #[must_use]
-    pub fn sharing(self, views: ViewCache) -> Self {
-        Self { views, ..self }
+    pub fn keeping(self, keeps: bool) -> Self {
+        Self { keeps, ..self }
     }
 
     /// Makes an option that applies to none of a script's files a warning instead of an error, as for a prompt.
@@ -246,7 +274,12 @@ impl Session {
         }
         // Nobody is left to begin a detached job again.
         let depth = if self.options.detach { Depth::AllRows } else { Depth::Sample };
-        let answer = self.transact(Turn { depth, ..Turn::new(script, at, listener) }).await;
+        let (turn, shared) =
+            (Turn { depth, ..Turn::new(script, at, listener) }, Arc::clone(&self.shared));
+        let _listed = self
+            .as_running(turn)
+            .map(|(session, statement)| shared.running.add(session, statement));
+        let answer = self.transact_in_time(turn).await;
         if let Some(remote) = self.backend.cluster() {
             remote.catalog.has_sent = false;
         }
@@ -276,7 +309,7 @@ impl Session {
 
     async fn dispatch(&mut self, turn: Turn<'_>) -> Result<Answer, Error> {
         self.begin_statement();
-        match turn.script.statements().get(turn.at) {
+        match turn.statement() {
             None
             | Some(
                 Statement::Begin { .. }
@@ -292,6 +325,12 @@ impl Session {
                 self.explain(turn, query, *analyze).await
             }
             Some(Statement::Describe(query)) => self.describe(turn, query).await,
+            Some(Statement::ShowQueries) => self.show_queries().await,
+            Some(Statement::ShowTimeout) => self.show_timeout(),
+            Some(Statement::SetTimeout(timeout)) => {
+                self.timeout = *timeout;
+                Ok(Answer::Set)
+            }
             Some(Statement::ShowTables) => self.show_tables(turn).await,
             Some(Statement::ShowCreate(shown, name)) => self.show_create(turn, *shown, name).await,
             Some(Statement::CreateTable(new)) => self.create(turn, new).await,

@@ -13,6 +13,7 @@ use cortado_protocol::view::{PageRequest, Snapshot};
 use crate::Error;
 use crate::listener::{Event, Listener};
 use crate::port::Port;
+use crate::shared::Shared;
 use crate::views::named::{NamedStream, OpenView};
 use crate::views::pages::Pages;
 use crate::views::{gaps, late, snapshots};
@@ -63,7 +64,7 @@ impl Sources {
     /// of each view. Returns `None` if the statement has to begin again.
     pub(crate) async fn read(
         &mut self,
-        port: &dyn Port,
+        (port, shared): (&Arc<dyn Port>, &Shared),
         plan: &Plan,
         folder: &Path,
         listener: &dyn Listener,
@@ -71,13 +72,18 @@ impl Sources {
         let (mut pages, mut taken) = (BTreeMap::new(), Vec::new());
         for (job, stream) in self.all_streams() {
             let wanted: Vec<_> = self.views_of(job).map(|(_, view)| view.id).collect();
-            let snapshot =
-                snapshots::take(port, &stream, &wanted, &self.times_of(job, plan), listener)
-                    .await?;
+            let snapshot = snapshots::take(
+                (&**port, shared),
+                &stream,
+                &wanted,
+                &self.times_of(job, plan),
+                listener,
+            )
+            .await?;
             let Some(snapshot) = snapshot.filter(|of| self.fits(job, of)) else { return Ok(None) };
             for (name, view) in self.views_of(job) {
                 let Some(range) = plan.key_range(name) else {
-                    pages.insert(name.clone(), Pages::new(folder));
+                    pages.insert(name.clone(), Pages::default());
                     continue;
                 };
                 let first =

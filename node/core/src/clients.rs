@@ -3,5 +3,6 @@
 pub(crate) mod answers;
 pub(crate) mod forwarding;
 pub(crate) mod mapper;
+pub(crate) mod pacing;
 pub(crate) mod tokens;
 pub(crate) mod views;

@@ -126,11 +126,13 @@ pub enum PlantedBug {
     StaleRead,
     /// Let the loads of a table expire like other jobs.
     CollectListed,
+    /// Let a session share a read of the catalog that began before its statement.
+    JoinEarlierRound,
 }
 
 impl PlantedBug {
     /// All planted faults.
-    pub const ALL: [Self; 20] = [
+    pub const ALL: [Self; 21] = [
         Self::AcknowledgeBeforeFsync,
         Self::SkipDuplicateCheck,
         Self::ForgetHandoff,
@@ -151,6 +153,7 @@ impl PlantedBug {
         Self::TrustOldCopy,
         Self::StaleRead,
         Self::CollectListed,
+        Self::JoinEarlierRound,
     ];
 }
 

@@ -159,6 +159,7 @@ impl Facts {
     fn slots(&self, job: JobId) -> u8 {
         match self.ledger.job(job) {
             _ if job.is_part() => SLOTS as u8,
+            _ if job.is_query() => 0,
             Some(held) if held.is_complete() => 0,
             _ => self.jobs.get(job).map_or(self.config.slots, |log| log.slots(&self.config)),
         }
@@ -224,14 +225,15 @@ impl Facts {
 
     /// Time since the last sign of life of a job, as far as this node knows. It is zero while the
     /// coordinator `works` on the job, however long that takes, while a new entry of the job is
-    /// being written, while it is a stream that runs or has views, and while it is a part of a stored table.
+    /// being written, while it is a stream that runs or has views, and while it is a part of a stored table. A transient query
+    /// ends by itself.
     pub(crate) fn idle(&self, job: JobId, works: bool) -> Option<Duration> {
         let log = self.jobs.get(job)?;
         let is_stored = log.is_done()
             && job.is_load()
             && self.dropped_head(job).is_none()
             && self.config.planted != Some(PlantedBug::CollectListed);
-        let is_kept = is_stored || log.is_running_stream() || log.has_views();
+        let is_kept = is_stored || job.is_query() || log.is_running_stream() || log.has_views();
         let is_alive = works || self.ledger.awaits(job) || is_kept;
         Some(if is_alive { Duration::ZERO } else { self.unseen(log) })
     }
@@ -469,11 +471,11 @@ impl Facts {
 
     /// The jobs of which this node holds anything. Written parts and kept results are no jobs, and too many to visit.
     pub(crate) fn held_jobs(&self) -> impl Iterator<Item = JobId> {
-        let ids = PartId::default().with(PartKind::Writer)..PartId::default().job();
+        let ids = JobId::query(0, false, 0)..PartId::default().job();
         let logged = self.jobs.after(Some(JobId(ids.start.0 - 1))).map(|(job, _)| job);
         let writers = logged
             .take_while(move |job| *job < ids.end)
-            .filter(|job| self.ledger.job(*job).is_some());
+            .filter(|job| !job.is_query() && self.ledger.job(*job).is_some());
         self.ledger.jobs_outside(ids).chain(writers)
     }
 

@@ -13,6 +13,7 @@ pub(crate) mod notices;
 pub(crate) mod plan_cache;
 pub(crate) mod progress;
 pub(crate) mod purpose;
+pub(crate) mod queries;
 pub(crate) mod registry;
 pub(crate) mod slot_round;
 pub(crate) mod slot_tasks;

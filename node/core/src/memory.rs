@@ -75,6 +75,11 @@ impl Budget {
         (self.round_part / 8).max(1)
     }
 
+    /// Bytes from which on a batch of events waits for the views of its stream.
+    pub(crate) fn paced_batch(&self) -> usize {
+        self.view_step().min(64 << 10)
+    }
+
     /// Divides a node's memory, for this number of folds at a time.
     #[must_use]
     pub fn of(memory: usize, folds: usize) -> Self {

@@ -18,6 +18,7 @@ use cortado_protocol::{JobId, LogId, NodeId};
 use crate::clients::answers::Answers;
 use crate::clients::forwarding::Forwarding;
 use crate::clients::mapper::Mapper;
+use crate::clients::pacing::{Batch, Pacing};
 use crate::cluster::link::Links;
 use crate::cluster::metadata_quorum::Keeping;
 use crate::cluster::refill::Refill;
@@ -65,7 +66,9 @@ mod jobs;
 mod kept;
 mod members;
 mod messages;
+mod pacing;
 mod planning;
+mod queries;
 mod refilling;
 mod restore;
 mod restoring;
@@ -86,6 +89,7 @@ pub struct Core {
     facts: Facts,
     links: Links,
     mapper: Mapper,
+    pacing: Pacing,
     replicator: Replicator,
     handoff: Handoff,
     transfers: Transfers,
@@ -131,6 +135,7 @@ impl Core {
                 config.planted == Some(PlantedBug::ReuseNumbers),
             ),
             mapper: Mapper::default(),
+            pacing: Pacing::default(),
             replicator: Replicator::default(),
             handoff: Handoff::default(),
             transfers: Transfers::default(),
@@ -229,8 +234,7 @@ impl Core {
                 self.on_request(ticket, Asked { caller, request });
             }
             Input::Batch { ticket, job, caller, header, payload } => {
-                let (of, batch) = ((job, caller), (header, payload));
-                self.mapper.on_batch(&self.facts, &mut self.out, ticket, of, batch);
+                self.on_batch(Batch { ticket, job, caller, header, payload });
             }
             Input::ClientLeft(ticket) => {
                 self.forwarding.client_left(ticket);
@@ -318,6 +322,8 @@ impl Core {
         self.tick_catalog();
         self.tick_blocks();
         self.tick_kept();
+        self.tick_queries();
+        self.tick_pacing();
         self.tick_catch_up();
         self.tick_coordination();
         self.slot_tasks.tick(&self.facts, &mut self.out);

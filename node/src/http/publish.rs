@@ -8,13 +8,13 @@ mod ids;
 mod receipt;
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Extension, Path, Query, State};
 use axum::http::{HeaderMap, StatusCode};
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use bytes::{Bytes, BytesMut};
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::{Caller, Right, Role};
@@ -28,15 +28,19 @@ use super::guard::Holder;
 use super::names::{self, Asker};
 use super::publisher::InsidePort;
 use super::publishers::{Place, Route, Size};
+use super::request_id::Routine;
 use super::site::{Shown, Site};
 use super::streams;
-use form::Form;
+use form::{Coding, Form};
 use framed::{Framed, Limits};
 use ids::Key;
 use receipt::Receipt;
 
 /// How long the part of a body may take that makes it large.
 const LARGE_TIME: Duration = Duration::from_secs(60);
+
+/// A plain body of at most so many bytes takes no place and no other thread. The limit of connections bounds such bodies.
+const TINY_BYTES: usize = 8 << 10;
 
 /// How events are taken.
 #[derive(Deserialize, IntoParams)]
@@ -76,7 +80,7 @@ pub(super) struct How {
         (status = 409, body = Problem, description = "the stream has ended, or is to end"),
         (status = 413, body = Problem, description = "more than the node takes: by default 16 MiB, before and after decompression, and 262,144 events"),
         (status = 415, body = Problem, description = "an unknown media type, charset or content encoding"),
-        (status = 503, body = Problem, description = "the events may not be durable, or the stream is full: post them again"),
+        (status = 503, body = Problem, description = "the events may not be durable, too many wait, or the stream is full: post them again"),
     )
 )]
 pub(super) async fn events(
@@ -99,11 +103,12 @@ pub(super) async fn events(
         let request = Request { site: &site, caller: &caller, backfill, key, form };
         request.publish(&name, body::declared_len(&headers), &mut body).await
     };
-    let receipt = receipt.await;
+    let (began, receipt) = (Instant::now(), receipt.await);
+    site.meters.request("post", began.elapsed());
     if receipt.is_err() {
         body::drop_meanwhile(body);
     }
-    Ok(Answer::json(&receipt?).to(&HeaderMap::new()))
+    Ok((Extension(Routine), Answer::json(&receipt?).to(&HeaderMap::new())).into_response())
 }
 
 /// What the head of a request says.
@@ -126,7 +131,10 @@ impl Request<'_> {
             return Err(Limits::large(self.site.events_bytes).too_many_bytes());
         }
         let route = self.route(&stream).await?;
-        let _place = self.site.publishers.enter(&route, Size::Small).await;
+        let _place = match self.is_tiny(len) {
+            true => None,
+            false => Some(self.site.publishers.enter(&route, Size::Small).await),
+        };
         let (body, mut large) = self.receive(&route, body).await?;
         match self.store(&route, &body, &mut large).await {
             Err(refused) if names::may_be_replaced(refused.status()) => {
@@ -140,6 +148,11 @@ impl Request<'_> {
         }
     }
 
+    /// A length of 0 is unknown.
+    fn is_tiny(&self, len: usize) -> bool {
+        (1..=TINY_BYTES).contains(&len) && self.form.coding == Coding::Identity
+    }
+
     async fn route(&self, stream: &ListedJob) -> Result<Route, Refused> {
         let acts_as = match self.caller.role {
             Role::Publisher => Caller::new(&*stream.owner, Role::Client),
@@ -149,6 +162,7 @@ impl Request<'_> {
             port: InsidePort { inside: self.site.inside()?.of(acts_as), job: stream.job },
             plan: streams::plan(self.site, stream.job).await?,
             client: self.caller.name.clone(),
+            owner: stream.owner.clone(),
             node: self.site.node,
             backfill: self.backfill,
         })
@@ -183,17 +197,21 @@ impl Request<'_> {
             Some(key) => Some((key.clone(), publishers.rules(route).await?)),
             None => None,
         };
-        let within = |limits| {
+        let framing = |limits| {
             let (plan, form) = (Arc::clone(&route.plan), Arc::clone(&self.form));
             let (body, key) = (body.clone(), key.clone());
-            publishers.work(move || {
+            move || {
                 let framed = Framed::of(&plan, &form, body, limits)?;
                 Ok::<_, Refused>(match key {
                     Some((key, rules)) => key.identify(&plan, rules, framed),
                     None => framed,
                 })
-            })
+            }
         };
+        if self.is_tiny(body.len()) {
+            return framing(Limits::SMALL)();
+        }
+        let within = |limits| publishers.work(framing(limits));
         if large.is_none() {
             match within(Limits::SMALL).await? {
                 Err(refused) if refused.status() == StatusCode::PAYLOAD_TOO_LARGE => {
@@ -213,7 +231,11 @@ impl Request<'_> {
     ) -> Result<Receipt, Refused> {
         let Framed { batches, lines } = self.frame(route, body, large).await?;
         let (batches, plan): (Arc<[Events]>, _) = (batches.into(), Arc::clone(&route.plan));
-        let stored = self.site.publishers.post(route, Arc::clone(&batches)).await?;
+        let stored = self
+            .site
+            .publishers
+            .post(route, Arc::clone(&batches), self.is_tiny(body.len()))
+            .await?;
         let is_all_valid = stored.iter().all(|stored| stored.is_all_valid);
         let receipt = move || Receipt::of(&plan, batches.iter().zip(&stored), &lines);
         if is_all_valid { Ok(receipt()) } else { self.site.publishers.work(receipt).await }

@@ -33,7 +33,7 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_
 
 /// The events of one request.
 pub(super) struct Post {
-    /// Their batches.
+    /// Their batches. A post without any only opens the publisher.
     pub(super) batches: Arc<[Events]>,
     /// Receives the outcome of each batch. Its place is that of the request's first line in it.
     pub(super) answer: oneshot::Sender<Result<Vec<Stored>, Refused>>,
@@ -102,8 +102,16 @@ impl Port for InsidePort {
 pub(super) struct Publisher {
     pub(super) port: InsidePort,
     pub(super) live: Live<InsidePort>,
-    /// The rules of its next batch, for those who prepare a request.
-    pub(super) rules: Arc<Mutex<Option<Rules>>>,
+    pub(super) state: Arc<Mutex<State>>,
+}
+
+/// What those who prepare a request know of a publisher.
+#[derive(Clone, Copy, Default)]
+pub(super) struct State {
+    /// The rules of its next batch, while it is open.
+    pub(super) rules: Option<Rules>,
+    /// When it began to send the batch that is under way.
+    pub(super) busy_since: Option<Instant>,
 }
 
 impl Publisher {
@@ -111,7 +119,11 @@ impl Publisher {
     pub(super) async fn run(mut self, mut posts: mpsc::Receiver<Post>) {
         let mut next = posts.recv().await;
         while let Some(first) = next.take() {
-            if let [events] = &first.batches[..] {
+            lock(&self.state).busy_since = Some(Instant::now());
+            if first.batches.is_empty() {
+                // Requests go on with their own publishers.
+                let _ = self.live.open().await;
+            } else if let [events] = &first.batches[..] {
                 let (mut events, mut sharing) = (events.clone(), vec![first]);
                 while let Ok(post) = posts.try_recv() {
                     if !matches!(&post.batches[..], [more] if events.try_append(more)) {
@@ -125,6 +137,7 @@ impl Publisher {
                 // The client may have left.
                 let _ = first.answer.send(self.publish(&first.batches).await);
             }
+            *lock(&self.state) = State { rules: self.live.rules(), busy_since: None };
             if next.is_none() {
                 next = self.wait(&mut posts).await;
             }
@@ -133,12 +146,12 @@ impl Publisher {
 
     async fn wait(&mut self, posts: &mut mpsc::Receiver<Post>) -> Option<Post> {
         while self.live.is_open() {
-            *lock(&self.rules) = self.live.rules();
             tokio::select! {
-                post = posts.recv() => return post,
-                // The next request learns the reason of a refusal by itself.
-                () = sleep(self.live.look_in()) => drop(self.look().await),
+                            post = posts.recv() => return post,
+                            // The next request learns the reason of a refusal by itself.
+                            () = sleep(self.live.look_in()) => drop(self.look().await),
             }
+            lock(&self.state).rules = self.live.rules();
         }
         posts.try_recv().ok()
     }
@@ -185,7 +198,6 @@ impl Publisher {
                 Err(error) => return Err(refusal(error, !all.is_empty())),
             }
         }
-        *lock(&self.rules) = self.live.rules();
         Ok(all)
     }
 }

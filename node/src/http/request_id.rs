@@ -13,7 +13,12 @@ const HEADER: HeaderName = HeaderName::from_static("x-request-id");
 /// Longest id of a client that is used, in bytes.
 const LONGEST: usize = 64;
 
-/// Gives a request its id, and logs its answer; at `info` if the request may change something.
+/// Marks a response that is not worth a line in the log.
+#[derive(Clone, Copy)]
+pub(super) struct Routine;
+
+/// Gives a request its id, and logs its answer; at `info` if the request may change something, unless it is a post
+/// or a query that has succeeded. Thousands of those come in a second.
 pub(super) async fn identify(request: Request, next: Next) -> Response {
     let shown = request.headers().get(&HEADER).and_then(|shown| shown.to_str().ok());
     let id = shown.filter(|shown| is_plain(shown)).map(str::to_owned);
@@ -24,7 +29,7 @@ pub(super) async fn identify(request: Request, next: Next) -> Response {
     let began = Instant::now();
     let mut response = next.run(request).instrument(span.clone()).await;
     let (status, took_ms) = (response.status().as_u16(), began.elapsed().as_millis() as u64);
-    span.in_scope(|| match method.is_safe() {
+    span.in_scope(|| match method.is_safe() || response.extensions().get::<Routine>().is_some() {
         true => tracing::debug!(%method, path, status, took_ms, "answered over HTTP"),
         false => tracing::info!(%method, path, status, took_ms, "answered over HTTP"),
     });

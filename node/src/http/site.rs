@@ -14,7 +14,7 @@ use cortado_protocol::NodeId;
 use cortado_protocol::access::Access;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::rights::{Caller, Role};
-use cortado_session::ViewCache;
+use cortado_session::Shared;
 use ring::digest::{SHA256, digest};
 use tokio::sync::{SetOnce, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -39,6 +39,9 @@ use crate::telemetry::meters::Meters;
 /// stranger.
 const GREETING: Duration = Duration::from_secs(2);
 
+/// Most bytes of the caches of statements.
+const CACHE_BYTES: usize = 256 << 20;
+
 /// The settings of HTTP, and what can be answered before the node has read its log.
 pub struct HttpConfig {
     /// This node.
@@ -51,6 +54,10 @@ pub struct HttpConfig {
     pub hosts: Vec<String>,
     /// Most bytes of a request with events.
     pub events_bytes: usize,
+    /// Statements that take so long are logged, unless it is zero.
+    pub slow_statement: Duration,
+    /// The bytes of the caches of statements.
+    pub cache_bytes: usize,
     /// With one, everything goes through TLS.
     pub certificate: Option<Arc<Certificate>>,
 }
@@ -72,6 +79,8 @@ impl HttpConfig {
             readers: settings.http_readers,
             hosts,
             events_bytes: usize::from(settings.http_events_mib) << 20,
+            slow_statement: Duration::from_millis(settings.slow_statement_ms),
+            cache_bytes: (settings.memory() / 16).min(CACHE_BYTES),
             certificate: certificate.map(Arc::new),
         }))
     }
@@ -133,14 +142,24 @@ pub(super) struct Site {
     pub(super) rollups: Rollups,
     pub(super) publishers: Publishers,
     pub(super) turns: Arc<Turns>,
-    pub(super) views: ViewCache,
+    pub(super) shared: Arc<Shared>,
+    pub(super) slow_statement: Duration,
     pub(super) places: Places,
     started: SetOnce<Start>,
 }
 
 impl Site {
     pub(super) fn new(config: HttpConfig, known: Known, places: Places) -> Self {
-        let HttpConfig { node, readers, hosts, events_bytes, certificate, .. } = config;
+        let HttpConfig {
+            node,
+            readers,
+            hosts,
+            events_bytes,
+            certificate,
+            slow_statement,
+            cache_bytes,
+            ..
+        } = config;
         let Known { doctor, history, meters } = known;
         Self {
             node,
@@ -156,7 +175,8 @@ impl Site {
             rollups: Rollups::default(),
             publishers: Publishers::default(),
             turns: Arc::default(),
-            views: ViewCache::default(),
+            shared: Arc::new(Shared::within(cache_bytes)),
+            slow_statement,
             places,
             started: SetOnce::new(),
         }

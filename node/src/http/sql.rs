@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! statements (the handler) ──▶ turns ──▶ request ──▶ running, on a thread of its own ──▶ port ──▶ this node
-//!            ◀── the head, then the body through a pipe ── outcome ◀── the rows, in a temporary file
+//!            ◀── the head and the body, a large one through a pipe ── outcome ◀── the rows
 //! ```
 
 pub(super) mod abandoned;

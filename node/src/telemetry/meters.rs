@@ -15,6 +15,9 @@ use crate::telemetry::traces::Traces;
 const ACKNOWLEDGE: [f64; 12] =
     [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 5.0, 30.0];
 
+/// The same of the time of statements and posts.
+const REQUEST: [f64; 14] =
+    [0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 5.0, 30.0, 300.0];
 /// The same of the time of tasks: a task on a batch takes milliseconds, one on a large job minutes.
 const TASK: [f64; 12] = [0.001, 0.002, 0.005, 0.02, 0.05, 0.1, 0.5, 1.0, 5.0, 20.0, 60.0, 300.0];
 
@@ -32,6 +35,7 @@ pub struct Meters {
     acknowledge: Histogram,
     http: Counts,
     tasks: Times,
+    requests: Times,
     traces: Traces,
 }
 
@@ -56,8 +60,11 @@ impl Default for Meters {
         let tasks: Times = Family::new_with_constructor(|| Histogram::new(TASK));
         let help = "Time that the workers took for a task, without waiting for a worker";
         registry.register_with_unit("task", help, Unit::Seconds, tasks.clone());
+        let requests: Times = Family::new_with_constructor(|| Histogram::new(REQUEST));
+        let help = "Time from a request with SQL or events to the head of its answer";
+        registry.register_with_unit("http_request", help, Unit::Seconds, requests.clone());
         let traces = Traces::default();
-        Self { registry, batches, batch_bytes, acknowledge, http, tasks, traces }
+        Self { registry, batches, batch_bytes, acknowledge, http, tasks, requests, traces }
     }
 }
 
@@ -86,6 +93,11 @@ impl Meters {
             _ => "5xx",
         };
         self.http.get_or_create(&[("class", class)]).inc();
+    }
+
+    /// A request of this kind was answered.
+    pub fn request(&self, kind: &'static str, took: Duration) {
+        self.requests.get_or_create(&[("kind", kind)]).observe(took.as_secs_f64());
     }
 
     /// Receives the steps of jobs.

@@ -442,6 +442,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         })),
         empty(PeerMessage::Refilled { round: 2 }),
         empty(PeerMessage::Catalog),
+        empty(PeerMessage::Pace { job: JobId(7), limits: vec![(Edge::RESULT, 9)] }),
         empty(PeerMessage::AskHeld { job, round: 2 }),
         empty(PeerMessage::Held {
             job,

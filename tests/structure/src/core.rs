@@ -8,7 +8,7 @@ use syn::visit::{self, Visit};
 use crate::modules::Tree;
 
 /// The components, as in the documentation of the core's root.
-const COMPONENTS: [&str; 22] = [
+const COMPONENTS: [&str; 23] = [
     "compat/listing",
     "tables/upkeep",
     "tables/waiting",
@@ -26,6 +26,7 @@ const COMPONENTS: [&str; 22] = [
     "cluster/standing",
     "cluster/state_transfer",
     "clients/mapper",
+    "clients/pacing",
     "storage/replicate",
     "storage/state_files",
     "jobs/slot_tasks",

@@ -4,10 +4,11 @@
 //! the table's owner in eight bytes, the length of the head in four, the head, and the columns. The head describes each
 //! column, with a hash of its bytes before compression. The identity is a hash of the owner and that description.
 
+mod cached;
 mod fixed_point;
 
 use std::mem::discriminant;
-use std::ops::Range;
+use std::ops::{Deref, Range};
 
 use bytes::Bytes;
 use cortado_protocol::limits::ENTRY_BYTES;
@@ -17,6 +18,7 @@ use cortado_types::wire::Cell;
 use cortado_types::{Tally, Type};
 use serde::{Deserialize, Serialize};
 
+pub use self::cached::CachedBlock;
 use crate::chunk::{Chunk, Coding, Vector};
 use crate::error::FinalError;
 
@@ -157,6 +159,11 @@ fn range_of(vector: &Vector, rows: usize) -> Option<(i64, i64)> {
 /// A batch whose head is read and checked.
 pub struct StoredBatch<'p> {
     parts: Parts<'p>,
+    head: Head,
+}
+
+/// What the first bytes of a batch say.
+pub struct Head {
     content: Content,
     /// Where each column is.
     places: Vec<Range<usize>>,
@@ -166,6 +173,24 @@ pub struct StoredBatch<'p> {
 
 impl<'p> StoredBatch<'p> {
     pub fn open(parts: Parts<'p>) -> Result<Self, FinalError> {
+        Ok(Self { parts, head: Head::read(parts)? })
+    }
+
+    pub fn column(&self, column: usize, ty: Type) -> Result<Vector, FinalError> {
+        self.head.decode(self.parts, column, ty)
+    }
+}
+
+impl Deref for StoredBatch<'_> {
+    type Target = Head;
+
+    fn deref(&self) -> &Head {
+        &self.head
+    }
+}
+
+impl Head {
+    fn read(parts: Parts<'_>) -> Result<Self, FinalError> {
         let open = || {
             let fixed = parts(0..HEAD)?;
             let owner = u64::from_le_bytes(fixed.get(OWNER)?.try_into().ok()?);
@@ -187,7 +212,7 @@ impl<'p> StoredBatch<'p> {
             let (places, tally) = (lengths.iter().map(place).collect(), content.tally());
             let is_intact =
                 fixed[..8] == identity(owner, tally) && lengths.len() == content.columns.len();
-            is_intact.then_some(Self { parts, content, places, owner, tally })
+            is_intact.then_some(Self { content, places, owner, tally })
         };
         open().ok_or(FinalError::Damaged)
     }
@@ -229,10 +254,10 @@ impl<'p> StoredBatch<'p> {
         })
     }
 
-    pub fn column(&self, column: usize, ty: Type) -> Result<Vector, FinalError> {
+    fn decode(&self, parts: Parts<'_>, column: usize, ty: Type) -> Result<Vector, FinalError> {
         let read = || {
             let Described { len, hash, .. } = *self.content.columns.get(column)?;
-            let (mut bytes, len) = ((self.parts)(self.places[column].clone())?, len as usize);
+            let (mut bytes, len) = (parts(self.places[column].clone())?, len as usize);
             if bytes.len() != len {
                 // No block of LZ4 grows by more.
                 bytes =

@@ -96,6 +96,9 @@ pub struct ViewTable {
     pub window: Option<usize>,
     /// The state of its stream that a query reads.
     pub cut: StreamCut,
-    /// The key in the catalog of a file that has its rows. A cluster's job reads no pages.
+    /// The key in the catalog of a file that has its rows, until the catalog is in force. A cluster's job reads no pages.
     pub file: Option<String>,
+    /// The key in the catalog of a table that has its rows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy: Option<String>,
 }

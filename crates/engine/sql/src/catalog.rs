@@ -13,7 +13,7 @@ pub const TABLE_FILE: &str = "table.json";
 pub const RESULT_FILE: &str = "result.csv";
 
 /// See the module's description.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Catalog {
     /// By the pattern as the query writes it.
     pub files: BTreeMap<String, FileTable>,
@@ -50,7 +50,7 @@ pub struct NamedQuery {
 }
 
 /// The value of a parameter. It stands where a literal would, and is never read as SQL.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Parameter {
     /// Null.

@@ -9,6 +9,7 @@ mod changes;
 mod definitions;
 mod error;
 pub mod optimizer;
+mod outline;
 mod query;
 mod spec;
 mod statement;
@@ -21,6 +22,7 @@ pub use self::catalog::{Catalog, NamedQuery, Parameter, RESULT_FILE, TABLE_FILE}
 pub use self::changes::{Assignment, Change, Insert, NewTable, OnConflict, TableChange};
 pub use self::definitions::{NewStream, NewView, Setting, Shown, StreamChange, StreamColumn};
 pub use self::error::{Place, SqlError, Unprepared};
+pub use self::outline::{OUTLINE_BYTES, outline};
 pub use self::query::{Query, quoted};
 pub use self::spec::{Origin, Target, Work, Write};
 pub use self::statement::{Statement, parse};

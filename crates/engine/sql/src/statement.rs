@@ -1,6 +1,7 @@
 //! Cuts a script into statements, and finds the query of each.
 
 mod rows;
+mod session;
 mod streams;
 mod tables;
 
@@ -13,6 +14,7 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::{IsOptional, Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 use std::ops::Range;
+use std::time::Duration;
 
 use crate::changes::{Change, Insert, NewTable, TableChange};
 use crate::definitions::{NewStream, NewView, Shown, StreamChange};
@@ -134,6 +136,12 @@ pub enum Statement {
     ShowViews,
     /// `SHOW MATERIALIZED VIEWS`.
     ShowMaterializedViews,
+    /// `SHOW QUERIES`.
+    ShowQueries,
+    /// `SET statement_timeout`; zero is no limit.
+    SetTimeout(Duration),
+    /// `SHOW statement_timeout`.
+    ShowTimeout,
 }
 
 impl Statement {
@@ -149,6 +157,8 @@ impl Statement {
                 | Self::ShowViews
                 | Self::ShowMaterializedViews
                 | Self::ShowCreate(..)
+                | Self::ShowQueries
+                | Self::ShowTimeout
         )
     }
 
@@ -157,7 +167,11 @@ impl Statement {
         !self.has_rows()
             && !matches!(
                 self,
-                Self::Copy { .. } | Self::Begin { .. } | Self::Commit | Self::Rollback
+                Self::Copy { .. }
+                    | Self::Begin { .. }
+                    | Self::Commit
+                    | Self::Rollback
+                    | Self::SetTimeout(_)
             )
     }
 
@@ -298,6 +312,8 @@ impl<'s> Reader<'s> {
             self.copy()?
         } else if let Some(statement) = self.about_tables()? {
             statement
+        } else if let Some(statement) = self.about_session()? {
+            statement
         } else if let Some(statement) = self.about_rows()? {
             statement
         } else {
@@ -408,7 +424,7 @@ impl<'s> Reader<'s> {
         };
         let message = format!(
             "{what} is not supported; expected SELECT, WITH, VALUES, COPY, EXPLAIN, DESCRIBE, INSERT INTO, \
-             UPDATE, DELETE FROM, TRUNCATE, BEGIN, COMMIT, ROLLBACK, VACUUM, or CREATE, ALTER, DROP or SHOW of a \
+             UPDATE, DELETE FROM, TRUNCATE, BEGIN, COMMIT, ROLLBACK, VACUUM, SET, or CREATE, ALTER, DROP or SHOW of a \
              table, a stream or a view"
         );
         match first.token {

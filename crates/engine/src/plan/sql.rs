@@ -76,6 +76,12 @@ pub(super) fn read(text: &str, budget: Budget) -> Result<Planned, String> {
     Ok(fuel::run(budget, || plan(&name, &work, &catalog))?.map_err(|error| error.to_string())?.0)
 }
 
+/// The queries in the text of a plan, if it is one of SQL.
+#[must_use]
+pub fn work_in(text: &str) -> Option<Work> {
+    serde_json::from_str(text).ok().map(|Text { work, .. }| work)
+}
+
 fn wrong(message: String) -> Unprepared {
     SqlError::new(message, None).into()
 }

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cortado_exec::chunk::VisitEvents;
 use cortado_exec::dataflow::Source;
 use cortado_exec::error::FinalError;
+use cortado_exec::stored::CachedBlock;
 use cortado_protocol::Slot;
 use cortado_types::Field;
 
@@ -44,6 +45,8 @@ pub enum Held<'a> {
     /// The number of a part's block, and unchecked reads of it; `None` beyond its end. If they give
     /// [`FinalError::Damaged`], nothing of the batch was counted.
     Parts(u64, &'a dyn Fn(Range<usize>) -> Option<Bytes>),
+    /// The number of a part's block, and the block.
+    Cached(u64, &'a CachedBlock),
 }
 
 /// Deltas in memory, each with its table and its partition.

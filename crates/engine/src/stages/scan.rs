@@ -1,5 +1,6 @@
 //! Reads the batches of a scan, and counts them.
 
+use std::ops::Range;
 use std::rc::Rc;
 
 use bytes::Bytes;
@@ -7,8 +8,10 @@ use cortado_exec::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Vector};
 use cortado_exec::dataflow::{Scan, Source};
 use cortado_exec::error::FinalError;
 use cortado_exec::spill::Space;
-use cortado_exec::stored::{StoredBatch, in_memory};
+use cortado_exec::stored::{Head, StoredBatch, in_memory};
+use cortado_logical::Load;
 use cortado_protocol::Slot;
+use cortado_protocol::part::Span;
 use cortado_types::wire::{Cell, DeltaError, Reader};
 use cortado_types::{ColumnType, Field, Tally, Type};
 
@@ -39,7 +42,7 @@ impl Scanner<'_> {
                 let deltas = match held {
                     Held::Partition(partition, delta) => vec![(partition, delta)],
                     Held::Whole(delta) => whole::unpack(&delta)?,
-                    Held::Parts(..) => return Err(FinalError::Damaged),
+                    Held::Parts(..) | Held::Cached(..) => return Err(FinalError::Damaged),
                 };
                 for (partition, delta) in deltas {
                     let mut reader = Reader(&delta);
@@ -102,39 +105,85 @@ impl Scanner<'_> {
             let spans = self.scan.spans_in(load);
             self.batches.for_each(*source, &mut |held| {
                 self.space.between()?;
-                let Held::Parts(number, parts) = held else { return Err(FinalError::Damaged) };
-                let batch = StoredBatch::open(parts)?;
-                if batch.owner != *owner {
-                    return Err(FinalError::Spec(format!(
-                        "the table '{}' has another owner",
-                        self.scan.table
-                    )));
-                }
-                let mut chunk = Chunk::default();
-                if batch.overlaps(&spans) {
-                    chunk.rows = batch.rows()?;
-                    for (column, field) in columns.iter().zip(fields) {
-                        let vector = match load
-                            .place(*column, self.scan.columns)
-                            .filter(|at| *at < batch.width())
-                        {
-                            Some(place) => batch.column(place, field.ty)?,
-                            None if *column < self.scan.columns => {
-                                Vector::nulls(field.ty, chunk.rows)
-                            }
-                            None if *column == self.scan.columns => {
-                                Vector::repeated(load.job.to_string(), chunk.rows)
-                            }
-                            None => row_ids(load.first_row(number), chunk.rows),
-                        };
-                        chunk.vectors.push(Rc::new(vector));
+                let (read, chunk) = match held {
+                    Held::Parts(number, parts) => {
+                        let batch = StoredBatch::open(parts)?;
+                        let rows = self.rows_of(&batch, *owner, &spans)?;
+                        let read = |place, ty| batch.column(place, ty);
+                        (
+                            batch.tally,
+                            self.chunk((load, number), &batch, rows, (columns, fields), read)?,
+                        )
                     }
-                }
-                tally.merge(batch.tally);
+                    Held::Cached(number, block) => {
+                        let mut rows = self.rows_of(block, *owner, &spans)?;
+                        for (column, field) in columns.iter().zip(fields) {
+                            let place = self.place(load, block, *column);
+                            for span in spans.iter().filter(|span| Some(span.column) == place) {
+                                if !rows.is_empty() {
+                                    let within = block.rows_within(span, field.ty)?;
+                                    rows = rows.start.max(within.start)..rows.end.min(within.end);
+                                }
+                            }
+                        }
+                        let read = |place, ty| block.column(place, ty, rows.clone());
+                        (
+                            block.tally,
+                            self.chunk(
+                                (load, number),
+                                block,
+                                rows.clone(),
+                                (columns, fields),
+                                read,
+                            )?,
+                        )
+                    }
+                    Held::Partition(..) | Held::Whole(_) => return Err(FinalError::Damaged),
+                };
+                tally.merge(read);
                 chunk.emit_by(4 * CHUNK_ROWS, emit)
             })?;
         }
         Ok(tally)
+    }
+
+    /// All rows of a block, or none if it is outside of the spans.
+    fn rows_of(&self, head: &Head, owner: u64, spans: &[Span]) -> Result<Range<usize>, FinalError> {
+        if head.owner != owner {
+            return Err(FinalError::Spec(format!(
+                "the table '{}' has another owner",
+                self.scan.table
+            )));
+        }
+        Ok(if head.overlaps(spans) { 0..head.rows()? } else { 0..0 })
+    }
+
+    /// Where a block has a column of the table, if it has it.
+    fn place(&self, load: &Load, head: &Head, column: usize) -> Option<usize> {
+        load.place(column, self.scan.columns).filter(|at| *at < head.width())
+    }
+
+    /// Some rows of the block with a number. `read` gives these rows of the columns that it stores.
+    fn chunk(
+        &self,
+        (load, number): (&Load, u64),
+        head: &Head,
+        rows: Range<usize>,
+        (columns, fields): (&[usize], &[Field]),
+        read: impl Fn(usize, Type) -> Result<Vector, FinalError>,
+    ) -> Result<Chunk, FinalError> {
+        let mut chunk = Chunk { rows: rows.len(), vectors: Vec::new() };
+        for (column, field) in columns.iter().zip(fields).filter(|_| !rows.is_empty()) {
+            chunk.vectors.push(Rc::new(match self.place(load, head, *column) {
+                Some(place) => read(place, field.ty)?,
+                None if *column < self.scan.columns => Vector::nulls(field.ty, rows.len()),
+                None if *column == self.scan.columns => {
+                    Vector::repeated(load.job.to_string(), rows.len())
+                }
+                None => row_ids(load.first_row(number).wrapping_add(rows.start as u64), rows.len()),
+            }));
+        }
+        Ok(chunk)
     }
 
     /// Emits a row for each batch and column of a load: the column's place, and the ends of its range.

@@ -1,13 +1,17 @@
 //! Finished rows of a view on their way to a query.
 
 use bytes::Bytes;
-use cortado_exec::chunk::{Chunk, EventChunk, VisitEvents};
+use cortado_exec::chunk::{Builder, Chunk, EventChunk, Vector, VisitEvents};
 use cortado_exec::error::FinalError;
 use cortado_exec::spill::Block;
+use cortado_exec::stored;
 use cortado_protocol::frame;
-use cortado_types::Field;
 use cortado_types::wire::DeltaError;
+use cortado_types::{Field, Tally};
 use serde::{Deserialize, Serialize};
+
+/// A block of a copy ends once it has so many bytes.
+const BLOCK_BYTES: usize = 384 << 10;
 
 /// A chunk as bytes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -42,8 +46,50 @@ pub(crate) fn read(
     columns: &[Field],
     visit: VisitEvents<'_>,
 ) -> Result<(), FinalError> {
-    let mut emit =
-        |chunks: Vec<Encoded>| chunks.iter().try_for_each(|chunk| visit(&chunk.decode(columns)?));
+    for_each_chunk(pages, &mut |chunk| visit(&chunk.decode(columns)?))
+}
+
+/// Turns the rows of all pages of a view into the blocks of a part of this owner.
+///
+/// # Errors
+/// Those of `keep`, or if the pages can't be read.
+pub fn pack_pages(
+    pages: &[Block],
+    columns: &[Field],
+    owner: u64,
+    mut keep: impl FnMut(Tally, Bytes) -> Result<(), FinalError>,
+) -> Result<(), FinalError> {
+    let mut pack = |chunk: Chunk| {
+        let vectors = chunk
+            .vectors
+            .iter()
+            .zip(columns)
+            .map(|(vector, of)| Some((Vector::clone(vector), of.ty)));
+        let too_wide =
+            || FinalError::Query("a row of the view is too wide for the nodes".to_owned());
+        let (tally, block) = stored::pack(chunk.rows, vectors).ok_or_else(too_wide)?;
+        keep(tally, stored::owned_by(block, owner))
+    };
+    let mut rows = Builder::new(columns);
+    for_each_chunk(pages, &mut |encoded| {
+        let chunk = Chunk::decode(&encoded.bytes, columns, encoded.rows)?;
+        let all = Vec::from_iter(0..chunk.rows as u32);
+        for some in all.chunks(chunk.rows_within(BLOCK_BYTES)) {
+            rows.append_rows(&chunk, some);
+            if rows.bytes() >= BLOCK_BYTES {
+                rows.emit_rest(&mut pack)?;
+            }
+        }
+        Ok(())
+    })?;
+    rows.emit_rest(&mut pack)
+}
+
+fn for_each_chunk(
+    pages: &[Block],
+    visit: &mut dyn FnMut(&Encoded) -> Result<(), FinalError>,
+) -> Result<(), FinalError> {
+    let mut emit = |chunks: Vec<Encoded>| chunks.iter().try_for_each(&mut *visit);
     let (mut otherwise, mut is_empty) = (Ok(Vec::new()), true);
     for page in pages {
         match frame::from_postcard(&page.read()?)

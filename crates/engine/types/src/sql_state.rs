@@ -49,6 +49,7 @@ impl SqlState {
     pub const NO_SUCH_KEY: Self = Self(*b"42P10");
     pub const INVALID_DEFINITION: Self = Self(*b"42P16");
     pub const DISK_FULL: Self = Self(*b"53100");
+    pub const TOO_BUSY: Self = Self(*b"53300");
     pub const LIMIT: Self = Self(*b"54000");
     pub const WRONG_STATE: Self = Self(*b"55000");
     pub const LOCKED: Self = Self(*b"55P03");

@@ -62,6 +62,6 @@ pub(super) fn add_files(
     Ok(())
 }
 
-pub(super) fn failed(error: FinalError) -> Error {
+pub(crate) fn failed(error: FinalError) -> Error {
     Error::Ended(format!("the query failed: {error}"))
 }

@@ -5,12 +5,16 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::time::{Duration, Instant};
 
-use cortado_engine::{Scratch, ScratchError, ScratchFile};
+use cortado_engine::{Block, Scratch, ScratchError, ScratchFile, Spool};
 
-use crate::Error;
 use crate::port::Port;
+use crate::{Error, temporary};
+
+/// A brief job is given up once it has made so many chunks and has taken so long. The time alone may be that of others.
+const BRIEF: (u32, Duration) = (64, Duration::from_millis(50));
 
 /// Makes scratch files until its job is given up. Then their writes fail, which ends the job.
 #[derive(Clone)]
@@ -19,6 +23,8 @@ pub(crate) struct TemporaryFiles {
     /// Says whether the folder has room.
     port: Option<Arc<dyn Port>>,
     is_given_up: Arc<AtomicBool>,
+    /// The start of a job that has to be brief, and the chunks that it has made.
+    brief: Option<Arc<(Instant, AtomicU32)>>,
 }
 
 /// Gives up a job when it is dropped.
@@ -26,13 +32,28 @@ pub(super) struct GiveUp(pub(super) TemporaryFiles);
 
 impl Drop for GiveUp {
     fn drop(&mut self) {
-        self.0.is_given_up.store(true, Ordering::Relaxed);
+        self.0.give_up();
     }
 }
 
 impl TemporaryFiles {
     pub(crate) fn new(folder: &Path, port: Option<Arc<dyn Port>>) -> Self {
-        Self { folder: folder.to_owned(), port, is_given_up: Arc::default() }
+        Self { folder: folder.to_owned(), port, is_given_up: Arc::default(), brief: None }
+    }
+
+    /// The same for a job that is given up if it needs a file, or takes long.
+    pub(super) fn brief(self) -> Self {
+        Self { brief: Some(Arc::new((Instant::now(), AtomicU32::new(0)))), ..self }
+    }
+
+    /// Moves a block to the file of a spool.
+    pub(crate) fn evict(&self, spool: &Spool, block: &Block) -> Result<(), Error> {
+        self.check_room(block.len()).map_err(temporary::failed(&self.folder))?;
+        spool.evict(self, block).map_err(|error| Error::Ended(error.to_string()))
+    }
+
+    fn give_up(&self) {
+        self.is_given_up.store(true, Ordering::Relaxed);
     }
 
     pub(super) fn check_room(&self, bytes: usize) -> io::Result<()> {
@@ -47,7 +68,7 @@ impl TemporaryFiles {
         }
     }
 
-    fn is_given_up(&self) -> bool {
+    pub(super) fn is_given_up(&self) -> bool {
         self.is_given_up.load(Ordering::Relaxed)
     }
 
@@ -66,10 +87,19 @@ impl TemporaryFiles {
 
 impl Scratch for TemporaryFiles {
     fn between(&self) -> Result<(), ScratchError> {
+        if let Some((began, chunks)) = self.brief.as_deref()
+            && chunks.fetch_add(1, Ordering::Relaxed) >= BRIEF.0
+            && began.elapsed() >= BRIEF.1
+        {
+            self.give_up();
+        }
         self.attempt(|| Ok(()))
     }
 
     fn create(&self) -> Result<Arc<dyn ScratchFile>, ScratchError> {
+        if self.brief.is_some() {
+            self.give_up();
+        }
         Ok(Arc::new(TemporaryFile {
             file: self.attempt(|| tempfile::tempfile_in(&self.folder))?,
             of: self.clone(),

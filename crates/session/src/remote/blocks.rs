@@ -4,16 +4,18 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_engine::blocks::Blocks;
+use cortado_engine::blocks::{Blocks, CachedBlocks};
 use cortado_engine::{Block, Plan, ScratchError, Spool};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::frame;
 use cortado_protocol::part::{BlockRequest, Piece, Wanted};
+use cortado_protocol::{JobId, frame};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use crate::error::Error;
+use crate::local;
 use crate::local::scratch::TemporaryFiles;
 use crate::port::Port;
+use crate::shared::BlockCache;
 
 /// Most bytes of a block that a request can store.
 pub(crate) const PUT_BYTES: usize = cortado_protocol::limits::HEAD_BYTES - 1_024;
@@ -48,6 +50,40 @@ pub(crate) async fn fetch(
     most: u64,
     folder: &Path,
 ) -> Result<Option<Blocks>, Error> {
+    let Some((mut blocks, wanted)) = split(plan, own, most) else { return Ok(None) };
+    let (scratch, spool) = (TemporaryFiles::new(folder, Some(Arc::clone(port))), Spool::default());
+    let mut fetched = 0;
+    let keep = |(part, number), bytes: Bytes| {
+        fetched += bytes.len() as u64;
+        let block = Block::from(bytes);
+        if fetched > MEMORY_BYTES {
+            scratch.evict(&spool, &block)?;
+        }
+        blocks.entry(part).or_default().insert(number, block);
+        Ok(())
+    };
+    Ok(read_all(&**port, wanted, most, keep).await?.then_some(blocks))
+}
+
+/// The same through a cache. Returns the process's own blocks, and the others.
+pub(crate) async fn fetch_cached(
+    port: &dyn Port,
+    plan: &Plan,
+    own: &Blocks,
+    most: u64,
+    cache: &BlockCache,
+) -> Result<Option<(Blocks, CachedBlocks)>, Error> {
+    let Some((own, mut wanted)) = split(plan, own, most) else { return Ok(None) };
+    let mut found = CachedBlocks::new();
+    let cached = wanted.iter_mut().map(|of| cache.take(of, &mut found)).sum();
+    let Some(left) = most.checked_sub(cached) else { return Ok(None) };
+    wanted.retain(|of| !of.numbers.is_empty());
+    let keep = |key, bytes| cache.add(key, bytes, &mut found).map_err(local::failed);
+    Ok(read_all(port, wanted, left, keep).await?.then_some((own, found)))
+}
+
+/// The process's own blocks that a plan reads, and what it wants of the nodes. `None` if that surely has too many bytes.
+fn split(plan: &Plan, own: &Blocks, most: u64) -> Option<(Blocks, Vec<Wanted>)> {
     let (mut blocks, mut wanted, mut least) = (Blocks::new(), Vec::new(), 0_u64);
     for (of, bytes) in plan.wanted_blocks() {
         least = least.saturating_add(if of.scans.iter().any(Vec::is_empty) { bytes } else { 0 });
@@ -56,28 +92,33 @@ pub(crate) async fn fetch(
             None => wanted.push(of),
         }
     }
-    let (scratch, spool) = (TemporaryFiles::new(folder, Some(Arc::clone(port))), Spool::default());
+    (least <= most).then_some((blocks, wanted))
+}
+
+/// Gives `keep` each block with its part and its number. Returns whether it has got all before `most` bytes were passed.
+async fn read_all(
+    port: &dyn Port,
+    mut wanted: Vec<Wanted>,
+    most: u64,
+    mut keep: impl FnMut((JobId, u64), Bytes) -> Result<(), Error>,
+) -> Result<bool, Error> {
     let (mut fetched, mut begun) = (0, Vec::<Bytes>::new());
-    while least.max(fetched) <= most && !wanted.is_empty() {
+    while fetched <= most && !wanted.is_empty() {
         for Piece { part, number, bytes, is_last } in
-            read(&**port, &wanted[..wanted.len().min(PARTS)]).await?
+            read(port, &wanted[..wanted.len().min(PARTS)]).await?
         {
             let of = wanted.iter_mut().find(|of| of.part == part).ok_or_else(Error::unexpected)?;
             (of.offset, fetched) = (of.offset + bytes.len(), fetched + bytes.len() as u64);
             begun.push(bytes);
             if is_last {
-                let block = Block::from(Bytes::from(std::mem::take(&mut begun).concat()));
-                if fetched > MEMORY_BYTES {
-                    spool.evict(&scratch, &block).map_err(failed)?;
-                }
-                blocks.entry(part).or_default().insert(number, block);
+                keep((part, number), std::mem::take(&mut begun).concat().into())?;
                 of.numbers.remove(number);
                 of.offset = 0;
             }
         }
         wanted.retain(|of| !of.numbers.is_empty());
     }
-    Ok((least <= most && wanted.is_empty()).then_some(blocks))
+    Ok(wanted.is_empty())
 }
 
 async fn read(port: &dyn Port, wanted: &[Wanted]) -> Result<Vec<Piece>, Error> {

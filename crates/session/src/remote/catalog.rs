@@ -1,16 +1,18 @@
 //! The requests of one session to the catalog: lists, leases, reservations and commits.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use cortado_engine::sql::SqlState;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{CatalogRequest, Commit, Fate, Lease, Objects, Verdict};
+use cortado_protocol::catalog::{CatalogRequest, Commit, Fate, Lease, Verdict};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use tokio::task::JoinSet;
 
 use crate::error::Error;
 use crate::port::Port;
+use crate::shared::{Listed, Shared, round_time};
 use crate::terms;
 
 /// A shorter transaction needs no lease.
@@ -19,16 +21,13 @@ const RENEW_EVERY: Duration = Duration::from_secs(2);
 const FRESH_FOR: Duration = Duration::from_millis(100);
 /// The longest pause while another session has reserved a table.
 const LONGEST_PAUSE: Duration = Duration::from_millis(100);
-/// Most contents that a list asks for.
-const WANTED: usize = 32;
 
 pub(crate) struct CatalogClient {
     port: Arc<dyn Port>,
-    session: u64,
+    shared: Arc<Shared>,
+    pub(crate) session: u64,
     /// The latest version that was listed, and when.
     seen: Option<(u64, Instant)>,
-    /// The objects whose contents a list has lacked.
-    wanted: Vec<JobId>,
     /// Renews the lease of the transaction.
     lease: JoinSet<()>,
     has_reserved: bool,
@@ -37,9 +36,9 @@ pub(crate) struct CatalogClient {
 }
 
 impl CatalogClient {
-    pub(super) fn new(port: Arc<dyn Port>) -> Self {
-        let (seen, wanted, lease, has_reserved, has_sent) = Default::default();
-        Self { port, session: terms::random(), seen, wanted, lease, has_reserved, has_sent }
+    pub(super) fn new(port: Arc<dyn Port>, shared: Arc<Shared>) -> Self {
+        let (seen, lease, has_reserved, has_sent) = Default::default();
+        Self { port, shared, session: terms::random(), seen, lease, has_reserved, has_sent }
     }
 
     pub(crate) const fn has_begun(&self) -> bool {
@@ -58,29 +57,44 @@ impl CatalogClient {
     }
 
     /// `None` before the catalog has begun.
-    pub(super) async fn list(&mut self) -> Result<Option<Objects>, Error> {
-        let began = Instant::now();
-        let listed = loop {
-            match self.ask(CatalogRequest::List(self.wanted.clone())).await? {
-                ClientResponse::Objects(listed) if listed.is_some() || !self.has_begun() => {
-                    break listed;
-                }
-                // A node with a new disk has not heard of the catalog yet.
-                ClientResponse::Objects(_) if began.elapsed() < self.port.patience() => {
-                    tokio::time::sleep(LONGEST_PAUSE).await
-                }
-                _ => return Err(Error::unexpected()),
-            }
-        };
-        self.seen = listed.as_ref().map(|of| (of.version, Instant::now())).or(self.seen);
-        Ok(listed)
+    pub(super) async fn list(&mut self) -> Result<Option<Listed>, Error> {
+        self.list_for(None).await
     }
 
     /// A list with the content of an object. The next lists have it, too.
-    pub(crate) async fn list_with(&mut self, object: JobId) -> Result<Objects, Error> {
-        self.wanted.push(object);
-        self.wanted.drain(..self.wanted.len().saturating_sub(WANTED));
-        self.list().await?.ok_or_else(Error::unexpected)
+    pub(crate) async fn list_with(&mut self, object: JobId) -> Result<Listed, Error> {
+        self.list_for(Some(object)).await?.ok_or_else(Error::unexpected)
+    }
+
+    async fn list_for(&mut self, object: Option<JobId>) -> Result<Option<Listed>, Error> {
+        let (began, listing) = (Instant::now(), self.shared.listing(self.port.caller()));
+        loop {
+            let is_new = AtomicBool::new(false);
+            let ask = |request| async {
+                self.ask(request).await.inspect(|answer| {
+                    is_new.store(*answer != ClientResponse::Accepted, Ordering::Relaxed)
+                })
+            };
+            let listed = match object {
+                Some(object) => listing.list_with(object, ask).await?,
+                None => listing.list(round_time(), ask).await?,
+            };
+            match listed {
+                Some(listed) => {
+                    if is_new.into_inner() {
+                        self.shared.weigh_listing(self.port.caller(), listing, listed.bytes());
+                    }
+                    self.seen = Some((listed.version, Instant::now()));
+                    return Ok(Some(listed));
+                }
+                None if !self.has_begun() => return Ok(None),
+                // A node with a new disk has not heard of the catalog yet.
+                None if began.elapsed() < self.port.patience() => {
+                    tokio::time::sleep(LONGEST_PAUSE).await
+                }
+                None => return Err(Error::unexpected()),
+            }
+        }
     }
 
     /// Keeps a version until [`CatalogClient::end_lease`].
@@ -164,7 +178,7 @@ fn refusal(verdict: Verdict) -> Error {
     }
 }
 
-pub(super) fn unknown_outcome(why: &str) -> Error {
+pub(crate) fn unknown_outcome(why: &str) -> Error {
     Error::Unreachable(SqlState::OUTCOME_UNKNOWN.tag(format!(
         "{why}. The change may have taken effect: look before you run it again, unless it has an idempotency key")))
 }

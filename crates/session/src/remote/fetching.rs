@@ -1,19 +1,20 @@
 //! Fetches the result of a statement's job: one file, and the receipt behind it.
 
 use std::hash::Hasher;
-use std::io::Write;
+
 use std::path::Path;
 use std::sync::Arc;
 
 use cortado_protocol::ContentHasher;
 use cortado_protocol::job::{JobStatus, Manifest};
 
+use crate::Error;
 use crate::chunks::Chunks;
-use crate::job::{Done, ResultFile, parse_receipt};
+use crate::csv::CsvWriter;
+use crate::job::{Done, parse_receipt};
 use crate::port::Port;
-use crate::{Error, temporary};
 
-/// Writes the result into a file in `folder`, and compares it with the manifest.
+/// Compares the result with the manifest. A large one goes to a file in `folder`.
 pub(super) async fn fetch(
     port: &Arc<dyn Port>,
     status: &JobStatus,
@@ -26,15 +27,14 @@ pub(super) async fn fetch(
         return Err(mismatch());
     };
     let [report, _receipt] = &files[..] else { return Err(mismatch()) };
-    let (mut file, failed) = (temporary::file(folder)?, temporary::failed(folder));
+    let mut file = CsvWriter::new(folder, report.bytes)?;
     let (mut left, mut receipt, mut hasher) = (report.bytes, Vec::new(), ContentHasher::new());
     let mut chunks = Chunks::new(Arc::<dyn Port>::clone(port), job, *chunks);
     while let Some(bytes) = chunks.next().await? {
-        // Other sessions may fill the same disk meanwhile.
-        port.check_room(left).map_err(failed)?;
         hasher.write(&bytes);
         let (rows, rest) = bytes.split_at(left.min(bytes.len() as u64) as usize);
-        file.write_all(rows).map_err(failed)?;
+        // Other sessions may fill the same disk meanwhile.
+        file.write(rows, || port.check_room(left))?;
         receipt.extend_from_slice(rest);
         left -= rows.len() as u64;
     }
@@ -45,9 +45,9 @@ pub(super) async fn fetch(
     Ok(Done {
         job: Some(job),
         receipt,
-        file: ResultFile::Temporary(file),
+        file: file.finish(),
         rows: report.rows,
-        rows_by_stage: Vec::new(),
+        stages: Vec::new(),
         blocks: Default::default(),
     })
 }

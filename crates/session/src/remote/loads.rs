@@ -15,8 +15,6 @@ use crate::{Error, requests, terms};
 
 /// Descriptions that are fetched at the same time.
 const AT_ONCE: usize = 8;
-/// Most descriptions that are kept.
-const DESCRIPTIONS: usize = 4_096;
 /// The time that another client gets before its load is taken for abandoned.
 const GRACE: Duration = Duration::from_secs(5);
 const ASK_EVERY: Duration = Duration::from_millis(50);
@@ -25,29 +23,23 @@ impl Remote {
     /// The results of those loads of a table that are no parts yet.
     pub(crate) async fn describe(&mut self, table: &Object) -> Result<Vec<StoredTable>, Error> {
         let (loads, port) = (table.content.as_ref().map_or(&[][..], |of| &of.loads), &*self.port);
-        if self.descriptions.len() > DESCRIPTIONS {
-            self.descriptions.clear();
-        }
-        let unknown = Vec::from_iter(
-            loads.iter().copied().filter(|load| !self.descriptions.contains_key(load)),
-        );
-        let asked = stream::iter(unknown).map(|load| async move {
-            Ok((load, loaded::<StoredTable>(&requests::chunk(port, load, 0).await?)?))
+        let known = &self.shared.descriptions;
+        let asked = stream::iter(loads.to_vec()).map(|load| async move {
+            if let Some(described) = known.get(&load) {
+                return Ok(described);
+            }
+            let result = requests::chunk(port, load, 0).await?;
+            loaded(&result).inspect(|described: &StoredTable| {
+                known.insert(load, described.clone(), result.len())
+            })
         });
-        let described: Result<Vec<_>, Error> = asked.buffer_unordered(AT_ONCE).try_collect().await;
-        let Err(Error::NotFound(why)) = described else {
-            self.descriptions.extend(described?);
-            return Ok(loads
-                .iter()
-                .filter_map(|load| self.descriptions.get(load))
-                .cloned()
-                .collect());
-        };
+        let described = asked.buffered(AT_ONCE).try_collect().await;
+        let Err(Error::NotFound(why)) = described else { return described };
         let is_same = |now: &Object| {
             (now.id, now.changed) == (table.id, table.changed)
                 && now.content.as_ref().is_none_or(|of| of.loads == loads)
         };
-        if !self.list().await?.objects.iter().any(is_same) {
+        if !self.list().await?.objects.values().any(is_same) {
             return Err(Error::stale());
         }
         Err(Error::Incomplete(format!(
@@ -110,7 +102,7 @@ impl Remote {
         let (name, listed) = (job.prepared.plan.name(), self.list().await?);
         let has_name =
             |of: &&Object| of.name == name && (of.owner == self.port.caller().name || !had_catalog);
-        let begun = listed.objects.iter().find(has_name);
+        let begun = listed.objects.values().find(has_name);
         if had_catalog != self.catalog.has_begun() || begun.is_some_and(|of| of.exists) {
             return Err(Error::stale());
         }

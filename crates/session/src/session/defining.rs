@@ -37,7 +37,7 @@ impl Session {
             prepared => prepared,
         };
         let (prepared, sources) =
-            self.plan(turn, Lookup::Fresh, prepare).await?.ok_or_else(not_planned)?;
+            self.plan(turn, Lookup::Fresh, &[], prepare).await?.ok_or_else(not_planned)?;
         turn.warn(prepared.plan.warnings());
         let own = columns_of(&prepared).into_iter().map(|(name, _)| name).enumerate();
         let columns = Vec::from_iter(

@@ -59,21 +59,19 @@ impl Session {
             return Ok(Answer::Plan(stages_of(&self.plan_query(turn, query).await?)));
         }
         let ready = self.ready(turn, PLAN, work_of(query)).await?;
-        let (prepared, done) = self.compute(turn, ready).await?;
-        let mut stages = stages_of(&prepared);
-        for (stage, rows) in stages.iter_mut().zip(done.rows_by_stage) {
-            stage.rows = Some(rows);
+        let (prepared, mut done) = self.compute(turn, ready).await?;
+        if let (Some(remote), Some(job)) =
+            (self.backend.cluster(), done.job.filter(|job| !job.is_query()))
+        {
+            done.stages = remote.profile(job).await?;
         }
-        if let (Some(remote), Some(job)) = (self.backend.cluster(), done.job) {
-            let profile = remote.profile(job).await?;
-            if profile.is_empty() {
-                let warning =
-                    "the job's coordinator has changed, so its rows and times are not known";
-                turn.listener.tell(Event::Warning(warning));
-            }
-            for (stage, measured) in stages.iter_mut().zip(profile) {
-                (stage.rows, stage.millis) = (Some(measured.rows), Some(measured.millis));
-            }
+        if done.stages.is_empty() {
+            let warning = "the job's coordinator has changed, so its rows and times are not known";
+            turn.listener.tell(Event::Warning(warning));
+        }
+        let mut stages = stages_of(&prepared);
+        for (stage, (rows, millis)) in stages.iter_mut().zip(done.stages) {
+            (stage.rows, stage.millis) = (Some(rows), millis);
         }
         Ok(Answer::Plan(stages))
     }
@@ -85,7 +83,8 @@ impl Session {
         query: &Query,
     ) -> Result<Prepared, Error> {
         let work = work_of(query);
-        let planned = self.plan(turn, Lookup::Fresh, |catalog| sql::prepare(PLAN, &work, catalog));
+        let planned =
+            self.plan(turn, Lookup::Fresh, &[], |catalog| sql::prepare(PLAN, &work, catalog));
         Ok(planned.await?.ok_or_else(not_planned)?.0)
     }
 }

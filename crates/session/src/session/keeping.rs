@@ -1,15 +1,17 @@
-//! A small `INSERT` or `CREATE TABLE` is no job. It leaves a [kept result](cortado_protocol::kept) like that of a load, so
-//! that `status`, `result` and `verify` work with its id.
+//! A small query, `INSERT` or `CREATE TABLE` is no job. It leaves a [kept result](cortado_protocol::kept) like that of a
+//! job, so that `status`, `result` and `verify` work with its id.
 
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{Load, Loaded, StoredTable};
-use cortado_engine::{ReportFile, TableReceipt};
-use cortado_protocol::job::ResultFile;
+use cortado_engine::{Receipt, ReportFile, TableReceipt};
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::job::{JobSpec, Manifest, ResultFile, TableTotal};
 use cortado_protocol::kept::KeptResult;
-use cortado_protocol::{JobId, content_hash};
+use cortado_protocol::{JobId, Rules, content_hash};
 
 use super::{OwnLoad, Session, Turn};
 use crate::error::Error;
+use crate::job::Done;
 use crate::listener::Event;
 use crate::tables::Table;
 use crate::terms;
@@ -49,6 +51,23 @@ impl Session {
         }
     }
 
+    /// Puts the result of a query that this process has computed on W disks.
+    pub(super) async fn keep(
+        &mut self,
+        turn: Turn<'_>,
+        spec: JobSpec,
+        done: &mut Done,
+    ) -> Result<(), Error> {
+        let (job, rules) = (spec.job, self.backend.rules().await?);
+        let kept =
+            kept_result(spec, rules, (&done.file.read()?, &done.receipt), TableTotal::default());
+        self.backend.remote()?.port.ask(ClientRequest::Keep(kept.into())).await?;
+        done.job = Some(job);
+        turn.listener.tell(Event::Submitted(job));
+        turn.listener.tell(Event::Done { job: done.job, receipt: &done.receipt });
+        Ok(())
+    }
+
     /// Commits a single statement with its kept result. Nobody learns the id of one that has failed.
     pub(super) async fn commit_alone(&mut self, turn: Turn<'_>) -> Result<Vec<JobId>, Error> {
         let Some(OwnLoad { spec, mut receipt, result }) = self.own_load.take() else {
@@ -57,23 +76,41 @@ impl Session {
         let (job, terms) = (spec.job, self.backend.remote()?.terms().await?);
         receipt.durability = terms.durability;
         receipt.summary = receipt.sentence();
-        let ReportFile { name, bytes, rows } = receipt.to_file();
-        let results = receipt.results.iter().map(|of| ResultFile {
-            name: of.name.clone(),
-            bytes: of.bytes,
-            rows: of.rows,
-        });
-        let last = ResultFile { name, bytes: bytes.len() as u64, rows };
-        let kept = KeptResult {
+        let rows = receipt.results.first().map_or(0, |of| of.rows);
+        let kept = kept_result(
             spec,
-            rules: terms.rules,
-            made: terms::now().as_secs() as u32,
-            files: results.chain([last]).collect(),
-            bytes: [&result, &bytes[..]].concat().into(),
-        };
+            terms.rules,
+            (&result, &receipt),
+            TableTotal { rows, ..TableTotal::default() },
+        );
         let crowded = self.backend.commit_with(Some(kept)).await?;
         turn.listener.tell(Event::Submitted(job));
         turn.listener.tell(Event::Done { job: Some(job), receipt: &receipt });
         Ok(crowded)
+    }
+}
+
+fn kept_result(
+    spec: JobSpec,
+    rules: Rules,
+    (result, receipt): (&[u8], &Receipt),
+    total: TableTotal,
+) -> KeptResult {
+    let ReportFile { name, bytes, rows } = receipt.to_file();
+    let results = receipt.results.iter().map(|of| ResultFile {
+        name: of.name.clone(),
+        bytes: of.bytes,
+        rows: of.rows,
+    });
+    let files = results.chain([ResultFile { name, bytes: bytes.len() as u64, rows }]).collect();
+    let bytes = [result, &bytes].concat();
+    let manifest =
+        Manifest::Done { files, chunks: 1, hash: content_hash(&bytes), tables: vec![total] };
+    KeptResult {
+        spec,
+        rules,
+        made: terms::now().as_secs() as u32,
+        manifest: Some(manifest),
+        bytes: bytes.into(),
     }
 }

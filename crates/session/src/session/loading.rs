@@ -203,7 +203,7 @@ impl Session {
         }
         let work = Work::Load(target.clone(), query.clone());
         let prepare = |catalog: &Catalog| sql::prepare(&target.name, &work, catalog);
-        let mut job = match self.plan(turn, Lookup::Fresh, prepare).await? {
+        let mut job = match self.plan(turn, Lookup::Fresh, &[], prepare).await? {
             Some((prepared, sources)) => Job::new(prepared, sources.root, &*self.finder).await?,
             None if has_catalog => return Ok(None),
             None => self.pass(turn, &target, query).await?,

@@ -15,7 +15,7 @@ use cortado_stream::{misfit_marker, parse_time, time_text};
 
 use super::queries::prepare_again;
 use super::{PLAN, Session, Turn, columns_of, work_of};
-use crate::job::{Job, Purpose};
+use crate::job::Job;
 use crate::listener::Event;
 use crate::requests::Requests;
 use crate::rows::type_name;
@@ -86,10 +86,10 @@ impl Session {
             ..Catalog::default()
         };
         let prepared = prepare_again(turn, PLAN, &work, &catalog)?;
-        let result = columns_of(&prepared);
+        let (result, purpose) =
+            (columns_of(&prepared), self.purpose_of(&prepared.plan, false, false).await?);
         let job = Job::new(prepared, self.options.data.clone(), &*self.finder).await?;
-        let rows =
-            self.backend.run(job, Purpose::Query, &self.options, &()).await?.into_rows(result)?;
+        let rows = self.backend.run(job, purpose, &self.options, &()).await?.into_rows(result);
         let counts = rows.values(1)?.into_iter().flatten().map(|count| count?.parse().ok());
         counts.collect::<Option<_>>().ok_or_else(Error::unexpected)
     }

@@ -17,12 +17,13 @@ use crate::sources::{Sources, StreamSource};
 use crate::views::named::OpenView;
 
 impl Session {
-    /// Calls `prepare` until the catalog has all that it needs. There is no plan for a load whose query has to run
-    /// first.
+    /// Calls `prepare` until the catalog has all that it needs, beginning with the `expected` names. There is no plan for a
+    /// load whose query has to run first.
     pub(super) async fn plan<T>(
         &mut self,
         turn: Turn<'_>,
         mut lookup: Lookup,
+        expected: &[String],
         prepare: impl Fn(&Catalog) -> Result<T, Unprepared>,
     ) -> Result<Option<(T, Sources)>, Error> {
         let (options, finder) = (self.options.clone(), Arc::clone(&self.finder));
@@ -33,8 +34,10 @@ impl Session {
         };
         let mut sources = Sources { catalog, ..Sources::default() };
         let mut files = Files::new(&options, &*finder);
-        let is_query = !options.detach
-            && matches!(turn.script.statements().get(turn.at), Some(Statement::Query(_)));
+        let is_query = !options.detach && matches!(turn.statement(), Some(Statement::Query(_)));
+        for name in expected {
+            self.look_up(name, lookup, &mut sources).await?;
+        }
         let planned = loop {
             match prepare(&sources.catalog) {
                 // This process computes it, so the nodes need not know its language.
@@ -58,6 +61,7 @@ impl Session {
                     _ => break Err(turn.script.mistake(&error)),
                 },
                 Err(Unprepared::NeedsFiles(pattern) | Unprepared::NeedsAllRows(pattern)) => {
+                    self.backend.lengthen().await?;
                     let is_sampled = sources.catalog.sampled.contains(&pattern);
                     let depth = if is_sampled { Depth::AllRows } else { turn.depth };
                     let survey = Survey { depth, rules: self.backend.rules().await? };
@@ -99,13 +103,13 @@ impl Session {
         sources: &mut Sources,
     ) -> Result<bool, Error> {
         if let Some(port) = self.backend.port() {
-            match self.views.get(port.caller(), name) {
+            match self.shared.views.get(port.caller(), name) {
                 Some(view) if lookup == Lookup::Cached => {
                     sources.is_cached = true;
                     add_view(sources, name, view);
                     return Ok(true);
                 }
-                _ => self.views.forget(port.caller(), name),
+                _ => self.shared.views.forget(port.caller(), name),
             }
         }
         if let Some(object) = self.backend.resolve(name).await?.filter(|of| of.exists) {
@@ -148,7 +152,7 @@ impl Session {
         let full_name = if name == named.name() { named.full_name() } else { name.to_owned() };
         sources.full_names.insert(name.to_owned(), full_name);
         if view.stream.is_running() {
-            self.views.insert(port.caller(), name, Arc::clone(&view));
+            self.shared.views.insert(port.caller(), name, Arc::clone(&view));
         }
         add_view(sources, name, view);
         Ok(true)

@@ -1,38 +1,31 @@
-//! Runs queries. This process computes those that name only views, those of readers, and the small ones of changes and
-//! transactions. Any other one is a job, which uploads the rows that it needs of views like files.
+//! Plans queries, and reads their streams at one cut each.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
-use cortado_engine::sql::{self, Catalog, FileTable, Prepared, Query, Unprepared, Work};
-use cortado_protocol::rights::{Right, Role};
+use cortado_engine::sql::{self, Catalog, Prepared, Query, Unprepared, Work};
+use cortado_protocol::rights::Right;
 
 use super::views::outdated;
-use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned, unrounded, work_of};
+use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned, work_of};
+use crate::Error;
 use crate::answer::Answer;
-use crate::job::{Done, Job, Purpose};
-use crate::remote::blocks;
+use crate::job::Purpose;
 use crate::rows::Rows;
+use crate::shared::Plans;
 use crate::sources::Sources;
-use crate::staging::{self, Staging};
 use crate::views::pages::Pages;
-use crate::{Error, local};
 
 /// How often a query begins, while snapshots expire or definitions change under it.
 const ATTEMPTS: usize = 6;
-/// A plan that reads more bytes of tables, or computes for longer, is left to the nodes.
-const SMALL_BYTES: u64 = 4 << 20;
-const SMALL_TIME: Duration = Duration::from_secs(5);
-/// The name under which the user's files appear beside the rows of views.
-const FILES: &str = "files";
 
 /// Queries that are planned, with the cuts of their streams and the rows of their views.
 pub(super) struct Ready {
+    /// It lacks the cuts of its views, if it is a query that this process may compute.
     pub(super) prepared: Prepared,
-    work: Work,
-    sources: Sources,
-    pages: BTreeMap<String, Pages>,
+    pub(super) work: Work,
+    pub(super) sources: Sources,
+    pub(super) pages: BTreeMap<String, Pages>,
 }
 
 impl Ready {
@@ -73,10 +66,21 @@ impl Session {
         name: &str,
         work: Work,
     ) -> Result<Ready, Error> {
+        let (shared, is_shared) =
+            (Arc::clone(&self.shared), turn.sources.is_none() && self.backend.port().is_some());
+        let mut outline = Plans::outline_of(&work).filter(|_| is_shared);
+        let expected = outline.as_ref().and_then(|outline| shared.plans.names(outline));
+        let prepare = |catalog: &Catalog| match is_shared {
+            true => shared.plans.prepare(name, &work, catalog),
+            false => sql::prepare(name, &work, catalog),
+        };
         for attempt in 0..ATTEMPTS {
             let lookup = if attempt == 0 { Lookup::Cached } else { Lookup::Fresh };
-            let planned = self.plan(turn, lookup, |catalog| sql::prepare(name, &work, catalog));
+            let planned = self.plan(turn, lookup, expected.as_deref().unwrap_or_default(), prepare);
             let (prepared, mut sources) = planned.await?.ok_or_else(not_planned)?;
+            if let Some(outline) = outline.take().filter(|_| expected.is_none()) {
+                shared.plans.note_names(outline, &sources.catalog);
+            }
             if attempt == 0 {
                 turn.warn(prepared.plan.warnings());
             }
@@ -88,10 +92,19 @@ impl Session {
                 port.caller().may(Right::Submit).map_err(|refusal| {
                     Error::Forbidden(format!("a query over files or events is a job: {refusal}"))
                 })?;
+                port.lengthen().await?;
             }
-            let read = sources.read(&*port, &prepared.plan, &self.options.temporary, turn.listener);
+            let read = sources.read(
+                (&port, &shared),
+                &prepared.plan,
+                &self.options.temporary,
+                turn.listener,
+            );
             if let Some(pages) = read.await? {
-                let prepared = prepare_again(turn, name, &work, &sources.catalog)?;
+                let prepared = match work {
+                    Work::Reports(_) if !sources.needs_job() => prepared,
+                    _ => prepare_again(turn, name, &work, &sources.catalog)?,
+                };
                 for (name, open) in &sources.views {
                     turn.warn(outdated(name, &open.view).as_deref().into_iter());
                 }
@@ -109,97 +122,7 @@ impl Session {
 
     pub(super) async fn rows(&mut self, turn: Turn<'_>, ready: Ready) -> Result<Rows, Error> {
         let columns = columns_of(&ready.prepared);
-        self.compute(turn, ready).await?.1.into_rows(columns)
-    }
-
-    /// Computes a query. Returns the plan that has run, and its outcome.
-    pub(super) async fn compute(
-        &mut self,
-        turn: Turn<'_>,
-        mut ready: Ready,
-    ) -> Result<(Prepared, Done), Error> {
-        if let Some(done) = self.in_place(turn, &mut ready).await? {
-            return Ok((ready.prepared, done));
-        }
-        let job = self.job_of(turn, ready).await?;
-        Ok((
-            job.prepared.clone(),
-            self.backend.run(job, Purpose::Query, &self.options, turn.listener).await?,
-        ))
-    }
-
-    /// Computes a query in this process, unless it is to be a job.
-    async fn in_place(&mut self, turn: Turn<'_>, ready: &mut Ready) -> Result<Option<Done>, Error> {
-        let (Ready { prepared, sources, pages, .. }, Some(port)) = (ready, self.backend.port())
-        else {
-            return Ok(None);
-        };
-        let writes = prepared.plan.write().is_some();
-        if sources.needs_job() || writes && self.options.detach && !turn.is_aside {
-            return Ok(None);
-        }
-        let is_reader = port.caller().role == Role::Reader && !port.caller().name.is_empty();
-        let must = sources.has_only_views() || is_reader && self.backend.has_catalog().await?;
-        if !(must
-            || writes
-            || turn.is_aside
-            || self.block.is_some() && !port.caller().name.is_empty())
-        {
-            return Ok(None);
-        }
-        let most = if must { u64::MAX } else { SMALL_BYTES };
-        let fetched = blocks::fetch(
-            &port,
-            &prepared.plan,
-            self.backend.blocks(),
-            most,
-            &self.options.temporary,
-        );
-        let Some(blocks) = fetched.await? else { return Ok(None) };
-        let has_no_way_back = must || !pages.is_empty();
-        let computing =
-            local::in_place(port, prepared.clone(), std::mem::take(pages), blocks, &self.options);
-        if has_no_way_back {
-            return computing.await.map(Some);
-        }
-        let fits = |done: &Done| {
-            done.blocks
-                .values()
-                .flat_map(BTreeMap::values)
-                .all(|block| block.len() <= blocks::PUT_BYTES)
-        };
-        Ok(tokio::time::timeout(SMALL_TIME, computing).await.ok().transpose()?.filter(fits))
-    }
-
-    pub(super) async fn job_of(&mut self, turn: Turn<'_>, ready: Ready) -> Result<Job, Error> {
-        let Ready { prepared, work, sources: Sources { mut catalog, root, .. }, pages } = ready;
-        let Some(port) = self.backend.port().filter(|_| !pages.is_empty()) else {
-            return Job::new(prepared, root, &*self.finder).await;
-        };
-        let staging = Staging::new(&self.options.temporary)?;
-        if !catalog.files.is_empty() {
-            staging.link(FILES, &root)?;
-        }
-        for table in catalog.files.values_mut() {
-            table.pattern = format!("{FILES}/{}", table.pattern);
-        }
-        for (number, (view, pages)) in pages.into_iter().enumerate() {
-            let all = Query::generated(format!("FROM {}", sql::quoted(&view)));
-            let all = prepare_again(turn, PLAN, &unrounded(all), &catalog)?;
-            let (columns, pages) = (columns_of(&all), [(view.clone(), pages)].into());
-            let rows =
-                local::in_place(Arc::clone(&port), all, pages, Default::default(), &self.options)
-                    .await?
-                    .into_rows(columns)?;
-            // No pattern that a query may write has `://`.
-            let (key, file) = (format!("view://{view}"), format!("view-{number}.ndjson"));
-            let table = FileTable { rows: rows.count, ..staging::table(&file, &rows.columns) };
-            staging.write(&file, rows, Some(Arc::clone(&port))).await?;
-            catalog.files.insert(key.clone(), table);
-            catalog.views.entry(view).and_modify(|table| table.file = Some(key));
-        }
-        let prepared = prepare_again(turn, prepared.plan.name(), &work, &catalog)?;
-        Job::staged(prepared, staging, &*self.finder).await
+        Ok(self.compute(turn, ready).await?.1.into_rows(columns))
     }
 }
 

@@ -3,9 +3,8 @@
 //! The statements since `BEGIN` run again at `COMMIT`. If each gives the answer that the caller has seen, the caller can't
 //! tell. From the third attempt on, a transaction reserves its tables, so that short ones can't starve it.
 
-use std::fs::File;
 use std::hash::Hasher;
-use std::io::{BufRead, BufReader};
+use std::io::BufRead;
 use std::time::Instant;
 
 use cortado_engine::sql::{SqlState, Statement};
@@ -48,7 +47,7 @@ impl Session {
     }
 
     pub(super) async fn transact(&mut self, turn: Turn<'_>) -> Result<Answer, Error> {
-        let Some(statement) = turn.script.statements().get(turn.at) else {
+        let Some(statement) = turn.statement() else {
             return Ok(Answer::Unchanged);
         };
         let in_vain = |why| {
@@ -57,13 +56,16 @@ impl Session {
         };
         self.end_unless_in_block();
         self.check_repeatable(turn)?;
+        if statement.is_change() || matches!(statement, Statement::Vacuum(_)) {
+            self.backend.lengthen().await?;
+        }
         match (statement, &self.block) {
             (Statement::Begin { .. }, Some(_)) => in_vain("a transaction has begun already"),
             (Statement::Commit | Statement::Rollback, None) => in_vain("no transaction has begun"),
             (Statement::Begin { is_read_only }, None) => self.begin(turn, *is_read_only).await,
             (Statement::Commit, Some(block)) if !block.has_failed => self.commit(turn).await,
-            (Statement::Commit | Statement::Rollback, Some(_)) => {
-                self.block = None;
+            (Statement::Commit | Statement::Rollback, Some(block)) => {
+                (self.timeout, self.block) = (block.timeout, None);
                 self.backend.end();
                 let failed = "a statement has failed, so the transaction is rolled back";
                 (*statement == Statement::Rollback)
@@ -141,7 +143,13 @@ impl Session {
         self.begin_statement();
         self.backend.require_catalog().await?;
         let repeats = self.recall(turn, turn.at).await?;
-        self.block = Some(Block { is_read_only, at: turn.at, repeats, ..Block::default() });
+        self.block = Some(Block {
+            is_read_only,
+            at: turn.at,
+            repeats,
+            timeout: self.timeout,
+            ..Block::default()
+        });
         Ok(Answer::Began)
     }
 
@@ -185,6 +193,9 @@ impl Session {
             self.block.replace(Block { has_failed: true, ..Block::default() }).unwrap_or_default();
         let crowded = self.commit_block(turn, &block).await;
         self.block = None;
+        if crowded.is_err() {
+            self.timeout = block.timeout;
+        }
         self.relieve(turn, crowded?).await;
         Ok(Answer::Committed)
     }
@@ -235,10 +246,11 @@ fn seen(answer: &Answer) -> Result<Value, Error> {
     };
     let (failed, mut hash) =
         (|source| Error::io("read", rows.path(), source), ContentHasher::new());
-    let mut file = BufReader::new(File::open(rows.path()).map_err(failed)?);
-    while !file.fill_buf().map_err(failed)?.is_empty() {
-        hash.write(file.buffer());
-        file.consume(file.buffer().len());
+    let mut file = rows.report().open()?;
+    while let bytes @ [_, ..] = file.fill_buf().map_err(failed)? {
+        let length = bytes.len();
+        hash.write(bytes);
+        file.consume(length);
     }
     Ok(json!(hash.finish()))
 }

@@ -1,8 +1,5 @@
 //! `CREATE MATERIALIZED VIEW`, `DROP MATERIALIZED VIEW` and `SHOW VIEWS`.
 
-use std::fs::File;
-use std::io::BufReader;
-
 use bytes::Bytes;
 use cortado_engine::Type;
 use cortado_engine::sql::NewView;
@@ -46,7 +43,8 @@ impl Session {
     ) -> Result<Answer, Error> {
         let spec = options::spec_of(new).map_err(|error| turn.script.mistake(&error))?;
         let (port, _) = self.backend.streams().await?;
-        let planned = self.plan(turn, Lookup::Fresh, |catalog| Draft::new(&new.query, catalog));
+        let planned =
+            self.plan(turn, Lookup::Fresh, &[], |catalog| Draft::new(&new.query, catalog));
         let (draft, sources) = planned.await?.ok_or_else(not_planned)?;
         let StreamSource { stream, retention_ms, .. } =
             sources.streams.get(draft.stream()).ok_or_else(not_planned)?;
@@ -84,11 +82,10 @@ impl Session {
         let mut results = Vec::new();
         for query in draft.queries() {
             let ready = self.ready(turn, PLAN, unrounded(query)).await?;
-            let rows = self.rows(turn, ready).await?;
-            let file =
-                File::open(rows.path()).map_err(|source| Error::io("read", rows.path(), source))?;
-            results.push(BufReader::new(file));
+            results.push(self.rows(turn, ready).await?);
         }
+        let results =
+            results.iter().map(|rows| rows.report().open()).collect::<Result<Vec<_>, _>>()?;
         draft.define(results).map_err(|error| turn.script.mistake(&error))
     }
 
@@ -154,7 +151,7 @@ impl Session {
             };
             self.warn_if_hidden(turn, &named.name(), NameId { stream: job, view: Some(named.id) })
                 .await?;
-            let cached = self.views.get(port.caller(), &named.name());
+            let cached = self.shared.views.get(port.caller(), &named.name());
             let open = match cached.filter(|of| of.id == named.id && of.stream.job() == job) {
                 None => named.open(&*port).await?,
                 cached => cached,

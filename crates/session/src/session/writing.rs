@@ -91,9 +91,12 @@ impl Session {
                 self.intake.files.wrapping_add(content_hash(files.content_hash.as_bytes()));
         }
         let written: Written = done.loaded()?;
-        if let Some(load) = first
-            .filter(|_| done.job.is_none() && self.block.is_none() && self.backend.port().is_some())
-        {
+        if let Some(load) = first.filter(|_| {
+            self.keeps
+                && done.job.is_none()
+                && self.block.is_none()
+                && self.backend.port().is_some()
+        }) {
             let job = Job { owner: table.owner.clone(), ..Job::without_files(prepared) };
             let spec = job.spec(load.job(), written.rows.slots);
             self.own_load = Some(OwnLoad { spec, receipt: done.receipt, result: Vec::new() });

@@ -8,7 +8,7 @@ use crate::Error;
 use crate::requests::{self, Requests, status_after};
 
 pub(super) async fn has_catalog(cluster: &dyn Requests, rules: Rules) -> Result<bool, Error> {
-    let list = ClientRequest::Catalog(CatalogRequest::List(Vec::new()));
+    let list = ClientRequest::Catalog(CatalogRequest::LIST);
     Ok(rules >= Rules::V3 && cluster.ask(list).await?.0 != ClientResponse::Objects(None))
 }
 

@@ -1,18 +1,21 @@
 //! One version of the catalog with the changes of a session, and what that session has read of it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Commit, Content, Edit, Heading, Object, Objects, Stripes};
+use cortado_protocol::catalog::{Commit, Content, Edit, Heading, Object, Stripes};
 use cortado_protocol::part::Part;
 
 use super::table::Table;
+use crate::shared::Listed;
 
 /// Nobody else sees its changes before the commit.
 #[derive(Debug, Default)]
 pub struct Transaction {
     version: u64,
-    objects: BTreeMap<JobId, Object>,
+    /// Other transactions share them until it changes one.
+    objects: Arc<BTreeMap<JobId, Object>>,
     /// The changed objects as they were listed; `None` for a new one.
     listed: BTreeMap<JobId, Option<Object>>,
     /// What the comparison with those does not tell.
@@ -25,12 +28,8 @@ pub struct Transaction {
 impl Transaction {
     /// A transaction that has done nothing yet.
     #[must_use]
-    pub fn new(Objects { version, objects, .. }: Objects) -> Self {
-        Self {
-            version,
-            objects: objects.into_iter().map(|of| (of.id, of)).collect(),
-            ..Self::default()
-        }
+    pub fn new(Listed { version, objects, .. }: Listed) -> Self {
+        Self { version, objects, ..Self::default() }
     }
 
     /// The version that it has listed.
@@ -51,15 +50,14 @@ impl Transaction {
     }
 
     /// Takes the contents that it lacks from a later list, as far as they are unchanged.
-    pub(crate) fn complete(&mut self, later: Objects) {
-        for Object { id, changed, content, .. } in later.objects {
-            if let Some(own) = self
+    pub(crate) fn complete(&mut self, later: &Listed) {
+        for own in Arc::make_mut(&mut self.objects).values_mut().filter(|own| own.content.is_none())
+        {
+            own.content = later
                 .objects
-                .get_mut(&id)
-                .filter(|own| own.content.is_none() && own.changed == changed)
-            {
-                own.content = content;
-            }
+                .get(&own.id)
+                .filter(|of| of.changed == own.changed)
+                .and_then(|of| of.content.clone());
         }
     }
 
@@ -99,14 +97,14 @@ impl Transaction {
     /// Takes a new object, or a new state of one.
     pub(crate) fn put(&mut self, object: Object) -> &mut Edit {
         let id = object.id;
-        self.listed.entry(id).or_insert(self.objects.insert(id, object));
+        self.listed.entry(id).or_insert(Arc::make_mut(&mut self.objects).insert(id, object));
         self.read(id, Stripes::NONE);
         self.edits.entry(id).or_default()
     }
 
     /// Drops an object.
     pub fn remove(&mut self, id: JobId) {
-        self.listed.entry(id).or_insert(self.objects.remove(&id));
+        self.listed.entry(id).or_insert(Arc::make_mut(&mut self.objects).remove(&id));
         self.read(id, Stripes::NONE);
     }
 

@@ -3,20 +3,21 @@
 //! An entry may be out of date. The snapshot lists the stream's views, and so shows that before any row is read.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use cortado_protocol::rights::Caller;
 
 use super::named::OpenView;
+use crate::shared::lock;
 
 /// Most entries.
 const ENTRIES: usize = 256;
 /// Most bytes of their definitions.
 const BYTES: usize = 8 << 20;
 
-/// The views that were read last, by caller and name. Its clones share the entries.
-#[derive(Clone, Default)]
-pub struct ViewCache(Arc<Mutex<VecDeque<Entry>>>);
+/// The views that were read last, by caller and name.
+#[derive(Default)]
+pub(crate) struct ViewCache(Mutex<VecDeque<Entry>>);
 
 struct Entry {
     caller: Caller,
@@ -26,7 +27,7 @@ struct Entry {
 
 impl ViewCache {
     pub(crate) fn get(&self, caller: &Caller, name: &str) -> Option<Arc<OpenView>> {
-        let mut entries = self.entries();
+        let mut entries = lock(&self.0);
         let entry = take(&mut entries, caller, name)?;
         let view = Arc::clone(&entry.view);
         entries.push_front(entry);
@@ -34,7 +35,7 @@ impl ViewCache {
     }
 
     pub(crate) fn insert(&self, caller: &Caller, name: &str, view: Arc<OpenView>) {
-        let mut entries = self.entries();
+        let mut entries = lock(&self.0);
         take(&mut entries, caller, name);
         entries.push_front(Entry { caller: caller.clone(), name: name.to_owned(), view });
         entries.truncate(ENTRIES);
@@ -46,11 +47,7 @@ impl ViewCache {
     }
 
     pub(crate) fn forget(&self, caller: &Caller, name: &str) {
-        take(&mut self.entries(), caller, name);
-    }
-
-    fn entries(&self) -> MutexGuard<'_, VecDeque<Entry>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        take(&mut lock(&self.0), caller, name);
     }
 }
 

@@ -4,6 +4,8 @@
 //! stream's views. That client may leave the prefix out. The id of a stream's job names the stream, too, and `JOB:VIEW`
 //! one of its views. These reach what a namesake hides.
 
+use std::sync::Arc;
+
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, NameId, NameState};
 use cortado_protocol::rights::{Caller, Role};
@@ -17,11 +19,11 @@ pub(crate) struct Directory {
     /// The caller as a client.
     me: Caller,
     /// Ordered by id.
-    names: Vec<Name>,
+    names: Arc<[Name]>,
 }
 
 impl Directory {
-    pub(crate) fn new(caller: &Caller, names: Vec<Name>) -> Self {
+    pub(crate) fn new(caller: &Caller, names: Arc<[Name]>) -> Self {
         Self { me: Caller::new(&caller.name, Role::Client), names }
     }
 

@@ -1,6 +1,7 @@
 //! Takes the snapshot of a stream that a query reads.
 
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_protocol::frame;
@@ -12,41 +13,27 @@ use super::named::NamedStream;
 use super::requests as views;
 use crate::Error;
 use crate::listener::{Event, Listener};
+use crate::port::Port;
 use crate::requests::Requests;
-use crate::terms::new_job_id;
+use crate::shared::{Shared, round_time};
+use crate::terms;
 
 /// Pause between two looks at a view that is being filled.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// A snapshot with the events of these times, in which these views are complete; `None` if the stream or one of them was dropped.
 pub(crate) async fn take(
-    cluster: &dyn Requests,
+    (cluster, shared): (&dyn Port, &Shared),
     stream: &NamedStream,
     wanted: &[ViewId],
     times: &Range<i64>,
     listener: &dyn Listener,
-) -> Result<Option<Snapshot>, Error> {
+) -> Result<Option<Arc<Snapshot>>, Error> {
+    let rounds = shared.snapshots(cluster.caller(), stream.job(), wanted, times);
     loop {
-        // The last bits of a new id are random.
-        let request = ViewRequest::Snapshot {
-            query: new_job_id().0 as u64,
-            views: wanted.to_vec(),
-            times: times.clone(),
-        };
-        let snapshot = match views::ask(cluster, stream.job(), request).await {
-            Ok(Some((ViewResponse::Snapshot(snapshot), tail))) => {
-                let (_, late): (Cut, _) = frame::first_of_postcard(&tail).unwrap_or_default();
-                Snapshot { late, ..*snapshot }
-            }
-            Ok(Some(_)) => return Err(Error::unexpected()),
-            Ok(None) => return Ok(None),
-            Err(Error::Unreachable(why)) => {
-                return Err(Error::Unreachable(format!(
-                    "there is no answer, because it might lack acknowledged events of the stream '{}': {why}",
-                    stream.name
-                )));
-            }
-            Err(error) => return Err(error),
+        let Some(snapshot) = rounds.join(round_time(), ask(cluster, stream, wanted, times)).await?
+        else {
+            return Ok(None);
         };
         if !wanted.iter().all(|id| snapshot.views.iter().any(|view| view.id == *id)) {
             return Ok(None);
@@ -59,13 +46,40 @@ pub(crate) async fn take(
     }
 }
 
+async fn ask(
+    cluster: &dyn Requests,
+    stream: &NamedStream,
+    wanted: &[ViewId],
+    times: &Range<i64>,
+) -> Result<Option<Arc<Snapshot>>, Error> {
+    let request = ViewRequest::Snapshot {
+        query: terms::random(),
+        views: wanted.to_vec(),
+        times: times.clone(),
+    };
+    match views::ask(cluster, stream.job(), request).await {
+        Ok(Some((ViewResponse::Snapshot(snapshot), tail))) => {
+            let (_, late): (Cut, _) = frame::first_of_postcard(&tail).unwrap_or_default();
+            Ok(Some(Arc::new(Snapshot { late, ..*snapshot })))
+        }
+        Ok(Some(_)) => Err(Error::unexpected()),
+        Ok(None) => Ok(None),
+        Err(Error::Unreachable(why)) => Err(Error::Unreachable(format!(
+            "there is no answer, because it might lack acknowledged events of the stream '{}': {why}",
+            stream.name
+        ))),
+        Err(error) => Err(error),
+    }
+}
+
 /// Waits until a view is filled or dropped, as long as it makes progress.
 async fn await_filled(
-    cluster: &dyn Requests,
+    cluster: &dyn Port,
     stream: &NamedStream,
     view: &ViewStatus,
     listener: &dyn Listener,
 ) -> Result<(), Error> {
+    cluster.lengthen().await?;
     let name = stream.name_of(&view.name);
     let (mut filling, mut total, mut changed_at) = (view.filling, 0, Instant::now());
     while let Some(left) = filling {

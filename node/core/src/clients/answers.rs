@@ -23,7 +23,7 @@ use crate::outbox::Outbox;
 
 mod cancellation;
 mod catch_up;
-mod kept;
+pub(crate) mod kept;
 mod loads;
 mod reply;
 mod requests;
@@ -102,6 +102,8 @@ pub(crate) enum Next {
     Delete(JobId),
     /// The job was deleted before this client asked for it, perhaps because it did not receive the answer.
     Deleted(JobId, Origin),
+    /// Send this chunk of a result that only the coordinator has.
+    Chunk(Origin, JobId, u64),
     /// Send this client the job's profile.
     Profile(JobId, Origin),
     /// Handle a request about a stream.

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_engine::Durability;
+use cortado_engine::{Durability, Run};
 use cortado_protocol::client::{ClientError, ErrorKind, StageProfile};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{JobEntry, Manifest};
@@ -26,6 +26,7 @@ use cortado_protocol::peer::NotStored;
 use cortado_protocol::{Edge, EntryKey, JobId, NodeId, SlotSet};
 
 use crate::facts::Facts;
+use crate::jobs::kept;
 use crate::jobs::log::{JobLog, job_log_entry, up_to};
 use crate::jobs::progress::Progress;
 use crate::jobs::purpose::Purpose;
@@ -38,6 +39,7 @@ mod copies;
 mod dispatch;
 mod places;
 mod placing;
+mod queries;
 mod round;
 mod schedule;
 
@@ -62,6 +64,8 @@ pub(crate) struct Coordination {
     rounds: BTreeMap<JobId, Round>,
     /// What the stages of the last jobs have done, the newest job first.
     profiles: VecDeque<(JobId, Vec<StageProfile>)>,
+    /// The chunks of the results that no disk gets, until their sessions have fetched them.
+    held: BTreeMap<JobId, Vec<Run>>,
     /// Time of the last report to the queue keeper, and whether it named any job.
     reported_at: Duration,
     reported_any: bool,
@@ -138,6 +142,7 @@ impl Coordination {
 
     /// The job was dropped.
     pub(crate) fn forget(&mut self, job: JobId) {
+        self.held.remove(&job);
         self.rounds.remove(&job);
     }
 
@@ -168,6 +173,9 @@ impl Coordination {
         let Some(plan) = log.plan.clone() else { return Next::Nothing };
         if plan.stream.is_some() {
             // It takes no place in the queue, and its rounds are not those of a job.
+            return Next::Nothing;
+        }
+        if job.is_query() && !self.admit_query(facts, job) {
             return Next::Nothing;
         }
         let ends = log.all_ends();
@@ -276,6 +284,10 @@ impl Coordination {
             return Next::Nothing;
         }
         match output {
+            TaskOutput::Results(manifest, chunks) if job.keeps_nothing() => {
+                self.held.insert(job, chunks.into_iter().map(|(_, run)| run).collect());
+                return self.close(facts, job, &JobEntry::Manifest(manifest));
+            }
             TaskOutput::Results(manifest, chunks) => {
                 let waiting = VecDeque::from(chunks);
                 let in_flight = BTreeSet::new();
@@ -429,7 +441,7 @@ impl Coordination {
     fn ended(&mut self, facts: &Facts, job: JobId) -> Next {
         let round = self.open(facts.now, job);
         let news = !round.has_ended();
-        let freed = news && round.place.is_some();
+        let freed = news && round.place.is_some() && !job.is_query();
         round.phase = Phase::Ended;
         round.missing.clear();
         let mappers = std::mem::take(&mut round.wanted_by);
@@ -474,6 +486,9 @@ fn chunks_in_flight(facts: &Facts) -> usize {
 
 /// A chunk of a result, or a block of a part.
 fn chunk(facts: &Facts, key: EntryKey, bytes: Bytes) -> Option<Entry> {
+    if key.is_kept() {
+        return kept::chunk(facts, key, bytes);
+    }
     if key.edge == Edge::RESULT {
         return Some(Entry::meta(key, bytes));
     }

@@ -6,17 +6,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use bytes::Bytes;
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::entry::{Entry, EntryHead, Source};
+use cortado_protocol::job::{JobSpec, Manifest};
 use cortado_protocol::kept::KeptResult;
 use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::{EntryKey, JobId, META_SLOT, Rules, SlotSet, client_key, frame};
 
 use crate::facts::Facts;
 
-/// Most results of one owner on a node.
+/// Most results of one owner on a node. Older ones give way.
 const RESULTS: usize = 8_000;
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// The clock of a client counts while it differs less from this node's. So a request that is sent again makes the same entry.
+const SKEW_SECONDS: u32 = 600;
 
 /// Checks a result that a client sends.
 pub(crate) fn entry(
@@ -24,20 +29,46 @@ pub(crate) fn entry(
     caller: &Caller,
     kept: &KeptResult,
 ) -> Result<Entry, ClientError> {
-    let key = EntryKey::of_kept(kept.spec.job);
-    let listed = kept.files.iter().map(|file| file.bytes).fold(0, u64::saturating_add);
-    if !key.is_kept()
-        || facts.knows(key.job)
+    let job = kept.spec.job;
+    let is_whole = matches!(&kept.manifest, Some(Manifest::Done { files, chunks: 1, .. })
+if files.iter().map(|file| file.bytes).fold(0, u64::saturating_add) == kept.bytes.len() as u64);
+    if !(is_whole && (job.is_writer() || job.keeps_result()))
+        || facts.knows(job)
         || kept.spec.tables.is_empty()
-        || listed != kept.bytes.len() as u64
     {
         return Err(ClientError::new(ErrorKind::BadInput, "this is no result of a statement"));
     }
     caller.may_with(Right::Change, &kept.spec.owner)?;
     facts.admits(Rules::V3)?;
     facts.replicas_suffice().map_err(|why| ClientError::new(ErrorKind::Unavailable, why))?;
-    let source = Source { content: client_key(&kept.spec.owner), bytes: 0, rows: kept.made };
-    Ok(Entry::new(key, source, SlotSet::META, &[(META_SLOT, frame::to_postcard(kept))]))
+    let source = source(&kept.spec, kept.made, facts.wall_ms);
+    Ok(Entry::new(kept.key(), source, SlotSet::META, &[(META_SLOT, frame::to_postcard(kept))]))
+}
+
+/// The outcome of a transient query that this node coordinates.
+pub(crate) fn of_query(facts: &Facts, job: JobId, manifest: Option<Manifest>) -> Option<Entry> {
+    let plan = facts.plan_of(job)?;
+    let (spec, rules) = (plan.spec.clone(), plan.plan.rules());
+    let kept = KeptResult { spec, rules, made: made(job), manifest, bytes: Bytes::new() };
+    chunk(facts, kept.key(), frame::to_postcard(&kept))
+}
+
+/// A chunk of such a query.
+pub(crate) fn chunk(facts: &Facts, key: EntryKey, bytes: Bytes) -> Option<Entry> {
+    let log = facts.jobs.get(key.job)?;
+    let source = source(&log.plan.as_ref()?.spec, made(key.job), log.submitted_ms);
+    Some(Entry::new(key, source, SlotSet::META, &[(META_SLOT, bytes)]))
+}
+
+fn made(query: JobId) -> u32 {
+    (query.began_ms().unwrap_or_default() / 1_000) as u32
+}
+
+fn source(spec: &JobSpec, made: u32, wall_ms: u64) -> Source {
+    let now = (wall_ms / 1_000) as u32;
+    let made =
+        if made.abs_diff(now) < SKEW_SECONDS { made } else { now.next_multiple_of(SKEW_SECONDS) };
+    Source { content: client_key(&spec.owner), bytes: 0, rows: made }
 }
 
 #[derive(Default)]
@@ -65,6 +96,7 @@ impl KeptResults {
             while let Some(&(made, job)) = results.first()
                 && (results.len() > RESULTS || u64::from(made) < since)
                 && !facts.ledger.is_appending(job)
+                && !(job.is_query() && facts.knows(job))
             {
                 results.pop_first();
                 over.insert(job);
@@ -72,7 +104,7 @@ impl KeptResults {
             !results.is_empty()
         });
         // A job with such an id expires like any other.
-        over.retain(|job| facts.jobs.get(*job).is_none());
+        over.retain(|job| job.is_query() || facts.jobs.get(*job).is_none());
         over
     }
 }
@@ -89,7 +121,8 @@ mod tests {
         for (content, made) in of_two_owners {
             let source = Source { content, bytes: 0, rows: made };
             kept.add(
-                &Entry::new(EntryKey::of_kept(JobId(made.into())), source, SlotSet::META, &[]).head,
+                &Entry::new(EntryKey::of_kept(JobId(made.into()))[0], source, SlotSet::META, &[])
+                    .head,
             );
         }
         assert_eq!(kept.take_over(&facts), [1, 2].map(JobId).into());

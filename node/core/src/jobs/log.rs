@@ -122,7 +122,7 @@ impl BoundPlan {
 
     fn of_stream(spec: JobSpec, rules: Rules) -> Result<Self, ClientError> {
         let bad = |message: String| ClientError::new(ErrorKind::BadInput, message);
-        if spec.job.is_load() || spec.job.part_kind().is_some() {
+        if spec.job.is_load() || spec.job.part_kind().is_some() || spec.job.is_query() {
             return Err(bad(format!("{} is the id of a load, not of a stream", spec.job)));
         }
         let stream = StreamPlan::parse_under(&spec.plan_toml, rules)
@@ -142,6 +142,9 @@ fn check_stored(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
     let writer = plan.write().map(|write| write.writer.with(PartKind::Writer));
     if writer != Some(*job).filter(|job| job.is_writer()) {
         return Err(format!("the id {job} does not fit the parts that the plan writes"));
+    }
+    if job.is_query() && !(plan.is_sql() && plan.tables().is_empty() && plan.rules() >= Rules::V3) {
+        return Err(format!("{job} is the id of a query without files: choose another id"));
     }
     match (LoadId::of(*job), plan.target()) {
         (_, None) if !job.is_part() => {}
@@ -251,6 +254,8 @@ pub(crate) const SEALED: &str =
 
 /// Why a batch of a job that is done is refused.
 pub(crate) const DONE: &str = "the job is done";
+/// The same for one that was cancelled.
+pub(crate) const CANCELLED: &str = "the job was cancelled";
 
 /// Why nothing of a job that was dropped is taken any more.
 pub(crate) fn dropped(job: JobId, reason: Reason) -> ClientError {
@@ -531,7 +536,7 @@ impl JobLog {
         match self.manifest() {
             Some(Manifest::Done { .. }) => ended(DONE),
             Some(Manifest::Failed { message }) => ended(message),
-            None if self.cancelled => ended("the job was cancelled"),
+            None if self.cancelled => ended(CANCELLED),
             None => self.verdict().and_then(|message| ended(&message)),
         }
     }

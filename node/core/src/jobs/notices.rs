@@ -143,7 +143,7 @@ pub(crate) fn ended_to_all(facts: &Facts, out: &mut Outbox, job: JobId) {
 
 /// The encoded manifest of a job that is done.
 fn manifest_of(facts: &Facts, job: JobId) -> Option<Bytes> {
-    let manifest = facts.jobs.get(job)?.manifest();
+    let manifest = facts.jobs.get(job).filter(|_| !job.is_query())?.manifest();
     let done = manifest.filter(|manifest| matches!(manifest, Manifest::Done { .. }))?;
     Some(job_log_entry(job, &JobEntry::Manifest(done.clone())).encode())
 }

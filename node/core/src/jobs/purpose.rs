@@ -87,8 +87,8 @@ pub(crate) enum Purpose {
     Chunk(Origin),
     /// A client wants blocks of parts.
     Blocks(Origin),
-    /// A client asks about a kept result.
-    Kept(Origin, Box<Asked>),
+    /// A client asks about a kept result, perhaps after a catch-up.
+    Kept(Origin, Box<(Asked, bool)>),
     /// A client wants the specification of a job that is done.
     Spec { origin: Origin, is_whole: bool },
     /// A client wants rejected rows.

@@ -6,6 +6,7 @@ use std::ops::{Bound, Index};
 use std::time::Duration;
 
 use cortado_protocol::job::JobEntry;
+use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::{JobId, NodeId};
 
 use crate::jobs::log::{JobLog, Life};
@@ -52,6 +53,13 @@ impl Jobs {
     pub(crate) fn after(&self, job: Option<JobId>) -> impl Iterator<Item = (JobId, &JobLog)> {
         let from = job.map_or(Bound::Unbounded, Bound::Excluded);
         self.logs.range((from, Bound::Unbounded)).map(|(job, log)| (*job, &**log))
+    }
+
+    /// The transient queries, the oldest first.
+    pub(crate) fn queries(&self) -> impl Iterator<Item = (JobId, &JobLog)> {
+        let logs =
+            self.logs.range(JobId::query(0, false, 0)..PartId::default().with(PartKind::Writer));
+        logs.map(|(job, log)| (*job, &**log)).filter(|(job, _)| job.is_query())
     }
 
     /// Something new of a job arrived. An entry that was only moved here is no sign of life.

@@ -28,6 +28,9 @@ impl Core {
     }
 
     pub(super) fn replicate(&mut self, entry: Entry, asker: Asker) {
+        if entry.head.key.is_transient() {
+            return self.record_in_memory(&entry);
+        }
         let failed = self.replicator.replicate(&self.facts, &mut self.out, entry, asker);
         self.entry_failed(failed);
     }
@@ -45,6 +48,9 @@ impl Core {
         let (facts, out) = (&mut self.facts, &mut self.out);
         let Some(offered) = intake::entry(facts, out, from, bytes, moved) else { return };
         let key = offered.entry.head.key;
+        if key.job.is_query() && !key.is_kept() {
+            return self.on_query_crash(&offered.entry);
+        }
         let kept = key.is_kept().then(|| offered.entry.head.clone());
         if !moved {
             self.handoff.give_way(facts);
@@ -175,7 +181,7 @@ impl Core {
     }
 
     /// An entry is on W nodes. It is this node's `own` if it wrote it as a coordinator.
-    fn on_acknowledged(&mut self, entry: &Entry, own: bool) {
+    pub(super) fn on_acknowledged(&mut self, entry: &Entry, own: bool) {
         let key = entry.head.key;
         if let Some(says) = job_entry(entry) {
             let Facts { jobs, ledger, now, wall_ms, .. } = &mut self.facts;
@@ -189,11 +195,14 @@ impl Core {
         if own {
             self.own_entry_durable(key);
         }
+        if own && key.is_kept() {
+            self.on_query_kept(entry);
+        }
     }
 
     /// An entry that a coordinator wrote is durable on W nodes. Clients that wait for it receive the
     /// job's status before the job continues.
-    fn own_entry_durable(&mut self, key: EntryKey) {
+    pub(super) fn own_entry_durable(&mut self, key: EntryKey) {
         if self.crashes.entry_durable(key) {
             self.state_files.save(StateFile::Crashes, None);
         }

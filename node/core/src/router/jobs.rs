@@ -71,6 +71,7 @@ impl Core {
         }
         if news {
             notices::ended_to_all(&self.facts, &mut self.out, job);
+            self.keep_failure(job);
         }
         for mapper in mappers {
             let next = self.coordination.tell_mapper(&self.facts, &mut self.out, mapper, job);
@@ -90,6 +91,11 @@ impl Core {
     pub(super) fn on_ask(&mut self, origin: Origin, asked: Asked) {
         if let ClientRequest::Blocks(BlockRequest::Read(wanted)) = asked.request {
             return blocks::serve(&self.facts, &mut self.out, origin, &asked.caller, wanted);
+        }
+        if let Some(job) =
+            asked.request.job().filter(|job| job.is_query() && self.facts.knows(*job))
+        {
+            self.facts.jobs.seen(job, self.facts.now, false);
         }
         let progress = |job| self.coordination.progress(&self.facts, job);
         let next = self.answers.on_ask(&self.facts, &mut self.out, &progress, origin, asked);
@@ -129,6 +135,7 @@ impl Core {
                 self.ask_catalog(Some(change.clone()), Waiter::Coordinator(origin, asked, change))
             }
             answers::Next::Deleted(job, client) => self.confirm_deleted(job, vec![client]),
+            answers::Next::Chunk(client, job, chunk) => self.send_held_chunk(client, job, chunk),
             answers::Next::Profile(job, client) => {
                 let profile = ClientResponse::Profile(self.coordination.profile(job));
                 answer(&mut self.out, client, profile);

@@ -23,12 +23,17 @@ impl Core {
     /// The ledger has taken a kept result. Handoff offers it in bulk, like a job that is done.
     pub(super) fn holds_kept(&mut self, head: &EntryHead) {
         self.kept.add(head);
-        if self.facts.jobs.get(head.key.job).is_none() {
+        if head.key.job.is_query() || self.facts.jobs.get(head.key.job).is_none() {
             self.facts.ledger.restore_complete(head.key.job);
         }
     }
 
-    pub(super) fn on_kept_read(&mut self, origin: Origin, asked: Asked, output: TaskOutput) {
+    pub(super) fn on_kept_read(
+        &mut self,
+        origin: Origin,
+        asked: (Asked, bool),
+        output: TaskOutput,
+    ) {
         let next = self.answers.on_kept(&self.facts, &mut self.out, origin, asked, output);
         self.lead_answers(next);
     }

@@ -86,6 +86,7 @@ impl Core {
 
             // Streams.
             PeerMessage::Committed { job, batches } => self.on_committed(job, batches),
+            PeerMessage::Pace { job, limits } => self.on_pace(job, limits),
             PeerMessage::AskHeld { job, round } => {
                 self.out.send(from, held_here(&self.facts, job, round));
             }

@@ -48,6 +48,7 @@ mod delivering;
 mod duties;
 mod events;
 mod late;
+mod pace;
 mod promises;
 mod reading;
 mod refusals;
@@ -146,6 +147,9 @@ impl Streams {
         stream.update_held(facts, log.stream(), suspension);
         let is_suspended = stream.is_suspended();
         stream.answer_queries(facts, out, job, &mut self.pins);
+        if let Some(manifest) = stream.state.manifest() {
+            stream.pace.go_on(facts, out, job, &manifest.cut);
+        }
         if now < stream.resume_at {
             return Next::Nothing;
         }

@@ -29,7 +29,12 @@ pub(crate) fn answer(
     request: &CatalogRequest,
 ) -> Result<ClientResponse, Change> {
     let change = match request {
-        CatalogRequest::List(wanted) => return Ok(list(state, caller, wanted)),
+        CatalogRequest::List { known, .. } if *known == Some(state.version()) => {
+            return Ok(ClientResponse::Accepted);
+        }
+        CatalogRequest::List { wanted, .. } => {
+            return Ok(ClientResponse::Objects(Some(list(state, caller, wanted))));
+        }
         CatalogRequest::Commit(commit) => {
             return Ok(ClientResponse::Verdict(state.verdict(commit).unwrap_or(Verdict::Unknown)));
         }
@@ -46,12 +51,13 @@ pub(crate) fn answer(
     if state.has(&change) == Ok(true) { Ok(ClientResponse::Accepted) } else { Err(change) }
 }
 
-pub(crate) fn list(state: &State, caller: &Caller, wanted: &[JobId]) -> ClientResponse {
-    ClientResponse::Objects(Some(Objects {
+pub(crate) fn list(state: &State, caller: &Caller, wanted: &[JobId]) -> Objects {
+    Objects {
         version: state.version(),
         objects: state.list(|owner| caller.sees(owner), wanted),
         names: state.names().filter(|name| caller.sees(&name.owner)).cloned().collect(),
-    }))
+        is_provisional: false,
+    }
 }
 
 /// Why a change has had no effect, if it can't have one.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_catalog::Change;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{CatalogRequest, NameId};
+use cortado_protocol::catalog::{CatalogRequest, NameId, Objects};
 use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::rights::Caller;
 
@@ -70,14 +70,17 @@ impl Waiters {
         let mut tickets = Vec::new();
         for (ticket, (waiter, _)) in self.0.extract_if(.., is_over) {
             match waiter {
-                Waiter::Client(client, _, CatalogRequest::List(_))
+                Waiter::Client(client, _, CatalogRequest::List { .. })
                     if surroundings::does_without_catalog(facts) =>
                 {
                     out.reply(client, ClientResponse::Objects(None), Bytes::new())
                 }
-                Waiter::Client(client, caller, CatalogRequest::List(wanted)) => {
+                Waiter::Client(client, caller, CatalogRequest::List { wanted, .. }) => {
                     let state = facts.catalog.state_without_leader(&surroundings::view(facts));
-                    let listed = state.map(|state| requests::list(&state, &caller, &wanted));
+                    let listed = state.map(|state| {
+                        let listed = requests::list(&state, &caller, &wanted);
+                        ClientResponse::Objects(Some(Objects { is_provisional: true, ..listed }))
+                    });
                     out.reply(client, listed.unwrap_or_else(unavailable), Bytes::new())
                 }
                 Waiter::Recorded(_, origins, _) => origins

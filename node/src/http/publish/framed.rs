@@ -72,7 +72,7 @@ impl Framed {
         let body = unpacked(form.coding, body, limits)?;
         let decoded = |body| form.charset.decode(Cursor::new(body)).map_err(unreadable);
         let Some(attributes) = &form.cloud_event else {
-            return Self::of_text(plan, decoded(body)?, limits);
+            return Self::of_text(plan, body.len(), decoded(body)?, limits);
         };
         let mut data = Vec::new();
         if attributes.has_bytes() {
@@ -80,12 +80,18 @@ impl Framed {
         } else {
             decoded(body)?.read_to_end(&mut data).map_err(unreadable)?;
         }
-        Self::of_text(plan, &attributes.event(&data)?[..], limits)
+        Self::of_text(plan, data.len(), &attributes.event(&data)?[..], limits)
     }
 
-    fn of_text(plan: &StreamPlan, mut text: impl Read, limits: Limits) -> Result<Self, Refused> {
+    /// Frames a text of about so many bytes.
+    fn of_text(
+        plan: &StreamPlan,
+        bytes: usize,
+        mut text: impl Read,
+        limits: Limits,
+    ) -> Result<Self, Refused> {
         let (mut framed, mut framer) = (Self::default(), Framer::new(plan.clone(), Rules::NEWEST));
-        let mut piece = vec![0; PIECE_BYTES];
+        let mut piece = vec![0; bytes.clamp(512, PIECE_BYTES)];
         loop {
             let len = text.read(&mut piece).map_err(unreadable)?;
             let mut keep = |number, line: Line<'_>| {

@@ -2,11 +2,11 @@
 //! their jobs, which would wait for batches forever.
 //!
 //! ```text
-//! statements/.tmpXXXXXX/       the temporary folder of one request
-//!   job                        the id of the job whose files it sends
+//! statements/                  the temporary files of all requests
+//!   .tmpXXXXXX/job             the id of a job whose files a request sends
 //! ```
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use cortado_protocol::JobId;
@@ -21,26 +21,28 @@ use crate::session;
 const FOLDER: &str = "statements";
 const JOB: &str = "job";
 
-/// Makes the temporary folder of a request in the node's data folder.
-pub(super) fn new_folder(data: &Path) -> io::Result<TempDir> {
-    fs::create_dir_all(data.join(FOLDER))?;
-    TempDir::new_in(data.join(FOLDER))
+/// The folder for the temporary files of statements, in the node's data folder.
+pub(super) fn folder(data: &Path) -> PathBuf {
+    data.join(FOLDER)
 }
 
-/// Notes in a request's folder that a job depends on the request.
-pub(super) fn note(folder: &Path, job: JobId) -> io::Result<()> {
-    fs::write(folder.join(JOB), job.0.to_be_bytes())
+/// Notes in that folder that a job depends on a request, until the note is dropped.
+pub(super) fn note(folder: &Path, job: JobId) -> io::Result<TempDir> {
+    let note = TempDir::new_in(folder)?;
+    fs::write(note.path().join(JOB), job.0.to_be_bytes()).map(|()| note)
 }
 
 /// Deletes the folders of the last process, begins to cancel their jobs, and returns these. Call it before the
 /// first request.
 pub(in super::super) fn take_over(data: &Path, inside: &Inside, runtime: &Handle) -> Vec<JobId> {
-    let Ok(folders) = fs::read_dir(data.join(FOLDER)) else { return Vec::new() };
+    let folders = fs::read_dir(folder(data)).into_iter().flatten();
     let noted = |folder: fs::DirEntry| fs::read(folder.path().join(JOB)).ok()?.try_into().ok();
     let jobs = folders.flatten().filter_map(noted).map(|id| JobId(u128::from_be_bytes(id)));
     let jobs: Vec<_> = jobs.collect();
-    if let Err(error) = fs::remove_dir_all(data.join(FOLDER)) {
-        tracing::warn!(%error, "the temporary files of earlier statements can't be deleted");
+    let removed = fs::remove_dir_all(folder(data))
+        .or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) });
+    if let Err(error) = removed.and(fs::create_dir_all(folder(data))) {
+        tracing::warn!(%error, "the folder for the temporary files of statements can't be made anew");
     }
     for &job in &jobs {
         runtime.spawn(cancel(inside.of(Caller::new("", Role::Admin)), job));

@@ -16,11 +16,14 @@ pub(in super::super) async fn delete_load(
     caller: Caller,
     load: JobId,
 ) -> Result<(), Refused> {
-    let turn = site.turns.take(&caller.name).await;
+    let turn = site.turns.take(&caller.name).await?;
+    turn.lengthen().await?;
     let (inside, data) = (site.inside()?.of(caller), site.data()?.to_owned());
     let deleted = tokio::task::spawn_blocking(move || {
-        let (_turn, folder) = (turn, abandoned::new_folder(&data)?);
-        session::run(inside, folder.path(), async |mut session| session.delete_job(load).await)
+        let _turn = turn;
+        session::run(inside, &abandoned::folder(&data), async |mut session| {
+            session.delete_job(load).await
+        })
     });
     let deleted = deleted.await.map_err(io::Error::other)??;
     site.cache.job_changed();

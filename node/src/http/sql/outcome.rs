@@ -1,7 +1,6 @@
 //! The response to statements that have run.
 
-use std::fs::File;
-use std::io::{self, BufWriter, Write};
+use std::io::{self, Write};
 use std::path::Path;
 
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
@@ -12,7 +11,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::format::Format;
-use super::pipe::{PIECE_BYTES, Pipe};
+use super::pipe::PIECE_BYTES;
 
 /// What the statements of a request have reported.
 #[derive(Default, Serialize, ToSchema)]
@@ -89,6 +88,7 @@ impl Outcome {
             Answer::Defined { name, .. } => changed("created", Some(name), None)?,
             Answer::Updated { table, rows } => changed("updated", Some(table), Some(rows))?,
             Answer::Deleted { table, rows } => changed("deleted", Some(table), Some(rows))?,
+            Answer::Set => changed("set", None, None)?,
             Answer::Vacuumed => changed("vacuumed", None, None)?,
             Answer::Committed => changed("committed", None, None)?,
             Answer::RolledBack => changed("rolled back", None, None)?,
@@ -122,18 +122,23 @@ impl Outcome {
         headers
     }
 
+    /// Whether its body is small in every format. Each row of NDJSON repeats the names.
+    pub(super) fn is_small(&self) -> bool {
+        let names: usize = self.rows.columns.iter().map(|(name, _)| name.len() + 8).sum();
+        self.rows
+            .report()
+            .in_memory
+            .is_some_and(|csv| csv.len() + names * self.rows.count as usize <= PIECE_BYTES)
+    }
+
     /// Writes the body. JSON has at most `most` rows.
-    pub(super) fn write(self, format: Format, most: u64, pipe: &mut Pipe) -> Result<(), Error> {
+    pub(super) fn write(self, format: Format, most: u64, out: &mut dyn Write) -> Result<(), Error> {
         let (Self { rows, remarks }, to) = (self, Path::new("the response"));
         let failed = |source| Error::io("write", to, source);
-        let (report, mut out) = (rows.report(), BufWriter::with_capacity(PIECE_BYTES, pipe));
+        let report = rows.report();
         match format {
-            Format::Csv => {
-                File::open(rows.path())
-                    .and_then(|mut csv| io::copy(&mut csv, &mut out))
-                    .map_err(failed)?;
-            }
-            Format::Ndjson => JsonRows::of(&report)?.write_objects(&mut out, to)?,
+            Format::Csv => io::copy(&mut report.open()?, out).map(drop).map_err(failed)?,
+            Format::Ndjson => JsonRows::of(&report)?.write_objects(out, to)?,
             Format::Json => {
                 let column = |(name, ty)| SqlColumn { name, r#type: type_name(ty) };
                 let columns = rows.columns.iter().cloned().map(column).collect();
@@ -142,7 +147,7 @@ impl Outcome {
                 let frame = serde_json::to_string(&frame).expect("a result serializes to memory");
                 let (start, end) = frame.split_at(frame.len() - "]}".len());
                 write!(out, "{start}").map_err(failed)?;
-                JsonRows::of(&report)?.write_arrays(most, &mut out, to)?;
+                JsonRows::of(&report)?.write_arrays(most, out, to)?;
                 writeln!(out, "{end}").map_err(failed)?;
             }
         }

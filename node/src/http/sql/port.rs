@@ -6,16 +6,18 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_engine::sql::SqlState;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::{JobId, Rules};
 use cortado_session::{Allowance, Error, Observer, Port, Reply, Requests};
+use tempfile::TempDir;
 
 use super::abandoned;
 use crate::session::WAIT_MS;
 
-use super::turns::Turns;
+use super::turns::RequestTurn;
 use crate::http::datasets::queried::{Hold, Queried};
 use crate::http::datasets::sending::{End, Sending};
 use crate::http::datasets::store::Datasets;
@@ -27,11 +29,11 @@ pub(super) struct SessionPort {
     pub(super) inside: Inside,
     pub(super) datasets: Arc<Datasets>,
     pub(super) queried: Arc<Queried>,
-    pub(super) turns: Arc<Turns>,
-    /// The request's temporary folder.
+    pub(super) turn: Arc<RequestTurn>,
+    /// The folder for temporary files.
     pub(super) folder: PathBuf,
-    /// The datasets of the last job that reads files.
-    pub(super) hold: Mutex<Option<Hold>>,
+    /// The datasets of the last job that reads files, and the note about that job.
+    pub(super) hold: Mutex<Option<(Hold, TempDir)>>,
 }
 
 impl SessionPort {
@@ -67,8 +69,8 @@ impl Port for SessionPort {
         _: &'a dyn Observer,
     ) -> Reply<'a, ()> {
         Box::pin(async move {
-            let hold =
-                abandoned::note(&self.folder, spec.job).and_then(|()| self.queried.hold(spec.job));
+            let hold = abandoned::note(&self.folder, spec.job)
+                .and_then(|note| Ok((self.queried.hold(spec.job)?, note)));
             *lock(&self.hold) = Some(hold.map_err(|source| Error::io("write in", root, source))?);
             match self.sending(spec.job, root).upload().await {
                 // The job's state says how it has ended.
@@ -95,8 +97,17 @@ impl Port for SessionPort {
         })
     }
 
+    fn lengthen(&self) -> Reply<'_, ()> {
+        Box::pin(async {
+            self.turn
+                .lengthen()
+                .await
+                .map_err(|busy| Error::Unreachable(SqlState::TOO_BUSY.tag(busy.into_message())))
+        })
+    }
+
     fn allowance(&self, bytes: u64) -> Reply<'_, Option<Allowance>> {
-        Box::pin(async move { Ok(Some(self.turns.allowance(&self.caller().name, bytes).await)) })
+        Box::pin(async move { Ok(Some(self.turn.allowance(bytes).await)) })
     }
 
     fn check_room(&self, bytes: u64) -> io::Result<()> {

@@ -27,6 +27,8 @@ pub(in super::super) struct Choices {
     /// Most rows of a response in JSON. Its `row_count` is still that of the whole result.
     #[param(maximum = 65535)]
     pub(super) max_rows: Option<u16>,
+    /// With `false` the cluster keeps no result, and a query or a small insert gets no `job`. That is much faster.
+    pub(super) keep: Option<bool>,
 }
 
 /// Statements with their parameters.

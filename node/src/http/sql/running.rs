@@ -1,14 +1,16 @@
 //! Runs the statements of a request and writes their response. It blocks one of the [threads](super::threads).
 
+use std::io::BufWriter;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
+use std::time::Instant;
 
+use axum::Extension;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use cortado_engine::sql::Statement;
 use cortado_protocol::rights::{Caller, Right};
 use cortado_session::{Answer, Error, Options, Script, Session};
-use tempfile::TempDir;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
@@ -17,11 +19,13 @@ use super::failure::SqlProblem;
 use super::format::Format;
 use super::notes::Notes;
 use super::outcome::Outcome;
-use super::pipe::Pipe;
+use super::pipe::{PIECE_BYTES, Pipe};
 use super::port::SessionPort;
 use super::request::Choices;
+use super::turns::RequestTurn;
 use crate::http::answer::Refused;
 use crate::http::datasets::queried::Queried;
+use crate::http::request_id::Routine;
 use crate::http::site::Site;
 use crate::system::lock::lock;
 
@@ -32,6 +36,8 @@ pub(super) struct Running {
     pub(super) choices: Choices,
     pub(super) format: Format,
     pub(super) idempotency_key: Option<String>,
+    pub(super) turn: Arc<RequestTurn>,
+    pub(super) began: Instant,
     /// Takes the response. It closes when the caller goes away.
     pub(super) respond: oneshot::Sender<Response>,
 }
@@ -39,31 +45,49 @@ pub(super) struct Running {
 impl Running {
     /// Returns when the response is written, or when the caller is gone and its job is cancelled.
     pub(super) fn answer(mut self, sql: &str, options: Options) {
-        let (outcome, _folder) = match self.run(sql, options) {
-            Ok(done) => done,
+        let mut is_change = false;
+        let ran = Script::parse(sql).map_err(SqlProblem::from).and_then(|script| {
+            is_change = script.statements().iter().any(Statement::is_change);
+            self.run(&script, options)
+        });
+        self.site.meters.request(if is_change { "change" } else { "query" }, self.began.elapsed());
+        let outcome = match ran {
+            Ok(outcome) => outcome,
             Err(problem) => return drop(self.respond.send(problem.into_response())),
         };
+        let head = (outcome.headers(self.format), (!is_change).then_some(Extension(Routine)));
         let most = self.choices.max_rows.map_or(u64::MAX, u64::from);
+        if outcome.is_small() {
+            let mut body = Vec::new();
+            let written = outcome.write(self.format, most, &mut body).map_err(SqlProblem::from);
+            return drop(self.respond.send(written.map(|()| (head, body)).into_response()));
+        }
+        // A slow reader keeps the turn. If it gets no long one, it keeps the brief one.
+        let _ = Handle::current().block_on(self.turn.lengthen());
         let (mut pipe, body) = Pipe::open();
-        if self.respond.send((outcome.headers(self.format), body).into_response()).is_ok() {
-            match outcome.write(self.format, most, &mut pipe) {
+        if self.respond.send((head, body).into_response()).is_ok() {
+            let written = outcome.write(
+                self.format,
+                most,
+                &mut BufWriter::with_capacity(PIECE_BYTES, &mut pipe),
+            );
+            match written {
                 Ok(()) => pipe.finish(),
                 Err(error) => tracing::info!(%error, "the rows of a statement broke off"),
             }
         }
     }
 
-    fn run(&mut self, sql: &str, options: Options) -> Result<(Outcome, TempDir), SqlProblem> {
-        let script = Script::parse(sql)?;
-        check(&script)?;
-        check_rights(&script, &self.caller)?;
+    fn run(&mut self, script: &Script, options: Options) -> Result<Outcome, SqlProblem> {
+        check(script)?;
+        check_rights(script, &self.caller)?;
         script.check_closed()?;
-        let folder = abandoned::new_folder(self.site.data()?).map_err(Refused::from)?;
-        let mut session = self.session(options, folder.path())?;
+        let folder = abandoned::folder(self.site.data()?);
+        let mut session = self.session(options, &folder)?;
         let (notes, mut answer) = (Notes::default(), Answer::Unchanged);
         for at in 0..script.statements().len() {
             notes.begin_statement();
-            let ran = Handle::current().block_on(self.execute(&mut session, (&script, at), &notes));
+            let ran = Handle::current().block_on(self.execute(&mut session, (script, at), &notes));
             let next = ran.map_err(|error| {
                 let mut problem = match error {
                     Error::Forbidden(_) if self.caller.name.is_empty() => needs_token().into(),
@@ -75,7 +99,7 @@ impl Running {
             answer = answer.then(next);
         }
         let remarks = std::mem::take(&mut *lock(&notes.remarks));
-        Ok((Outcome::of(answer, remarks, folder.path())?, folder))
+        Ok(Outcome::of(answer, remarks, &folder)?)
     }
 
     fn session(&self, options: Options, folder: &Path) -> Result<Session, SqlProblem> {
@@ -86,12 +110,12 @@ impl Running {
             inside: self.site.inside()?.of(self.caller.clone()),
             datasets,
             queried: Arc::clone(&queried),
-            turns: Arc::clone(&self.site.turns),
+            turn: Arc::clone(&self.turn),
             folder: folder.to_owned(),
             hold: Mutex::default(),
         };
-        Ok(Session::new(Arc::new(port), queried, options)
-            .sharing(self.site.views.clone())
+        Ok(Session::new(Arc::new(port), queried, Arc::clone(&self.site.shared), options)
+            .keeping(self.choices.keep.unwrap_or(true))
             .idempotent(self.idempotency_key.clone()))
     }
 
@@ -102,6 +126,7 @@ impl Running {
         (script, at): (&Script, usize),
         notes: &Notes,
     ) -> Result<Answer, Error> {
+        let began = Instant::now();
         let answer = tokio::select! {
             biased;
             () = self.respond.closed() => Err(Error::Ended("the caller has gone".to_owned())),
@@ -109,6 +134,22 @@ impl Running {
         };
         if let Err(error) = session.cancel().await {
             tracing::warn!(%error, "the job of a statement can't be cancelled");
+        }
+        let (took, slow) = (began.elapsed(), self.site.slow_statement);
+        if took >= slow && !slow.is_zero() {
+            let (job, code) = (
+                lock(&notes.remarks).job.clone(),
+                answer.as_ref().err().map(|error| error.code().to_string()),
+            );
+            let (took_ms, statement) = (took.as_millis() as u64, script.outline(at));
+            tracing::warn!(
+                client = self.caller.name,
+                took_ms,
+                job,
+                code,
+                statement,
+                "a slow statement"
+            );
         }
         if script.statements()[at].is_change() || lock(&notes.remarks).job.is_some() {
             self.site.cache.job_changed();

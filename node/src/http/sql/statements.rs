@@ -1,6 +1,7 @@
 //! `POST /api/v1/sql`.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
@@ -19,10 +20,13 @@ use super::outcome::SqlResult;
 use super::request::{Choices, LONG_BYTES, SqlRequest, too_long};
 use super::running::Running;
 use super::threads;
-use super::turns::Turn;
+use super::turns::{RequestTurn, Turn};
 use crate::http::answer::Refused;
 use crate::http::body;
 use crate::http::site::{Shown, Site};
+
+/// A longer body takes long to plan.
+const BRIEF_BYTES: usize = 16 << 10;
 
 /// Runs SQL over stored tables, streams, views and the caller's datasets on this node, and returns the rows of the last
 /// statement. A statement is cancelled if the connection closes.
@@ -47,9 +51,9 @@ use crate::http::site::{Shown, Site};
         (status = 404, body = SqlProblem, description = "there is no such dataset on this node"),
         (status = 406, body = SqlProblem, description = "`Accept` allows none of the formats"),
         (status = 408, body = SqlProblem, description = "the body came too slowly"),
-        (status = 409, body = SqlProblem, description = "the job has failed, a name or a key is taken, transactions conflict, or a file is incomplete"),
+        (status = 409, body = SqlProblem, description = "the job has failed or timed out, a name or a key is taken, transactions conflict, or a file is incomplete"),
         (status = 413, body = SqlProblem, description = "more than 128 KiB of SQL or 512 KiB in all, beside 16 MiB of rows of VALUES"),
-        (status = 503, body = SqlProblem, description = "the cluster takes no jobs now, or an answer might lack events"),
+        (status = 503, body = SqlProblem, description = "too many statements run, the cluster takes no jobs now, or an answer might lack events"),
         (status = 507, body = SqlProblem, description = "this node's disk has no room for the rows"),
     )
 )]
@@ -60,10 +64,12 @@ pub(in super::super) async fn sql(
     headers: HeaderMap,
     mut body: Body,
 ) -> Result<Response, Refused> {
-    let turn = site.turns.take(&caller.name).await;
-    let (text, long_turn) = read(&site, &caller, &headers, &mut body)
-        .await
-        .inspect_err(|_| body::drop_meanwhile(body))?;
+    let began = Instant::now();
+    let received = async {
+        let turn = Arc::new(site.turns.take(&caller.name).await?);
+        Ok::<_, Refused>((read(&turn, &caller, &headers, &mut body).await?, turn))
+    };
+    let ((text, upload), turn) = received.await.inspect_err(|_| body::drop_meanwhile(body))?;
     let Query(choices) = choices.map_err(|error| Refused::bad(error.body_text()))?;
     let format = Format::accepted(&headers)?;
     if choices.max_rows.is_some() && format != Format::Json {
@@ -79,12 +85,20 @@ pub(in super::super) async fn sql(
         .transpose();
     let idempotency_key =
         idempotency_key.map_err(|_| Refused::bad("the Idempotency-Key is no UTF-8 text"))?;
-    let running =
-        Running { site: Arc::clone(&site), caller, choices, format, idempotency_key, respond };
+    let running = Running {
+        site: Arc::clone(&site),
+        caller,
+        choices,
+        format,
+        idempotency_key,
+        turn,
+        began,
+        respond,
+    };
     let span = tracing::Span::current();
     threads::spawn(move || {
         span.in_scope(|| running.answer(&sql, options));
-        drop((turn, long_turn));
+        drop(upload);
     })?;
     let stops = || Refused::new(StatusCode::SERVICE_UNAVAILABLE, "the node stops");
     tokio::select! {
@@ -99,18 +113,22 @@ pub(in super::super) async fn sql(
 
 /// Reads a body. Only rows make it long, and one such body is in memory at a time.
 async fn read(
-    site: &Site,
+    turn: &RequestTurn,
     caller: &Caller,
     headers: &HeaderMap,
     body: &mut Body,
 ) -> Result<(BytesMut, Option<Turn>), Refused> {
     let most = if caller.may(Right::Change).is_ok() { LONG_BYTES } else { BODY_BYTES };
     let (mut text, fits) = (BytesMut::new(), body::declared_len(headers) <= most);
+    if fits && body::read_on(body, &mut text, (BRIEF_BYTES, BODY_TIME)).await? {
+        return Ok((text, None));
+    }
+    turn.lengthen().await?;
     if fits && body::read_on(body, &mut text, (BODY_BYTES, BODY_TIME)).await? {
         return Ok((text, None));
     }
     if fits && most > BODY_BYTES {
-        let turn = site.turns.take_long(&caller.name).await;
+        let turn = turn.upload().await?;
         if body::read_on(body, &mut text, (most, BODY_TIME)).await? {
             return Ok((text, Some(turn)));
         }

@@ -1,19 +1,27 @@
-//! Limits the requests with SQL that run at the same time, and those among them that compute in this node. The
-//! others wait.
+//! Limits the requests with SQL that run at the same time. Each begins with a brief turn, and trades it for a long one before it
+//! changes something or waits for a job. So long statements keep no look-up waiting.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use axum::http::StatusCode;
 use cortado_session::Allowance;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
 
+use crate::http::answer::Refused;
 use crate::system::lock::lock;
 
-/// Requests. Each has a thread, and takes a place for requests to the cluster.
-const REQUESTS: Limits = Limits { of_a_client: 8, of_all: 24 };
-/// Those of them whose bodies are long.
-const LONG: Limits = Limits { of_a_client: 1, of_all: 1 };
+/// Brief requests. Each has a thread, and takes a place for requests to the cluster.
+const BRIEF: Limits = Limits { of_a_client: 32, of_all: 64 };
+/// How long a request waits for a brief turn.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// Long requests.
+const LONG: Limits = Limits { of_a_client: 8, of_all: 24 };
+/// The same with those that wait on their threads.
+const LONG_OR_WAITING: Limits = Limits { of_a_client: 64, of_all: 160 };
+/// Those of them whose bodies are large.
+const UPLOADS: Limits = Limits { of_a_client: 1, of_all: 1 };
 /// Queries that compute over at most [`SMALL_BYTES`] of views and tables. They never wait for larger ones.
 const SMALL: Limits = Limits { of_a_client: 2, of_all: 4 };
 /// Queries that compute over more.
@@ -26,8 +34,10 @@ const TIME: Duration = Duration::from_secs(60);
 
 /// See the module's description.
 pub(in super::super) struct Turns {
-    requests: Queue,
+    brief: Queue,
     long: Queue,
+    long_or_waiting: Queue,
+    uploads: Queue,
     small: Queue,
     large: Queue,
 }
@@ -45,35 +55,78 @@ struct Queue {
     clients: Mutex<HashMap<String, Arc<Semaphore>>>,
 }
 
-/// The turn of a request, until it is dropped.
+/// A place in a queue, until it is dropped.
 pub(super) struct Turn {
     _permits: [OwnedSemaphorePermit; 2],
 }
 
+/// The turn of a request.
+pub(super) struct RequestTurn {
+    turns: Arc<Turns>,
+    client: String,
+    brief: Mutex<Option<Turn>>,
+    long: OnceCell<[Turn; 2]>,
+}
+
 impl Default for Turns {
     fn default() -> Self {
-        let [requests, long, small, large] = [REQUESTS, LONG, SMALL, LARGE].map(Queue::new);
-        Self { requests, long, small, large }
+        let [brief, long, long_or_waiting, uploads, small, large] =
+            [BRIEF, LONG, LONG_OR_WAITING, UPLOADS, SMALL, LARGE].map(Queue::new);
+        Self { brief, long, long_or_waiting, uploads, small, large }
     }
 }
 
 impl Turns {
-    /// Waits until a request of a client may run.
-    pub(super) async fn take(&self, client: &str) -> Turn {
-        self.requests.take(client).await
+    /// Waits until a request of a client may begin.
+    pub(super) async fn take(self: &Arc<Self>, client: &str) -> Result<RequestTurn, Refused> {
+        let brief = tokio::time::timeout(PATIENCE, self.brief.take(client))
+            .await
+            .map_err(|_| busy("statements"))?;
+        Ok(RequestTurn {
+            turns: Arc::clone(self),
+            client: client.to_owned(),
+            brief: Mutex::new(Some(brief)),
+            long: OnceCell::new(),
+        })
+    }
+}
+
+impl RequestTurn {
+    /// Gives up the brief turn, and waits for a long one.
+    pub(super) async fn lengthen(&self) -> Result<(), Refused> {
+        let take = || async {
+            let admitted = self
+                .turns
+                .long_or_waiting
+                .try_take(&self.client)
+                .ok_or_else(|| busy("long statements"))?;
+            lock(&self.brief).take();
+            Ok([admitted, self.turns.long.take(&self.client).await])
+        };
+        self.long.get_or_try_init(take).await.map(drop)
     }
 
-    /// Waits until a request may read a long body.
-    pub(super) async fn take_long(&self, client: &str) -> Turn {
-        self.long.take(client).await
+    /// Waits until the request may read a large body.
+    pub(super) async fn upload(&self) -> Result<Turn, Refused> {
+        self.lengthen().await?;
+        Ok(self.turns.uploads.take(&self.client).await)
     }
 
-    /// Waits until a request may compute over so many bytes of views.
-    pub(super) async fn allowance(&self, client: &str, bytes: u64) -> Allowance {
-        let (queue, memory) =
-            if bytes <= SMALL_BYTES { (&self.small, MEMORY) } else { (&self.large, 2 * MEMORY) };
-        Allowance { memory, time: TIME, turn: Box::new(queue.take(client).await) }
+    /// Waits until the request may compute over so many bytes of views.
+    pub(super) async fn allowance(&self, bytes: u64) -> Allowance {
+        let (queue, memory) = if bytes <= SMALL_BYTES {
+            (&self.turns.small, MEMORY)
+        } else {
+            (&self.turns.large, 2 * MEMORY)
+        };
+        Allowance { memory, time: TIME, turn: Box::new(queue.take(&self.client).await) }
     }
+}
+
+fn busy(what: &str) -> Refused {
+    let message =
+        format!("too many {what} run at this node: try again in a moment, or at another node");
+    Refused::new(StatusCode::SERVICE_UNAVAILABLE, message)
 }
 
 impl Queue {
@@ -83,14 +136,29 @@ impl Queue {
 
     /// Waits among the client's own requests first, so that no client takes all turns.
     async fn take(&self, client: &str) -> Turn {
-        let own = {
-            let mut clients = lock(&self.clients);
-            clients.retain(|_, turns| Arc::strong_count(turns) > 1);
-            let new = || Arc::new(Semaphore::new(self.of_a_client));
-            Arc::clone(clients.entry(client.to_owned()).or_insert_with(new))
-        };
-        let permits = [own.acquire_owned().await, Arc::clone(&self.all).acquire_owned().await];
+        let permits =
+            [self.own(client).acquire_owned().await, Arc::clone(&self.all).acquire_owned().await];
         Turn { _permits: permits.map(|permit| permit.expect("the semaphores are never closed")) }
+    }
+
+    fn try_take(&self, client: &str) -> Option<Turn> {
+        Some(Turn {
+            _permits: [
+                self.own(client).try_acquire_owned().ok()?,
+                Arc::clone(&self.all).try_acquire_owned().ok()?,
+            ],
+        })
+    }
+
+    fn own(&self, client: &str) -> Arc<Semaphore> {
+        let mut clients = lock(&self.clients);
+        if let Some(own) = clients.get(client) {
+            return Arc::clone(own);
+        }
+        clients.retain(|_, turns| Arc::strong_count(turns) > 1);
+        Arc::clone(
+            clients.entry(client.to_owned()).or_insert(Arc::new(Semaphore::new(self.of_a_client))),
+        )
     }
 }
 
@@ -100,21 +168,20 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn a_large_query_keeps_no_small_one_waiting() {
-        let turns = Turns::default();
-        let _large = turns.allowance("a", SMALL_BYTES + 1).now_or_never().unwrap();
-        assert!(turns.allowance("a", SMALL_BYTES + 1).now_or_never().is_none());
-        assert!(turns.allowance("a", SMALL_BYTES).now_or_never().is_some());
-    }
-
-    #[test]
-    fn a_client_that_has_all_its_turns_keeps_no_other_waiting() {
-        let turns = Turns::default();
-        let mut taken = Vec::from_iter(std::iter::from_fn(|| turns.take("a").now_or_never()));
-        assert_eq!(taken.len(), REQUESTS.of_a_client);
-        assert!(turns.take("b").now_or_never().is_some());
-        taken.pop();
-        assert!(turns.take("a").now_or_never().is_some());
+    #[tokio::test]
+    async fn long_statements_leave_the_brief_turns_free_and_only_so_many_wait() {
+        let (turns, mut requests) = (Arc::new(Turns::default()), Vec::new());
+        let mut waiting = Vec::new();
+        for _ in 0..LONG_OR_WAITING.of_a_client {
+            requests.push(Arc::new(turns.take("ci").await.unwrap()));
+            let own = Arc::clone(requests.last().unwrap());
+            let mut long =
+                Box::pin(tokio::task::unconstrained(async move { own.lengthen().await }));
+            waiting.extend((&mut long).now_or_never().is_none().then_some(long));
+        }
+        assert_eq!(waiting.len(), LONG_OR_WAITING.of_a_client - LONG.of_a_client);
+        let refused = turns.take("ci").await.unwrap().lengthen().await.unwrap_err();
+        assert_eq!(refused.status(), StatusCode::SERVICE_UNAVAILABLE);
+        turns.take("other").await.unwrap().lengthen().await.unwrap();
     }
 }

@@ -18,7 +18,7 @@ use super::shared::{ClientEvent, InsideBatch, Shared, Waiting, next_ticket, repo
 use crate::system::lock::lock;
 
 /// Requests under way.
-const REQUESTS: usize = 64;
+const REQUESTS: usize = 256;
 /// What a request may take of the gate's bytes.
 const REQUEST_BYTES: usize = 64 << 10;
 

@@ -5,7 +5,7 @@ use cortado_protocol::catalog::{
     Object, ObjectKind, Objects, Stripes, Verdict,
 };
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::job::{JobSpec, ResultFile, TableFiles};
+use cortado_protocol::job::{JobSpec, Manifest, ResultFile, TableFiles, TableTotal};
 use cortado_protocol::kept::KeptResult;
 use cortado_protocol::part::{BlockRequest, Bound, Part, PartId, PartKind, Span, Wanted};
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
@@ -82,7 +82,9 @@ fn kept() -> KeptResult {
         tables: vec![TableFiles::none()],
     };
     let files = vec![ResultFile { name: "receipt.json".into(), bytes: 2, rows: 1 }];
-    KeptResult { spec, rules: Rules::V3, made: 5, files, bytes: "{}".into() }
+    let manifest =
+        Manifest::Done { files, chunks: 1, hash: 6, tables: vec![TableTotal::default()] };
+    KeptResult { spec, rules: Rules::V3, made: 5, manifest: Some(manifest), bytes: "{}".into() }
 }
 
 fn names() -> Vec<Name> {
@@ -96,7 +98,8 @@ fn names() -> Vec<Name> {
 pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
     let (load, part) = (id(PartKind::Load), part().id);
     let catalog = [
-        CatalogRequest::List(vec![load]),
+        CatalogRequest::List { wanted: vec![load], known: Some(2) },
+        CatalogRequest::LIST,
         CatalogRequest::Abort(load),
         CatalogRequest::Commit(commit().into()),
         CatalogRequest::Recover,
@@ -149,6 +152,7 @@ pub(super) fn responses() -> impl Iterator<Item = ClientResponse> {
         version: 2,
         objects: vec![Object { kind: ObjectKind::View, ..object.clone() }, object],
         names: names(),
+        is_provisional: true,
     }));
     let options = ViewResponse::Options(ViewSpec { name: "v".into(), ..ViewSpec::default() });
     [Committed, Stale, Busy, Forbidden, Full, Unknown]

@@ -162,7 +162,7 @@ impl Session {
         }
         let rules = self.rules();
         let request = match &mut self.step {
-            Step::List => ClientRequest::Catalog(CatalogRequest::List(Vec::new())),
+            Step::List => ClientRequest::Catalog(CatalogRequest::LIST),
             Step::Census => ClientRequest::Loads { table: None, after: None },
             Step::Remove(head) => {
                 self.history.borrow_mut().deletes(*head, None);

@@ -3,6 +3,7 @@
 //! A writer's script is a future. It waits only for its [`line`], so the world's events alone decide when it goes on.
 
 mod attempt;
+mod caches;
 mod computing;
 mod journal;
 mod line;

@@ -215,6 +215,12 @@ impl Binder<'_> {
                 .view_in_file(view, &Ident::with_span(name.span, file))?
                 .named(&name.value));
         }
+        let copy = if let Table::View(view) = &found { view.copy.as_ref() } else { None };
+        let (table, found) = match copy.and_then(|key| stored.get(key)).cloned().map(Table::Stored)
+        {
+            Some(copy) => (self.place_of(&copy), copy),
+            None => (table, found),
+        };
         let (mut scope, columns) = self.scan(found.fields().iter().map(|of| (&of.name, of.ty)));
         let relation = match &found {
             Table::Stored(stored) => self.stored(stored, (table, columns), &mut scope),

@@ -48,7 +48,8 @@ impl Answers {
     /// the coordinator, or stood still, and has asked no member since. After a manifest no entry
     /// matters.
     pub(super) fn may_be_stale(&self, facts: &Facts, job: JobId) -> bool {
-        let ended = facts.jobs.get(job).is_some_and(JobLog::has_manifest);
+        // No other node has entries of a transient query.
+        let ended = facts.jobs.get(job).is_some_and(|log| log.has_manifest() || job.is_query());
         !ended && !self.clients.get(&job).is_some_and(|clients| clients.fresh)
     }
 

@@ -1,43 +1,62 @@
-//! Answers for a [kept result](cortado_protocol::kept) as for a job that is done.
+//! Answers for a [kept result](cortado_protocol::kept) as for a job that has ended.
 
 use bytes::Bytes;
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
-use cortado_protocol::job::{JobState, JobStatus, Manifest, TableFiles, TableStatus, TableTotal};
+use cortado_protocol::job::{JobState, JobStatus, Manifest, TableFiles, TableStatus};
 use cortado_protocol::kept::KeptResult;
-use cortado_protocol::{EntryKey, JobId, META_SLOT, content_hash, frame};
+use cortado_protocol::{Edge, EntryKey, JobId, META_SLOT, frame};
 
 use super::reply::{answer, damaged};
 use super::{Answers, Next};
 use crate::facts::Facts;
-use crate::jobs::log::DONE;
-use crate::jobs::purpose::{Asked, Origin};
-use crate::jobs::task::TaskOutput;
+use crate::jobs::log::{CANCELLED, DONE};
+use crate::jobs::purpose::{Asked, Origin, Purpose};
+use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
 use crate::storage::record::Located;
 
 /// The kept result with an id, if it is here.
-pub(super) fn located(facts: &Facts, job: JobId) -> Option<Located> {
-    let key = Some(EntryKey::of_kept(job)).filter(|key| key.is_kept() && !facts.knows(job))?;
-    facts.located_at(job, key.edge, key.number)
+pub(crate) fn located(facts: &Facts, job: JobId) -> Option<Located> {
+    let keys = EntryKey::of_kept(job).into_iter();
+    keys.filter(|key| key.is_kept() && (job.is_query() || !facts.knows(job)))
+        .find_map(|key| facts.located_at(job, key.edge, key.number))
 }
 
 impl Answers {
-    /// A kept result was read for a request.
+    /// A kept result was read for a request. `searched` says whether a catch-up has just ended.
     pub(crate) fn on_kept(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         origin: Origin,
-        Asked { caller, request }: Asked,
+        (asked, searched): (Asked, bool),
         output: TaskOutput,
     ) -> Next {
         let Some(kept) = decode(output) else {
             answer(out, origin, damaged());
             return Next::Nothing;
         };
-        let answered = match (caller.may_with(request.right(), &kept.spec.owner), request) {
-            (Ok(()), ClientRequest::Delete(job)) => return self.delete(facts, origin, job),
-            (right, request) => right.and_then(|()| response(facts, kept, &request)),
+        let job = kept.spec.job;
+        let answered = match (
+            asked.caller.may_with(asked.request.right(), &kept.spec.owner),
+            &asked.request,
+        ) {
+            (Ok(()), ClientRequest::Delete(_)) => return self.delete(facts, origin, job),
+            (Ok(()), ClientRequest::Profile(_)) => return Next::Profile(job, origin),
+            (Ok(()), &ClientRequest::Result { chunk, .. }) if has_entry(&kept, chunk) => {
+                let read = facts.located_at(job, Edge::RESULT, chunk);
+                let read = read.map(|record| (Task::Read(vec![record]), Purpose::Chunk(origin)));
+                let missing = "no live node has this part of the result";
+                return self.read_or_search(
+                    facts,
+                    out,
+                    (origin, job),
+                    (asked, searched),
+                    read,
+                    missing,
+                );
+            }
+            (right, request) => right.and_then(|()| response(facts, kept, request)),
         };
         match answered {
             Ok((response, tail)) => out.answer(origin, response, tail),
@@ -52,51 +71,75 @@ fn decode(output: TaskOutput) -> Option<KeptResult> {
     frame::from_postcard(&entries.first()?.delta(META_SLOT)?).ok()
 }
 
+/// Whether a chunk of the result is an entry of its own.
+fn has_entry(kept: &KeptResult, chunk: u64) -> bool {
+    kept.bytes.is_empty()
+        && matches!(kept.manifest, Some(Manifest::Done { chunks, .. }) if chunk < chunks)
+}
+
 fn response(
     facts: &Facts,
     kept: KeptResult,
     request: &ClientRequest,
 ) -> Result<(ClientResponse, Bytes), ClientError> {
-    let response = match request {
-        ClientRequest::Spec(_) => return Ok((ClientResponse::Spec(kept.spec), kept.rules.tail())),
-        ClientRequest::Result { chunk: 0, .. } => return Ok((ClientResponse::Chunk, kept.bytes)),
-        ClientRequest::Result { .. } => {
-            return Err(ClientError::new(ErrorKind::NotFound, "the result has one chunk"));
+    let response = match (request, &kept.manifest) {
+        (ClientRequest::Spec(_), _) => {
+            return Ok((ClientResponse::Spec(kept.spec), kept.rules.tail()));
         }
-        ClientRequest::Status { .. } | ClientRequest::Cancel(_) => {
-            ClientResponse::Status(status(facts, kept))
+        (ClientRequest::Result { chunk: 0, .. }, Some(Manifest::Done { .. })) => {
+            return Ok((ClientResponse::Chunk, kept.bytes));
         }
-        ClientRequest::Rules(_) => ClientResponse::Rules(kept.rules),
-        ClientRequest::Profile(_) => ClientResponse::Profile(Vec::new()),
-        ClientRequest::Rejects { .. } => ClientResponse::Rejects(Vec::new()),
-        ClientRequest::Stream(job, _) => {
+        (ClientRequest::Result { .. }, Some(Manifest::Done { chunks, .. })) => {
+            return Err(ClientError::new(
+                ErrorKind::NotFound,
+                format!("the result has {chunks} chunks"),
+            ));
+        }
+        (
+            ClientRequest::Status { .. }
+            | ClientRequest::Cancel(_)
+            | ClientRequest::SubmitUnder(..),
+            _,
+        ) => ClientResponse::Status(status(facts, kept)),
+        (ClientRequest::Rules(_), _) => ClientResponse::Rules(kept.rules),
+        (ClientRequest::Rejects { .. }, _) => ClientResponse::Rejects(Vec::new()),
+        (ClientRequest::Stream(job, _), _) => {
             return Err(ClientError::new(ErrorKind::BadInput, format!("job {job} is no stream")));
         }
-        _ => return Err(ClientError::new(ErrorKind::Ended, DONE)),
+        (_, Some(Manifest::Done { .. })) => return Err(ClientError::new(ErrorKind::Ended, DONE)),
+        (_, Some(Manifest::Failed { message })) => {
+            return Err(ClientError::new(ErrorKind::Ended, message));
+        }
+        (_, None) => return Err(ClientError::new(ErrorKind::Ended, CANCELLED)),
     };
     Ok((response, Bytes::new()))
 }
 
-fn status(facts: &Facts, KeptResult { spec, files, bytes, .. }: KeptResult) -> JobStatus {
+fn status(facts: &Facts, KeptResult { spec, manifest, .. }: KeptResult) -> JobStatus {
     let coordinator = facts.coordinator(spec.job);
-    let rows = files.first().map_or(0, |file| file.rows);
+    let (state, rows) = match &manifest {
+        Some(Manifest::Done { tables, .. }) => {
+            (JobState::Done, tables.first().map_or(0, |of| of.rows))
+        }
+        Some(Manifest::Failed { message }) => (JobState::Failed { message: message.clone() }, 0),
+        None => (JobState::Cancelled, 0),
+    };
     let table = |of: TableFiles| TableStatus {
         name: of.name,
         declared: Some(0),
         rows,
         ..TableStatus::default()
     };
-    let tables = vec![TableTotal { rows, ..TableTotal::default() }; spec.tables.len()];
     JobStatus {
         job: spec.job,
         owner: spec.owner,
         plan: spec.plan_name,
-        state: JobState::Done,
+        state,
         coordinator,
         home: coordinator,
         tables: spec.tables.into_iter().map(table).collect(),
         stages: Vec::new(),
         waits_for: None,
-        manifest: Some(Manifest::Done { files, chunks: 1, hash: content_hash(&bytes), tables }),
+        manifest,
     }
 }

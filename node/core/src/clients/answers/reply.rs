@@ -27,6 +27,10 @@ pub(crate) fn on_chunk(out: &mut Outbox, origin: Origin, output: TaskOutput) {
             let bytes = entries.first().and_then(|entry| entry.delta(META_SLOT));
             out.answer(origin, ClientResponse::Chunk, bytes.unwrap_or_default());
         }
+        TaskOutput::Loaded(bytes) => out.answer(origin, ClientResponse::Chunk, bytes),
+        TaskOutput::Failed(why) => {
+            answer(out, origin, ClientResponse::error(ErrorKind::Ended, why))
+        }
         TaskOutput::Unreadable(_) => answer(out, origin, damaged()),
         other => tracing::error!(?other, "reading a chunk gave something else"),
     }

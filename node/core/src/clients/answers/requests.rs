@@ -24,6 +24,7 @@ use crate::facts::Facts;
 use crate::jobs::log::{JobLog, dropped, up_to};
 use crate::jobs::progress::{ProgressOf, Step};
 use crate::jobs::purpose::{Asked, Origin, Purpose};
+use crate::jobs::queries;
 use crate::jobs::task::Task;
 use crate::outbox::Outbox;
 use crate::storage::record::Located;
@@ -99,6 +100,11 @@ impl Answers {
             answer(out, origin, ClientResponse::Error(dropped(job, proof.reason)));
             return Next::Nothing;
         }
+        let is_new_writer = job.is_writer() && asked.request.right() == Right::Submit;
+        if let Some(record) = kept::located(facts, job).filter(|_| !is_new_writer) {
+            out.run(Task::Read(vec![record]), Purpose::Kept(origin, Box::new((asked, searched))));
+            return Next::Nothing;
+        }
         let rules = match asked.request {
             ClientRequest::SubmitUnder(rules, _) => rules,
             _ => Rules::V1,
@@ -107,8 +113,10 @@ impl Answers {
             let submitted = (spec.clone(), rules);
             return self.submit(facts, out, (origin, asked), submitted, searched);
         }
-        if let Some(record) = kept::located(facts, job) {
-            out.run(Task::Read(vec![record]), Purpose::Kept(origin, Box::new(asked)));
+        if job.keeps_nothing() && !facts.knows(job) {
+            let message =
+                format!("there is no query {job}: it has ended, or its coordinator has changed");
+            answer(out, origin, ClientResponse::error(ErrorKind::NotFound, message));
             return Next::Nothing;
         }
         if !searched && self.may_be_stale(facts, job) {
@@ -203,6 +211,12 @@ impl Answers {
                     Err(refused) => answer(out, origin, ClientResponse::Error(refused)),
                 }
             }
+            ClientRequest::Cancel(_) if job.is_query() => {
+                match queries::check_own(&asked.caller, brief.owner()) {
+                    Ok(()) => return self.record(origin, job, JobEntry::Cancel),
+                    Err(refused) => answer(out, origin, ClientResponse::Error(refused)),
+                }
+            }
             ClientRequest::Cancel(_) => {
                 if facts.config.planted == Some(PlantedBug::DropCancel) {
                     self.tell(facts, out, progress, job, vec![origin]);
@@ -240,6 +254,9 @@ impl Answers {
                         Next::Nothing
                     }
                 };
+            }
+            ClientRequest::Result { chunk, .. } if job.keeps_nothing() => {
+                return Next::Chunk(origin, job, chunk);
             }
             ClientRequest::Result { .. } if !searched && log.may_end_otherwise() => {
                 return self.search(facts, out, (origin, job), asked);
@@ -307,7 +324,7 @@ impl Answers {
 
     /// Reads entries for a client. If some are not here, this node first asks all members for them.
     /// If no member has them, the client gets the error `missing`.
-    fn read_or_search(
+    pub(super) fn read_or_search(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
@@ -330,7 +347,10 @@ impl Answers {
 /// The first jobs with an id above `after` that this node knows and the caller may look at.
 fn page(facts: &Facts, caller: &Caller, after: Option<JobId>) -> impl Iterator<Item = JobId> {
     let sees = |log: &JobLog| log.brief.as_ref().is_some_and(|brief| caller.sees(brief.owner()));
-    let jobs = facts.jobs.after(after).filter(move |(_, log)| sees(log));
+    let jobs = facts
+        .jobs
+        .after(after)
+        .filter(move |(job, log)| sees(log) && !(job.is_query() && log.ended().is_some()));
     jobs.take(JOBS_PER_ANSWER).map(|(job, _)| job)
 }
 

@@ -21,6 +21,7 @@ use crate::facts::Facts;
 use crate::jobs::log::{BoundPlan, hash_of};
 use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Asked, Origin};
+use crate::jobs::queries;
 use crate::outbox::Outbox;
 use crate::tables::names;
 
@@ -129,7 +130,7 @@ fn submitted(
     };
     let refuse = |kind, message: String| Err(ClientError::new(kind, message).into());
     if let Some(brief) = facts.jobs.get(job).and_then(|log| log.brief.as_ref()) {
-        caller.may_with(Right::Submit, brief.owner())?;
+        queries::check_own(caller, brief.owner())?;
         let spec = JobSpec { owner: brief.owner().to_owned(), ..spec };
         if brief.is_of(&spec) {
             // This node has the entry, but perhaps fewer than W nodes: the owners are asked again.
@@ -142,7 +143,8 @@ fn submitted(
         let message = "the nil UUID stands for no job; choose another id".to_owned();
         return refuse(ErrorKind::BadInput, message);
     }
-    if JobId(!job.0).is_load() || JobId(!job.0).part_kind().is_some() {
+    let complement = JobId(!job.0);
+    if complement.is_load() || complement.part_kind().is_some() || complement.is_query() {
         // Its records would share their groups with those of a load.
         return refuse(ErrorKind::BadInput, format!("the id {job} is reserved; choose another id"));
     }
@@ -151,7 +153,7 @@ fn submitted(
         let message = format!("the cluster is forming: {seen} of {expected} nodes seen");
         return refuse(ErrorKind::Unavailable, message);
     }
-    if let Err(reason) = facts.replicas_suffice() {
+    if let (Err(reason), false) = (facts.replicas_suffice(), job.keeps_nothing()) {
         return refuse(ErrorKind::Unavailable, reason);
     }
     facts.admits(rules)?;
@@ -169,6 +171,10 @@ fn submitted(
     let resumable = bound.plan.write().filter(|write| write.rest.is_some());
     let new_writer =
         resumable.map(|write| Change::Open { writer: job, owner: write.owner.clone() });
+    if job.is_query() {
+        queries::check_new(facts, caller, &bound)?;
+        return Ok(Accepted { rules, spec, new_stream: None, new_writer: None });
+    }
     match room_for_a_job(facts, &spec.owner, bound.bytes) {
         Ok(()) => Ok(Accepted { rules, spec, new_stream: bound.stream.clone(), new_writer }),
         Err(message) => refuse(ErrorKind::BadInput, message),
@@ -184,7 +190,7 @@ fn owner_of(caller: &Caller, spec: &JobSpec) -> Result<String, ClientError> {
         let message = format!("the name of an owner has at most {NAME_BYTES} bytes");
         return Err(ClientError::new(ErrorKind::BadInput, message));
     }
-    caller.may_with(Right::Change, owner).map(|()| owner.clone())
+    queries::check_own(caller, owner).map(|()| owner.clone())
 }
 
 /// Checks after a catch-up whether a new load fits the state of its table.
@@ -228,7 +234,7 @@ fn check_webhooks(
 fn room_for_a_job(facts: &Facts, owner: &str, bytes: usize) -> Result<(), String> {
     let (mut jobs, mut all) = (0, bytes);
     let (mut own_jobs, mut own) = (0, bytes);
-    for (_, log) in facts.jobs.iter() {
+    for (_, log) in facts.jobs.iter().filter(|(job, _)| !job.is_query()) {
         let Some(brief) = &log.brief else { continue };
         let takes = log.bytes();
         jobs += 1;

@@ -430,10 +430,10 @@ fn prefer(nodes: &mut Vec<NodeId>, is_preferred: impl Fn(&NodeId) -> bool) {
 }
 
 /// The tail of the request for an attempt. A short query over stored tables lends its specification, so that the
-/// worker does not have to fetch it and wait for its disk.
+/// worker does not have to fetch it and wait for its disk. So does every transient query, which no disk has.
 fn tail_of(facts: &Facts, plan: &BoundPlan, attempt: &Attempt) -> Bytes {
     let is_short = !plan.uploads() && plan.spec.plan_toml.len() <= LENT_BYTES;
-    if is_short && attempt.node != facts.config.node {
+    if (is_short || plan.spec.job.is_query()) && attempt.node != facts.config.node {
         return frame::to_postcard(&(&attempt.producers, plan.plan.rules(), &plan.spec));
     }
     frame::to_postcard(&attempt.producers)

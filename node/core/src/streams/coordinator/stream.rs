@@ -16,6 +16,7 @@ use super::barrier::Queries;
 use super::close_latency::CloseLatency;
 use super::committed::Committed;
 use super::deliveries::Deliveries;
+use super::pace::Pace;
 use super::promises::{Retiring, Sealing};
 use super::refusals::Refusals;
 use super::state::State;
@@ -76,6 +77,7 @@ pub(super) struct Stream {
     pub(super) own_checkpoint_ms: Option<i64>,
     /// The requests for snapshots.
     pub(super) queries: Queries,
+    pub(super) pace: Pace,
     /// Views whose entries are being written, and the last id that this coordinator has given to one.
     pub(super) new_views: BTreeMap<ViewId, ViewSpec>,
     pub(super) last_view: Option<ViewId>,
@@ -221,6 +223,7 @@ impl Stream {
             retiring: None,
             own_checkpoint_ms: None,
             queries: Queries::default(),
+            pace: Pace::default(),
             new_views: BTreeMap::new(),
             last_view: None,
             reserving: BTreeMap::new(),

@@ -4,9 +4,10 @@ use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
     self, Assignment, Duplicates, Insert, NewTable, Origin, Query, RESULT_FILE, Work,
 };
-use cortado_protocol::catalog::{Object, Objects, Stripes};
+use cortado_protocol::catalog::{Object, Stripes};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::part::{Part, PartId, PartKind};
+use cortado_session::shared::Listed;
 use cortado_session::tables::{Step, Table, Transaction, compaction};
 
 use super::computing::Computer;
@@ -23,7 +24,7 @@ pub(super) struct Attempt<'l> {
 }
 
 impl<'l> Attempt<'l> {
-    pub(super) fn new(line: &'l Line, listed: Objects) -> Self {
+    pub(super) fn new(line: &'l Line, listed: Listed) -> Self {
         let (transaction, computer) = (Transaction::new(listed), Computer::new(line));
         Self { line, transaction, computer, answers: Vec::new() }
     }

@@ -1,11 +1,13 @@
 //! What all writers were told, and what has become of their parts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::time::Duration;
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Object};
 
+use super::caches::Caches;
 use super::serial::{self, Observed};
 
 /// The client that all writers are.
@@ -45,6 +47,7 @@ impl std::ops::AddAssign for Changes {
 /// The writers of a run share one with the world.
 #[derive(Default)]
 pub(crate) struct Journal {
+    pub(super) caches: Option<Rc<Caches>>,
     pub(super) history: Vec<Observed>,
     /// The writers whose scripts have not ended.
     pub(super) writing: usize,
@@ -81,9 +84,13 @@ impl Journal {
     }
 
     /// Takes the answer to a question for the tables.
-    pub(super) fn list(&mut self, asked_at: Duration, objects: &[Object]) -> Result<(), String> {
+    pub(super) fn list(
+        &mut self,
+        asked_at: Duration,
+        objects: &BTreeMap<JobId, Object>,
+    ) -> Result<(), String> {
         self.listed.clear();
-        for content in objects.iter().flat_map(|of| &of.content) {
+        for content in objects.values().flat_map(|of| &of.content) {
             self.listed.extend(content.parts.iter().map(|part| (part.id, part.blocks)));
             self.listed.extend(content.loads.iter().map(|load| (*load, self.loads[load])));
         }

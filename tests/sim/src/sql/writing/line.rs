@@ -12,7 +12,9 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use rand::RngExt;
 use rand::rngs::StdRng;
 
+use super::caches::Caches;
 use super::journal::Journal;
+use crate::Scenario;
 use crate::data::Dataset;
 
 /// Why an attempt does not go on.
@@ -43,6 +45,12 @@ impl Stop {
     }
 }
 
+impl From<cortado_session::Error> for Stop {
+    fn from(error: cortado_session::Error) -> Self {
+        Self::of(error)
+    }
+}
+
 /// What a script waits for.
 pub(super) enum Call {
     /// The request is repeated until a node answers it.
@@ -59,16 +67,21 @@ pub(super) struct Line {
     pub(super) now: Cell<Duration>,
     pub(super) call: Cell<Option<Call>>,
     pub(super) reply: Cell<Option<Reply>>,
+    pauses: Cell<bool>,
     /// It is renewed beside the calls.
     pub(super) lease: Cell<Option<Lease>>,
     pub(super) rng: RefCell<StdRng>,
     pub(super) journal: Rc<RefCell<Journal>>,
+    pub(super) caches: Rc<Caches>,
 }
 
 impl Line {
-    pub(super) fn new(rng: StdRng, journal: Rc<RefCell<Journal>>) -> Self {
-        let (now, call, reply, lease) = Default::default();
-        Self { now, call, reply, lease, rng: rng.into(), journal }
+    pub(super) fn new(rng: StdRng, journal: Rc<RefCell<Journal>>, scenario: &Scenario) -> Self {
+        let caches = Rc::clone(
+            journal.borrow_mut().caches.get_or_insert_with(|| Rc::new(Caches::new(scenario))),
+        );
+        let (now, call, reply, pauses, lease) = Default::default();
+        Self { now, call, reply, pauses, lease, rng: rng.into(), journal, caches }
     }
 
     pub(super) async fn call(&self, call: Call) -> Reply {
@@ -84,6 +97,18 @@ impl Line {
     pub(super) async fn rest(&self, longest: Duration) -> Result<(), Stop> {
         let time = longest.mul_f64(self.rng.borrow_mut().random());
         self.call(Call::Rest(time)).await.map(drop)
+    }
+
+    /// A rest that may be dropped. [`Line::end_pause`] takes its reply.
+    pub(super) async fn pause(&self, longest: Duration) {
+        self.call.set(Some(Call::Rest(longest.mul_f64(self.rng.borrow_mut().random()))));
+        self.pauses.set(true);
+        std::future::poll_fn(|_| if self.pauses.get() { Poll::Pending } else { Poll::Ready(()) })
+            .await;
+    }
+
+    pub(super) fn end_pause(&self) -> Result<(), Stop> {
+        if self.pauses.take() { self.reply.take().transpose().map(drop) } else { Ok(()) }
     }
 
     pub(super) fn random(&self) -> u64 {

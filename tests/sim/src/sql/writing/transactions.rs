@@ -1,11 +1,15 @@
 //! Takes the transactions of a script from their lists to their commits, and notes in the journal what they have seen.
 
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Poll;
 use std::time::Duration;
 
-use cortado_protocol::catalog::{CatalogRequest, Commit, Lease, Objects, Verdict};
+use cortado_protocol::catalog::{CatalogRequest, Commit, Lease, Verdict};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::part::PartKind;
 use cortado_protocol::{JobId, Rules};
+use cortado_session::shared::Listed;
 
 use super::attempt::Attempt;
 use super::line::{Call, Line, Stop};
@@ -112,25 +116,25 @@ impl<'l> Transactions<'l> {
     }
 
     /// Lists the tables once the catalog has begun, and keeps that version.
-    async fn list(&mut self) -> Result<Objects, Stop> {
+    async fn list(&mut self) -> Result<Listed, Stop> {
+        let line = self.line;
         loop {
-            let asked_at = self.line.now.get();
-            match self.line.catalog(CatalogRequest::List(Vec::new())).await? {
-                ClientResponse::Objects(None) => self.await_catalog().await?,
-                ClientResponse::Objects(Some(listed)) => {
-                    self.line
-                        .journal
-                        .borrow_mut()
-                        .list(asked_at, &listed.objects)
-                        .map_err(Stop::Wrong)?;
-                    self.version = listed.version;
-                    self.line
-                        .lease
-                        .set(Some(Lease { version: self.version, session: self.session }));
-                    return Ok(listed);
-                }
-                other => return Err(Stop::unexpected(&other)),
-            }
+            let asked_at = line.now.get();
+            // Only the end of a call wakes a script. So it rests once while others ask, and then looks at its round.
+            let mut listing =
+                pin!(line.caches.listing.list(line.pause(PAUSE), |request| line.catalog(request)));
+            let listed = poll_fn(|context| match line.end_pause() {
+                Err(stop) => Poll::Ready(Err(stop)),
+                Ok(()) => listing.as_mut().poll(context),
+            });
+            let Some(listed) = listed.await? else {
+                self.await_catalog().await?;
+                continue;
+            };
+            line.journal.borrow_mut().list(asked_at, &listed.objects).map_err(Stop::Wrong)?;
+            self.version = listed.version;
+            line.lease.set(Some(Lease { version: self.version, session: self.session }));
+            return Ok(listed);
         }
     }
 

@@ -71,7 +71,7 @@ impl Writer {
     ) -> Self {
         journal.borrow_mut().writing += 1;
         let rng = StdRng::seed_from_u64(seed ^ (0x3217_e000 + number as u64) << 32);
-        let line = Rc::new(Line::new(rng, journal));
+        let line = Rc::new(Line::new(rng, journal, scenario));
         let (own, hesitation) = (Rc::clone(&line), scenario.hesitation);
         let script = Box::pin(async move { Transactions::new(&own, hesitation).run().await });
         let (node, due_at, renew_at, refusal, life, jobs, failed) = Default::default();
@@ -168,15 +168,18 @@ impl Writer {
 
     pub(crate) fn on_response(&mut self, now: Duration, response: ClientResponse, tail: Bytes) {
         self.line.now.set(now);
-        let is_of_load = match &self.step {
-            Step::Ask(request) => matches!(**request, ClientRequest::Result { .. }),
+        let may_be_gone = match &self.step {
+            Step::Ask(request) => {
+                matches!(**request, ClientRequest::Result { .. })
+                    || request.job().is_some_and(JobId::is_query)
+            }
             Step::Run(client) => client.data.spec.job.is_load(),
             Step::Rest | Step::Over => return,
         };
         match (&mut self.step, response) {
-            // Another writer has dropped, emptied or compacted its table.
+            // Another writer has dropped, emptied or compacted its table, or a query has lost its coordinator.
             (_, ClientResponse::Error(error))
-                if is_of_load && error.kind == ErrorKind::NotFound =>
+                if may_be_gone && error.kind == ErrorKind::NotFound =>
             {
                 self.go_on(Err(Stop::Stale));
             }

@@ -108,6 +108,7 @@ impl Streams {
                         "many queries wait: try again",
                     ));
                 }
+                stream.pace.queried(facts.now);
                 stream.queries.go_on(facts, out, job, &stream.state.cut());
                 Answer::Later
             }

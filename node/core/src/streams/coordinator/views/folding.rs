@@ -28,6 +28,7 @@ impl Maintenance<'_> {
         let read = self.stream.state.cut();
         let is_wanted = self.facts.now >= self.live.fold_at
             || self.is_hurried()
+            || self.stream.pace.presses(&read)
             || self.stream.queries.need_only(&read);
         if is_wanted && self.has_reached_target() && !self.live.manifest.is_repairing() {
             // Silent publishers close no window that is still running. This node's clock may be behind theirs.

@@ -1,0 +1,167 @@
+"""What an application gets that asks on every request, beside PostgreSQL. results/serve.md has the method."""
+
+import argparse
+import itertools
+import json
+import os
+import signal
+import sys
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, replace
+from pathlib import Path
+from statistics import median
+from threading import Event
+
+from meter.nodes import Meter, start_meter
+from meter.usage import OCTOBER, Usage, check, event
+from queries import PLANS, TABLES, dataset
+from serving.postgres import start_postgres
+from serving.wrk import Load, Request, send
+from tables import print_table
+
+MEASURES = ["rates", "beside", "million"]
+CLIENTS = 32
+CUSTOMERS = 1_000
+ROWS = 100_000
+NAMES = itertools.count()
+POST = Request("streams/usage/events", event("{id}", OCTOBER, "customer-{key}", 7), CUSTOMERS)
+TOTAL_SQL = "SELECT sum(tokens) FROM hourly WHERE subject = $1"
+TOTAL = Request("sql", json.dumps({"sql": TOTAL_SQL, "parameters": ["customer-{key}"]}), CUSTOMERS)
+KEPT_ROW = Request("sql", '{"sql": "SELECT name, budget FROM accounts WHERE id = $1", "parameters": [{key}]}', ROWS)
+ROW = replace(KEPT_ROW, path="sql?keep=false")
+ACCOUNTS = "CREATE TABLE accounts (id bigint PRIMARY KEY, name text, budget bigint)"
+POSTGRES_TABLES = f"""
+{ACCOUNTS};
+INSERT INTO accounts SELECT n, 'customer-' || n, n % 1000 FROM generate_series(0, {ROWS - 1}) n;
+CREATE TABLE usage (source text, id text, time timestamp, subject text, model text, tokens bigint, PRIMARY KEY (source, id));
+CREATE TABLE hourly (subject text, hour timestamp, model text, tokens bigint, calls bigint, PRIMARY KEY (subject, hour, model));
+ANALYZE accounts;
+"""
+POSTGRES_POST = f"""\\set key random(0, {CUSTOMERS - 1})
+WITH new AS (
+  INSERT INTO usage VALUES ('gateway-0', gen_random_uuid(), '2025-10-01', 'customer-' || :key, 'small', 7)
+  ON CONFLICT DO NOTHING RETURNING *)
+INSERT INTO hourly SELECT subject, date_trunc('hour', time), model, tokens, 1 FROM new
+ON CONFLICT (subject, hour, model) DO UPDATE SET tokens = hourly.tokens + excluded.tokens, calls = hourly.calls + 1;
+"""
+POSTGRES_TOTAL = f"\\set key random(0, {CUSTOMERS - 1})\n" + TOTAL_SQL.replace("$1", "'customer-' || :key;")
+POSTGRES_ROW = f"\\set key random(0, {ROWS - 1})\nSELECT name, budget FROM accounts WHERE id = :key;"
+
+
+@dataclass
+class Bench:
+    meter: Meter
+    work: Path
+    scale: float
+    runs: int
+    seconds: int
+
+    def __post_init__(self) -> None:
+        self.meter.query(ACCOUNTS)
+        rows = ", ".join(f"({n}, 'customer-{n}', {n % 1000})" for n in range(ROWS))
+        self.meter.request("sql", f"INSERT INTO accounts VALUES {rows}".encode())
+        self.meter.post("".join(event(f"first-{n}", OCTOBER, f"customer-{n}", 7) for n in range(CUSTOMERS)))
+
+    def rates(self) -> None:
+        kinds = {
+            "single events": (POST, POSTGRES_POST),
+            "one customer's total": (TOTAL, POSTGRES_TOTAL),
+            "one row by key, `keep=false`": (ROW, POSTGRES_ROW),
+            "one row by key, kept": (KEPT_ROW, POSTGRES_ROW),
+        }
+        posted = CUSTOMERS
+        print_table("a second", "Cortado", "p99, ms", "PostgreSQL", "ratio")
+        with start_postgres() as postgres:
+            postgres.sql(POSTGRES_TABLES)
+            for what, (request, script) in kinds.items():
+                turns = [
+                    (send(self.meter, request, CLIENTS, self.seconds), postgres.per_second(script, CLIENTS, self.seconds))
+                    for _ in range(self.runs)
+                ]
+                posted += sum(ours.requests for ours, _ in turns) if request == POST else 0
+                figures = [(ours.per_second, ours.p99_ms, theirs, ours.per_second / theirs) for ours, theirs in turns]
+                rate, p99, other, ratio = map(median, zip(*figures, strict=True))
+                print(f"| {what} | {rate:,.0f} | {p99:.1f} | {other:,.0f} | {ratio:.2f} |", flush=True)
+                postgres.sql("VACUUM ANALYZE")
+        # wrk does not count the requests that are under way at its end.
+        [[tokens, calls]] = self.meter.totals("hourly")
+        check("every event counts once", (tokens, 0 <= calls - posted <= CLIENTS * self.runs), (7 * calls, True))
+        check("a row", self.meter.query("SELECT name, budget FROM accounts WHERE id = 4321"), [["customer-4321", 321]])
+
+    def during(self, work: Callable[[int], object], request: Request) -> Load:
+        """Sends one request at a time, while some numbered work is done again and again."""
+        is_over = Event()
+
+        def repeat() -> None:
+            number = 0
+            while not is_over.is_set():
+                work(number)
+                number += 1
+
+        with ThreadPoolExecutor(1) as pool:
+            working = pool.submit(repeat)
+            try:
+                return send(self.meter, request, 1, self.runs * self.seconds)
+            finally:
+                is_over.set()
+                working.result()
+
+    def beside(self) -> None:
+        data = dataset(self.work, f"{self.scale:g}")
+        for table in TABLES:
+            self.meter.run("sql", "--data", str(data), f"CREATE TABLE {table} AS FROM '{table}.parquet'")
+        queries = sorted((PLANS / "tpch").glob("*.sql"))
+        files = Usage(round(10_000_000 * self.scale)).files(self.work, 4)
+
+        def publish(number: int) -> None:
+            file = str(files[number % len(files)])
+            self.meter.run("events", "publish", "--stream", "usage", "--publisher", f"bulk-{next(NAMES)}", "--from", file)
+
+        others: dict[str, Callable[[int], object]] = {
+            "TPC-H": lambda number: self.meter.run("sql", "-f", str(queries[number % len(queries)])),
+            "a bulk publish": publish,
+        }
+        print_table("request", "beside", "p50, ms", "p99, ms", "idle p99, ms", "ratio")
+        for other, work in others.items():
+            for what, request in {"a total": TOTAL, "a row": ROW, "a post": POST}.items():
+                self.meter.catch_up()
+                idle, busy = send(self.meter, request, 1, self.seconds), self.during(work, request)
+                figures = f"{busy.p50_ms:.1f} | {busy.p99_ms:.1f} | {idle.p99_ms:.1f} | {busy.p99_ms / idle.p99_ms:.1f}"
+                print(f"| {what} | {other} | {figures} |", flush=True)
+
+    def million(self) -> None:
+        print_table("queries", "memory, MB", "disk, MB")
+        sent, all_queries = 0, 1_000_000 * self.scale
+        for step in range(1, 6):
+            while sent < all_queries * step / 5:
+                sent += sum(send(self.meter, request, CLIENTS, 2).requests for request in [TOTAL, ROW, KEPT_ROW])
+            nodes = self.meter.footprints()
+            memory, disk = max(node.resident for node in nodes), max(node.disk + node.scratch for node in nodes)
+            print(f"| {sent:,} | {memory / 1e6:.0f} | {disk / 1e6:.0f} |", flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="scripts/bench.sh --serve")
+    for hidden in ["--bin", "--work"]:
+        parser.add_argument(hidden, required=True, type=lambda path: Path(path).resolve(), help=argparse.SUPPRESS)
+    parser.add_argument("--serve", action="store_true", help=argparse.SUPPRESS)
+    parser.add_argument("--scale", type=float, default=1, help="multiplies the data of `beside` and the million queries")
+    parser.add_argument("--runs", type=int, default=3, help="turns of each kind of request")
+    parser.add_argument("--seconds", type=int, default=5, help="length of a turn")
+    arguments = parser.parse_args()
+    if min(arguments.scale, arguments.runs, arguments.seconds) <= 0:
+        parser.error("--scale, --runs and --seconds must be above 0")
+    chosen = os.environ.get("BENCH_MEASURES", "").split() or MEASURES
+    if unknown := set(chosen) - set(MEASURES):
+        parser.error(f"BENCH_MEASURES has {', '.join(sorted(unknown))}; choose from {', '.join(MEASURES)}")
+    # Unwinds, so that the servers stop.
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    for measure in chosen:
+        print(f"\n## {measure}")
+        with start_meter(arguments.bin / "cortado", arguments.work / "cluster-serve") as meter:
+            getattr(Bench(meter, arguments.work, arguments.scale, arguments.runs, arguments.seconds), measure)()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,69 @@
+"""PostgreSQL on loopback, with two standbys of which one must sync."""
+
+import os
+import re
+import shutil
+import socket
+import subprocess
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+# PostgreSQL refuses to run as root.
+USER = "nobody" if os.geteuid() == 0 else None
+
+
+def run(program: str, *arguments: object, text: str = "") -> str:
+    folders = [*map(str, sorted(Path("/usr/lib/postgresql").glob("*/bin"), reverse=True)), os.environ["PATH"]]
+    path = shutil.which(program, path=os.pathsep.join(folders))
+    if path is None:
+        raise SystemExit(f"{program} is missing: install PostgreSQL")
+    command = [path, *map(str, arguments)]
+    ended = subprocess.run(command, input=text, capture_output=True, text=True, user=USER, cwd="/", check=False)
+    if ended.returncode != 0:
+        raise SystemExit(f"{program}: {ended.stderr}")
+    return ended.stdout
+
+
+def free_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        return int(server.getsockname()[1])
+
+
+@dataclass
+class Postgres:
+    port: int
+
+    def address(self) -> list[object]:
+        return ["-h", "127.0.0.1", "-p", self.port, "-U", "bench"]
+
+    def sql(self, text: str) -> str:
+        return run("psql", *self.address(), "-XAtq", "-v", "ON_ERROR_STOP=1", "postgres", text=text).strip()
+
+    def per_second(self, script: str, clients: int, seconds: int) -> float:
+        options = ["-n", "-M", "prepared", "-c", clients, "-T", seconds, "-f", "-"]
+        report = run("pgbench", *self.address(), *options, "postgres", text=script)
+        return float(re.findall(r"tps = ([\d.]+)", report)[0])
+
+
+@contextmanager
+def start_postgres() -> Iterator[Postgres]:
+    with TemporaryDirectory() as name, ExitStack() as running:
+        folder, primary = Path(name), Postgres(free_port())
+        if USER:
+            shutil.chown(folder, USER)
+
+        def start(data: Path, port: int) -> None:
+            options = f"-p {port} -h 127.0.0.1 -k {folder}"
+            run("pg_ctl", "-D", data, "-l", data / "log", "-o", options, "start")
+            running.callback(run, "pg_ctl", "-D", data, "-m", "immediate", "stop")
+
+        run("initdb", "-D", folder / "primary", "-U", "bench", "-A", "trust")
+        start(folder / "primary", primary.port)
+        for standby in ["a", "b"]:
+            run("pg_basebackup", *primary.address(), "-D", folder / standby, "-R", "-c", "fast")
+            start(folder / standby, free_port())
+        primary.sql("ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'; SELECT pg_reload_conf();")
+        yield primary

@@ -1,0 +1,133 @@
+//! A block that many statements read. Each column is decoded once, and the rows of a sorted one are found by bisection.
+
+use std::borrow::Cow;
+use std::ops::{Deref, Range};
+use std::sync::OnceLock;
+
+use bytes::Bytes;
+use cortado_logical::bound_of;
+use cortado_protocol::part::{Bound, Span};
+use cortado_types::Type;
+use cortado_types::wire::Cell;
+
+use super::{Head, in_memory};
+use crate::chunk::Vector;
+use crate::error::FinalError;
+
+/// Most bytes of a decoded value, beside its text.
+const VALUE_BYTES: usize = 17;
+
+/// A whole block, or only its head.
+pub struct CachedBlock {
+    head: Head,
+    bytes: Bytes,
+    columns: Vec<OnceLock<Decoded>>,
+}
+
+#[derive(Clone)]
+struct Decoded {
+    /// A table reads its blocks with another type after a column has widened.
+    ty: Type,
+    vector: Vector,
+    /// Whether it ascends, and has no null.
+    is_sorted: bool,
+}
+
+impl CachedBlock {
+    pub fn open(bytes: Bytes) -> Result<Self, FinalError> {
+        let head = Head::read(&in_memory(&bytes))?;
+        let mut block = Self { head, bytes, columns: Vec::new() };
+        if block.is_whole() {
+            block.columns.resize_with(block.width(), OnceLock::new);
+        }
+        Ok(block)
+    }
+
+    /// The length of the whole block.
+    pub fn whole_bytes(&self) -> usize {
+        self.head.places.last().map_or(self.bytes.len(), |place| place.end)
+    }
+
+    pub fn is_whole(&self) -> bool {
+        self.bytes.len() >= self.whole_bytes()
+    }
+
+    /// About how much memory it takes once all columns are decoded.
+    pub fn memory(&self) -> usize {
+        let (content, described) = (&self.head.content, 256 + 192 * self.width());
+        let decoded =
+            content.columns.iter().map(|of| of.len as usize + VALUE_BYTES * content.rows as usize);
+        self.bytes.len() + described + if self.is_whole() { decoded.sum() } else { 0 }
+    }
+
+    /// The rows outside of which none is within a span, given the type of its column.
+    pub fn rows_within(
+        &self,
+        Span { column, from, to }: &Span,
+        ty: Type,
+    ) -> Result<Range<usize>, FinalError> {
+        let (decoded, rows) = (self.decoded(*column, ty)?, self.rows()?);
+        let is_comparable = |bound: &Bound| matches!(bound, Bound::Prefix(_)) == ty.is_bytes();
+        if !(decoded.is_sorted && from.iter().chain(to).all(is_comparable)) {
+            return Ok(0..rows);
+        }
+        let first = |is_reached: &dyn Fn(&Bound) -> bool| {
+            let (mut low, mut high) = (0, rows);
+            while low < high {
+                let middle = low.midpoint(high);
+                match decoded
+                    .vector
+                    .cell(middle)
+                    .map(bound_of)
+                    .is_some_and(|value| is_reached(&value))
+                {
+                    true => high = middle,
+                    false => low = middle + 1,
+                }
+            }
+            low
+        };
+        let start = from.as_ref().map_or(0, |from| first(&|value| value >= from));
+        Ok(start..to.as_ref().map_or(rows, |to| first(&|value| value > to)))
+    }
+
+    /// Some rows of a column.
+    pub fn column(
+        &self,
+        column: usize,
+        ty: Type,
+        rows: Range<usize>,
+    ) -> Result<Vector, FinalError> {
+        let decoded = self.decoded(column, ty)?;
+        if rows.len() == self.rows()? {
+            return Ok(decoded.vector.clone());
+        }
+        Ok(decoded.vector.gather(&Vec::from_iter(rows.map(|row| row as u32))))
+    }
+
+    fn decoded(&self, column: usize, ty: Type) -> Result<Cow<'_, Decoded>, FinalError> {
+        let known = self.columns.get(column).ok_or(FinalError::Damaged)?;
+        if let Some(decoded) = known.get().filter(|of| of.ty == ty) {
+            return Ok(Cow::Borrowed(decoded));
+        }
+        let vector = self.head.decode(&in_memory(&self.bytes), column, ty)?;
+        let is_in_order = |a: &Option<Cell<'_>>, b: &Option<Cell<'_>>| match (a, b) {
+            (Some(Cell::Number(a)), Some(Cell::Number(b))) => a <= b,
+            (Some(Cell::Text(a)), Some(Cell::Text(b))) => a <= b,
+            _ => false,
+        };
+        let rows = self.rows()?;
+        let is_sorted = rows > 1 && (0..rows).map(|row| vector.cell(row)).is_sorted_by(is_in_order);
+        let new = Decoded { ty, vector, is_sorted };
+        known.get_or_init(|| new.clone());
+        Ok(Cow::Owned(new))
+    }
+}
+
+impl Deref for CachedBlock {
+    type Target = Head;
+
+    fn deref(&self) -> &Head {
+        &self.head
+    }
+}

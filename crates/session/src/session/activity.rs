@@ -1,0 +1,84 @@
+//! `SHOW QUERIES`: the statements that run in this process, and the jobs that run on the nodes.
+
+use std::time::{Duration, Instant};
+
+use cortado_engine::Type;
+use cortado_engine::sql::{outline, work_in};
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::job::ListedJob;
+use cortado_protocol::rights::Right;
+
+use super::{Session, Turn};
+use crate::answer::Answer;
+use crate::error::Error;
+use crate::rows::Rows;
+use crate::shared::running::Statement;
+use crate::{requests, terms};
+
+const COLUMNS: [(&str, Type); 5] = [
+    ("job", Type::Text),
+    ("owner", Type::Text),
+    ("state", Type::Text),
+    ("millis", Type::Int),
+    ("statement", Type::Text),
+];
+
+impl Session {
+    /// The number of the session, and how others see its statement.
+    pub(super) fn as_running(&mut self, turn: Turn<'_>) -> Option<(u64, Statement)> {
+        let (owner, script) = (self.backend.me(), turn.script.clone());
+        let statement = Statement { owner, began: Instant::now(), script, at: turn.at, job: None };
+        Some((self.backend.cluster()?.catalog.session, statement))
+    }
+
+    pub(super) async fn show_queries(&mut self) -> Result<Answer, Error> {
+        let mut found = Vec::new();
+        if let Some(remote) = self.backend.cluster() {
+            let (port, mut own) =
+                (&*remote.port, remote.shared.running.beside(remote.catalog.session));
+            if port.caller().name.is_empty() {
+                port.caller().may(Right::Submit)?;
+            }
+            own.retain(|statement| port.caller().sees(&statement.owner));
+            let jobs = requests::list(port, |after| ClientRequest::JobStates { after }).await?.jobs;
+            for ListedJob { job, owner, plan, state, .. } in
+                jobs.into_iter().filter(|of| !of.is_stream && !of.state.is_final())
+            {
+                let (age, text) = match own
+                    .iter()
+                    .position(|of| of.job == Some(job))
+                    .map(|at| own.swap_remove(at))
+                {
+                    Some(own) => (Some(own.began.elapsed()), own.script.outline(own.at)),
+                    None => {
+                        let work = match requests::spec(port, job).await {
+                            Err(Error::NotFound(_)) => continue,
+                            spec => work_in(&spec?.plan_toml),
+                        };
+                        let text =
+                            work.and_then(|work| Some(outline(&work.queries().first()?.1.text, 0)));
+                        let age = job
+                            .began_ms()
+                            .map(|ms| terms::now().saturating_sub(Duration::from_millis(ms)));
+                        (age, text.unwrap_or(plan))
+                    }
+                };
+                found.push((age, Some(job), owner, state.name(), text));
+            }
+            found.extend(own.into_iter().map(|of| {
+                (Some(of.began.elapsed()), None, of.owner, "running", of.script.outline(of.at))
+            }));
+        }
+        found.sort_by(|a, b| b.cmp(a));
+        let rows = found.into_iter().map(|(age, job, owner, state, text)| {
+            vec![
+                job.map(|job| job.to_string()),
+                Some(owner),
+                Some(state.to_owned()),
+                age.map(|age| age.as_millis().to_string()),
+                Some(text),
+            ]
+        });
+        Rows::of(&self.options.temporary, &COLUMNS, rows).map(Answer::Rows)
+    }
+}

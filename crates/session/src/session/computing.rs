@@ -1,0 +1,201 @@
+//! Decides where a plan is computed. The first of these places that can take it does:
+//!
+//! 1. this thread, for a plan that reads little and ends soon;
+//! 2. another thread of this process, for a while, if the nodes would first have to be sent rows;
+//! 3. the nodes, as a transient query, or as a job if it has files or writes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cortado_engine::Plan;
+use cortado_engine::sql::{Prepared, Statement};
+use cortado_protocol::rights::Role;
+use cortado_protocol::{JobId, Rules};
+
+use super::queries::Ready;
+use super::{Session, Turn};
+use crate::job::{Done, Job, Purpose};
+use crate::port::Port;
+use crate::remote::blocks;
+use crate::{Error, local, terms};
+
+/// Most bytes of tables that a plan reads in this process, unless no node can take it.
+const TABLE_BYTES: u64 = 4 << 20;
+/// The same of views: on this thread, and on another one.
+const VIEW_BYTES: (u64, u64) = (256 << 10, 32 << 20);
+/// How long that other thread computes.
+const TIME: Duration = Duration::from_secs(5);
+
+impl Session {
+    /// Computes a query. Returns the plan that has run, and its outcome.
+    pub(super) async fn compute(
+        &mut self,
+        turn: Turn<'_>,
+        ready: Ready,
+    ) -> Result<(Prepared, Done), Error> {
+        let keeps = self.keeps_result(turn, &ready);
+        if let Some(mut done) = self.in_place(turn, &ready, keeps).await? {
+            for (of, view) in done.receipt.cuts.iter_mut().zip(ready.prepared.plan.views()) {
+                of.cut =
+                    ready.sources.catalog.views.get(&view.name).unwrap_or(view).cut.hash.clone();
+            }
+            done.receipt.summary = done.receipt.sentence();
+            return Ok((ready.prepared, done));
+        }
+        let purpose = self.purpose_of(&ready.prepared.plan, keeps, is_explain(turn)).await?;
+        let job = match purpose {
+            Purpose::Transient { .. } => Job::without_files(self.copy_views(turn, ready).await?),
+            _ => self.job_of(turn, ready).await?,
+        };
+        Ok((
+            job.prepared.clone(),
+            self.backend.run(job, purpose, &self.options, turn.listener).await?,
+        ))
+    }
+
+    /// How the nodes run a plan whose rows are its result.
+    pub(super) async fn purpose_of(
+        &mut self,
+        plan: &Plan,
+        keeps: bool,
+        is_profiled: bool,
+    ) -> Result<Purpose, Error> {
+        let is_transient = plan.tables().is_empty()
+            && plan.write().is_none()
+            && self.has_transient_queries(plan).await?;
+        Ok(if is_transient { Purpose::Transient { keeps, is_profiled } } else { Purpose::Query })
+    }
+
+    async fn has_transient_queries(&mut self, plan: &Plan) -> Result<bool, Error> {
+        let reads_parts = !plan.stored().is_empty() || !plan.views().is_empty();
+        Ok(self.backend.port().is_some()
+            && self.backend.rules().await? >= Rules::V3
+            && (!reads_parts || self.backend.has_catalog().await?))
+    }
+
+    /// Whether the cluster is to answer for a query under an id.
+    fn keeps_result(&self, turn: Turn<'_>, ready: &Ready) -> bool {
+        let is_query = matches!(
+            turn.statement(),
+            Some(Statement::Query(_) | Statement::Copy { .. } | Statement::Explain { .. })
+        );
+        let may_own = self.backend.port().is_some_and(|port| port.caller().role != Role::Reader);
+        self.keeps
+            && is_query
+            && may_own
+            && !turn.is_aside
+            && self.block.is_none()
+            && ready.pages.is_empty()
+    }
+
+    /// Computes a plan in this process, unless the nodes are to.
+    async fn in_place(
+        &mut self,
+        turn: Turn<'_>,
+        ready: &Ready,
+        keeps: bool,
+    ) -> Result<Option<Done>, Error> {
+        let (Ready { prepared, sources, pages, .. }, Some(port)) = (ready, self.backend.port())
+        else {
+            return Ok(None);
+        };
+        let (writes, has_only_views) = (prepared.plan.write().is_some(), sources.has_only_views());
+        if sources.needs_job() || writes && self.options.detach && !turn.is_aside {
+            return Ok(None);
+        }
+        if !has_only_views
+            && (port.caller().name.is_empty()
+                || !self.has_transient_queries(&prepared.plan).await?)
+        {
+            return Ok(None);
+        }
+        let of_views: u64 = pages.values().map(|of| of.bytes).sum();
+        if of_views <= VIEW_BYTES.0
+            && !is_explain(turn)
+            && let Some(done) = self.at_once(turn, &*port, ready, keeps).await?
+        {
+            return Ok(Some(done));
+        }
+        port.lengthen().await?;
+        if pages.is_empty() && !writes && self.backend.blocks().is_empty() {
+            return Ok(None);
+        }
+        // A reader can't send rows to the nodes, and nodes of an earlier release know another language.
+        let must = !pages.is_empty() && port.caller().role == Role::Reader
+            || has_only_views && self.backend.rules().await? < Rules::NEWEST;
+        if !must && of_views > VIEW_BYTES.1 {
+            return Ok(None);
+        }
+        self.on_another_thread(port, ready, must).await
+    }
+
+    async fn at_once(
+        &mut self,
+        turn: Turn<'_>,
+        port: &dyn Port,
+        ready: &Ready,
+        keeps: bool,
+    ) -> Result<Option<Done>, Error> {
+        let plan = &ready.prepared.plan;
+        let fetched = blocks::fetch_cached(
+            port,
+            plan,
+            self.backend.blocks(),
+            TABLE_BYTES,
+            &self.shared.blocks,
+        );
+        let Some(blocks) = fetched.await? else { return Ok(None) };
+        let (slots, durability) = match keeps {
+            true => {
+                self.backend.remote()?.terms().await.map(|terms| (terms.slots, terms.durability))?
+            }
+            false => (local::SLOTS, local::DURABILITY),
+        };
+        let job = Job { owner: self.backend.me(), ..Job::without_files(ready.prepared.clone()) };
+        let spec =
+            job.spec(JobId::query(terms::now().as_millis() as u64, keeps, terms::random()), slots);
+        match local::at_once((plan, &spec), &ready.pages, blocks, durability) {
+            Ok(Some(mut done)) if keeps => {
+                self.keep(turn, spec, &mut done).await.map(|()| Some(done))
+            }
+            // The nodes keep a failure under its id.
+            Err(_) if keeps => Ok(None),
+            done => Ok(done?.filter(can_be_stored)),
+        }
+    }
+
+    async fn on_another_thread(
+        &mut self,
+        port: Arc<dyn Port>,
+        ready: &Ready,
+        must: bool,
+    ) -> Result<Option<Done>, Error> {
+        let (Ready { prepared, pages, .. }, most) =
+            (ready, if must { u64::MAX } else { TABLE_BYTES });
+        let fetched = blocks::fetch(
+            &port,
+            &prepared.plan,
+            self.backend.blocks(),
+            most,
+            &self.options.temporary,
+        );
+        let Some(blocks) = fetched.await? else { return Ok(None) };
+        let computing =
+            local::in_place(port, prepared.clone(), pages.clone(), blocks, &self.options);
+        if must {
+            return computing.await.map(Some);
+        }
+        Ok(tokio::time::timeout(TIME, computing).await.ok().transpose()?.filter(can_be_stored))
+    }
+}
+
+/// `EXPLAIN ANALYZE` shows what the nodes measure.
+fn is_explain(turn: Turn<'_>) -> bool {
+    matches!(turn.statement(), Some(Statement::Explain { .. }))
+}
+
+/// Whether a request can carry each of the new blocks.
+fn can_be_stored(done: &Done) -> bool {
+    done.blocks.values().flat_map(BTreeMap::values).all(|block| block.len() <= blocks::PUT_BYTES)
+}

@@ -1,0 +1,118 @@
+//! Brings the rows of views to the nodes. A transient query reads a copy in a part that no table lists, which goes with the
+//! transaction's lease. A job uploads the rows like files.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use cortado_engine::sql::{self, FileTable, Load, Prepared, Query, StoredColumn, StoredTable};
+use cortado_engine::view::pack_pages;
+use cortado_engine::{Block, FinalError, Spool, Tally};
+use cortado_protocol::client_key;
+use cortado_protocol::part::{Part, PartKind};
+
+use super::queries::{Ready, prepare_again};
+use super::{PLAN, Session, Turn, columns_of, unrounded};
+use crate::blocking::blocking;
+use crate::job::Job;
+use crate::local::scratch::TemporaryFiles;
+use crate::sources::Sources;
+use crate::staging::{self, Staging};
+use crate::{Error, local};
+
+/// The name under which the user's files appear beside the rows of views.
+const FILES: &str = "files";
+
+impl Session {
+    /// The plan of a transient query that reads copies of its views.
+    pub(super) async fn copy_views(
+        &mut self,
+        turn: Turn<'_>,
+        ready: Ready,
+    ) -> Result<Prepared, Error> {
+        let Ready { prepared, work, sources: Sources { mut catalog, .. }, pages } = ready;
+        if pages.is_empty() {
+            return Ok(prepared);
+        }
+        self.backend.lengthen().await?;
+        for (name, pages) in pages {
+            let Some(view) = catalog.views.get_mut(&name) else { continue };
+            let (id, slots) =
+                (self.backend.new_id().await?.with(PartKind::Rows), self.backend.terms().await?.0);
+            let (fields, owner) = (view.columns.clone(), self.backend.me());
+            let (scratch, key) = (
+                TemporaryFiles::new(&self.options.temporary, self.backend.port()),
+                client_key(&owner),
+            );
+            let mut part = Part { id, slots, width: fields.len() as u16, ..Part::default() };
+            let packed = blocking(move || {
+                let (mut blocks, spool) = (BTreeMap::new(), Spool::default());
+                let keep = |tally: Tally, bytes| -> Result<(), FinalError> {
+                    let block = Block::from(bytes);
+                    (part.rows, part.bytes) =
+                        (part.rows + tally.entries, part.bytes + block.len() as u64);
+                    part.hash = part.hash.wrapping_add(tally.hash.cast_signed());
+                    spool.evict(&scratch, &block)?;
+                    blocks.insert(blocks.len() as u64, block);
+                    Ok(())
+                };
+                pack_pages(&pages.blocks, &fields, key, keep).map_err(local::failed)?;
+                Ok((Part { blocks: blocks.len() as u64, ..part }, blocks))
+            });
+            let (part, blocks) = packed.await?;
+            self.backend.keep([(id, blocks)].into()).await?;
+            let columns = view.columns.iter().map(|of| StoredColumn {
+                name: of.name.clone(),
+                ty: of.ty,
+                range: None,
+                declared: None,
+                constraints: Default::default(),
+            });
+            let loads = Vec::from_iter((part.rows > 0).then(|| Load::from(&part)));
+            let copy = StoredTable {
+                name: name.clone(),
+                owner,
+                columns: columns.collect(),
+                loads,
+                ..StoredTable::default()
+            };
+            catalog.stored.insert(view.copy.insert(key_of(&name)).clone(), copy);
+        }
+        prepare_again(turn, prepared.plan.name(), &work, &catalog)
+    }
+
+    /// A job that uploads its files, and the rows of its views.
+    pub(super) async fn job_of(&mut self, turn: Turn<'_>, ready: Ready) -> Result<Job, Error> {
+        let Ready { prepared, work, sources: Sources { mut catalog, root, .. }, pages } = ready;
+        let Some(port) = self.backend.port().filter(|_| !pages.is_empty()) else {
+            return Job::new(prepared, root, &*self.finder).await;
+        };
+        let staging = Staging::new(&self.options.temporary)?;
+        if !catalog.files.is_empty() {
+            staging.link(FILES, &root)?;
+        }
+        for table in catalog.files.values_mut() {
+            table.pattern = format!("{FILES}/{}", table.pattern);
+        }
+        for (number, (view, pages)) in pages.into_iter().enumerate() {
+            let all = Query::generated(format!("FROM {}", sql::quoted(&view)));
+            let all = prepare_again(turn, PLAN, &unrounded(all), &catalog)?;
+            let (columns, pages) = (columns_of(&all), [(view.clone(), pages)].into());
+            let rows =
+                local::in_place(Arc::clone(&port), all, pages, Default::default(), &self.options)
+                    .await?
+                    .into_rows(columns);
+            let (key, file) = (key_of(&view), format!("view-{number}.ndjson"));
+            let table = FileTable { rows: rows.count, ..staging::table(&file, &rows.columns) };
+            staging.write(&file, rows, Some(Arc::clone(&port))).await?;
+            catalog.files.insert(key.clone(), table);
+            catalog.views.entry(view).and_modify(|table| table.file = Some(key));
+        }
+        let prepared = prepare_again(turn, prepared.plan.name(), &work, &catalog)?;
+        Job::staged(prepared, staging, &*self.finder).await
+    }
+}
+
+/// The key of a view's rows in a catalog. No pattern that a query may write has `://`.
+fn key_of(view: &str) -> String {
+    format!("view://{view}")
+}

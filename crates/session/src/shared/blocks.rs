@@ -1,0 +1,54 @@
+//! The blocks that small statements have read. Of a block that none of them needed, only the head is here.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cortado_engine::blocks::CachedBlocks;
+use cortado_engine::{CachedBlock, FinalError};
+use cortado_protocol::JobId;
+use cortado_protocol::part::Wanted;
+
+use super::Weighed;
+
+/// See the module's description.
+pub struct BlockCache(Weighed<(JobId, u64), Arc<CachedBlock>>);
+
+impl BlockCache {
+    /// A cache that takes about so many bytes.
+    #[must_use]
+    pub fn within(bytes: usize) -> Self {
+        Self(Weighed::within(bytes))
+    }
+
+    /// Moves the blocks that are here from `wanted` to `found`. Returns how many of their bytes the scans read.
+    pub fn take(&self, wanted: &mut Wanted, found: &mut CachedBlocks) -> u64 {
+        let (mut bytes, found) = (0, found.entry(wanted.part).or_default());
+        for number in wanted.numbers.iter() {
+            let Some(block) = self.0.get(&(wanted.part, number)) else { continue };
+            let is_read = wanted.scans.iter().any(|spans| block.overlaps(spans));
+            if block.is_whole() || !is_read {
+                bytes += if is_read { block.whole_bytes() as u64 } else { 0 };
+                found.push((number, block));
+            }
+        }
+        found.iter().for_each(|(number, _)| _ = wanted.numbers.remove(*number));
+        bytes
+    }
+
+    /// Takes a block or its head from a node, and adds it to `found`.
+    ///
+    /// # Errors
+    /// If it is damaged.
+    pub fn add(
+        &self,
+        (part, number): (JobId, u64),
+        bytes: Bytes,
+        found: &mut CachedBlocks,
+    ) -> Result<(), FinalError> {
+        let block = Arc::new(CachedBlock::open(bytes)?);
+        self.0.insert((part, number), Arc::clone(&block), block.memory());
+        let found = found.entry(part).or_default();
+        found.insert(found.partition_point(|(other, _)| *other < number), (number, block));
+        Ok(())
+    }
+}

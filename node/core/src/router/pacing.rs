@@ -1,0 +1,30 @@
+//! The batches of clients, on their way to the mapper.
+
+use cortado_protocol::{Edge, JobId};
+
+use super::Core;
+use crate::clients::pacing::Batch;
+
+impl Core {
+    pub(super) fn on_batch(&mut self, batch: Batch) {
+        if let Some(batch) = self.pacing.admit(&self.facts, batch) {
+            self.map(batch);
+        }
+    }
+
+    pub(super) fn on_pace(&mut self, job: JobId, limits: Vec<(Edge, u64)>) {
+        self.pacing.set(&self.facts, job, limits);
+        self.tick_pacing();
+    }
+
+    pub(super) fn tick_pacing(&mut self) {
+        self.pacing
+            .release(&self.facts, &mut self.out)
+            .into_iter()
+            .for_each(|batch| self.map(batch));
+    }
+
+    fn map(&mut self, Batch { ticket, job, caller, header, payload }: Batch) {
+        self.mapper.on_batch(&self.facts, &mut self.out, ticket, (job, caller), (header, payload));
+    }
+}
