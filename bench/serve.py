@@ -34,8 +34,10 @@ ACCOUNTS = "CREATE TABLE accounts (id bigint PRIMARY KEY, name text, budget bigi
 POSTGRES_TABLES = f"""
 {ACCOUNTS};
 INSERT INTO accounts SELECT n, 'customer-' || n, n % 1000 FROM generate_series(0, {ROWS - 1}) n;
-CREATE TABLE usage (source text, id text, time timestamp, subject text, model text, tokens bigint, PRIMARY KEY (source, id));
-CREATE TABLE hourly (subject text, hour timestamp, model text, tokens bigint, calls bigint, PRIMARY KEY (subject, hour, model));
+CREATE TABLE usage (source text, id text, time timestamp, subject text, model text, tokens bigint,
+  PRIMARY KEY (source, id));
+CREATE TABLE hourly (subject text, hour timestamp, model text, tokens bigint, calls bigint,
+  PRIMARY KEY (subject, hour, model));
 ANALYZE accounts;
 """
 POSTGRES_POST = f"""\\set key random(0, {CUSTOMERS - 1})
@@ -75,9 +77,9 @@ class Bench:
         with start_postgres() as postgres:
             postgres.sql(POSTGRES_TABLES)
             for what, (request, script) in kinds.items():
+                load = (CLIENTS, self.seconds)
                 turns = [
-                    (send(self.meter, request, CLIENTS, self.seconds), postgres.per_second(script, CLIENTS, self.seconds))
-                    for _ in range(self.runs)
+                    (send(self.meter, request, *load), postgres.per_second(script, *load)) for _ in range(self.runs)
                 ]
                 posted += sum(ours.requests for ours, _ in turns) if request == POST else 0
                 figures = [(ours.per_second, ours.p99_ms, theirs, ours.per_second / theirs) for ours, theirs in turns]
@@ -115,8 +117,8 @@ class Bench:
         files = Usage(round(10_000_000 * self.scale)).files(self.work, 4)
 
         def publish(number: int) -> None:
-            file = str(files[number % len(files)])
-            self.meter.run("events", "publish", "--stream", "usage", "--publisher", f"bulk-{next(NAMES)}", "--from", file)
+            file, name = str(files[number % len(files)]), f"bulk-{next(NAMES)}"
+            self.meter.run("events", "publish", "--stream", "usage", "--publisher", name, "--from", file)
 
         others: dict[str, Callable[[int], object]] = {
             "TPC-H": lambda number: self.meter.run("sql", "-f", str(queries[number % len(queries)])),
@@ -146,7 +148,7 @@ def main() -> None:
     for hidden in ["--bin", "--work"]:
         parser.add_argument(hidden, required=True, type=lambda path: Path(path).resolve(), help=argparse.SUPPRESS)
     parser.add_argument("--serve", action="store_true", help=argparse.SUPPRESS)
-    parser.add_argument("--scale", type=float, default=1, help="multiplies the data of `beside` and the million queries")
+    parser.add_argument("--scale", type=float, default=1, help="multiplies the large data and the million queries")
     parser.add_argument("--runs", type=int, default=3, help="turns of each kind of request")
     parser.add_argument("--seconds", type=int, default=5, help="length of a turn")
     arguments = parser.parse_args()

@@ -34,7 +34,7 @@ pub use cortado_exec::sections::slot_of;
 pub use cortado_exec::spill::{
     Block, MemoryScratch, Run, Scratch, ScratchError, ScratchFile, Space, Spool,
 };
-pub use cortado_exec::stored::CachedBlock;
+pub use cortado_exec::stored::cached::CachedBlock;
 pub use cortado_expr::fuel::{Budget, STACK_BYTES, lend_stack};
 pub use cortado_formats::columns;
 pub use cortado_formats::schema::{

@@ -22,6 +22,7 @@ mod json;
 mod kind;
 mod listener;
 mod local;
+mod lock;
 pub mod losses;
 mod pipes;
 mod port;

@@ -25,16 +25,8 @@ use crate::port::Port;
 use crate::requests::{self, status_after};
 use crate::shared::{Listed, Shared};
 use crate::staging::Staging;
-use crate::terms;
+use crate::terms::{self, Terms};
 use crate::views::directory::Directory;
-
-/// What a cluster gives new work.
-#[derive(Clone, Copy)]
-pub(crate) struct Terms {
-    pub(crate) slots: u8,
-    pub(crate) rules: Rules,
-    pub(crate) durability: Durability,
-}
 
 /// A cluster, and what the present statement knows of it.
 pub(crate) struct Remote {

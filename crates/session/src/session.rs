@@ -33,15 +33,16 @@ use std::time::Duration;
 
 use cortado_dataset::Depth;
 use cortado_engine::sql::{
-    Prepared, Query, RESULT_FILE, SqlError, SqlState, Statement, StoredTable, Target, Unprepared,
-    Work,
+    Constraints, OnConflict, Prepared, Query, RESULT_FILE, SqlError, SqlState, Statement,
+    StoredTable, Target, Unprepared, Work,
 };
 use cortado_engine::{Receipt, Type};
+use cortado_protocol::JobId;
 use cortado_protocol::catalog::ObjectKind;
 use cortado_protocol::job::{JobSpec, JobStatus, TableFiles};
 use cortado_protocol::part::PartId;
+use serde::{Deserialize, Serialize};
 
-use self::resuming::Rest;
 use crate::answer::Answer;
 use crate::backend::Backend;
 use crate::files::{Options, Seen};
@@ -117,6 +118,13 @@ struct Intake {
     files: u64,
     /// Whether the catalog knows that id, so that another client can finish the statement.
     is_resumable: bool,
+}
+
+/// What a statement does with its staged rows.
+#[derive(Serialize, Deserialize)]
+enum Rest {
+    Create { replaces: bool, constraints: Vec<Constraints> },
+    Insert { table: JobId, alias: String, conflict: Option<OnConflict> },
 }
 
 /// A load that is no job, and is to leave a kept result.

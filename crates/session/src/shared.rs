@@ -6,25 +6,27 @@ mod listing;
 mod plans;
 mod rounds;
 pub(crate) mod running;
+mod weighed;
 
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use cortado_engine::sql::StoredTable;
 use cortado_protocol::JobId;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::view::{Snapshot, ViewId};
-use quick_cache::sync::{Cache, DefaultLifecycle};
-use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 
 pub use self::blocks::BlockCache;
 pub use self::listing::{Listed, Listing};
 pub(crate) use self::plans::Plans;
 pub use self::rounds::Rounds;
 use self::running::Running;
-use crate::remote::Terms;
+use self::weighed::Weighed;
+use crate::lock::lock;
+use crate::terms::Terms;
 use crate::views::cache::ViewCache;
+use crate::{Error, Script};
 
 /// How long a statement waits for a round of others before it asks by itself.
 const ROUND_TIME: Duration = Duration::from_millis(100);
@@ -75,14 +77,22 @@ impl Shared {
     pub fn within(bytes: usize) -> Self {
         Self {
             views: ViewCache::default(),
-            plans: Plans::within(bytes / 16),
-            blocks: BlockCache::within(bytes / 16 * 13),
+            plans: Plans::within(bytes / 4),
+            blocks: BlockCache::within(bytes / 16 * 10),
             descriptions: Weighed::within(bytes / 16),
             running: Running::default(),
             listings: Weighed::within(bytes / 16),
             snapshots: Weighed::within(1 << 20),
             terms: Mutex::default(),
         }
+    }
+
+    /// Like [`Script::parse`], which a short text needs only once.
+    ///
+    /// # Errors
+    /// Like that function.
+    pub fn script(&self, text: &str) -> Result<Script, Error> {
+        self.plans.script(text)
     }
 
     pub(crate) fn listing(&self, caller: &Caller) -> Arc<Listing> {
@@ -116,59 +126,4 @@ impl Shared {
 /// Ends when a statement has waited long enough for a round.
 pub(crate) async fn round_time() {
     tokio::time::sleep(ROUND_TIME).await;
-}
-
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// A cache whose entries come with their sizes.
-pub(crate) struct Weighed<K, V>(Cache<K, (V, usize), BySize>);
-
-#[derive(Clone)]
-struct BySize;
-
-impl BySize {
-    /// The bytes of an entry beside its value.
-    const LEAST: usize = 512;
-}
-
-impl<K, V> Weighter<K, (V, usize)> for BySize {
-    fn weight(&self, _: &K, (_, bytes): &(V, usize)) -> u64 {
-        bytes.saturating_add(Self::LEAST) as u64
-    }
-}
-
-impl<K: Eq + std::hash::Hash, V: Clone> Weighed<K, V> {
-    fn within(bytes: usize) -> Self {
-        let mut options = OptionsBuilder::new();
-        // In one shard an entry may take most of the room.
-        options.shards(1).estimated_items_capacity(1_024).weight_capacity(bytes as u64);
-        let options = options.build().expect("all required options are set");
-        Self(Cache::with_options(
-            options,
-            BySize,
-            DefaultHashBuilder::default(),
-            DefaultLifecycle::default(),
-        ))
-    }
-
-    pub(crate) fn get(&self, key: &K) -> Option<V> {
-        self.0.get(key).map(|(value, _)| value)
-    }
-
-    pub(crate) fn insert(&self, key: K, value: V, bytes: usize) {
-        self.0.insert(key, (value, bytes));
-    }
-
-    fn get_or_default(&self, key: K) -> V
-    where
-        V: Default,
-    {
-        self.get(&key).unwrap_or_else(|| {
-            let new = V::default();
-            self.insert(key, new.clone(), 0);
-            new
-        })
-    }
 }

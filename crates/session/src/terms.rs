@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cortado_engine::Plan;
+use cortado_engine::{Durability, Plan};
 use cortado_protocol::client::{ClusterView, MemberState};
 use cortado_protocol::content_hash;
 use cortado_protocol::version::Versions;
@@ -15,6 +15,14 @@ use crate::Error;
 const HEARD_WITHIN: Duration = Duration::from_secs(2);
 /// Pause between two looks at a cluster whose members are meeting.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
+
+/// What a cluster gives new work.
+#[derive(Clone, Copy)]
+pub(crate) struct Terms {
+    pub(crate) slots: u8,
+    pub(crate) rules: Rules,
+    pub(crate) durability: Durability,
+}
 
 /// A new job's id: a UUIDv7 (RFC 9562 §5.7), so that ids sort by time.
 #[must_use]

@@ -1,12 +1,12 @@
 //! The publishers of this node, one for each stream and client that posts events, and the places that bound the
 //! memory of their requests.
 //!
-//! Single events of a stream with columns may take a lane instead: a publisher that all clients share. They do if clients post
+//! Single live events of a stream with columns may take a lane instead: a publisher that all clients share. They do if clients post
 //! at the same time, or if a batch is slow. A lane is opened beside the requests, so none waits for that.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use axum::http::StatusCode;
 use cortado_protocol::rights::{Caller, Role};
@@ -28,6 +28,8 @@ const REQUESTS: (usize, usize) = (8, 64);
 const LARGE_REQUESTS: (usize, usize) = (2, 4);
 /// Requests that wait for one publisher.
 const WAITING: usize = 1_024;
+/// How far an event in a lane may be ahead of the clock.
+const AHEAD_MS: i64 = 1_000;
 /// The lanes of a stream.
 const LANES: usize = 3;
 /// A publisher whose batch has taken so long is slow.
@@ -247,7 +249,8 @@ impl Publishers {
         is_single: bool,
     ) -> Result<Vec<Stored>, Refused> {
         let (answer, answered) = oneshot::channel();
-        let may_share = is_single && !route.backfill && route.plan.has_columns();
+        let may_share =
+            is_single && !route.backfill && route.plan.has_columns() && are_live(&batches);
         let publisher = if may_share { self.for_single(route) } else { self.of(route) };
         publisher.posts.try_send(Post { batches, answer }).map_err(|refused| match refused {
             TrySendError::Full(_) => Refused::new(
@@ -258,6 +261,14 @@ impl Publishers {
         })?;
         answered.await.map_err(|_| stops())?
     }
+}
+
+/// Whether all events are of about now. A lane has one watermark, which must not pass the events of a client that lags.
+fn are_live(batches: &[Events]) -> bool {
+    let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
+    let mut times =
+        batches.iter().flat_map(Events::lines).filter_map(|line| line.claimed?.in_batch(now_ms));
+    times.all(|at_ms| (now_ms + AHEAD_MS - DISORDER_MS..=now_ms + AHEAD_MS).contains(&at_ms))
 }
 
 fn stops() -> Refused {

@@ -141,6 +141,14 @@ impl Copies {
             .find(|key| key.job.is_part() && key.edge.is_upload() && Group::of(key) == group)
     }
 
+    /// The transient query whose kept result has this group.
+    pub(crate) fn query_of(&self, group: Group) -> Option<JobId> {
+        self.held
+            .keys()
+            .find(|key| key.job.is_query() && Group::of(key) == group)
+            .map(|key| key.job)
+    }
+
     pub(crate) fn is_retired(&self, key: &EntryKey) -> bool {
         self.floors.get(&kept_with(key)).is_some_and(|floor| key.number < *floor)
     }

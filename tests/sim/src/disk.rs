@@ -130,6 +130,11 @@ impl World {
         let jobs = || self.clients.iter().flat_map(Actor::jobs);
         if let Some(load) = jobs().find(|job| job.is_load() && Group::all(*job).contains(&group)) {
             self.forget_load(node, load);
+        } else if let Some(query) =
+            self.copies.query_of(group).filter(|_| self.scenario.job_ttl.is_some())
+        {
+            // Each node drops a kept result by itself.
+            self.copies.forget(node, query);
         } else if let Some(key) = self.copies.block_of(group) {
             self.forget_block(node, key);
         } else if let Some(job) = jobs().find(|job| Group::batches(*job) == group) {

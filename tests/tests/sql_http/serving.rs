@@ -1,7 +1,9 @@
 //! Queries that are no jobs: in place, or transient on the nodes.
 
 use std::collections::BTreeSet;
+use std::time::UNIX_EPOCH;
 
+use cortado_stream::time_text;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, wait_for};
 
@@ -19,58 +21,75 @@ const NUMBERS: &str = "CREATE TABLE d AS SELECT * FROM (VALUES (0), (1), (2), (3
 const ENDLESS: &str = "SELECT count(*) FROM few a, few b, few c WHERE a.n + b.n + c.n <> 987654";
 
 impl Caller {
-fn at(&self, cluster: &Cluster, node: &str) -> Self {
-Self { http: cluster.http(node), token: self.token.clone() }
-}
+    fn at(&self, cluster: &Cluster, node: &str) -> Self {
+        Self { http: cluster.http(node), token: self.token.clone() }
+    }
 
-fn ask(&self, query: &str, sql: &str) -> Value {
-self.post(query, "*/*", sql).json()
-}
+    fn ask(&self, query: &str, sql: &str) -> Value {
+        self.post(query, "*/*", sql).json()
+    }
 
-fn send_event(&self, id: &str, subject: &str, tokens: u64) -> Value {
-let event = json!({ "id": id, "time": "2025-10-01T00:00:00Z", "subject": subject, "tokens": tokens });
-let headers = [("Authorization", &*self.token)];
-self.http.send("POST", "/api/v1/streams/usage/events", &headers, event.to_string().as_bytes()).json()
-}
+    fn send_event(&self, id: &str, subject: &str, tokens: u64) -> Value {
+        self.send_dated(id, subject, tokens, 0)
+    }
 
-/// The job of the one statement that runs on the nodes.
-fn running_job(&self) -> String {
-wait_for("a query on the nodes", 30, || Some(self.rows("SHOW QUERIES")[0][0].as_str()?.to_owned()))
-}
+    /// Posts an event of so many seconds ago.
+    fn send_dated(&self, id: &str, subject: &str, tokens: u64, ago: i64) -> Value {
+        let time = time_text(UNIX_EPOCH.elapsed().unwrap().as_millis() as i64 - 1_000 * ago);
+        let event = json!({ "id": id, "time": time, "subject": subject, "tokens": tokens });
+        let headers = [("Authorization", &*self.token)];
+        self.http
+            .send("POST", "/api/v1/streams/usage/events", &headers, event.to_string().as_bytes())
+            .json()
+    }
+
+    /// The job of the one statement that runs on the nodes.
+    fn running_job(&self) -> String {
+        wait_for("a query on the nodes", 30, || {
+            Some(self.rows("SHOW QUERIES")[0][0].as_str()?.to_owned())
+        })
+    }
 }
 
 #[test]
 fn a_kept_result_answers_at_every_node_and_no_other_query_has_an_id() {
-let cluster = Cluster::up(3);
-let (admin, reader) = (Caller::new(&cluster, "ops", "admin"), Caller::new(&cluster, "panel", "reader"));
-admin.rows(NUMBERS);
-let queries = [("SELECT n FROM many WHERE n = 123456", "n\n123456\n"), ("SELECT count(DISTINCT text) AS n FROM many", "n\n300000\n")];
-for (sql, csv) in queries {
-let kept = admin.ask("", sql);
-let job = kept["job"].as_str().unwrap();
-assert!(kept["receipt"].as_str().unwrap().starts_with("complete"), "{kept}");
-cluster.cortado(&["verify", job]).run().ok();
-assert_eq!(cluster.status(job)["state"], "done");
-for node in ["node-1", "node-2", "node-3"] {
-assert_eq!(cluster.http(node).get(&format!("/api/v1/jobs/{job}/results/result.csv")).body, csv);
-}
-for other in [admin.ask("?keep=false", sql), reader.ask("", sql)] {
-assert_eq!((&other["job"], &other["rows"]), (&Value::Null, &kept["rows"]));
-}
-let alone = cluster.cortado(&["sql", "--no-keep", "--format", "csv", sql]).run().ok();
-assert_eq!((&*alone.stdout, alone.stderr.contains("job ")), (csv, false));
-}
+    let cluster = Cluster::up(3);
+    let (admin, reader) =
+        (Caller::new(&cluster, "ops", "admin"), Caller::new(&cluster, "panel", "reader"));
+    admin.rows(NUMBERS);
+    let queries = [
+        ("SELECT n FROM many WHERE n = 123456", "n\n123456\n"),
+        ("SELECT count(DISTINCT text) AS n FROM many", "n\n300000\n"),
+    ];
+    for (sql, csv) in queries {
+        let kept = admin.ask("", sql);
+        let job = kept["job"].as_str().unwrap();
+        assert!(kept["receipt"].as_str().unwrap().starts_with("complete"), "{kept}");
+        cluster.cortado(&["verify", job]).run().ok();
+        assert_eq!(cluster.status(job)["state"], "done");
+        for node in ["node-1", "node-2", "node-3"] {
+            assert_eq!(
+                cluster.http(node).get(&format!("/api/v1/jobs/{job}/results/result.csv")).body,
+                csv
+            );
+        }
+        for other in [admin.ask("?keep=false", sql), reader.ask("", sql)] {
+            assert_eq!((&other["job"], &other["rows"]), (&Value::Null, &kept["rows"]));
+        }
+        let alone = cluster.cortado(&["sql", "--no-keep", "--format", "csv", sql]).run().ok();
+        assert_eq!((&*alone.stdout, alone.stderr.contains("job ")), (csv, false));
+    }
 }
 
 #[test]
 fn every_look_up_sees_the_write_before_it_at_another_node() {
-let cluster = Cluster::up(3);
-let admin = Caller::new(&cluster, "ops", "admin");
-admin.rows(METER);
-std::thread::scope(|scope| {
-for subject in ["a", "b"] {
-let (writer, reader) = (admin.at(&cluster, "node-2"), &admin);
-scope.spawn(move || {
+    let cluster = Cluster::up(3);
+    let admin = Caller::new(&cluster, "ops", "admin");
+    admin.rows(METER);
+    std::thread::scope(|scope| {
+        for subject in ["a", "b"] {
+            let (writer, reader) = (admin.at(&cluster, "node-2"), &admin);
+            scope.spawn(move || {
 let cost = format!("SELECT tokens * price FROM spent JOIN prices USING (subject) WHERE subject = '{subject}'");
 for round in 1..=15 {
 writer.send_event(&format!("{subject}{round}"), subject, 10);
@@ -79,69 +98,96 @@ let answer = reader.ask("", &cost);
 assert_eq!((&answer["rows"], &answer["job"]), (&json!([[10 * round * round]]), &Value::Null));
 }
 });
-}
-});
-admin.rows("DROP TABLE prices; CREATE TABLE prices AS SELECT 'a' AS subject, 0.5 AS price");
-assert_eq!(admin.rows("SELECT tokens * price FROM spent JOIN prices USING (subject) WHERE subject = 'a'"), json!([[75.0]]));
+        }
+    });
+    admin.rows("DROP TABLE prices; CREATE TABLE prices AS SELECT 'a' AS subject, 0.5 AS price");
+    assert_eq!(
+        admin.rows(
+            "SELECT tokens * price FROM spent JOIN prices USING (subject) WHERE subject = 'a'"
+        ),
+        json!([[75.0]])
+    );
 }
 
 #[test]
 fn a_view_joins_a_large_table_and_its_own_events_on_the_nodes() {
-let cluster = Cluster::up(3);
-let admin = Caller::new(&cluster, "ops", "admin");
-admin.rows(&format!("{METER}; {NUMBERS}"));
-let joined = "SELECT subject, count(DISTINCT text) FROM spent JOIN many ON n < tokens GROUP BY ALL ORDER BY 1";
-assert_eq!(admin.rows(joined), json!([]));
-admin.send_event("1", "a", 70);
-admin.send_event("2", "b", 5);
-assert_eq!(admin.rows(joined), json!([["a", 70], ["b", 5]]));
-let both = admin.ask("", "SELECT (SELECT sum(tokens) FROM spent), (SELECT sum(tokens) FROM usage)");
-assert_eq!((&both["rows"], &both["job"]), (&json!([[75, 75]]), &Value::Null));
+    let cluster = Cluster::up(3);
+    let admin = Caller::new(&cluster, "ops", "admin");
+    admin.rows(&format!("{METER}; {NUMBERS}"));
+    let joined = "SELECT subject, count(DISTINCT text) FROM spent JOIN many ON n < tokens GROUP BY ALL ORDER BY 1";
+    assert_eq!(admin.rows(joined), json!([]));
+    admin.send_event("1", "a", 70);
+    admin.send_event("2", "b", 5);
+    assert_eq!(admin.rows(joined), json!([["a", 70], ["b", 5]]));
+    let both =
+        admin.ask("", "SELECT (SELECT sum(tokens) FROM spent), (SELECT sum(tokens) FROM usage)");
+    assert_eq!((&both["rows"], &both["job"]), (&json!([[75, 75]]), &Value::Null));
 }
 
 #[test]
 fn a_long_query_is_listed_and_ends_by_its_timeout_or_by_cancel_and_outlives_its_coordinator() {
-let cluster = Cluster::up_with(3, "slow_statement_ms = 200");
-let admin = Caller::new(&cluster, "ops", "admin");
-admin.rows(NUMBERS);
-assert_eq!(admin.rows("SET statement_timeout = 90000; SHOW statement_timeout"), json!([["90s"]]));
-let late = admin.refused(&format!("SET statement_timeout = '300ms'; {ENDLESS}"), 409, "statement_timeout");
-assert_eq!((&late["code"], admin.rows("SHOW QUERIES")), (&json!("57014"), json!([])));
-let outline = ENDLESS.replace("987654", "?");
-assert!(!cluster.await_line("node-1", &outline).contains("987654"));
+    let cluster = Cluster::up_with(3, "slow_statement_ms = 200");
+    let admin = Caller::new(&cluster, "ops", "admin");
+    admin.rows(NUMBERS);
+    assert_eq!(
+        admin.rows("SET statement_timeout = 90000; SHOW statement_timeout"),
+        json!([["90s"]])
+    );
+    let late = admin.refused(
+        &format!("SET statement_timeout = '300ms'; {ENDLESS}"),
+        409,
+        "statement_timeout",
+    );
+    assert_eq!((&late["code"], admin.rows("SHOW QUERIES")), (&json!("57014"), json!([])));
+    let outline = ENDLESS.replace("987654", "?");
+    assert!(!cluster.await_line("node-1", &outline).contains("987654"));
 
-let client = cluster.cortado(&["sql", ENDLESS]).spawn();
-let first = admin.running_job();
-assert_eq!(admin.rows("SHOW QUERIES")[0][4], outline);
-assert_eq!(Caller::new(&cluster, "alice", "client").rows("SHOW QUERIES"), json!([]));
-let coordinator = cluster.coordinator(&first);
-cluster.kill(&coordinator);
-let survivor = admin.at(&cluster, &cluster.others(&coordinator)[0]);
-let second = survivor.running_job();
-assert_ne!(first, second);
-cluster.cortado(&["cancel", &second]).run().ok();
-assert!(client.wait().stderr.contains("was cancelled"));
-wait_for("the kept state", 30, || (cluster.try_status(&second)?["state"] == "cancelled").then_some(()));
+    let client = cluster.cortado(&["sql", ENDLESS]).spawn();
+    let first = admin.running_job();
+    assert_eq!(admin.rows("SHOW QUERIES")[0][4], outline);
+    assert_eq!(Caller::new(&cluster, "alice", "client").rows("SHOW QUERIES"), json!([]));
+    let coordinator = cluster.coordinator(&first);
+    cluster.kill(&coordinator);
+    let survivor = admin.at(&cluster, &cluster.others(&coordinator)[0]);
+    let second = survivor.running_job();
+    assert_ne!(first, second);
+    cluster.cortado(&["cancel", &second]).run().ok();
+    assert!(client.wait().stderr.contains("was cancelled"));
+    wait_for("the kept state", 30, || {
+        (cluster.try_status(&second)?["state"] == "cancelled").then_some(())
+    });
 }
 
 #[test]
 fn single_posts_of_several_tokens_share_a_publisher_and_count_once() {
-let cluster = Cluster::up(1);
-let posters = ["a", "b", "c", "d"].map(|name| (name, Caller::new(&cluster, name, "admin")));
-let admin = &posters[0].1;
-admin.rows(METER);
-let mut rounds = 0;
-wait_for("a shared publisher", 60, || {
-rounds += 1;
-let publishers: BTreeSet<_> = std::thread::scope(|scope| {
-let post = |(name, poster): &(&str, Caller)| {
-let ids = (0..40).map(|number| format!("{name}-{rounds}-{}", number / 2));
-Vec::from_iter(ids.map(|id| poster.send_event(&id, name, 1)["publisher"].as_str().unwrap().to_owned()))
-};
-let threads = Vec::from_iter(posters.iter().map(|poster| scope.spawn(move || post(poster))));
-threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
-});
-publishers.contains("http1@node-1").then_some(())
-});
-assert_eq!(admin.rows("SELECT count(*), min(tokens), max(tokens) FROM spent"), json!([[4, 20 * rounds, 20 * rounds]]));
+    let cluster = Cluster::up(1);
+    let posters = ["a", "b", "c", "d"].map(|name| (name, Caller::new(&cluster, name, "admin")));
+    let admin = &posters[0].1;
+    admin.rows(METER);
+    let mut rounds = 0;
+    wait_for("a shared publisher", 60, || {
+        rounds += 1;
+        let publishers: BTreeSet<_> = std::thread::scope(|scope| {
+            let post = |(name, poster): &(&str, Caller)| {
+                let ago = if *name == "d" { 600 } else { 0 };
+                let ids = (0..40).map(|number| format!("{name}-{rounds}-{}", number / 2));
+                let answers = ids.map(|id| poster.send_dated(&id, name, 1, ago));
+                let publishers =
+                    Vec::from_iter(answers.map(|of| of["publisher"].as_str().unwrap().to_owned()));
+                assert!(
+                    ago == 0 || publishers.iter().all(|of| of == "http:d@node-1"),
+                    "a token that lags keeps its watermark"
+                );
+                publishers
+            };
+            let threads =
+                Vec::from_iter(posters.iter().map(|poster| scope.spawn(move || post(poster))));
+            threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
+        });
+        publishers.contains("http1@node-1").then_some(())
+    });
+    assert_eq!(
+        admin.rows("SELECT count(*), min(tokens), max(tokens) FROM spent"),
+        json!([[4, 20 * rounds, 20 * rounds]])
+    );
 }

@@ -35,7 +35,7 @@ pub(in crate::cli) struct SqlArguments {
     /// Print the job's id once everything is uploaded, and do not wait for the rows
     #[arg(long, conflicts_with_all = ["out", "format", "spreadsheet"])]
     pub(in crate::cli) detach: bool,
-    /// Leave no result in the cluster: queries get no job id
+    /// Leave no result in the cluster: queries without files get no job id
     #[arg(long, conflicts_with = "detach")]
     pub(in crate::cli) no_keep: bool,
     /// If the same statements run again with this key within a day, they change their tables once

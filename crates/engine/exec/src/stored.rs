@@ -4,7 +4,7 @@
 //! the table's owner in eight bytes, the length of the head in four, the head, and the columns. The head describes each
 //! column, with a hash of its bytes before compression. The identity is a hash of the owner and that description.
 
-mod cached;
+pub mod cached;
 mod fixed_point;
 
 use std::mem::discriminant;
@@ -18,7 +18,6 @@ use cortado_types::wire::Cell;
 use cortado_types::{Tally, Type};
 use serde::{Deserialize, Serialize};
 
-pub use self::cached::CachedBlock;
 use crate::chunk::{Chunk, Coding, Vector};
 use crate::error::FinalError;
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cortado_exec::chunk::VisitEvents;
 use cortado_exec::dataflow::Source;
 use cortado_exec::error::FinalError;
-use cortado_exec::stored::CachedBlock;
+use cortado_exec::stored::cached::CachedBlock;
 use cortado_protocol::Slot;
 use cortado_types::Field;
 

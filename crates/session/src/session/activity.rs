@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use cortado_engine::Type;
-use cortado_engine::sql::{outline, work_in};
+use cortado_engine::sql::{Target, Work, outline, work_in};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::Right;
@@ -55,8 +55,7 @@ impl Session {
                             Err(Error::NotFound(_)) => continue,
                             spec => work_in(&spec?.plan_toml),
                         };
-                        let text =
-                            work.and_then(|work| Some(outline(&work.queries().first()?.1.text, 0)));
+                        let text = work.as_ref().and_then(text_of);
                         let age = job
                             .began_ms()
                             .map(|ms| terms::now().saturating_sub(Duration::from_millis(ms)));
@@ -81,4 +80,15 @@ impl Session {
         });
         Rows::of(&self.options.temporary, &COLUMNS, rows).map(Answer::Rows)
     }
+}
+
+/// What a job does. The queries of a change are generated, and would mislead.
+fn text_of(work: &Work) -> Option<String> {
+    Some(match work {
+        Work::Load(Target { name, .. }, _) => format!("a load into {name}"),
+        Work::Write(write) => format!("a change of {}", write.target.name),
+        Work::Reports(_) | Work::Rows(..) => {
+            outline(&work.queries().first()?.1.text, 0).replace('\0', "")
+        }
+    })
 }

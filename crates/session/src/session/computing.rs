@@ -16,6 +16,7 @@ use cortado_protocol::{JobId, Rules};
 use super::queries::Ready;
 use super::{Session, Turn};
 use crate::job::{Done, Job, Purpose};
+use crate::listener::Event;
 use crate::port::Port;
 use crate::remote::blocks;
 use crate::{Error, local, terms};
@@ -44,6 +45,10 @@ impl Session {
             return Ok((ready.prepared, done));
         }
         let purpose = self.purpose_of(&ready.prepared.plan, keeps, is_explain(turn)).await?;
+        let plan = &ready.prepared.plan;
+        if !self.keeps && !plan.tables().is_empty() && plan.write().is_none() {
+            turn.listener.tell(Event::Warning("a query over files is a job, so its result is kept; `cortado delete JOB` removes it"));
+        }
         let job = match purpose {
             Purpose::Transient { .. } => Job::without_files(self.copy_views(turn, ready).await?),
             _ => self.job_of(turn, ready).await?,

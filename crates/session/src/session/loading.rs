@@ -10,7 +10,7 @@ use cortado_engine::sql::{
 };
 use cortado_protocol::catalog::{Content, ObjectKind, Stripes};
 
-use super::resuming::Rest;
+use super::Rest;
 use super::writing::warn;
 use super::{Lookup, Session, Turn, columns_of, compat};
 use crate::answer::Answer;

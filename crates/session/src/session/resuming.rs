@@ -5,15 +5,14 @@
 
 use cortado_engine::Plan;
 use cortado_engine::blocks::Written;
-use cortado_engine::sql::{Constraints, OnConflict, SqlState, StoredColumn, Write};
+use cortado_engine::sql::{SqlState, StoredColumn, Write};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Fate, ObjectKind, Stripes};
-use serde::{Deserialize, Serialize};
 
 use super::queries::Ready;
 use super::transactions::Attempts;
 use super::writing::warn;
-use super::{Intake, Session, Turn};
+use super::{Intake, Rest, Session, Turn};
 use crate::answer::Answer;
 use crate::error::Error;
 use crate::job::loaded;
@@ -21,13 +20,6 @@ use crate::listener::{Event, Listener};
 use crate::rejects::check_accepted;
 use crate::script::Script;
 use crate::tables::Table;
-
-/// What a statement does with its staged rows.
-#[derive(Serialize, Deserialize)]
-pub(super) enum Rest {
-    Create { replaces: bool, constraints: Vec<Constraints> },
-    Insert { table: JobId, alias: String, conflict: Option<OnConflict> },
-}
 
 impl Session {
     /// Notes the rest of a statement in its plan, with the tables and views that it reads. Returns whether the statement

@@ -27,7 +27,9 @@ impl Session {
         if has_loaded || statement.is_some_and(Statement::changes_streams) {
             return Err(unknown_outcome(LATE));
         }
-        Err(Error::Ended(SqlState::CANCELLED.tag(format!("{LATE}, and has changed nothing"))))
+        let late =
+            Error::Ended(SqlState::CANCELLED.tag(format!("{LATE}, and has changed nothing")));
+        Err(self.give_up(late).await)
     }
 
     /// The limit in its largest whole unit, as PostgreSQL shows it.

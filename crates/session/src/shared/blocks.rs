@@ -8,7 +8,7 @@ use cortado_engine::{CachedBlock, FinalError};
 use cortado_protocol::JobId;
 use cortado_protocol::part::Wanted;
 
-use super::Weighed;
+use super::weighed::Weighed;
 
 /// See the module's description.
 pub struct BlockCache(Weighed<(JobId, u64), Arc<CachedBlock>>);
@@ -31,7 +31,7 @@ impl BlockCache {
                 found.push((number, block));
             }
         }
-        found.iter().for_each(|(number, _)| _ = wanted.numbers.remove(*number));
+        found.iter().for_each(|(number, _)| wanted.numbers.remove(*number));
         bytes
     }
 

@@ -7,8 +7,9 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Name, Object, Objects};
 use cortado_protocol::client::ClientResponse;
 
-use super::{Rounds, lock};
+use super::rounds::Rounds;
 use crate::Error;
+use crate::lock::lock;
 
 /// Most contents that a list asks for.
 const WANTED: usize = 32;

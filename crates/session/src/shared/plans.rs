@@ -5,18 +5,20 @@ use std::time::Instant;
 
 use cortado_engine::sql::{self, Catalog, Parameter, Prepared, Unprepared, Work};
 
-use super::Weighed;
+use super::weighed::Weighed;
+use crate::{Error, Script};
 
 /// Longer queries seldom come again.
 const TEXT_BYTES: usize = 4 << 10;
-/// Planning allocates fewer bytes in a microsecond. So its time bounds the size of a plan.
-const BYTES_PER_MICROSECOND: usize = 128;
+/// About what a microsecond of planning adds to a plan. A short text can have a large plan.
+const BYTES_PER_MICROSECOND: usize = 64;
 
 pub(crate) struct Plans {
     plans: Weighed<(String, Vec<Parameter>), Arc<Planned>>,
     /// The tables and views that queries with an [outline](sql::outline) name. Without these, the planner begins again for
     /// each name.
     names: Weighed<String, Arc<[String]>>,
+    scripts: Weighed<String, Script>,
 }
 
 struct Planned {
@@ -27,7 +29,25 @@ struct Planned {
 
 impl Plans {
     pub(super) fn within(bytes: usize) -> Self {
-        Self { plans: Weighed::within(bytes / 8 * 7), names: Weighed::within(bytes / 8) }
+        Self {
+            plans: Weighed::within(bytes / 8 * 6),
+            names: Weighed::within(bytes / 8),
+            scripts: Weighed::within(bytes / 8),
+        }
+    }
+
+    pub(super) fn script(&self, text: &str) -> Result<Script, Error> {
+        if text.len() > TEXT_BYTES {
+            return Script::parse(text);
+        }
+        let key = text.to_owned();
+        if let Some(script) = self.scripts.get(&key) {
+            return Ok(script);
+        }
+        let script = Script::parse(text)?;
+        let bytes = 4 * text.len() + size_of_val(script.statements());
+        self.scripts.insert(key, script.clone(), bytes);
+        Ok(script)
     }
 
     /// Like [`sql::prepare`].

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use tokio::sync::SetOnce;
 
-use super::lock;
+use crate::lock::lock;
 
 /// The rounds of one read. One is under way while the next one gathers statements.
 pub struct Rounds<T> {

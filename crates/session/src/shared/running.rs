@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use cortado_protocol::JobId;
 
-use super::lock;
+use crate::lock::lock;
 use crate::script::Script;
 
 /// They are listed by the numbers of their sessions.

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use cortado_protocol::rights::Caller;
 
 use super::named::OpenView;
-use crate::shared::lock;
+use crate::lock::lock;
 
 /// Most entries.
 const ENTRIES: usize = 256;

@@ -46,22 +46,25 @@ if files.iter().map(|file| file.bytes).fold(0, u64::saturating_add) == kept.byte
 }
 
 /// The outcome of a transient query that this node coordinates.
-pub(crate) fn of_query(facts: &Facts, job: JobId, manifest: Option<Manifest>) -> Option<Entry> {
-    let plan = facts.plan_of(job)?;
-    let (spec, rules) = (plan.spec.clone(), plan.plan.rules());
-    let kept = KeptResult { spec, rules, made: made(job), manifest, bytes: Bytes::new() };
-    chunk(facts, kept.key(), frame::to_postcard(&kept))
+pub(crate) fn of_query(facts: &mut Facts, job: JobId, manifest: Option<Manifest>) -> Option<Entry> {
+    let log = facts.jobs.get_mut(job)?;
+    let (ended_ms, plan) = (*log.concluded_ms.get_or_insert(facts.wall_ms), log.plan.as_ref()?);
+    let (spec, rules, made) = (plan.spec.clone(), plan.plan.rules(), (ended_ms / 1_000) as u32);
+    let kept = KeptResult { spec, rules, made, manifest, bytes: Bytes::new() };
+    Some(Entry::new(
+        kept.key(),
+        source(&kept.spec, made, ended_ms),
+        SlotSet::META,
+        &[(META_SLOT, frame::to_postcard(&kept))],
+    ))
 }
 
 /// A chunk of such a query.
 pub(crate) fn chunk(facts: &Facts, key: EntryKey, bytes: Bytes) -> Option<Entry> {
     let log = facts.jobs.get(key.job)?;
-    let source = source(&log.plan.as_ref()?.spec, made(key.job), log.submitted_ms);
+    let source =
+        source(&log.plan.as_ref()?.spec, (log.submitted_ms / 1_000) as u32, log.submitted_ms);
     Some(Entry::new(key, source, SlotSet::META, &[(META_SLOT, bytes)]))
-}
-
-fn made(query: JobId) -> u32 {
-    (query.began_ms().unwrap_or_default() / 1_000) as u32
 }
 
 fn source(spec: &JobSpec, made: u32, wall_ms: u64) -> Source {
@@ -75,12 +78,18 @@ fn source(spec: &JobSpec, made: u32, wall_ms: u64) -> Source {
 pub(crate) struct KeptResults {
     /// By the key of their owner, each with [`KeptResult::made`].
     owners: BTreeMap<u64, BTreeSet<(u32, JobId)>>,
+    /// The queries of which only chunks may be here, with their beginnings. Only the time to live ends these.
+    unfinished: BTreeMap<JobId, u32>,
     look_at: Duration,
 }
 
 impl KeptResults {
     pub(crate) fn add(&mut self, EntryHead { key, source, .. }: &EntryHead) {
-        self.owners.entry(source.content).or_default().insert((source.rows, key.job));
+        if EntryKey::of_kept(key.job).contains(key) {
+            self.owners.entry(source.content).or_default().insert((source.rows, key.job));
+        } else {
+            self.unfinished.insert(key.job, source.rows);
+        }
     }
 
     /// Removes and returns the results that are past their time to live, or that give way to newer ones.
@@ -92,6 +101,16 @@ impl KeptResults {
         self.look_at = facts.now + LOOK_EVERY;
         let since =
             Duration::from_millis(facts.wall_ms).saturating_sub(facts.config.job_ttl).as_secs();
+        let has_outcome = |job| {
+            EntryKey::of_kept(job)
+                .iter()
+                .any(|key| facts.located_at(job, key.edge, key.number).is_some())
+        };
+        self.unfinished.retain(|job, _| !has_outcome(*job));
+        let expired = self.unfinished.extract_if(.., |job, began| {
+            u64::from(*began) < since && !facts.knows(*job) && !facts.ledger.is_appending(*job)
+        });
+        over.extend(expired.map(|(job, _)| job));
         self.owners.retain(|_, results| {
             while let Some(&(made, job)) = results.first()
                 && (results.len() > RESULTS || u64::from(made) < since)
@@ -125,8 +144,19 @@ mod tests {
                     .head,
             );
         }
+        // The chunk of a query that began before all of them.
+        let (query, source) = (JobId::query(0, true, 1), Source { content: 1, bytes: 0, rows: 0 });
+        kept.add(
+            &Entry::new(
+                EntryKey { number: 0, ..EntryKey::of_kept(query)[0] },
+                source,
+                SlotSet::META,
+                &[],
+            )
+            .head,
+        );
         assert_eq!(kept.take_over(&facts), [1, 2].map(JobId).into());
         (facts.now, facts.wall_ms) = (LOOK_EVERY, facts.config.job_ttl.as_millis() as u64 + 4_000);
-        assert_eq!(kept.take_over(&facts), [0, 3].map(JobId).into());
+        assert_eq!(kept.take_over(&facts), [JobId(0), JobId(3), query].into());
     }
 }

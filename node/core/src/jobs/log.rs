@@ -376,6 +376,8 @@ pub(crate) struct JobLog {
     pub(crate) newest: (u32, u32),
     /// Wall clock of the record that holds the specification.
     pub(crate) submitted_ms: u64,
+    /// When the outcome of a transient query was first sent to the disks.
+    pub(crate) concluded_ms: Option<u64>,
 }
 
 impl JobLog {

@@ -14,6 +14,9 @@ const OPEN: usize = 256;
 /// A query is given up if nobody has asked for it for so long. Its session asks every second.
 const ABANDONED_AFTER: Duration = Duration::from_secs(20);
 
+/// A kept result does not give way while its session may be fetching it: until nobody has asked for so long.
+const FETCHED_AFTER: Duration = Duration::from_secs(3);
+
 /// Checks that a job is the caller's own, or that the caller may change those of others. So a reader passes for its own
 /// queries.
 pub(crate) fn check_own(caller: &Caller, owner: &str) -> Result<(), ClientError> {
@@ -51,5 +54,8 @@ pub(crate) fn is_over(facts: &Facts, job: JobId, log: &JobLog, is_kept: bool) ->
     let is_released = job.keeps_nothing() && log.is_done() && log.cancelled;
     !facts.is_coordinator(job)
         || log.brief.is_none()
-        || log.ended().is_some() && (is_kept || is_released || is_abandoned(facts, log))
+        || log.ended().is_some()
+            && (is_kept && facts.unseen(log) >= FETCHED_AFTER
+                || is_released
+                || is_abandoned(facts, log))
 }

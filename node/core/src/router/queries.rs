@@ -25,7 +25,7 @@ impl Core {
                 self.own_entry_durable(key);
             }
             Some(JobEntry::Manifest(manifest)) if job.keeps_result() => {
-                if let Some(kept) = kept::of_query(&self.facts, job, Some(manifest)) {
+                if let Some(kept) = kept::of_query(&mut self.facts, job, Some(manifest)) {
                     self.replicate(kept, Asker::Coordinator);
                 }
             }
@@ -66,7 +66,8 @@ impl Core {
             return;
         };
         let verdict = log.verdict().map(|message| Manifest::Failed { message });
-        if let Some(kept) = kept::of_query(&self.facts, job, log.manifest().cloned().or(verdict)) {
+        let outcome = log.manifest().cloned().or(verdict);
+        if let Some(kept) = kept::of_query(&mut self.facts, job, outcome) {
             self.replicate(kept, Asker::Block(Vec::new()));
         }
     }

@@ -46,7 +46,7 @@ impl Running {
     /// Returns when the response is written, or when the caller is gone and its job is cancelled.
     pub(super) fn answer(mut self, sql: &str, options: Options) {
         let mut is_change = false;
-        let ran = Script::parse(sql).map_err(SqlProblem::from).and_then(|script| {
+        let ran = self.site.shared.script(sql).map_err(SqlProblem::from).and_then(|script| {
             is_change = script.statements().iter().any(Statement::is_change);
             self.run(&script, options)
         });

@@ -211,7 +211,13 @@ pub(super) fn not_found(facts: &Facts, job: JobId) -> ClientResponse {
     let away = facts.away();
     tracing::debug!(%job, away, reachable = ?facts.members.reachable, "nobody knows the job");
     if finds_all(facts) {
-        let message = format!("there is no job {job}; see `cortado jobs`");
+        let advice = match job.is_query() {
+            true => {
+                "the result of a query goes after its time to live, or when newer ones need its place; run the query again"
+            }
+            false => "see `cortado jobs`",
+        };
+        let message = format!("there is no job {job}; {advice}");
         ClientResponse::error(ErrorKind::NotFound, message)
     } else {
         let message = format!("no live node knows job {job}, and {away} nodes are away");

@@ -3,8 +3,6 @@
 use cortado_core::PlantedBug;
 use cortado_session::shared::{BlockCache, Listing};
 
-use crate::Scenario;
-
 /// So few bytes that blocks give way.
 const BLOCK_BYTES: usize = 64 << 10;
 
@@ -14,8 +12,8 @@ pub(crate) struct Caches {
 }
 
 impl Caches {
-    pub(super) fn new(scenario: &Scenario) -> Self {
-        let is_planted = scenario.planted == Some(PlantedBug::JoinEarlierRound);
+    pub(super) fn new(planted: Option<PlantedBug>) -> Self {
+        let is_planted = planted == Some(PlantedBug::JoinEarlierRound);
         let listing =
             if is_planted { Listing::joining_earlier_rounds() } else { Listing::default() };
         Self { listing, blocks: BlockCache::within(BLOCK_BYTES) }

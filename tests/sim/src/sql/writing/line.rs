@@ -6,6 +6,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_core::PlantedBug;
 use cortado_engine::sql::SqlState;
 use cortado_protocol::catalog::{CatalogRequest, Lease};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -14,7 +15,7 @@ use rand::rngs::StdRng;
 
 use super::caches::Caches;
 use super::journal::Journal;
-use crate::Scenario;
+
 use crate::data::Dataset;
 
 /// Why an attempt does not go on.
@@ -76,9 +77,13 @@ pub(super) struct Line {
 }
 
 impl Line {
-    pub(super) fn new(rng: StdRng, journal: Rc<RefCell<Journal>>, scenario: &Scenario) -> Self {
+    pub(super) fn new(
+        rng: StdRng,
+        journal: Rc<RefCell<Journal>>,
+        planted: Option<PlantedBug>,
+    ) -> Self {
         let caches = Rc::clone(
-            journal.borrow_mut().caches.get_or_insert_with(|| Rc::new(Caches::new(scenario))),
+            journal.borrow_mut().caches.get_or_insert_with(|| Rc::new(Caches::new(planted))),
         );
         let (now, call, reply, pauses, lease) = Default::default();
         Self { now, call, reply, pauses, lease, rng: rng.into(), journal, caches }

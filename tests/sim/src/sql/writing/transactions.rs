@@ -1,5 +1,6 @@
 //! Takes the transactions of a script from their lists to their commits, and notes in the journal what they have seen.
 
+use std::cell::Cell;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;
@@ -119,16 +120,24 @@ impl<'l> Transactions<'l> {
     async fn list(&mut self) -> Result<Listed, Stop> {
         let line = self.line;
         loop {
-            let asked_at = line.now.get();
+            let (asked_at, has_asked) = (line.now.get(), Cell::new(false));
+            let ask = |request| async {
+                let answer = line.catalog(request).await?;
+                has_asked.set(true);
+                // A busy machine leaves time for a commit before the thread goes on.
+                if line.chance(0.1) {
+                    line.rest(PAUSE).await?;
+                }
+                Ok(answer)
+            };
             // Only the end of a call wakes a script. So it rests once while others ask, and then looks at its round.
-            let mut listing =
-                pin!(line.caches.listing.list(line.pause(PAUSE), |request| line.catalog(request)));
+            let mut listing = pin!(line.caches.listing.list(line.pause(PAUSE), ask));
             let listed = poll_fn(|context| match line.end_pause() {
                 Err(stop) => Poll::Ready(Err(stop)),
                 Ok(()) => listing.as_mut().poll(context),
             });
             let Some(listed) = listed.await? else {
-                self.await_catalog().await?;
+                self.await_catalog(has_asked.get()).await?;
                 continue;
             };
             line.journal.borrow_mut().list(asked_at, &listed.objects).map_err(Stop::Wrong)?;
@@ -139,8 +148,9 @@ impl<'l> Transactions<'l> {
     }
 
     /// A node knows of no catalog. The shipped session then believes its list of loads, which lacks the catalog's tables.
-    async fn await_catalog(&self) -> Result<(), Stop> {
-        if self.line.journal.borrow().changes.commits > 0 {
+    /// The answer of another writer's round says nothing about the node that this one has asked last.
+    async fn await_catalog(&self, has_asked: bool) -> Result<(), Stop> {
+        if has_asked && self.line.journal.borrow().changes.commits > 0 {
             let census = Call::Ask(ClientRequest::Loads { table: None, after: None });
             if let (ClientResponse::JobStates(_), _) = self.line.call(census).await? {
                 return Err(Stop::of(

@@ -71,7 +71,7 @@ impl Writer {
     ) -> Self {
         journal.borrow_mut().writing += 1;
         let rng = StdRng::seed_from_u64(seed ^ (0x3217_e000 + number as u64) << 32);
-        let line = Rc::new(Line::new(rng, journal, scenario));
+        let line = Rc::new(Line::new(rng, journal, scenario.planted));
         let (own, hesitation) = (Rc::clone(&line), scenario.hesitation);
         let script = Box::pin(async move { Transactions::new(&own, hesitation).run().await });
         let (node, due_at, renew_at, refusal, life, jobs, failed) = Default::default();
