@@ -1,4 +1,4 @@
-//! Runs SQL: plans each statement, and computes it in place or on the nodes. Many rows go to a temporary file.
+//! Runs SQL: plans each statement and computes it in place or on the nodes. Many rows go to a temporary file.
 //! `cortado sql` and `POST /api/v1/sql` share it.
 //!
 //! ```text

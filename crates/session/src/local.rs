@@ -106,8 +106,8 @@ fn add_pages(
     Ok(())
 }
 
-/// Computes a plan on another thread, over the pages of its views and the blocks of its tables. Dropping the future ends the work at its next
-/// chunk.
+/// Computes a plan on another thread, over the pages of its views and the blocks of its tables. Dropping the future ends
+/// the work at its next chunk.
 pub(crate) async fn in_place(
     port: Arc<dyn Port>,
     prepared: Prepared,

@@ -37,11 +37,7 @@ impl Session {
     ) -> Result<(Prepared, Done), Error> {
         let keeps = self.keeps_result(turn, &ready);
         if let Some(mut done) = self.in_place(turn, &ready, keeps).await? {
-            for (of, view) in done.receipt.cuts.iter_mut().zip(ready.prepared.plan.views()) {
-                of.cut =
-                    ready.sources.catalog.views.get(&view.name).unwrap_or(view).cut.hash.clone();
-            }
-            done.receipt.summary = done.receipt.sentence();
+            ready.name_cuts(&mut done.receipt);
             return Ok((ready.prepared, done));
         }
         let purpose = self.purpose_of(&ready.prepared.plan, keeps, is_explain(turn)).await?;

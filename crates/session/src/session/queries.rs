@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use cortado_engine::Receipt;
 use cortado_engine::sql::{self, Catalog, Prepared, Query, Unprepared, Work};
 use cortado_protocol::rights::Right;
 
@@ -29,6 +30,17 @@ pub(super) struct Ready {
 }
 
 impl Ready {
+    /// Gives a receipt the cuts of the views.
+    pub(super) fn name_cuts(&self, receipt: &mut Receipt) {
+        for (of, view) in receipt.cuts.iter_mut().zip(self.prepared.plan.views()) {
+            let read = self.sources.catalog.views.get(&view.name).unwrap_or(view);
+            of.cut.clone_from(&read.cut.hash);
+        }
+        if !receipt.cuts.is_empty() {
+            receipt.summary = receipt.sentence();
+        }
+    }
+
     /// Adds to a plan that writes what is left of its statement.
     pub(super) fn note_rest(&mut self, turn: Turn<'_>, rest: String) -> Result<(), Error> {
         if let Work::Write(write) = &mut self.work {
