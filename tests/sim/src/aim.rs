@@ -61,10 +61,8 @@ pub fn aimed_at(bug: PlantedBug, seed: u64) -> Scenario {
             faults: every(400, 8, Fault::CutData),
             ..jobs
         },
-        // Slow answers leave time for a commit between a round and a statement that joins it.
-        PlantedBug::JoinEarlierRound => {
-            Scenario { sessions: 0, writers: 6, clients: 0, travel_us: 100_000, ..jobs }
-        }
+        // Some writers commit while the answer of a round waits for its thread.
+        PlantedBug::JoinEarlierRound => Scenario { sessions: 8, writers: 8, clients: 0, ..jobs },
         PlantedBug::CollectListed => Scenario { sessions: 2, writers: 2, clients: 0, ..jobs },
         PlantedBug::RefillByTime => Scenario::losing(seed, Loss::SlowRefill, 3),
         PlantedBug::KeepTombstonesBack => Scenario::losing(seed, Loss::OneAfterAnother, 3),
