@@ -13,6 +13,7 @@ use crate::actor::Actor;
 use crate::copies::{Lost, SLACK, copy_of};
 use crate::event::Event;
 use crate::faults::ILL_AFTER;
+use crate::scenario::Fault;
 use crate::world::World;
 
 impl World {
@@ -131,7 +132,7 @@ impl World {
         if let Some(load) = jobs().find(|job| job.is_load() && Group::all(*job).contains(&group)) {
             self.forget_load(node, load);
         } else if let Some(query) =
-            self.copies.query_of(group).filter(|_| self.scenario.job_ttl.is_some())
+            self.copies.query_of(group).filter(|_| self.results_may_expire())
         {
             // Each node drops a kept result by itself.
             self.copies.forget(node, query);
@@ -252,6 +253,12 @@ impl World {
         }
         self.copies.gone_at.entry(job).or_insert(now);
         self.copies.forget(node, job);
+    }
+
+    /// Kept results age by the wall clocks.
+    fn results_may_expire(&self) -> bool {
+        self.scenario.job_ttl.is_some()
+            || self.scenario.faults.iter().any(|(_, fault)| *fault == Fault::ClockJump)
     }
 
     /// Whether its client has asked for the job to be deleted. For a writer's load, the later lists tell.
