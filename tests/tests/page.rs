@@ -278,7 +278,7 @@ fn run_query(browser: &Browser, sql: &str, state: &str) {
 
 #[test]
 fn a_query_shows_its_rows_as_text_with_a_chart_and_can_be_cancelled() {
-    let cluster = Cluster::up_with(1, "max_running_jobs = 1");
+    let cluster = Cluster::up(1);
     let Some(browser) = Browser::start(&cluster) else { return };
     let all = |selector: &str, value: &str| {
         browser.run(&format!(
@@ -326,10 +326,14 @@ fn a_query_shows_its_rows_as_text_with_a_chart_and_can_be_cancelled() {
         "document.getElementById('job-receipt').textContent.includes('complete: 3 rows')",
     );
 
-    let _upload = cluster.occupy();
     let _ = browser.run("document.getElementById('tab-query').click()");
-    run_query(&browser, "SELECT * FROM sales", "running");
-    let job = cluster.await_queued();
+    let endless = "WITH d (n) AS (VALUES (0), (1), (2), (3), (4), (5), (6), (7), (8), (9)),
+        k AS (SELECT a.n + 10 * b.n + 100 * c.n + 1000 * e.n AS n FROM d a, d b, d c, d e)
+        SELECT count(*) FROM k a, k b, k c WHERE a.n + b.n + c.n <> 987654";
+    run_query(&browser, endless, "running");
+    let job = wait_for("the query's job", 30, || {
+        Some(cluster.json(&["jobs"])[0]["job"].as_str()?.to_owned())
+    });
     let _ = browser.run("document.getElementById('query-cancel').click()");
     cluster.await_state(&job, "cancelled");
     check_console(&browser);

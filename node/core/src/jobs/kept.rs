@@ -46,9 +46,9 @@ if files.iter().map(|file| file.bytes).fold(0, u64::saturating_add) == kept.byte
 }
 
 /// The outcome of a transient query that this node coordinates.
-pub(crate) fn of_query(facts: &mut Facts, job: JobId, manifest: Option<Manifest>) -> Option<Entry> {
-    let log = facts.jobs.get_mut(job)?;
-    let (ended_ms, plan) = (*log.concluded_ms.get_or_insert(facts.wall_ms), log.plan.as_ref()?);
+pub(crate) fn of_query(facts: &Facts, job: JobId, manifest: Option<Manifest>) -> Option<Entry> {
+    let log = facts.jobs.get(job)?;
+    let (ended_ms, plan) = (log.concluded_ms?, log.plan.as_ref()?);
     let (spec, rules, made) = (plan.spec.clone(), plan.plan.rules(), (ended_ms / 1_000) as u32);
     let kept = KeptResult { spec, rules, made, manifest, bytes: Bytes::new() };
     Some(Entry::new(

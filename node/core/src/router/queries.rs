@@ -25,7 +25,7 @@ impl Core {
                 self.own_entry_durable(key);
             }
             Some(JobEntry::Manifest(manifest)) if job.keeps_result() => {
-                if let Some(kept) = kept::of_query(&mut self.facts, job, Some(manifest)) {
+                if let Some(kept) = self.kept_outcome(job, Some(manifest)) {
                     self.replicate(kept, Asker::Coordinator);
                 }
             }
@@ -35,6 +35,12 @@ impl Core {
             }
             _ => self.on_acknowledged(entry, true),
         }
+    }
+
+    /// The entry with the outcome of a query. It ages from its first attempt to reach the disks.
+    fn kept_outcome(&mut self, job: JobId, manifest: Option<Manifest>) -> Option<Entry> {
+        self.facts.jobs.get_mut(job)?.concluded_ms.get_or_insert(self.facts.wall_ms);
+        kept::of_query(&self.facts, job, manifest)
     }
 
     /// A worker says that a query has ended its process.
@@ -67,7 +73,7 @@ impl Core {
         };
         let verdict = log.verdict().map(|message| Manifest::Failed { message });
         let outcome = log.manifest().cloned().or(verdict);
-        if let Some(kept) = kept::of_query(&mut self.facts, job, outcome) {
+        if let Some(kept) = self.kept_outcome(job, outcome) {
             self.replicate(kept, Asker::Block(Vec::new()));
         }
     }

@@ -14,9 +14,16 @@ let source = null;
 let shown = PAGE;
 let chosen = null;
 let problem = '';
+/** The kept result that was chosen last. The list has none of these. */
+let kept = null;
 
 /** A stream is a job without tables that runs; it has a view of its own. */
 const isStream = (job) => job.tables.length === 0 && job.state === 'running';
+
+const jobOf = (id) => [...all, kept].find((job) => job?.job === id) ?? null;
+
+/** The ids of queries and small loads begin so. */
+const mayBeKept = (id) => id?.startsWith('ffff');
 
 /** When a job was made: its id begins with the time (UUID version 7). */
 function made(id) {
@@ -69,7 +76,7 @@ function draw() {
   text(more, `Show more (${number(found.length - some.length)} left)`);
   const whole = found.length === all.length ? count(all.length, 'job') : `${number(found.length)} of ${count(all.length, 'job')}`;
   text(byId('jobs-count'), problem || whole);
-  showJob(all.find((job) => job.job === chosen) ?? null, chosen);
+  showJob(jobOf(chosen), chosen);
 }
 
 function choose(id, byHand) {
@@ -77,7 +84,7 @@ function choose(id, byHand) {
   chosen = id;
   goTo('jobs', id);
   soon(draw);
-  const job = all.find((one) => one.job === id);
+  const job = jobOf(id);
   if (job) loadJob(job, () => soon(draw));
   // On a phone the chosen job stands below the list.
   if (byHand && matchMedia('(max-width: 900px)').matches) {
@@ -99,7 +106,7 @@ export const jobs = {
       soon(draw);
     });
     byId('job-rejects').addEventListener('toggle', () => {
-      const job = all.find((one) => one.job === chosen);
+      const job = jobOf(chosen);
       if (job) loadJob(job, () => soon(draw));
     });
   },
@@ -120,7 +127,8 @@ export const jobs = {
         all = found.filter((job) => !isStream(job)).sort((a, b) => (a.job < b.job ? 1 : -1));
       }
       if (!chosen && all.length) chosen = all[0].job;
-      const job = all.find((one) => one.job === chosen);
+      if (mayBeKept(chosen) && !jobOf(chosen)) kept = await ask(`/api/v1/jobs/${encodeURIComponent(chosen)}`).catch(() => null);
+      const job = jobOf(chosen);
       if (job) {
         measure(job);
         loadJob(job, () => soon(draw));
