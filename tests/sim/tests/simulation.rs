@@ -392,6 +392,11 @@ fn a_wiped_node_and_new_ones_begin_no_catalog_of_their_own() {
 }
 
 #[test]
+fn a_query_whose_kept_rows_are_gone_runs_again() {
+    run(7_744_137, Scenario::drawn(7_744_137));
+}
+
+#[test]
 fn a_wiped_node_does_not_complete_a_founding_that_was_overtaken() {
     run(7_519_964, Scenario::drawn(7_519_964));
 }

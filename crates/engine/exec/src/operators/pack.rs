@@ -24,7 +24,7 @@ const FIRST_BLOCK_BYTES: usize = 64 << 10;
 pub struct Packed {
     pub blocks: Vec<Block>,
     pub tally: Tally,
-    /// See [`StoredBatch::range`].
+    /// See [`stored::Head::range`].
     pub ranges: Vec<Option<(i64, i64)>>,
     /// The values that the columns of the key have.
     pub spans: Vec<Span>,

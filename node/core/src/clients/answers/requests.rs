@@ -335,6 +335,10 @@ impl Answers {
     ) -> Next {
         match read {
             Some((task, purpose)) => out.run(task, purpose),
+            // Each node drops a kept result by itself, so its outcome may outlast its rows. The session runs the query again.
+            None if searched && job.is_query() && finds_all(facts) => {
+                answer(out, origin, not_found(facts, job))
+            }
             None if searched => {
                 answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, missing));
             }
