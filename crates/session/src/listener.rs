@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use cortado_engine::Receipt;
 use cortado_protocol::JobId;
 
+use crate::lock::lock;
 use crate::progress::{Observer, Progress};
 
 /// A step of a statement.
@@ -91,7 +92,7 @@ impl Observer for Warnings<'_> {
 impl Listener for Warnings<'_> {
     fn tell(&self, event: Event<'_>) {
         if let Event::Warning(warning) = event
-            && self.told.lock().unwrap_or_else(PoisonError::into_inner).insert(warning.to_owned())
+            && lock(&self.told).insert(warning.to_owned())
         {
             self.to.tell(event);
         }

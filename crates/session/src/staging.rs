@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use cortado_engine::Type;
 use cortado_engine::sql::FileTable;
@@ -12,6 +12,7 @@ use tempfile::TempDir;
 
 use crate::blocking::blocking;
 use crate::json::JsonRows;
+use crate::lock::lock;
 use crate::port::Port;
 use crate::rows::Rows;
 use crate::{Error, temporary};
@@ -31,7 +32,7 @@ impl Staging {
 
     /// Leaves the folder on the disk, so that its job can be resumed.
     pub fn keep(&self) {
-        self.folder.lock().unwrap_or_else(PoisonError::into_inner).disable_cleanup(true);
+        lock(&self.folder).disable_cleanup(true);
     }
 
     /// Writes the file that [`table`] describes, if the port has room for it.

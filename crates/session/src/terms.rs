@@ -30,6 +30,11 @@ pub fn new_job_id() -> JobId {
     JobId(uuid::Uuid::now_v7().as_u128())
 }
 
+/// The id of a transient query that begins now.
+pub(crate) fn new_query_id(keeps: bool) -> JobId {
+    JobId::query(now().as_millis() as u64, keeps, random())
+}
+
 /// The slots of a job: the usual number, unless a load or a stream that it reads has more.
 #[must_use]
 pub fn slots_for(plan: &Plan, usual: u8) -> u8 {

@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
 use cortado_protocol::rights::{Caller, Role};
@@ -18,6 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use super::answer::Refused;
 use super::publisher::{InsidePort, Post, Publisher, State};
+use crate::system::clock::unix_ms;
 use crate::system::lock::lock;
 
 /// How much older an event may be than earlier ones, before its window is published without it.
@@ -265,7 +266,7 @@ impl Publishers {
 
 /// Whether all events are of about now. A lane has one watermark, which must not pass the events of a client that lags.
 fn are_live(batches: &[Events]) -> bool {
-    let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
+    let now_ms = unix_ms() as i64;
     let mut times =
         batches.iter().flat_map(Events::lines).filter_map(|line| line.claimed?.in_batch(now_ms));
     times.all(|at_ms| (now_ms + AHEAD_MS - DISORDER_MS..=now_ms + AHEAD_MS).contains(&at_ms))

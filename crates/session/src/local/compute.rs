@@ -1,13 +1,14 @@
 //! Computes a job in this process: reads its files, and maps their batches on all cores.
 
 use std::path::Path;
-use std::sync::{Mutex, PoisonError, mpsc};
+use std::sync::{Mutex, mpsc};
 
 use cortado_dataset::{Batch, TableReader};
 use cortado_engine::{FinalError, Mapped, Plan, Recompute, map_batch};
 use cortado_protocol::job::{BatchHeader, JobSpec};
 
 use crate::Error;
+use crate::lock::lock;
 
 /// A batch that was mapped, and its length in bytes.
 type Made = (BatchHeader, Result<Mapped, FinalError>, u64);
@@ -34,7 +35,7 @@ pub(super) fn add_files(
             (header, mapped.map_err(FinalError::from), payload.len() as u64)
         };
         let next = || {
-            let batch = reader.lock().unwrap_or_else(PoisonError::into_inner).next_batch();
+            let batch = lock(&reader).next_batch();
             batch.map(|batch| batch.map(map)).transpose()
         };
         std::thread::scope(|scope| {

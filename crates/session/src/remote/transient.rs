@@ -24,7 +24,7 @@ impl Remote {
         listener: &dyn Listener,
     ) -> Result<Done, Error> {
         for _ in 0..ATTEMPTS {
-            let id = JobId::query(terms::now().as_millis() as u64, keeps, terms::random());
+            let id = terms::new_query_id(keeps);
             match self.attempt(job, id, is_profiled, listener).await {
                 Err(Error::NotFound(_)) => self.running = None,
                 outcome => {

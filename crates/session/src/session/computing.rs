@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use cortado_engine::Plan;
 use cortado_engine::sql::{Prepared, Statement};
+use cortado_protocol::Rules;
 use cortado_protocol::rights::Role;
-use cortado_protocol::{JobId, Rules};
 
 use super::queries::Ready;
 use super::{Session, Turn};
@@ -154,8 +154,7 @@ impl Session {
             false => (local::SLOTS, local::DURABILITY),
         };
         let job = Job { owner: self.backend.me(), ..Job::without_files(ready.prepared.clone()) };
-        let spec =
-            job.spec(JobId::query(terms::now().as_millis() as u64, keeps, terms::random()), slots);
+        let spec = job.spec(terms::new_query_id(keeps), slots);
         match local::at_once((plan, &spec), &ready.pages, blocks, durability) {
             Ok(Some(mut done)) if keeps => {
                 self.keep(turn, spec, &mut done).await.map(|()| Some(done))
