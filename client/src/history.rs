@@ -16,6 +16,7 @@ use serde_json::{Map, Value};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
+use crate::parts::Parts;
 use crate::stream::{self, POLL_EVERY};
 use crate::{Cluster, Error};
 
@@ -228,7 +229,19 @@ pub struct Stood {
 pub async fn all_events(
     cluster: &Arc<Cluster>,
     job: JobId,
+    cuts: (Cut, &Cut),
+    visit: impl FnMut(&Publisher, Vec<StoredEvent>, u64) -> Result<(), Error>,
+) -> Result<Stood, Error> {
+    events_of(cluster, job, cuts, |_| true, visit).await
+}
+
+/// The same for the publishers whose names are wanted. The events of parts come in any order, with the number that the
+/// first cut has; a last visit without events has the number behind them.
+pub(crate) async fn events_of(
+    cluster: &Arc<Cluster>,
+    job: JobId,
     (mut read, cut): (Cut, &Cut),
+    is_wanted: impl Fn(&str) -> bool,
     mut visit: impl FnMut(&Publisher, Vec<StoredEvent>, u64) -> Result<(), Error>,
 ) -> Result<Stood, Error> {
     let deadline = Instant::now() + cluster.patience();
@@ -237,7 +250,16 @@ pub async fn all_events(
     let begins = read.edges().next().is_none();
     loop {
         let status = stream::status(cluster, job).await?;
-        for of in &status.publishers {
+        let parts = Parts::of(cluster, job, &status).await?;
+        let reading = parts.visit((cluster, job), (&read, &is_wanted), |publisher, events| {
+            visit(publisher, events, read.of(publisher.edge()))
+        });
+        for (publisher, next) in reading.await? {
+            visit(&publisher, Vec::new(), next)?;
+            read.include(publisher.edge(), next);
+        }
+        read.join(&parts.floors);
+        for of in status.publishers.iter().filter(|of| is_wanted(&of.publisher.name)) {
             let publisher = &of.publisher;
             let from = read.of(publisher.edge());
             // A publisher may be faster than this reader, which would then never come to the next one.
@@ -258,7 +280,7 @@ pub async fn all_events(
             read.join(&Cut::new(retired.known_below, retired.batches, read_of.collect::<Vec<_>>()));
         }
         if read.reaches(cut) {
-            if begins {
+            if begins && status.retired_ms().is_some() {
                 gone += status.retired.map_or(0, |retired| retired.batches);
             }
             return Ok(Stood { status, lost, gone });
@@ -283,12 +305,14 @@ pub(crate) async fn between_retirements<T>(
         // A retirement may also show as an error of the attempt.
         let result = attempt(&before).await;
         let after = stream::status(cluster, job).await?;
-        if retired(&after) == retired(&before) {
+        // A compaction alone changes no count.
+        let is_compaction = after.retired_ms() == before.retired_ms();
+        if retired(&after) == retired(&before) || is_compaction && result.is_ok() {
             return result;
         }
         before = after;
     }
-    let message = "windows are retired faster than they can be counted: is 'retention' too short?";
+    let message = "events are retired or compacted faster than they can be counted: is 'retention' too short?";
     Err(Error::Incomplete(message.to_owned()))
 }
 

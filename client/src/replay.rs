@@ -101,7 +101,7 @@ impl Replay<'_> {
         let schemas = SchemaSet::compile(plan, &files, rules::to_follow(cluster, job).await?);
         let schemas = schemas.map_err(|error| Error::BadInput(error.to_string()))?;
         let marks = Marks::read(cluster, job, plan).await?;
-        let retired_ms = stream::status(cluster, job).await?.retired.map(|of| of.before_ms);
+        let retired_ms = stream::status(cluster, job).await?.retired_ms();
         let mut candidates = Candidates::new(plan);
         for letter in letters {
             let line = match plan.id_fields() {

@@ -424,7 +424,7 @@ pub async fn events(
             };
             let mut events: Vec<StoredEvent> = Vec::new();
             for part in parts {
-                events.append(&mut frame::from_postcard(&part).map_err(unreadable)?);
+                events.append(&mut StoredEvent::decode_all(&part).map_err(unreadable)?);
             }
             Ok(Events { events, next, prefix, lost, gone, bytes: tail.len() })
         }

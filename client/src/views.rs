@@ -11,7 +11,7 @@ use cortado_protocol::stream::{Cursor, StreamRequest, StreamResponse};
 use cortado_protocol::view::{BatchSet, ViewId, ViewRequest, ViewResponse, ViewStatus};
 use cortado_stream::Cut;
 use cortado_stream::recount_views::LastRows;
-use cortado_stream::views::Baseline;
+
 use futures_util::{StreamExt, TryStreamExt};
 
 use crate::cluster::unexpected;
@@ -70,9 +70,7 @@ pub(crate) async fn last_rows(
     let (mut rows, mut cursor) = (LastRows::default(), Cursor::default());
     loop {
         let answer = stream::rows(cluster, job, name, cursor.clone()).await?;
-        // A row of the baseline would hide a wrong or missing publication.
-        let mut published = answer.rows.iter().filter(|row| row.edge != Baseline::EDGE);
-        published.try_for_each(|row| rows.add(row)).map_err(Error::Incomplete)?;
+        answer.rows.iter().try_for_each(|row| rows.add(row)).map_err(Error::Incomplete)?;
         if std::mem::replace(&mut cursor, answer.cursor) == cursor || cursor.reaches(&end) {
             return Ok(rows);
         }

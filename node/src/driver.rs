@@ -6,10 +6,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use bytes::Bytes;
+use cortado_core::is_below_floors;
 use cortado_core::{
     Core, ENTRY_RECORD, Effect, Group, Input, Members, Metrics, MovedRecord, RecordRef,
 };
-use cortado_log::{Append, AppendError, Collected, CommitQueue, Committed, Moved};
+use cortado_log::{Append, AppendError, Collected, CommitQueue, Committed, Moved, Purge};
 use cortado_membership::{Lead, MemberState, View};
 use cortado_protocol::NodeId;
 use cortado_protocol::access::Access;
@@ -285,6 +286,12 @@ impl Driver {
             }
             Effect::Forget(group) => self.forgotten.push_back(group),
             Effect::Release(segment) => self.released.push_back(segment),
+            Effect::Purge { ticket, job, floors } => {
+                self.log.try_purge(Purge {
+                    unwanted: Box::new(move |head| is_below_floors(job, &floors, head)),
+                    tag: ticket,
+                });
+            }
             Effect::Save { ticket, file, bytes } => {
                 self.keeper.write(&file.name(), Some(ticket), bytes);
             }
@@ -392,6 +399,7 @@ fn from_log(committed: &mut Vec<Committed<u64>>, full: &mut Seldom) -> Vec<Input
                 let records = moved.into_iter().map(moved_record).collect();
                 inputs.push(Input::Moved { segment, records });
             }
+            Committed::Purged(ticket) => inputs.push(Input::Purged(ticket)),
             Committed::Poisoned(error) => fail_stop(&error),
         }
     }

@@ -1,7 +1,11 @@
 //! Streams and materialized views that SQL makes and reads. `tests/sql/cluster/` has the statements' errors.
 
 mod backfills;
+mod changes;
+mod compaction;
+mod corrections;
 mod ending;
+mod erasure;
 mod faults;
 mod guards;
 mod keys;

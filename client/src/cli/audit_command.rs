@@ -102,14 +102,14 @@ pub(super) async fn run(
     let value = json!({
         "file": path, "counted": counts.counted, "duplicates": counts.duplicates,
         "conflicts": counts.conflicts, "metrics": counts.metrics, "pruned": counts.pruned,
-        "too_late": counts.too_late, "lag": lag,
+        "too_late": counts.too_late, "deleted": counts.deleted, "lag": lag,
     });
     output.show(&value, |_| {
         let if_any = |count, what| match count {
             0 => String::new(),
             count => format!("{} {what}, ", grouped(count)),
         };
-        let (late, pruned) = (if_any(counts.too_late, "too late"), if_any(counts.pruned, "pruned"));
+        let (late, pruned) = (if_any(counts.too_late, "too late") + &if_any(counts.deleted, "deleted"), if_any(counts.pruned, "pruned"));
         format!(
             "{}: {} events that count, {} duplicates, {} conflicts, {late}{pruned}{} rows of metrics, {} events behind",
             path.display(),
@@ -233,7 +233,7 @@ async fn advance(
     for (output, answer) in wanted {
         file.add_rows(output, &answer.rows, &answer.cursor).map_err(wrong)?;
     }
-    let retired_ms = stood.status.retired.map(|retired| retired.before_ms);
+    let retired_ms = stood.status.retired_ms();
     Ok(Step { news: news || added, rows, ended: stood.status.ended, retired_ms })
 }
 
@@ -259,6 +259,9 @@ pub(super) async fn add_events(
     let stood = history::all_events(cluster, job, (before, &cut), add).await?;
     if late.cursor != known {
         file.add_late(&late).map_err(wrong)?;
+    }
+    if added {
+        file.apply_corrections().map_err(wrong)?;
     }
     if stood.lost > 0 {
         let lost = grouped(stood.lost);

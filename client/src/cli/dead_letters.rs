@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use cortado_protocol::JobId;
+use cortado_protocol::stream::LetterFilter;
 use cortado_protocol::stream::Place;
 use cortado_report::text_of;
+use cortado_session::streams;
 use serde_json::{Map, Value, json};
 
 use super::args::DeadArguments;
@@ -13,6 +15,7 @@ use super::publish_command::{Counts, new_name};
 use crate::letters::{self, Letter, whole};
 use crate::replay::Replay;
 use crate::replay::marks::{Marks, REPLAY};
+use crate::requests::Through;
 use crate::{Cluster, Error, history, stream};
 
 /// Prints the dead letters of a stream.
@@ -109,4 +112,19 @@ pub(super) async fn replay(
     output.show(&value, |_| {
         if lines.is_empty() { "no dead letters to replay".to_owned() } else { lines.join("\n") }
     })
+}
+
+/// Deletes dead letters, with a vacuum of their stream.
+pub(super) async fn delete(
+    cluster: &Cluster,
+    job: JobId,
+    letters: LetterFilter,
+    output: Output,
+) -> Result<(), Error> {
+    letters::await_rows(cluster, job).await?;
+    let outcome = streams::vacuum(&Through(cluster), job, letters).await?;
+    let warnings = streams::left_by(&outcome);
+    warnings.iter().for_each(|warning| output::warn(warning));
+    let value = json!({ "deleted": outcome.deleted_letters, "left": outcome.letters, "warnings": warnings });
+    output.show(&value, |_| format!("dead letters deleted: {}", grouped(outcome.deleted_letters)))
 }

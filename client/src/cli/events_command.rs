@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use cortado_protocol::JobId;
 use cortado_protocol::stream::Cursor;
+use cortado_protocol::stream::LetterFilter;
 use cortado_report::{MetricFilter, News, Stream, latest_metrics, text_of};
 use cortado_session::streams::open_publishers;
 use serde_json::{Value, json};
@@ -106,6 +107,14 @@ pub(super) async fn run(
         }
         EventsCommand::Dead { command: Some(DeadCommand::Replay(list)), .. } => {
             dead_letters::replay(cluster, &list, output).await
+        }
+        EventsCommand::Dead {
+            command: Some(DeadCommand::Delete { ids, containing, stream }),
+            ..
+        } => {
+            let job = stream::find(&cluster, &stream.stream).await?;
+            dead_letters::delete(&cluster, job, LetterFilter { ids, text: containing }, output)
+                .await
         }
         EventsCommand::Check { counts, stream } => {
             let job = stream::find(&cluster, &stream.stream).await?;

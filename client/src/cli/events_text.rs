@@ -41,6 +41,11 @@ fn lines(stream: &Stream) -> Vec<String> {
         0 => String::new(),
         retired => format!(", {} too late for retired windows", grouped(retired)),
     };
+    let deleted = if events.deleted > 0 {
+        format!("{} deleted, ", grouped(events.deleted))
+    } else {
+        String::new()
+    };
     let (windows, open) = match stream.views {
         Some(_) => ("panes", "not in the views yet"),
         None => ("windows", "in open windows"),
@@ -55,7 +60,7 @@ fn lines(stream: &Stream) -> Vec<String> {
             row_count(stream.published)
         ),
         format!(
-            "events: {} received, {} counted, {} duplicates, {} dead letters, {} {open}{retired}",
+            "events: {} received, {} counted, {} duplicates, {deleted}{} dead letters, {} {open}{retired}",
             grouped(events.received),
             grouped(events.counted),
             grouped(events.duplicates),

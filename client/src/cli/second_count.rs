@@ -10,6 +10,8 @@ use std::sync::Arc;
 
 use cortado_protocol::JobId;
 use cortado_protocol::stream::StreamStatus;
+use cortado_protocol::stream::{Publisher, StoredEvent};
+use cortado_stream::Cut;
 use cortado_stream::{Comparison, Difference, Recount, Recounted, StreamPlan, time_text};
 use serde_json::{Map, Value, json};
 
@@ -38,7 +40,7 @@ async fn count_again<'p>(
     (range, traced): (Range<i64>, Option<&str>),
 ) -> Result<SecondCount<'p>, Error> {
     let attempt = async |status: &StreamStatus| {
-        let from = status.retired.map_or(range.start, |retired| retired.before_ms.max(range.start));
+        let from = status.retired_ms().map_or(range.start, |retired| retired.max(range.start));
         let published = history::published(cluster, job, plan).await?;
         let count = Recount::new(plan, from..range.end.max(from));
         let count = match traced {
@@ -71,6 +73,8 @@ pub(super) async fn check(
     let status = stream::status(cluster, job).await?;
     let mut wrong = wrong_counts(&status);
     let mut value = json!(status.events);
+    (value["duplicates"], value["deleted"]) =
+        (status.events.duplicates.saturating_sub(status.deleted()).into(), status.deleted().into());
     let mut text = counts_text(&status);
     if !only_counts {
         let plan = history::plan(cluster, job).await?;
@@ -135,11 +139,16 @@ fn wrong_counts(status: &StreamStatus) -> Vec<String> {
 
 fn counts_text(status: &StreamStatus) -> String {
     let events = status.events;
+    let deleted = if status.deleted() > 0 {
+        format!(" + deleted {}", grouped(status.deleted()))
+    } else {
+        String::new()
+    };
     format!(
-        "received {} = counted {} + duplicates {} + dead letters {} + too late {} + in open windows {}",
+        "received {} = counted {} + duplicates {}{deleted} + dead letters {} + too late {} + in open windows {}",
         grouped(events.received),
         grouped(events.counted),
-        grouped(events.duplicates),
+        grouped(events.duplicates.saturating_sub(status.deleted())),
         grouped(events.dead),
         grouped(events.retired),
         grouped(events.open),
@@ -232,21 +241,35 @@ pub(super) async fn replay(
     let range = match wanted {
         Selection::Times(range) => range,
         Selection::Publisher(name, from) => {
-            let status = stream::status(cluster, job).await?;
-            let of_name = status.publishers.iter().map(|of| &of.publisher);
-            let of_name = of_name.filter(|publisher| publisher.name == name);
-            let Some(publisher) = of_name.max_by_key(|publisher| publisher.generation) else {
-                let message = format!("there is no publisher '{name}': cortado events status");
-                return Err(Error::NotFound(message));
-            };
-            let mut times = (i64::MAX, i64::MIN);
-            history::each_event(cluster, job, (publisher, from..u64::MAX), |events, _| {
-                for event in events {
+            // The times of the newest generation.
+            let (mut newest, mut times) = (None, (i64::MAX, i64::MIN));
+            let add = |publisher: &Publisher, events: Vec<StoredEvent>, _| {
+                if newest < Some(publisher.generation) {
+                    (newest, times) = (Some(publisher.generation), (i64::MAX, i64::MIN));
+                }
+                for event in events
+                    .iter()
+                    .filter(|event| event.batch >= from && newest == Some(publisher.generation))
+                {
                     times = (times.0.min(event.at_ms), times.1.max(event.at_ms));
                 }
                 Ok(())
-            })
+            };
+            let stood = history::events_of(
+                cluster,
+                job,
+                (Cut::default(), &Cut::default()),
+                |of| of == name,
+                add,
+            )
             .await?;
+            if newest.is_none()
+                && stood.status.publishers.iter().all(|of| of.publisher.name != name)
+            {
+                return Err(Error::NotFound(format!(
+                    "there is no publisher '{name}': cortado events status"
+                )));
+            }
             if times.0 > times.1 {
                 let message = format!("publisher '{name}' has no event in batch {from} or later");
                 return Err(Error::NotFound(message));

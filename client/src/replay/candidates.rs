@@ -8,10 +8,12 @@ use bytes::Bytes;
 use cortado_protocol::stream::StoredEvent;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, JobId};
+use cortado_stream::Cut;
 use cortado_stream::rekey::rekeyed;
 use cortado_stream::{StreamPlan, batch_set};
 
 use super::marks::REPLAY;
+use crate::parts::Parts;
 use crate::{Cluster, Error, history, stream, views};
 
 /// Each pass reads the batches that have arrived during the one before it.
@@ -77,8 +79,17 @@ impl<'p> Candidates<'p> {
             if unread.is_empty() {
                 break;
             }
-            let mut publishers = stream::status(cluster, job).await?.publishers;
-            publishers.retain(|of| !(skips_replays && of.publisher.name.starts_with(REPLAY)));
+            let status = stream::status(cluster, job).await?;
+            let mut parts = Parts::of(cluster, job, &status).await?;
+            parts.edges = unread.keys().copied().filter(|edge| edge.holds().is_some()).collect();
+            let is_wanted = |name: &str| !(skips_replays && name.starts_with(REPLAY));
+            let compare = |_: &_, events: Vec<_>| {
+                events.into_iter().for_each(|event| self.supersede(event));
+                Ok(())
+            };
+            parts.visit((cluster, job), (&Cut::default(), is_wanted), compare).await?;
+            let mut publishers = status.publishers;
+            publishers.retain(|of| is_wanted(&of.publisher.name));
             for of in publishers {
                 for &(from, to) in
                     unread.get(&of.publisher.edge()).into_iter().flat_map(Coverage::intervals)

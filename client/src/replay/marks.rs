@@ -8,11 +8,12 @@ use std::sync::Arc;
 
 use cortado_protocol::stream::StoredEvent;
 use cortado_protocol::{JobId, wide_hash};
+use cortado_stream::Cut;
 use cortado_stream::StreamPlan;
 use serde_json::{Map, Value};
 
 use crate::letters::Letter;
-use crate::{Cluster, Error, history, stream};
+use crate::{Cluster, Error, history};
 
 /// The start of the names of the publishers that send dead letters again.
 pub(crate) const REPLAY: &str = "dead-replay-";
@@ -34,14 +35,18 @@ impl Marks {
     ) -> Result<Self, Error> {
         let mut marks =
             Self { plan: plan.clone(), latest_ms: HashMap::new(), lengths: HashSet::new() };
-        let status = stream::status(cluster, job).await?;
-        for of in status.publishers.iter().filter(|of| of.publisher.name.starts_with(REPLAY)) {
-            let add = |events: Vec<_>, _| {
-                events.iter().for_each(|event| marks.add(event));
-                Ok(())
-            };
-            history::each_event(cluster, job, (&of.publisher, 0..u64::MAX), add).await?;
-        }
+        let add = |_: &_, events: Vec<StoredEvent>, _| {
+            events.iter().filter(|event| !event.raw.is_empty()).for_each(|event| marks.add(event));
+            Ok(())
+        };
+        history::events_of(
+            cluster,
+            job,
+            (Cut::default(), &Cut::default()),
+            |name| name.starts_with(REPLAY),
+            add,
+        )
+        .await?;
         Ok(marks)
     }
 

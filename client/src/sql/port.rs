@@ -5,10 +5,14 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use cortado_protocol::JobId;
+use cortado_protocol::job::BatchHeader;
 use cortado_protocol::job::{JobSpec, JobStatus};
+use cortado_publisher::Outcome;
 use cortado_session::{Observer, Options, OwnFiles, Port, Progress, Reply, Session};
 
+use crate::publish::port::ClusterPort;
 use crate::requests::{Through, reply};
 use crate::{Cluster, job};
 
@@ -21,6 +25,22 @@ pub(crate) fn session_on(cluster: Arc<Cluster>, options: Options) -> Session {
 }
 
 impl Port for Through<Arc<Cluster>> {
+    fn send_events(
+        &self,
+        stream: JobId,
+        header: BatchHeader,
+        payload: Bytes,
+    ) -> Reply<'_, Outcome> {
+        Box::pin(async move {
+            Ok(cortado_publisher::Port::send(
+                &ClusterPort::new(&self.0, stream, &()),
+                header,
+                payload,
+            )
+            .await?)
+        })
+    }
+
     fn can_resume(&self) -> bool {
         true
     }

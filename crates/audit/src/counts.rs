@@ -15,6 +15,8 @@ pub struct AuditCounts {
     pub conflicts: u64,
     /// Events that came after their window was retired.
     pub too_late: u64,
+    /// Events that statements have deleted or replaced, and whose values the file has.
+    pub deleted: u64,
     /// Rows of metrics.
     pub metrics: u64,
     /// Events that [`AuditFile::prune`] has dropped. They are in none of the other numbers.
@@ -25,7 +27,7 @@ impl AuditCounts {
     /// All events that were ever added to the file.
     #[must_use]
     pub fn events(&self) -> u64 {
-        self.counted + self.duplicates + self.conflicts + self.too_late + self.pruned
+        self.counted + self.duplicates + self.conflicts + self.too_late + self.deleted + self.pruned
     }
 }
 
@@ -44,6 +46,7 @@ impl AuditFile {
             match kind.as_str() {
                 labels::COUNTED => counts.counted = count,
                 labels::DUPLICATE => counts.duplicates = count,
+                labels::DELETED => counts.deleted = count,
                 labels::TOO_LATE => counts.too_late = count,
                 _ => counts.conflicts = count,
             }

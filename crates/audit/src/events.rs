@@ -9,6 +9,7 @@ use rusqlite::types::{ToSqlOutput, Value as Sql, ValueRef};
 use rusqlite::{Connection, OptionalExtension, Statement, params};
 use serde_json::Value;
 
+use crate::corrections;
 use crate::error::AuditError;
 use crate::file::{AuditFile, columns};
 use crate::ids::Ids;
@@ -44,17 +45,30 @@ impl AuditFile {
         let failed = |source| AuditError::Sqlite { path: path.clone(), source };
         // A transaction that fails has changed the ids in memory, but not those in the file.
         let mut known = std::mem::replace(ids, Ids::new(plan));
-        let transaction = db.transaction().map_err(failed)?;
+        // The events of parts come in any order, so they are committed only together with the batches behind them.
+        let is_of_parts = events.iter().any(|event| event.terms.id_hash.is_some());
+        if is_of_parts && db.is_autocommit() {
+            db.execute_batch("BEGIN").map_err(failed)?;
+        }
+        let transaction = db.savepoint().map_err(failed)?;
         let mut adding = Adding::new(&transaction, plan, *keeps_whole_events).map_err(failed)?;
         let mut rekeying = Rekeying::begin(&transaction, plan, &mut known).map_err(failed)?;
         let mut document = Document::exact();
         for event in events {
+            if event.raw.is_empty() {
+                corrections::note(&transaction, publisher.edge(), event, None).map_err(failed)?;
+                continue;
+            }
             let json = document.read(&event.raw).map_err(|error| {
                 let (batch, position) = (event.batch, event.position);
                 let place = Place { edge: publisher.edge(), batch, position }.to_text();
                 NotValid { place, why: error.to_string() }
             })?;
             let number = adding.add(publisher, event, json, &mut known).map_err(failed)?;
+            if publisher.edge().is_correction() || event.terms.horizon_ms.is_some() {
+                corrections::note(&transaction, publisher.edge(), event, Some(number))
+                    .map_err(failed)?;
+            }
             if let Some(rekeying) = &mut rekeying {
                 rekeying.add(number, event, &mut known).map_err(failed)?;
             }
@@ -191,7 +205,7 @@ impl<'t> Adding<'t> {
         json: Node<'_>,
         ids: &mut Ids,
     ) -> rusqlite::Result<i64> {
-        let StoredEvent { batch, position, at_ms, ref id, content, ref raw } = *event;
+        let StoredEvent { batch, position, at_ms, ref id, content, ref raw, .. } = *event;
         let (window, content, horizon) =
             (self.plan.span_of(at_ms, at_ms), content as i64, self.plan.horizon_ms());
         let near = window.start.saturating_sub(horizon)..=window.end.saturating_add(horizon);

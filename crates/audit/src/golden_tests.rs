@@ -28,7 +28,15 @@ metrics.case.by_status = "body.status"
 fn event(position: u32, id: &str, at_ms: i64, content: u64) -> StoredEvent {
     let body = json!({ "status": "open" });
     let raw = json!({ "id": id, "at": time_text(at_ms), "region": "north", "kind": "case", "body": body });
-    StoredEvent { batch: 2, position, at_ms, id: id.into(), content, raw: raw.to_string().into() }
+    StoredEvent {
+        terms: Default::default(),
+        batch: 2,
+        position,
+        at_ms,
+        id: id.into(),
+        content,
+        raw: raw.to_string().into(),
+    }
 }
 
 /// Adds an event that is pruned, one that counts, its duplicate, and a conflict with it.

@@ -12,6 +12,9 @@ pub(crate) const CONFLICT: &str = "conflict";
 /// The event came after its window was retired.
 pub(crate) const TOO_LATE: &str = "too_late";
 
+/// `UPDATE` or `DELETE` has replaced the event.
+pub(crate) const DELETED: &str = "deleted";
+
 /// Labels the events of a window with an id by the content of the one that counts.
 pub(crate) const DEMOTE: &str =
     "UPDATE events_in SET contribution_type = iif(content = ?3, 'duplicate', 'conflict')

@@ -12,6 +12,7 @@
 //! can be continued after any interruption, and contains each event once. Rows are added only after
 //! the events that they include.
 
+mod corrections;
 mod counts;
 mod error;
 mod events;

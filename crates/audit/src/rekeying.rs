@@ -107,7 +107,19 @@ impl<'t> Rekeying<'t> {
             let (number, batch, position, at_ms, id, content, raw): (_, _, _, _, _, i64, String) =
                 row.try_into()?;
             let (content, raw) = (content.cast_unsigned(), raw.into());
-            rekeying.add(number, &StoredEvent { batch, position, at_ms, id, content, raw }, ids)?;
+            rekeying.add(
+                number,
+                &StoredEvent {
+                    batch,
+                    position,
+                    at_ms,
+                    id,
+                    content,
+                    raw,
+                    terms: Default::default(),
+                },
+                ids,
+            )?;
         }
         Ok(Some(rekeying))
     }

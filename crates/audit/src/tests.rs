@@ -26,7 +26,15 @@ fn event(batch: u64, position: u32, id: &str, status: &str) -> StoredEvent {
          \"source\":\"migration.case\",\"schema_version\":\"1.0\",\"payload\":{{\"status\":\"{status}\"}}}}"
     );
     let (content, raw) = (content_hash(status.as_bytes()), Bytes::from(line));
-    StoredEvent { batch, position, at_ms: AT_MS, id: id.into(), content, raw }
+    StoredEvent {
+        terms: Default::default(),
+        batch,
+        position,
+        at_ms: AT_MS,
+        id: id.into(),
+        content,
+        raw,
+    }
 }
 
 /// The same at another time, so many milliseconds later.
@@ -35,7 +43,7 @@ fn later(event: StoredEvent, by_ms: i64) -> StoredEvent {
     let raw = String::from_utf8(event.raw.to_vec()).unwrap();
     let raw = raw.replace("2024-01-01T11:59:58Z", &cortado_stream::time_text(at_ms));
     let content = content_hash(raw.as_bytes());
-    StoredEvent { at_ms, raw: Bytes::from(raw), content, ..event }
+    StoredEvent { terms: Default::default(), at_ms, raw: Bytes::from(raw), content, ..event }
 }
 
 fn all(path: &Path, sql: &str) -> Vec<Vec<Value>> {
@@ -125,7 +133,11 @@ fn of_events_with_one_id_and_several_times_the_first_counts_within_the_horizon()
     let path = folder.path().join("window.db");
     let mut file = AuditFile::open(&path, "job", &plan()).unwrap();
     let events = [at(0, 30_000), at(0, 30_000), at(0, 31_000)];
-    let events = (0..).zip(events).map(|(position, event)| StoredEvent { position, ..event });
+    let events = (0..).zip(events).map(|(position, event)| StoredEvent {
+        terms: Default::default(),
+        position,
+        ..event
+    });
     file.add_events(&of, &events.collect::<Vec<_>>(), 1).unwrap();
     let counts = file.counts().unwrap();
     assert_eq!((counts.counted, counts.duplicates, counts.conflicts), (1, 1, 1));
@@ -140,7 +152,11 @@ fn what_fails_in_the_middle_adds_nothing() {
     let path = folder.path().join("a.db");
     let mut file = AuditFile::open(&path, "job", &plan()).unwrap();
     let of = publisher("a");
-    let bad = StoredEvent { raw: Bytes::from_static(b"{"), ..event(0, 1, "y", "pending") };
+    let bad = StoredEvent {
+        terms: Default::default(),
+        raw: Bytes::from_static(b"{"),
+        ..event(0, 1, "y", "pending")
+    };
     let failed = file.add_events(&of, &[event(0, 0, "x", "pending"), bad], 1);
     assert!(matches!(failed, Err(AuditError::Event(_))), "{failed:?}");
     assert_eq!(file.counts().unwrap(), AuditCounts::default());
@@ -219,8 +235,15 @@ fn pruning_drops_retired_events_and_their_metrics_but_keeps_the_horizon() {
     assert_eq!(all(&path, "SELECT event_id FROM trace"), [[json!("near")]]);
     assert_eq!(all(&path, "SELECT date FROM metrics_out"), [[json!("2024-01-01")]]);
     file.add_events(&of, &[at(3, "near", 0)], 4).unwrap();
-    let expected =
-        AuditCounts { counted: 1, duplicates: 0, conflicts: 1, too_late: 0, metrics: 1, pruned: 2 };
+    let expected = AuditCounts {
+        counted: 1,
+        duplicates: 0,
+        conflicts: 1,
+        too_late: 0,
+        deleted: 0,
+        metrics: 1,
+        pruned: 2,
+    };
     assert_eq!(file.counts().unwrap(), expected);
 
     // SQLite gives the numbers of dropped events and metrics to new ones.
@@ -297,7 +320,11 @@ fn payloads_columns_and_exports_keep_every_digit() {
         let folder = tempfile::tempdir().unwrap();
         let (path, payload) = (folder.path().join("a.db"), format!(r#"{{"n":{number}}}"#));
         let line = format!(r#"{{"correlation_id":{number},"payload":{payload}}}"#);
-        let events = [StoredEvent { raw: line.clone().into(), ..event(0, 0, "x", "") }];
+        let events = [StoredEvent {
+            terms: Default::default(),
+            raw: line.clone().into(),
+            ..event(0, 0, "x", "")
+        }];
         let mut file = AuditFile::open(&path, "job", &plan()).unwrap();
         file.add_events(&publisher("p"), &events, 1).unwrap();
         assert_eq!(

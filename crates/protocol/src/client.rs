@@ -172,7 +172,16 @@ impl ClientRequest {
             | Self::Blocks(_)
             | Self::Keep(_)
             | Self::Discard(_)
-            | Self::Stream(_, StreamRequest::View(ViewRequest::Options(_))) => 24,
+            | Self::Stream(
+                _,
+                StreamRequest::View(
+                    ViewRequest::Options(_) | ViewRequest::Alter(..) | ViewRequest::Replace(..),
+                )
+                | StreamRequest::Parts
+                | StreamRequest::Part(..)
+                | StreamRequest::Vacuum(_)
+                | StreamRequest::Rename(_),
+            ) => 24,
             Self::SubmitUnder(..)
             | Self::Rules(_)
             | Self::Loads { .. }

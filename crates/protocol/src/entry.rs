@@ -26,6 +26,23 @@ const OUTPUT: u64 = 1 << 62;
 /// Bits of a publisher's edge that are a hash. Its generation stands above them.
 const NAME_BITS: u32 = 37;
 
+/// Set in the edges of parts, in which no higher bit is. Below it stand a generation, a hash and a [`PartOf`].
+const PART: u64 = 1 << 61;
+const PART_BITS: u32 = 35;
+/// The publisher of SQL statements in lane N has the name `(sql statement N)`.
+const LANE_NAME: (&str, &str) = ("(sql statement ", ")");
+
+/// What a part of a stream holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PartOf {
+    /// Valid events.
+    Events,
+    /// Dead letters.
+    Letters,
+    /// Published rows.
+    Rows,
+}
+
 impl Edge {
     /// The job log: specification, ends of tables, cancellation, manifest
     /// ([`crate::job::JobEntry`]).
@@ -52,15 +69,76 @@ impl Edge {
     /// nodes.
     #[must_use]
     pub fn publisher(name: &str, generation: u32) -> Self {
-        let hash = hash_of(name, u64::from(generation)) & ((1 << NAME_BITS) - 1);
+        let lane = name
+            .strip_prefix(LANE_NAME.0)
+            .and_then(|rest| rest.strip_suffix(LANE_NAME.1)?.parse().ok());
+        let hash = lane.filter(|lane| *lane < Self::LANES).unwrap_or_else(|| {
+            (hash_of(name, u64::from(generation)) & ((1 << NAME_BITS) - 1)).max(Self::LANES)
+        });
         let generation = u64::from(generation.min(Self::GENERATIONS - 1));
         Self(PUBLISHER | generation << NAME_BITS | hash)
     }
 
-    /// The generation, if it is the edge of a publisher.
+    /// So many SQL statements can write to a stream at once. Lane 0 has all corrections.
+    pub const LANES: u64 = 64;
+
+    /// The name of the publisher that sends the statements of a lane.
+    #[must_use]
+    pub fn name_of_lane(lane: u64) -> String {
+        format!("{}{lane}{}", LANE_NAME.0, LANE_NAME.1)
+    }
+
+    /// Whether it is the edge of a SQL statement. Its batch 0 is sent last, and commits the others.
+    #[must_use]
+    pub const fn is_statement(self) -> bool {
+        self.is_publisher() && self.0 & ((1 << NAME_BITS) - 1) < Self::LANES
+    }
+
+    /// Whether it is the edge of an `UPDATE` or a `DELETE`.
+    #[must_use]
+    pub const fn is_correction(self) -> bool {
+        self.is_publisher() && self.0 & ((1 << NAME_BITS) - 1) == 0
+    }
+
+    /// The edge of a part of a stream, which has one entry. Parts go like publishers, by their generation.
+    #[must_use]
+    pub fn part(holds: PartOf, generation: u32, (writer, number): (Self, u64)) -> Self {
+        let hash = content_hash([writer.0, number].map(u64::to_le_bytes).as_flattened())
+            & ((1 << PART_BITS) - 4);
+        Self(
+            PART | u64::from(generation.min(Self::GENERATIONS - 1)) << PART_BITS
+                | hash
+                | holds as u64,
+        )
+    }
+
+    /// Whether it is the edge of a part of a stream.
+    #[must_use]
+    pub const fn is_part(self) -> bool {
+        self.0 / PART == 1
+    }
+
+    /// What it holds, if it is the edge of a part.
+    #[must_use]
+    pub const fn holds(self) -> Option<PartOf> {
+        match self.0 % 4 {
+            _ if !self.is_part() => None,
+            0 => Some(PartOf::Events),
+            1 => Some(PartOf::Letters),
+            _ => Some(PartOf::Rows),
+        }
+    }
+
+    /// The generation, if it is the edge of a publisher or of a part.
     #[must_use]
     pub const fn generation(self) -> Option<u32> {
-        if self.is_publisher() { Some((self.0 << 1 >> (NAME_BITS + 1)) as u32) } else { None }
+        if self.is_publisher() {
+            Some((self.0 << 1 >> (NAME_BITS + 1)) as u32)
+        } else if self.is_part() {
+            Some(((self.0 ^ PART) >> PART_BITS) as u32)
+        } else {
+            None
+        }
     }
 
     /// The edge of what a node publishes as the coordinator of a stream, during one boot.
@@ -81,10 +159,10 @@ impl Edge {
         self.0 & (PUBLISHER | OUTPUT) == OUTPUT
     }
 
-    /// Whether only streams have such an edge: it is that of a publisher or of an output.
+    /// Whether only streams have such an edge: it is that of a publisher, an output or a part.
     #[must_use]
     pub const fn is_of_stream(self) -> bool {
-        self.0 & (PUBLISHER | OUTPUT) != 0
+        self.0 & (PUBLISHER | OUTPUT | PART) != 0
     }
 
     /// Whether clients send the batches of this edge.
@@ -106,6 +184,7 @@ impl fmt::Debug for Edge {
             Self::RESULT => f.write_str("result"),
             Self(hash) if self.is_publisher() => write!(f, "publisher {:x}", hash ^ PUBLISHER),
             Self(hash) if self.is_output() => write!(f, "output {:x}", hash ^ OUTPUT),
+            Self(hash) if self.is_part() => write!(f, "part {:x}", hash ^ PART),
             Self(table) => write!(f, "table {table}"),
         }
     }

@@ -137,6 +137,32 @@ pub fn first_of_postcard<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, FrameEr
     first.map(|(value, _)| value).map_err(|_| FrameError::Malformed("not what was expected first"))
 }
 
+/// Reads a value, and the one that a later version has put behind it. Without such bytes, that is its default.
+///
+/// # Errors
+/// If the bytes are not exactly one or both values.
+pub fn with_optional_tail<
+    T: serde::de::DeserializeOwned,
+    E: serde::de::DeserializeOwned + Default,
+>(
+    bytes: &[u8],
+) -> Result<(T, E), FrameError> {
+    match postcard::take_from_bytes(bytes)
+        .map_err(|_| FrameError::Malformed("not the expected value"))?
+    {
+        (value, []) => Ok((value, E::default())),
+        (value, rest) => Ok((value, from_postcard(rest)?)),
+    }
+}
+
+/// Writes what [`with_optional_tail`] reads. A default tail takes no bytes.
+pub fn to_postcard_with_tail<T: Serialize, E: Serialize + Default + PartialEq>(
+    value: &T,
+    tail: &E,
+) -> Bytes {
+    if *tail == E::default() { to_postcard(value) } else { to_postcard(&(value, tail)) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

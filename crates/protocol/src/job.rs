@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::crash::Crash;
 use crate::stream::{Publisher, SchemaFile, Seal, StreamHeader};
-use crate::view::{ViewId, ViewSpec};
+use crate::view::{Succession, ViewId, ViewSpec};
 use crate::{Coverage, Edge, JobId, NodeId, Rules};
 
 /// What a client submits. To submit the same specification again is harmless; a different one under
@@ -233,6 +233,30 @@ pub enum JobEntry {
     /// The user has cancelled a stream with views. It ends as after [`JobEntry::Stop`], but waits neither for its
     /// publishers nor for a webhook that fails.
     Halt,
+    /// A view that is to replace another one. Until then it has no name, and publishes nothing.
+    Successor {
+        /// Its id.
+        view: ViewId,
+        /// Its definition and options.
+        spec: ViewSpec,
+        /// The view under whose id its rows are stored, so that followers go on.
+        rows_of: ViewId,
+        /// What it replaces.
+        succession: Succession,
+    },
+    /// The first view has taken the place of the second one.
+    Succeeded(ViewId, ViewId),
+    /// New options of a view. The greatest version holds.
+    ViewOptions {
+        /// The view.
+        view: ViewId,
+        /// Counts the changes of all views and names in the stream.
+        version: u32,
+        /// The options, without a definition.
+        spec: ViewSpec,
+    },
+    /// A new name of the stream, with a version like that of options.
+    Rename(u32, String),
 }
 
 impl JobEntry {
@@ -246,6 +270,10 @@ impl JobEntry {
     const TABLE_END: u64 = 16;
     /// First number of the schema sets.
     const SCHEMAS: u64 = 1 << 16;
+    /// First number of the changes of options and names, which are numbered by their versions.
+    const VERSIONS: u64 = 1 << 33;
+    /// First number of the ends of successions, which are numbered like views.
+    const SUCCESSIONS: u64 = 1 << 40;
     /// First number of the publishers, which are numbered by a hash of 40 bits.
     const PUBLISHERS: u64 = 1 << 41;
     /// First number of the seals, which are numbered like the publishers.
@@ -286,14 +314,21 @@ impl JobEntry {
             | Self::Failure(_)
             | Self::View(..)
             | Self::DropView(_) => 23,
-            Self::Halt => 24,
+            Self::Halt
+            | Self::Successor { .. }
+            | Self::Succeeded(..)
+            | Self::ViewOptions { .. }
+            | Self::Rename(..) => 24,
             _ => 22,
         }
     }
 
     /// The part of a publisher's edge by which its entries are numbered.
     fn hash_of(edge: Edge) -> u64 {
-        edge.0 & ((1 << 40) - 1)
+        // The generations of a lane differ only in their high bits.
+        let bits =
+            if edge.is_statement() { crate::content_hash(&edge.0.to_le_bytes()) } else { edge.0 };
+        bits & ((1 << 40) - 1)
     }
 
     /// The numbers of the entries about a publisher's edge: the one that opens it, and its seal.
@@ -337,7 +372,11 @@ impl JobEntry {
             Self::Stop => 3,
             Self::Failure(_) => Self::FAILURE,
             Self::Halt => 5,
-            Self::View(view, _) => Self::number_of_view(*view),
+            Self::View(view, _) | Self::Successor { view, .. } => Self::number_of_view(*view),
+            Self::Succeeded(view, _) => Self::SUCCESSIONS + (view.0 & ((1 << 40) - 1)),
+            Self::ViewOptions { version, .. } | Self::Rename(version, _) => {
+                Self::VERSIONS + u64::from(*version)
+            }
             Self::DropView(view) => Self::number_of_view(*view) + 1,
             Self::Schemas { set, .. } | Self::SchemasUnder { set, .. } => Self::number_of_set(*set),
             Self::Publisher(publisher) => Self::numbers_of(publisher.edge())[0],

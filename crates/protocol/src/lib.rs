@@ -53,7 +53,7 @@ pub mod version;
 pub mod view;
 
 pub use coverage::Coverage;
-pub use entry::{Edge, EntryKey};
+pub use entry::{Edge, EntryKey, PartOf};
 pub use hash::{ContentHasher, client_key, content_hash, wide_hash};
 pub use id::{IdError, JobId, LogId, NodeId};
 pub use record::RecordRef;

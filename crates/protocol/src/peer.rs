@@ -504,6 +504,20 @@ pub enum PeerMessage {
         /// For each such publisher, the first batch that has to wait for the views.
         limits: Vec<(Edge, u64)>,
     },
+    /// A vacuum asks a member to remove from its log all that is below these floors. Answered by [`Self::Purged`].
+    Purge {
+        /// The stream.
+        job: JobId,
+        /// Its floors.
+        floors: Floors,
+    },
+    /// The sender's log has nothing below the floors of this time.
+    Purged {
+        /// The stream.
+        job: JobId,
+        /// See [`Floors::before_ms`].
+        before_ms: i64,
+    },
 }
 
 impl PeerMessage {
@@ -521,6 +535,8 @@ impl PeerMessage {
             | Self::Refill(_)
             | Self::Refilled { .. }
             | Self::Catalog
+            | Self::Purge { .. }
+            | Self::Purged { .. }
             | Self::Pace { .. } => 24,
             Self::Access(access) => access.since(),
             Self::Keep { fact, .. } => match &**fact {

@@ -163,13 +163,22 @@ impl ClientRequest {
                     | ViewRequest::Snapshot { .. }
                     | ViewRequest::Page(_),
                 )
+                | StreamRequest::Parts
+                | StreamRequest::Part(..)
                 | StreamRequest::Latest { .. } => Right::Look,
                 StreamRequest::PutSchemas { .. }
                 | StreamRequest::PutSchemasUnder { .. }
                 | StreamRequest::Open(_)
                 | StreamRequest::Stop
                 | StreamRequest::Resume
-                | StreamRequest::View(ViewRequest::Create(_) | ViewRequest::Drop(_))
+                | StreamRequest::View(
+                    ViewRequest::Create(_)
+                    | ViewRequest::Drop(_)
+                    | ViewRequest::Alter(..)
+                    | ViewRequest::Replace(..),
+                )
+                | StreamRequest::Vacuum(_)
+                | StreamRequest::Rename(_)
                 | StreamRequest::Deliver(_) => Right::Change,
             },
         }

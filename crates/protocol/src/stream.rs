@@ -8,15 +8,17 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::view::{ViewRequest, ViewResponse};
-use crate::{Coverage, Edge, NodeId, Rules, frame};
+use crate::{Coverage, Edge, NodeId, PartOf, Rules, Slot, frame};
 
 mod late;
 mod rows;
 mod stall;
+mod vacuum;
 
 pub use late::{LateSpan, LateTimes, Lateness, RetirementHold};
 pub use rows::{Cursor, GOES_ON, Row, RowPages};
 pub use stall::{Stall, StallCause};
+pub use vacuum::{LetterFilter, Vacuum, Vacuumed};
 
 /// The part of a batch's head that only batches of events have.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -160,6 +162,14 @@ pub enum StreamRequest {
     Resume,
     /// A request about views, for a stream that has columns.
     View(ViewRequest),
+    /// Asks which parts the stream has. Answered by [`StreamResponse::Parts`].
+    Parts,
+    /// Asks for a slot of a part. Answered by [`StreamResponse::Part`].
+    Part(Edge, Slot),
+    /// Begins a vacuum, or asks for its outcome. Answered by [`StreamResponse::Vacuumed`].
+    Vacuum(Vacuum),
+    /// Gives the stream another name. Answered by the job's status once that is durable.
+    Rename(String),
 }
 
 impl StreamRequest {
@@ -259,6 +269,17 @@ pub enum StreamResponse {
     Sending,
     /// To [`StreamRequest::View`].
     View(ViewResponse),
+    /// To [`StreamRequest::Parts`].
+    Parts {
+        /// They list the parts, and the first batch of each publisher that is in none.
+        floors: Option<Floors>,
+        /// The stream's number of slots.
+        slots: u8,
+    },
+    /// To [`StreamRequest::Part`], with the slot's delta as tail.
+    Part,
+    /// To [`StreamRequest::Vacuum`]; `None` while it runs.
+    Vacuumed(Option<Vacuumed>),
 }
 
 /// A valid event, as an owner of its slot keeps it.
@@ -275,8 +296,44 @@ pub struct StoredEvent {
     /// A hash of its content, which does not depend on the order of its fields and the space
     /// between them.
     pub content: u64,
-    /// The line as it was sent.
+    /// The line as it was sent. It is empty if the event is erased, and for the mark that a `DELETE` leaves.
     pub raw: bytes::Bytes,
+    /// What else decides whether it counts.
+    #[serde(skip)]
+    pub terms: EventTerms,
+}
+
+/// What deduplication knows of an event beside its released fields.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EventTerms {
+    /// Its horizon in milliseconds, unless that is the one with which the stream began.
+    pub horizon_ms: Option<i64>,
+    /// The hash of its id, if it comes from a part. An erased event has no other id.
+    pub id_hash: Option<u128>,
+    /// A hash of the spelling of its key, if it comes from a part and is compared by that.
+    pub spelling: Option<u32>,
+}
+
+impl StoredEvent {
+    /// The bytes of the events of a slot. Their terms follow as a second value, if any has some.
+    #[must_use]
+    pub fn encode_all(events: &[Self]) -> Bytes {
+        let terms = Vec::from_iter(events.iter().map(|event| event.terms));
+        match terms.iter().all(|terms| *terms == EventTerms::default()) {
+            true => frame::to_postcard(&events),
+            false => frame::to_postcard(&(events, terms)),
+        }
+    }
+
+    /// Reads what [`StoredEvent::encode_all`] wrote.
+    ///
+    /// # Errors
+    /// If the bytes are no events.
+    pub fn decode_all(bytes: &[u8]) -> Result<Vec<Self>, frame::FrameError> {
+        let (mut events, terms): (Vec<Self>, Vec<EventTerms>) = frame::with_optional_tail(bytes)?;
+        events.iter_mut().zip(terms).for_each(|(event, terms)| event.terms = terms);
+        Ok(events)
+    }
 }
 
 /// The batches that count of a publisher that is gone: those below the end, without the void ones.
@@ -321,6 +378,18 @@ pub struct Floors {
 }
 
 impl Floors {
+    /// The time of a checkpoint is also its ballot. One that retires nothing has a time in this range, before all
+    /// events.
+    pub const NOTHING_RETIRED: std::ops::Range<i64> = -(1 << 50)..-(1 << 50) + (1 << 40);
+
+    /// The parts that hold something of a kind.
+    pub fn parts(&self, holds: PartOf) -> impl Iterator<Item = Edge> {
+        self.floors
+            .iter()
+            .filter(move |(edge, floor)| edge.holds() == Some(holds) && *floor == 0)
+            .map(|(edge, _)| *edge)
+    }
+
     /// Whether an edge of a publisher is over.
     #[must_use]
     pub fn is_over(&self, edge: Edge) -> bool {
@@ -382,6 +451,22 @@ pub struct StreamStatus {
     /// It travels in the tail, too; `None` after the end, and from a coordinator that speaks protocol 23.
     #[serde(skip)]
     pub lateness: Option<Lateness>,
+}
+
+/// The last status of a stream, as its log has it (JSON).
+#[derive(Serialize, Deserialize)]
+pub struct EndedStatus {
+    /// The fields of its released encoding.
+    #[serde(flatten)]
+    pub status: StreamStatus,
+    /// See [`StreamStatus::deleted`].
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub deleted: u64,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "the signature that serde needs")]
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 /// Stands for no [`Stall`] in the tail of a status. No cause has this number, so every reader finds none.
@@ -460,6 +545,21 @@ pub struct Retirement {
 }
 
 impl StreamStatus {
+    /// Windows that end by this time are retired, in milliseconds since the Unix epoch.
+    #[must_use]
+    pub fn retired_ms(&self) -> Option<i64> {
+        self.retired
+            .map(|retired| retired.before_ms)
+            .filter(|at| *at >= Floors::NOTHING_RETIRED.end)
+    }
+
+    /// The events that corrections have deleted or replaced, with their retries. [`EventCounts::duplicates`] includes
+    /// them.
+    #[must_use]
+    pub fn deleted(&self) -> u64 {
+        self.lateness.as_ref().map_or(0, |of| of.deleted)
+    }
+
     /// The generation with which a publisher of this name is opened next.
     #[must_use]
     pub fn next_generation(&self, name: &str) -> u32 {

@@ -13,7 +13,7 @@ use crate::stream::LateTimes;
 use crate::{Coverage, Edge};
 
 /// Most views of one stream.
-pub const VIEWS: usize = 32;
+pub const VIEWS: usize = 256;
 /// Most bytes of [`ViewSpec::definition`].
 pub const DEFINITION_BYTES: usize = 3 << 19;
 /// The times of all events.
@@ -45,6 +45,45 @@ pub struct ViewSpec {
     pub webhook: Option<String>,
 }
 
+/// New options of a view. Those that are `None` stay as they are.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewOptions {
+    /// See [`ViewSpec::name`].
+    pub name: Option<String>,
+    /// See [`ViewSpec::retention_ms`].
+    pub retention_ms: Option<i64>,
+    /// See [`ViewSpec::refresh_ms`].
+    pub refresh_ms: Option<u64>,
+    /// The keys of [`ViewSpec::webhook`] that change. An empty URL removes the webhook.
+    pub webhook: Option<String>,
+}
+
+/// How a view follows another one. It is filled beside that one, inherits what that one keeps of retired events, and
+/// then takes its place.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Succession {
+    /// A random number of the statement.
+    pub statement: u64,
+    /// The view that it replaces.
+    pub of: ViewId,
+    /// Whether both have the same keys. Otherwise nothing can be inherited.
+    pub has_same_keys: bool,
+    /// For each of its aggregating columns, the name and whether the other view computes its aggregates, too.
+    pub columns: Vec<(String, bool)>,
+    /// Hashes of the keys whose retired events it does not inherit, in order.
+    pub forgotten: Vec<u128>,
+}
+
+/// Columns of a view that are null in rows with events before a time, because they were added or changed when these
+/// events were retired.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnknownColumns {
+    /// Their names.
+    pub columns: Vec<String>,
+    /// That time, in milliseconds since the Unix epoch.
+    pub before_ms: i64,
+}
+
 /// A client's request about the views of a stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ViewRequest {
@@ -72,6 +111,11 @@ pub enum ViewRequest {
     Page(PageRequest),
     /// Answered by [`ViewResponse::Options`].
     Options(ViewId),
+    /// Changes the options of a view, except its name. Answered by the job's status once that is durable.
+    Alter(ViewId, ViewOptions),
+    /// Replaces a view by one with this definition, or with its own if that is empty. The first and the last answer are the
+    /// job's status. In between they are [`ViewResponse::Filling`].
+    Replace(Succession, ViewOptions, Bytes),
 }
 
 /// Asks for the next rows of a view.
@@ -111,7 +155,7 @@ pub enum ViewResponse {
     Views(Vec<ViewStatus>),
     /// The tail is [`ViewSpec::definition`].
     Definition,
-    /// A snapshot. The tail is its whole cut, and then [`Snapshot::late`] (postcard).
+    /// A snapshot. The tail is its whole cut, [`Snapshot::late`] and [`Snapshot::unknown`] (postcard).
     Snapshot(Box<Snapshot>),
     /// The tail has rows, as the engine encodes a page. A page may be empty although another one follows.
     Page {
@@ -122,6 +166,8 @@ pub enum ViewResponse {
     Expired,
     /// A view without its definition, and without the secrets of its webhook.
     Options(ViewSpec),
+    /// The successor of a view still has to be filled from so many batches.
+    Filling(u64),
 }
 
 /// The state of a view.
@@ -173,4 +219,7 @@ pub struct Snapshot {
     /// The events that came too late. They travel in the tail, which lacks them before protocol 24.
     #[serde(skip)]
     pub late: LateTimes,
+    /// The columns that views can't compute for all rows. They travel in the tail, too.
+    #[serde(skip)]
+    pub unknown: BTreeMap<ViewId, Vec<UnknownColumns>>,
 }

@@ -214,7 +214,7 @@ async fn is_outdated(
 }
 
 /// The generations with a name, the oldest first.
-fn of_name<'s>(status: &'s StreamStatus, name: &str) -> Vec<&'s PublisherStatus> {
+pub(crate) fn of_name<'s>(status: &'s StreamStatus, name: &str) -> Vec<&'s PublisherStatus> {
     let mut all: Vec<_> = status.publishers.iter().filter(|of| of.publisher.name == name).collect();
     all.sort_by_key(|of| of.publisher.generation);
     all
@@ -270,7 +270,11 @@ fn sealed<'p>(of_name: &[&'p PublisherStatus]) -> (Vec<Seal>, Option<&'p Publish
 }
 
 /// The next generation with a name.
-fn next(status: &StreamStatus, name: &str, backfill: bool) -> Result<Publisher, ClientError> {
+pub(crate) fn next(
+    status: &StreamStatus,
+    name: &str,
+    backfill: bool,
+) -> Result<Publisher, ClientError> {
     let schema_set = status.schema_set.ok_or_else(|| {
         let message = "the stream has no schema set yet: cortado events reload";
         ClientError::new(ErrorKind::BadInput, message)

@@ -133,6 +133,8 @@ pub struct Events {
     pub counted: u64,
     /// Copies of counted events.
     pub duplicates: u64,
+    /// Deleted or replaced by statements, with their copies.
+    pub deleted: u64,
     /// Dead letters.
     pub dead: u64,
     /// Valid ones in windows that are not published with them yet.
@@ -239,14 +241,18 @@ impl Stream {
             stopping: status.stopping,
             ended: status.ended,
             watermark: time(status.watermark_ms),
-            events: status.events.into(),
+            events: Events {
+                duplicates: status.events.duplicates.saturating_sub(status.deleted()),
+                deleted: status.deleted(),
+                ..status.events.into()
+            },
             events_per_second: None,
             lag_ms: status.lag_ms,
             waiting: status.publishers.iter().map(|publisher| publisher.waiting).sum(),
             open_windows: status.open_windows,
             closed_windows: status.closed_windows,
             published: status.published,
-            retired_before: time(status.retired.map(|retired| retired.before_ms)),
+            retired_before: time(status.retired_ms()),
             retired_publishers: status.retired.map_or(0, |retired| retired.publishers),
             kept_bytes: status.kept_bytes,
             webhooks: status.webhooks.iter().map(webhook).collect(),
@@ -291,7 +297,7 @@ impl Stream {
 impl From<EventCounts> for Events {
     fn from(counts: EventCounts) -> Self {
         let EventCounts { received, counted, duplicates, dead, open, retired } = counts;
-        Self { received, counted, duplicates, dead, open, retired }
+        Self { received, counted, duplicates, deleted: 0, dead, open, retired }
     }
 }
 

@@ -78,6 +78,8 @@ pub enum Answer {
     },
     /// `ALTER TABLE` has changed the table that has this name now.
     AlteredTable(String),
+    /// A statement has changed or replaced the materialized view that has this name now.
+    AlteredView(String),
     /// `VACUUM` has written its tables again.
     Vacuumed,
     /// A transaction has begun.

@@ -5,7 +5,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use cortado_protocol::JobId;
+use cortado_protocol::job::BatchHeader;
 use cortado_protocol::job::{JobSpec, JobStatus};
+use cortado_publisher::Outcome;
 
 use crate::progress::Observer;
 use crate::requests::{Reply, Requests};
@@ -38,6 +42,18 @@ pub trait Port: Requests {
         root: &'a Path,
         observer: &'a dyn Observer,
     ) -> Reply<'a, JobStatus>;
+
+    /// Sends one batch of a statement to a stream, like [`cortado_publisher::Port::send`].
+    fn send_events(
+        &self,
+        _stream: JobId,
+        _header: BatchHeader,
+        _payload: Bytes,
+    ) -> Reply<'_, Outcome> {
+        Box::pin(async {
+            Err(crate::Error::BadInput("this session can't change streams".to_owned()))
+        })
+    }
 
     /// Whether a user can continue the jobs that the session leaves.
     fn can_resume(&self) -> bool {

@@ -2,11 +2,13 @@
 
 mod activity;
 mod altering;
+mod altering_views;
 mod changing;
 mod compacting;
 mod compat;
 mod computing;
 mod copying;
+mod correcting;
 mod defining;
 mod describing;
 mod idempotency;
@@ -23,6 +25,7 @@ mod showing;
 mod streams;
 mod timeout;
 mod transactions;
+mod vacuuming;
 mod views;
 mod writing;
 
@@ -85,6 +88,8 @@ pub struct Session {
     intake: Intake,
     /// The load of the present statement, if this process has computed it.
     own_load: Option<OwnLoad>,
+    /// A name in the query that is planned, and the name of the stream that it stands for.
+    alias: Option<(String, String)>,
 }
 
 /// The statements of a transaction.
@@ -243,6 +248,7 @@ impl Session {
             idempotency_key,
             intake,
             own_load: None,
+            alias: None,
         }
     }
 
@@ -342,7 +348,10 @@ impl Session {
             Some(Statement::ShowTables) => self.show_tables(turn).await,
             Some(Statement::ShowCreate(shown, name)) => self.show_create(turn, *shown, name).await,
             Some(Statement::CreateTable(new)) => self.create(turn, new).await,
-            Some(Statement::Insert(insert)) => self.insert(turn, insert).await,
+            Some(Statement::Insert(insert)) => match self.changed_stream(&insert.name).await? {
+                Some(stream) => Box::pin(self.insert_events(turn, stream, insert)).await,
+                None => self.insert(turn, insert).await,
+            },
             Some(Statement::Change(change)) => self.change(turn, change).await,
             Some(Statement::Truncate(names)) => self.truncate(turn, names).await,
             Some(Statement::AlterTable { name, if_exists, changes }) => {
@@ -361,7 +370,12 @@ impl Session {
                 self.drop(turn, *kind, names, *if_exists, *cascade).await
             }
             Some(Statement::CreateStream(new)) => self.create_stream(turn, new).await,
-            Some(Statement::AlterStream { name, change }) => self.alter_stream(name, change).await,
+            Some(Statement::AlterStream { name, change }) => {
+                self.alter_stream(turn, name, change).await
+            }
+            Some(Statement::AlterView { name, change }) => {
+                Box::pin(self.alter_view(turn, name, change)).await
+            }
             Some(Statement::DropStream { name, if_exists, cascade }) => {
                 if !cascade {
                     self.check_no_views(name).await?;

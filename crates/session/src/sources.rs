@@ -18,6 +18,9 @@ use crate::views::named::{NamedStream, OpenView};
 use crate::views::pages::Pages;
 use crate::views::{gaps, late, snapshots};
 
+/// Before the name of a stream, this names its events with their hidden columns.
+pub(crate) const EVENTS_OF: &str = "#events of ";
+
 /// The files, tables, streams and views of a statement, by the names that it gives them.
 #[derive(Default)]
 pub(crate) struct Sources {
@@ -156,7 +159,15 @@ impl Sources {
         }
         let of_views = self.views_of(stream.job()).filter_map(|(name, open)| {
             let status = snapshot.views.iter().find(|status| status.id == open.id)?;
-            Some(gaps::of_view(name, &open.view, status, &plan.key_range(name)?))
+            let (range, unknown) = (
+                plan.key_range(name)?,
+                snapshot.unknown.get(&open.id).map_or(&[][..], Vec::as_slice),
+            );
+            let unknown =
+                unknown.iter().filter_map(|of| gaps::of_columns(name, &open.view, of, &range));
+            Some(Vec::from_iter(
+                gaps::of_view(name, &open.view, status, &range).into_iter().chain(unknown),
+            ))
         });
         let of_stream = gaps::of_stream(&stream.name, snapshot, &self.times_of(stream.job(), plan));
         let too_late = self

@@ -1,12 +1,15 @@
 //! Starts streams and changes their schemas, for `cortado events` and for SQL.
 
 mod compat;
+pub(crate) mod lines;
+pub(crate) mod port;
 
 use std::time::Duration;
 
 use cortado_engine::sql::SqlState;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobState, JobStatus, ListedJob};
+use cortado_protocol::stream::{LetterFilter, Vacuum, Vacuumed};
 use cortado_protocol::stream::{SchemaFile, StreamRequest, StreamResponse, StreamStatus};
 use cortado_protocol::{JobId, Rules};
 use cortado_report::newest;
@@ -239,4 +242,34 @@ pub async fn status(cluster: &dyn Requests, job: JobId) -> Result<StreamStatus, 
         }
         _ => Err(Error::unexpected()),
     }
+}
+
+/// Compacts a stream, deletes some dead letters, and waits until the members have cleaned their logs.
+///
+/// # Errors
+/// Like [`Requests::ask`].
+pub async fn vacuum(
+    cluster: &dyn Requests,
+    job: JobId,
+    letters: LetterFilter,
+) -> Result<Vacuumed, Error> {
+    let request =
+        ClientRequest::Stream(job, StreamRequest::Vacuum(Vacuum { id: terms::random(), letters }));
+    loop {
+        match cluster.ask(request.clone()).await?.0 {
+            ClientResponse::Stream(StreamResponse::Vacuumed(Some(outcome))) => return Ok(outcome),
+            ClientResponse::Stream(StreamResponse::Vacuumed(None)) => {
+                tokio::time::sleep(LOOK_EVERY / 4).await
+            }
+            _ => return Err(Error::unexpected()),
+        }
+    }
+}
+
+/// Sentences about the members and the webhooks that may still hold what a vacuum has removed.
+#[must_use]
+pub fn left_by(Vacuumed { absent, undelivered, .. }: &Vacuumed) -> Vec<String> {
+    let absent = absent.iter().map(|node| format!("node {node} is away, and may still have deleted values; repeat this when it is back, or wipe its disk"));
+    let undelivered = undelivered.iter().map(|view| format!("the view '{view}' keeps earlier rows until its webhook has taken them; repeat this then"));
+    absent.chain(undelivered).collect()
 }

@@ -34,6 +34,21 @@ impl Compressed {
         frame::from_postcard(&self.bytes()?)
     }
 
+    /// Like [`Compressed::of`], with [a tail](frame::to_postcard_with_tail).
+    pub fn with_tail<E: Serialize + Default + PartialEq>(value: &impl Serialize, tail: &E) -> Self {
+        Self::of_bytes(&frame::to_postcard_with_tail(value, tail))
+    }
+
+    /// Reads what [`Compressed::with_tail`] made.
+    ///
+    /// # Errors
+    /// If it is no such value.
+    pub fn value_and_tail<T: DeserializeOwned, E: DeserializeOwned + Default>(
+        &self,
+    ) -> Result<(T, E), FrameError> {
+        frame::with_optional_tail(&self.bytes()?)
+    }
+
     pub(crate) fn bytes(&self) -> Result<Vec<u8>, FrameError> {
         let len = zstd::zstd_safe::get_frame_content_size(&self.0).ok().flatten();
         len.filter(|len| *len <= PLAIN_BYTES)

@@ -6,6 +6,7 @@ use cortado_protocol::stream::SchemaFile;
 use serde::Serialize;
 use toml::{Table, Value};
 
+use crate::plan::{CHANGING, UNLIMITED};
 use crate::plan::{ColumnTable, Columns, StreamPlan};
 use crate::schema::SchemaSet;
 
@@ -84,6 +85,7 @@ pub fn statement_of(name: &str, plan: &str, columns: &Columns) -> Option<String>
     let mut options: Table = plan.remove("stream")?.try_into().ok()?;
     let time: Table = options.remove("time")?.try_into().ok()?;
     let id = options.remove("id")?;
+    file.options.iter().for_each(|changed| changed.apply(&mut options));
     let is_option = |key: &String| TEXTS.contains(&&**key) || SIZES.contains(&&**key);
     if plan.keys().any(|key| key != "name" && key != "columns") || !options.keys().all(is_option) {
         return None;
@@ -174,17 +176,30 @@ pub fn alter(
         }
         StreamChange::Set(options) => {
             for Setting { key, value, .. } in options {
-                if key != "quota_bytes" {
-                    return Err(format!(
-                        "only quota_bytes can change; for another '{key}', create another stream"
-                    ));
-                }
-                file.quota_bytes = Some(size(key, value)?.unsigned_abs());
+                let is_unlimited =
+                    key.starts_with("retention") && *value == Parameter::Text(UNLIMITED.to_owned());
+                let value = match key.as_str() {
+                    "quota_bytes" => {
+                        file.quota_bytes = Some(size(key, value)?.unsigned_abs());
+                        continue;
+                    }
+                    "retention_bytes" if !is_unlimited => size(key, value)?.into(),
+                    key if CHANGING.contains(&key) => text(key, value)?,
+                    _ => {
+                        return Err(format!(
+                            "the option '{key}' can't change; quota_bytes, {} can",
+                            CHANGING.join(", ")
+                        ));
+                    }
+                };
+                file.options.get_or_insert_default().changed.insert(key.clone(), value);
             }
         }
+        StreamChange::Rename(_) => {}
     }
     let new = Columns::of_file(file)?;
     old.check_change(&new)?;
+    plan.with_options(&new)?;
     for (view, inputs) in views {
         if let Some(lost) = inputs.iter().find(|input| new.input(input).is_err()) {
             return Err(format!(

@@ -3,7 +3,10 @@
 use cortado_engine::view::{EventChunk, EventColumn, EventRows, Value};
 use cortado_engine::{DeltaError, Type};
 use cortado_json::Document;
+use cortado_protocol::{content_hash, frame};
 
+use crate::event::Fact;
+use crate::plan::StreamPlan;
 use crate::plan::{Column, Columns};
 
 /// How the name of a [`misfit_marker`] begins.
@@ -14,6 +17,40 @@ const MARKER: &str = "misfit of ";
 #[must_use]
 pub fn misfit_marker(column: &str) -> EventColumn {
     EventColumn { name: format!("{MARKER}{column}"), ty: Type::Bool }
+}
+
+/// The columns by which a correction finds its events: the id, the time and the horizon in milliseconds, and the line.
+#[must_use]
+pub fn hidden_columns() -> [EventColumn; 4] {
+    [("id", Type::Text), ("time", Type::Int), ("horizon", Type::Int), ("line", Type::Text)]
+        .map(|(name, ty)| EventColumn { name: format!("#event {name}"), ty })
+}
+
+/// The columns that parts store: all of a stream, and the markers of those that it did not begin with.
+pub(crate) fn stored_columns(plan: &StreamPlan, columns: &Columns) -> Vec<EventColumn> {
+    let is_added = |column: &&Column| {
+        plan.columns().get(column.name()).is_none_or(|first| first.path() != column.path())
+    };
+    columns
+        .typed()
+        .into_iter()
+        .chain(columns.iter().filter(is_added).map(|column| misfit_marker(column.name())))
+        .collect()
+}
+
+/// A hash of all that decides the values of a column or a marker.
+pub(crate) fn signature(columns: &Columns, wanted: &EventColumn) -> u64 {
+    let marked = || columns.get(wanted.name.strip_prefix(MARKER)?);
+    let definition = columns.get(&wanted.name).or_else(marked).map(Column::definition);
+    content_hash(&frame::to_postcard(&(&wanted.name, definition)))
+}
+
+/// A hash of the columns that new parts store.
+#[must_use]
+pub fn layout_of(plan: &StreamPlan, columns: &Columns) -> u64 {
+    stored_columns(plan, columns)
+        .iter()
+        .fold(0, |all, column| all.wrapping_add(signature(columns, column)))
 }
 
 /// A stored value that does not fit its column.
@@ -27,6 +64,8 @@ pub(crate) struct Misfit<'c> {
 /// Collects some columns of events. A value that does not fit is null: its event is older than the column.
 pub struct Decoder<'c> {
     inputs: Vec<Input<'c>>,
+    /// The places of the wanted ones among the [`hidden_columns`], which follow the inputs.
+    hidden: Vec<usize>,
     rows: EventRows,
     misfits: Vec<Misfit<'c>>,
     /// The memory for the next event.
@@ -57,13 +96,19 @@ impl<'c> Decoder<'c> {
             };
             Ok(Input { column, is_time, is_marker, buffer: Vec::new() })
         };
-        let inputs = wanted.iter().map(input).collect::<Result<_, String>>()?;
-        Ok(Self {
-            inputs,
-            rows: EventRows::new(wanted),
-            misfits: Vec::new(),
-            spare: Document::exact(),
-        })
+        let all = hidden_columns();
+        let place = |column: &EventColumn| {
+            all.iter().position(|of| of == column).filter(|_| columns.get(&column.name).is_none())
+        };
+        let mut wanted = wanted.to_vec();
+        wanted.sort_by_key(place);
+        let inputs = wanted
+            .iter()
+            .filter(|of| place(of).is_none())
+            .map(input)
+            .collect::<Result<_, String>>()?;
+        let (hidden, rows) = (wanted.iter().filter_map(place).collect(), EventRows::new(&wanted));
+        Ok(Self { inputs, hidden, rows, misfits: Vec::new(), spare: Document::exact() })
     }
 
     /// Adds the event with this time and this line.
@@ -71,8 +116,27 @@ impl<'c> Decoder<'c> {
     /// # Errors
     /// If the line is no JSON.
     pub fn push(&mut self, pane: i64, at_ms: i64, line: &[u8]) -> Result<(), DeltaError> {
+        self.push_fact(pane, &Fact::new("", at_ms, 0, 0), line)
+    }
+
+    /// The same, with the facts that hidden columns need.
+    pub(crate) fn push_fact(
+        &mut self,
+        pane: i64,
+        fact: &Fact<'_>,
+        line: &[u8],
+    ) -> Result<(), DeltaError> {
+        let (at_ms, horizon) =
+            (fact.at_ms, fact.horizon_ms.map_or(Value::Null, |ms| Value::Number(ms.into())));
+        let hidden = [
+            Value::Text(fact.id.as_bytes()),
+            Value::Number(at_ms.into()),
+            horizon,
+            Value::Text(line),
+        ];
+        let hidden = self.hidden.iter().map(|at| hidden[*at]);
         if self.inputs.is_empty() {
-            self.rows.push(pane, std::iter::empty());
+            self.rows.push(pane, hidden);
             return Ok(());
         }
         let mut document = std::mem::replace(&mut self.spare, Document::exact());
@@ -88,7 +152,7 @@ impl<'c> Decoder<'c> {
                     Value::Null
                 }
             });
-        self.rows.push(pane, values);
+        self.rows.push(pane, values.chain(hidden));
         self.spare = document.recycle();
         Ok(())
     }

@@ -4,6 +4,9 @@
 //! most the horizon, whether that one counts or not. The earliest such event is its *original*. The event is a
 //! duplicate if it has the original's content, and otherwise a conflict. So each outcome depends only on the cut.
 //!
+//! Each event has the horizon that was in force when it was sent. A *correction* outranks the event that it names, and
+//! every event within the horizon of that one. These are *deleted*, but still keep later events from counting.
+//!
 //! [`crate::rekey`] refines these rules for a stream whose keys were compared by spelling at first.
 //!
 //! [`Dedup`] collects the [`History`] of each id of some batches. It finds the other events in the id index, or in

@@ -1,15 +1,21 @@
 //! The delta of a slot: the facts and the lines of its events in one batch. Its first byte tells its form.
 
+pub(crate) mod block;
 mod packed;
 mod plain;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_engine::DeltaError;
 use cortado_protocol::limits::EVENTS_PER_BATCH;
-use cortado_protocol::stream::StoredEvent;
-use cortado_protocol::{Rules, frame};
+use cortado_protocol::stream::{EventTerms, StoredEvent};
+use cortado_protocol::{Edge, Rules, content_hash, frame};
+use serde::{Deserialize, Serialize};
 
-use crate::event::{Fact, Facts, Spelling};
+use crate::event::{Fact, Facts, Kept, Spelling, Standing};
+use block::{Block, Origins};
 use packed::{MARK, Packed, Unpacked};
 
 pub(crate) const BAD_FACTS: DeltaError = DeltaError::Malformed("facts of events");
@@ -35,8 +41,13 @@ pub(crate) fn encode<'l>(
         return Encoded { plain_bytes: bytes.len(), bytes, identity: None };
     }
     let (packed, identity) = Packed::new(facts, lines);
-    let bytes = frame::to_postcard(&(MARK, &packed));
-    Encoded { bytes, plain_bytes: packed.plain_bytes(), identity: Some(identity) }
+    let terms = Terms::of(facts).encode();
+    let bytes = [frame::to_postcard(&(MARK, &packed)), terms.clone()].concat().into();
+    Encoded {
+        bytes,
+        plain_bytes: packed.plain_bytes() + terms.len(),
+        identity: Some(with_terms(identity, &terms)),
+    }
 }
 
 /// The delta of [rekeyed](crate::rekey) events, with their spellings. No log stores this form.
@@ -44,14 +55,60 @@ pub(crate) fn encode_rekeyed<'l>(
     all: &Facts<'_>,
     lines: impl Iterator<Item = &'l [u8]> + Clone,
 ) -> Bytes {
-    let spellings: Vec<_> = all.facts.iter().map(|fact| fact.spelling).collect();
-    frame::to_postcard(&(MARK, Packed::new(all, lines).0, spellings))
+    [frame::to_postcard(&(MARK, Packed::new(all, lines).0)), Terms::of(all).encode()]
+        .concat()
+        .into()
+}
+
+/// What follows the compressed events, unless all have the usual terms. A list of one value stands for all events.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+struct Terms {
+    spellings: Vec<Spelling>,
+    horizons: Vec<Option<i64>>,
+}
+
+impl Terms {
+    fn of(all: &Facts<'_>) -> Self {
+        fn list<T: Copy + PartialEq>(values: impl Iterator<Item = T>, usual: T) -> Vec<T> {
+            let mut values = Vec::from_iter(values);
+            if values.iter().all(|value| *value == values[0]) {
+                values.truncate(usize::from(values.first() != Some(&usual)));
+            }
+            values
+        }
+        let facts = || all.facts.iter();
+        Self {
+            spellings: list(facts().map(|of| of.spelling), Spelling::ANY),
+            horizons: list(facts().map(|of| of.horizon_ms), None),
+        }
+    }
+
+    fn encode(&self) -> Bytes {
+        if *self == Self::default() { Bytes::new() } else { frame::to_postcard(self) }
+    }
+
+    fn apply(&self, facts: &mut [Fact<'_>]) {
+        facts
+            .iter_mut()
+            .zip(self.spellings.iter().cycle())
+            .for_each(|(fact, of)| fact.spelling = *of);
+        facts
+            .iter_mut()
+            .zip(self.horizons.iter().cycle())
+            .for_each(|(fact, of)| fact.horizon_ms = *of);
+    }
+}
+
+fn with_terms(identity: u64, terms: &[u8]) -> u64 {
+    if terms.is_empty() { identity } else { identity ^ content_hash(terms) }
 }
 
 /// The hash that an entry has for a compressed delta of events; `None` if the bytes are none.
 #[must_use]
 pub fn delta_identity(delta: &[u8]) -> Option<u64> {
-    frame::from_postcard::<Packed>(delta.strip_prefix(&[MARK])?).ok()?.identity()
+    let (packed, terms): (Packed, _) =
+        postcard::take_from_bytes(delta.strip_prefix(&[MARK])?).ok()?;
+    Some(with_terms(packed.identity()?, terms))
 }
 
 /// A delta that is being read.
@@ -60,7 +117,8 @@ pub(crate) struct Delta<'d>(Form<'d>);
 enum Form<'d> {
     Empty,
     Plain(&'d [u8]),
-    Packed(Box<(Packed, Unpacked, Vec<Spelling>)>),
+    /// The last field is that of a block.
+    Packed(Box<(Packed, Unpacked, Terms, Option<Origins>)>),
 }
 
 impl<'d> Delta<'d> {
@@ -68,15 +126,15 @@ impl<'d> Delta<'d> {
     pub(crate) fn open(bytes: &'d [u8]) -> Result<Self, DeltaError> {
         Ok(Self(match bytes {
             [] => Form::Empty,
+            _ if Block::is_one(bytes) => {
+                let read = |range: Range<usize>| bytes.get(range).map(Bytes::copy_from_slice);
+                return Block::open(&read).and_then(|block| block.events()).map_err(|_| BAD_FACTS);
+            }
             [MARK, rest @ ..] => {
-                let (packed, rest): (Packed, _) =
-                    postcard::take_from_bytes(rest).map_err(|_| BAD_FACTS)?;
-                let spellings = match rest {
-                    [] => Vec::new(),
-                    _ => frame::from_postcard(rest).map_err(|_| BAD_FACTS)?,
-                };
+                let (packed, terms): (Packed, Terms) =
+                    frame::with_optional_tail(rest).map_err(|_| BAD_FACTS)?;
                 let unpacked = packed.unpack().ok_or(BAD_FACTS)?;
-                Form::Packed(Box::new((packed, unpacked, spellings)))
+                Form::Packed(Box::new((packed, unpacked, terms, None)))
             }
             _ => Form::Plain(bytes),
         }))
@@ -87,13 +145,14 @@ impl<'d> Delta<'d> {
         let facts = match &self.0 {
             Form::Empty => Some(Facts::default()),
             Form::Plain(bytes) => plain::split(bytes).map(|(facts, _)| facts),
-            Form::Packed(of) => of.1.facts().map(|mut all| {
-                all.facts
-                    .iter_mut()
-                    .zip(&of.2)
-                    .for_each(|(fact, spelling)| fact.spelling = *spelling);
-                all
-            }),
+            Form::Packed(of) => {
+                let mut all = of.1.facts().ok_or(BAD_FACTS)?;
+                of.2.apply(&mut all.facts);
+                if let Some(origins) = &of.3 {
+                    return origins.apply(&mut all.facts).map(|()| all).ok_or(BAD_FACTS);
+                }
+                Some(all)
+            }
         };
         let is_batch = |Facts { facts, .. }: &Facts<'_>| {
             facts.is_sorted_by(|a, b| a.position < b.position)
@@ -134,10 +193,46 @@ impl<'d> Delta<'d> {
 /// If the bytes are no delta of events.
 pub fn stored_events(batch: u64, delta: &[u8]) -> Result<Vec<StoredEvent>, DeltaError> {
     let mut events = Vec::new();
-    Delta::open(delta)?.for_each(|&Fact { id, at_ms, content, position, .. }, line| {
-        let raw = Bytes::copy_from_slice(line);
-        events.push(StoredEvent { batch, position, at_ms, id: id.to_owned(), content, raw });
+    Delta::open(delta)?.for_each(|fact, line| {
+        events.push(stored(batch, fact, line));
         Ok::<_, DeltaError>(())
     })?;
     Ok(events)
+}
+
+/// The events in a slot of a part, by the edges on which they were sent.
+///
+/// # Errors
+/// If the bytes are no block.
+pub fn events_of_part(block: &[u8]) -> Result<BTreeMap<Edge, Vec<StoredEvent>>, DeltaError> {
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    Delta::open(block)?.for_each(|fact, line| {
+        let Kept { id, place, standing } = fact.kept.ok_or(BAD_FACTS)?;
+        let mut event = StoredEvent { position: place.position, ..stored(place.batch, fact, line) };
+        event.terms.id_hash = Some(id);
+        event.terms.spelling = Some(fact.spelling.id).filter(|_| fact.spelling != Spelling::ANY);
+        if standing == Standing::Erased {
+            event.id.clear();
+        }
+        all.entry(place.edge).or_default().push(event);
+        Ok::<_, DeltaError>(())
+    })?;
+    Ok(all)
+}
+
+fn stored(
+    batch: u64,
+    &Fact { id, at_ms, content, position, horizon_ms, .. }: &Fact<'_>,
+    line: &[u8],
+) -> StoredEvent {
+    let terms = EventTerms { horizon_ms, ..EventTerms::default() };
+    StoredEvent {
+        batch,
+        position,
+        at_ms,
+        id: id.to_owned(),
+        content,
+        raw: Bytes::copy_from_slice(line),
+        terms,
+    }
 }

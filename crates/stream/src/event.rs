@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use cortado_protocol::content_hash;
+use cortado_protocol::stream::Place;
 use serde::{Deserialize, Serialize};
 
 /// The facts of an event.
@@ -22,6 +23,45 @@ pub(crate) struct Fact<'a> {
     /// The counts of the plan's roll-ups to which it adds one: numbers of the texts of paths.
     pub(crate) paths: Range<usize>,
     pub(crate) spelling: Spelling,
+    /// Its horizon in milliseconds, unless that is the one with which the stream began.
+    pub(crate) horizon_ms: Option<i64>,
+    /// What a part knows of it. Its `position` is then its row there.
+    pub(crate) kept: Option<Kept>,
+}
+
+impl<'a> Fact<'a> {
+    /// The facts of an event that no window groups.
+    pub(crate) fn new(id: &'a str, at_ms: i64, content: u64, position: u32) -> Self {
+        Self {
+            id,
+            at_ms,
+            content,
+            position,
+            keys: 0..0,
+            paths: 0..0,
+            spelling: Spelling::ANY,
+            horizon_ms: None,
+            kept: None,
+        }
+    }
+}
+
+/// An event in a part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Kept {
+    pub(crate) id: u128,
+    /// Where it was sent.
+    pub(crate) place: Place,
+    pub(crate) standing: Standing,
+}
+
+/// The outcome of an event when its part was written. Later events can only move it down this list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Standing {
+    Counts,
+    Repeats,
+    /// It is deleted or retired. The part has its hashes and its time, which still keep retries from counting.
+    Erased,
 }
 
 /// Hashes of the id and the content with which an event was stored, before it was [rekeyed](crate::rekey).

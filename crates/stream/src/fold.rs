@@ -67,7 +67,9 @@ pub(crate) struct Input<'i> {
     /// These, and the batches with their context.
     pub(crate) near: &'i BatchSet,
     pub(crate) role: &'i dyn Fn(&Sighting) -> Role,
+    /// The horizon with which the stream began, and whether all events have that one.
     pub(crate) horizon_ms: i64,
+    pub(crate) has_one_horizon: bool,
 }
 
 /// What takes the deduplicated events.
@@ -120,8 +122,10 @@ impl<'w> Worker<'w> {
         let mut states: Vec<_> = self.slots.iter().map(|_| S::State::default()).collect();
         let mut batches = self.deltas.list(input.batches)?.into_iter();
         loop {
-            let mut dedups: Vec<_> =
-                states.iter().map(|_| Dedup::new(input.horizon_ms, input.role)).collect();
+            let mut dedups: Vec<_> = states
+                .iter()
+                .map(|_| Dedup::new(input.horizon_ms, input.has_one_horizon, input.role))
+                .collect();
             let mut bytes = 0;
             // The other half is for the spare room of lists, and for sorting.
             while bytes <= self.memory / 2

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use cortado_protocol::stream::{Place, StoredEvent};
-use cortado_protocol::{Edge, META_SLOT, Slot, frame};
+use cortado_protocol::{Edge, META_SLOT, Slot};
 
 use crate::cut::Cut;
 use crate::outputs::OutputRow;
@@ -39,11 +39,12 @@ pub fn late_rows(
 ) -> Result<Vec<OutputRow>, Mismatch> {
     let mut events: Vec<StoredEvent> = Vec::new();
     for (_, bytes) in parts.iter().filter(|(slot, _)| *slot != META_SLOT) {
-        events.append(&mut frame::from_postcard(bytes).map_err(|_| Mismatch::Part)?);
+        events.append(&mut StoredEvent::decode_all(bytes).map_err(|_| Mismatch::Part)?);
     }
     events.retain(|event| {
         let of = late.batches.iter().find(|batch| batch.number == event.batch);
-        of.is_some_and(|batch| batch.windows.contains(&plan.window_start(event.at_ms)))
+        !event.raw.is_empty()
+            && of.is_some_and(|batch| batch.windows.contains(&plan.window_start(event.at_ms)))
     });
     let found = events.len() as u64;
     if let Some(valid) = late.events.filter(|events| *events != found) {
@@ -69,6 +70,7 @@ pub fn late_rows(
 mod tests {
     use std::collections::BTreeSet;
 
+    use cortado_protocol::frame;
     use serde_json::Value;
 
     use super::*;
@@ -85,6 +87,7 @@ mod tests {
             id: format!("e{position}"),
             content: 0,
             raw: Bytes::from_static(b"{}"),
+            terms: Default::default(),
         };
         let part =
             |slot, events: &[StoredEvent]| (Slot(slot), frame::to_postcard(&events.to_vec()));

@@ -12,6 +12,7 @@
 
 mod alerts;
 pub mod batch_set;
+pub mod compaction;
 mod compressed;
 mod counting;
 mod cut;
@@ -42,6 +43,7 @@ mod retirement;
 mod rows;
 mod scan;
 mod schema;
+pub mod statement;
 mod summary;
 mod sums;
 mod tag;
@@ -60,30 +62,31 @@ pub use compressed::Compressed;
 pub use counting::Counting;
 pub use cut::Cut;
 pub use ddl::{alter, plan_of, slots_of_stream, statement_of, with_options};
-pub use decoder::{Decoder, misfit_marker};
+pub use decoder::{Decoder, hidden_columns, layout_of, misfit_marker};
 pub use dedup::SlotIds;
 pub use defect::Defect;
 pub use delivery::{failed_row, for_readers, key_of, key_of_view};
-pub use delta::{delta_identity, stored_events};
+pub use delta::block::ReadBytes;
+pub use delta::{delta_identity, events_of_part, stored_events};
 pub use destinations::{Destination, Destinations};
 pub use fence::Fence;
 pub use fold::{Deltas, Worker};
 pub use glance::{Claimed, glance};
 pub use late::{LateEvents, TOO_LATE, late_rows};
 pub use letters::{CodedLetter, DeadLetter, DeadLetters, Kind};
-pub use map::{dead_letters, is_valid, map_events, valid_event};
+pub use map::{check_inserted, dead_letters, is_valid, map_events, valid_event};
 pub use outputs::{Attachment, OutputBatch, OutputRow, PublishedWindow};
 pub use packed_rows::PackedRows;
 pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
 pub use plan::{
-    Column, Columns, Field, Json, PlanError, Retry, StreamPlan, Webhook, WindowKey, parse_span,
-    span_text, without_secrets,
+    Assigner, Column, Columns, Field, Json, PlanError, Retry, StreamPlan, Webhook, WindowKey,
+    parse_span, span_text, without_secrets,
 };
 pub use publish::{Fresh, Known, Made, Mismatch, Touch, publish};
 pub use reason::Reason;
 pub use recount::{Comparison, Difference, NotValid, Recount, Recounted, RowAt, metric_ids};
 pub use retirement::{Checkpoint, GoneOutput, GoneSource, GoneSpan, LateBatch, Over};
-pub use scan::{Scan, VisitDelta, scan_slot};
+pub use scan::{Scan, VisitBlock, VisitDelta, scan_slot};
 pub use schema::{SchemaError, SchemaSet};
 pub use summary::{Summary, WindowCount};
 pub use sums::{Span, Tally};

@@ -8,16 +8,17 @@ use bytes::Bytes;
 use cortado_engine::{MapError, Mapped, slot_of};
 use cortado_json::Document;
 use cortado_protocol::limits::{ENTRY_BYTES, EVENT_BYTES, EVENTS_PER_BATCH, SLOTS};
-use cortado_protocol::stream::{Place, StoredEvent, StreamHeader};
+use cortado_protocol::stream::{EventTerms, Place, StoredEvent, StreamHeader};
 use cortado_protocol::{Edge, META_SLOT, Rules, Slot};
 
 use crate::counting::Counting;
 use crate::defect::Defect;
 use crate::delta::{self, Encoded};
-use crate::event::{Fact, Facts, Spelling};
+use crate::event::{Fact, Facts};
 use crate::letters::{CodedLetter, DeadLetter, DeadLetters, keeps_tag, pointer};
 use crate::plan::{StreamPlan, WindowKey, start_of};
 use crate::schema::SchemaSet;
+use crate::statement::{Record, TOMBSTONE, Target};
 use crate::summary::{Summary, WindowCount};
 use crate::tag::untagged;
 
@@ -41,17 +42,26 @@ pub fn map_events(
     let mut of_slots: Vec<_> = (0..slots).map(|_| Vec::with_capacity(2 * lines / slots)).collect();
     let mut windows: BTreeMap<WindowKey, u32> = BTreeMap::new();
     let mut dead = Vec::new();
-    let (mut received, mut valid) = (0, 0);
-    let sent = Sent { edge: header.edge(), batch: number, at_ms: header.sent_at_ms };
+    let mut valid = 0;
+    // Only a stream with columns takes statements.
+    let edge = header.edge();
+    let sent = Sent {
+        edge,
+        batch: number,
+        at_ms: header.sent_at_ms,
+        is_statement: edge.is_statement() && plan.has_columns(),
+    };
     let mut reader = Reader::new(plan, schemas, sent);
-    for (position, line) in lines_of(payload) {
-        received += 1;
+    let commits = sent.is_statement && number == 0;
+    for (position, line) in lines_of(payload).filter(|_| !commits) {
         match reader.read(position, line) {
             Ok(event) => {
-                valid += 1;
+                // A tombstone is no event, but its window has to know its batch.
+                let events = u32::from(!event.line.is_empty());
+                valid += events;
                 for (number, window) in plan.windows().iter().enumerate() {
                     let start = start_of(event.at_ms, window.every_ms);
-                    *windows.entry((number as u16, start)).or_default() += 1;
+                    *windows.entry((number as u16, start)).or_default() += events;
                 }
                 let slot = slot_of(reader.ids[event.id.clone()].as_bytes(), slots);
                 of_slots[usize::from(slot.0)].push((position, event));
@@ -62,7 +72,9 @@ pub fn map_events(
     let (rejected, dead) = (dead.len() as u32, DeadLetters::new(dead, schemas));
     let windows = windows.into_iter().map(|(key, events)| WindowCount { key, events }).collect();
     let bytes = u32::try_from(payload.len()).unwrap_or(u32::MAX);
-    let summary = Summary { header: header.clone(), received, valid, bytes, windows, dead };
+    let (received, record) =
+        (valid + rejected, Record::decode(if commits { payload } else { &[] }));
+    let summary = Summary { header: header.clone(), received, valid, bytes, windows, dead, record };
     let (encoded, summary) = (reader.deltas(&of_slots), summary.encode());
     // Whether a batch fits must not depend on the compressor.
     if summary.len() + encoded.iter().map(|(_, of)| of.plain_bytes).sum::<usize>() > ENTRY_BYTES / 2
@@ -91,6 +103,24 @@ pub fn dead_letters(
     lines_of(payload).filter_map(dead).collect()
 }
 
+/// Why a line of an `INSERT` that is sent at this time is not valid, or else the time of its event.
+///
+/// # Errors
+/// The dead letter that it would be.
+pub fn check_inserted(
+    plan: &StreamPlan,
+    schemas: &SchemaSet,
+    sent_at_ms: i64,
+    line: &[u8],
+) -> Result<i64, DeadLetter> {
+    let mut reader =
+        Reader::new(plan, schemas, Sent { is_statement: true, ..Sent::at(sent_at_ms) });
+    reader
+        .read(0, line)
+        .map(|event| event.at_ms)
+        .map_err(|(line, defect)| dead_letter(0, line, defect).explain(schemas))
+}
+
 /// Whether a line is a valid event of a batch that is sent at this time.
 #[must_use]
 pub fn is_valid(plan: &StreamPlan, schemas: &SchemaSet, sent_at_ms: i64, line: &[u8]) -> bool {
@@ -107,7 +137,7 @@ pub fn valid_event(
     line: &Bytes,
 ) -> Option<StoredEvent> {
     let mut reader = Reader::new(plan, schemas, Sent::at(sent_at_ms));
-    let Event { line: raw, at_ms, content, .. } = reader.read(0, line).ok()?;
+    let Event { line: raw, at_ms, content, horizon_ms, .. } = reader.read(0, line).ok()?;
     Some(StoredEvent {
         batch: 0,
         position: 0,
@@ -115,6 +145,7 @@ pub fn valid_event(
         id: reader.ids,
         content,
         raw: line.slice_ref(raw),
+        terms: EventTerms { horizon_ms, ..EventTerms::default() },
     })
 }
 
@@ -144,6 +175,7 @@ struct Event<'b> {
     content: u64,
     /// The number of the texts by which it is counted; see [`Counting`].
     counted: u32,
+    horizon_ms: Option<i64>,
 }
 
 /// Where and when a batch was sent.
@@ -152,12 +184,13 @@ struct Sent {
     edge: Edge,
     batch: u64,
     at_ms: i64,
+    is_statement: bool,
 }
 
 impl Sent {
     /// For checks alone: whether an event is valid does not depend on its place.
     fn at(at_ms: i64) -> Self {
-        Self { edge: Edge::JOB, batch: 0, at_ms }
+        Self { edge: Edge::JOB, batch: 0, at_ms, is_statement: false }
     }
 }
 
@@ -199,16 +232,20 @@ impl<'b> Reader<'b> {
                 }
                 all.numbers.len() - numbers.len()..all.numbers.len()
             };
-            for &(position, Event { ref id, at_ms, content, counted, .. }) in events {
-                let (id, (keys, paths)) = (&self.ids[id.clone()], self.counting.numbers(counted));
+            for &(position, Event { ref id, at_ms, content, counted, horizon_ms, .. }) in events {
+                let (id, (keys, paths)) = (
+                    &self.ids[id.clone()],
+                    if counted == NONE {
+                        (&[][..], &[][..])
+                    } else {
+                        self.counting.numbers(counted)
+                    },
+                );
                 all.facts.push(Fact {
-                    id,
-                    at_ms,
-                    content,
-                    position,
                     keys: list(keys),
                     paths: list(paths),
-                    spelling: Spelling::ANY,
+                    horizon_ms,
+                    ..Fact::new(id, at_ms, content, position)
                 });
             }
             let lines = events.iter().map(|(_, event)| event.line);
@@ -223,20 +260,62 @@ impl<'b> Reader<'b> {
 
     /// Reads the line at a position of the batch.
     fn read(&mut self, position: u32, line: &'b [u8]) -> Result<Event<'b>, (&'b [u8], Defect)> {
+        let (target, line) = match Target::split(line).filter(|_| self.sent.is_statement) {
+            Some((target, event)) => (Some(target), event),
+            None => (None, line),
+        };
+        if self.sent.is_statement && self.sent.edge.is_correction() {
+            return target
+                .ok_or(Defect::NotJson)
+                .and_then(|target| self.read_correction(&target, line))
+                .map_err(|defect| (line, defect));
+        }
         let ((tag, event), rules) = (untagged(self.plan, line), self.schemas.rules());
-        self.read_untagged(position, tag, event).map_err(|defect| {
-            (if rules > Rules::V2 && keeps_tag(&defect) { line } else { event }, defect)
+        self.read_untagged(position, tag, target.map(|target| target.at_ms), event).map_err(
+            |defect| (if rules > Rules::V2 && keeps_tag(&defect) { line } else { event }, defect),
+        )
+    }
+
+    /// The session has checked the values that a correction changes. The others stay, whatever the schemas say now.
+    fn read_correction(&mut self, target: &Target, line: &'b [u8]) -> Result<Event<'b>, Defect> {
+        if line.len() > EVENT_BYTES {
+            return Err(Defect::TooLarge { limit: EVENT_BYTES });
+        }
+        if target.id.is_empty()
+            || !line.is_empty() && !self.event.read(line).is_ok_and(|event| event.is_object())
+        {
+            return Err(Defect::NotObject);
+        }
+        let (id, first) = (self.plan.event_id(), self.ids.len());
+        self.ids.push_str(&if id.may_be_spelled() {
+            id.by_value(&target.id)
+        } else {
+            target.id.clone()
+        });
+        let content = match self.event.read(line) {
+            Ok(event) => id.content(event, self.schemas.rules(), &mut self.text),
+            Err(_) => TOMBSTONE,
+        };
+        Ok(Event {
+            line,
+            id: first..self.ids.len(),
+            at_ms: target.at_ms,
+            content,
+            counted: NONE,
+            horizon_ms: target.horizon_ms,
         })
     }
 
+    /// An `INSERT` may say when an event has `arrived`.
     fn read_untagged(
         &mut self,
         position: u32,
         tag: Option<&str>,
+        arrived: Option<i64>,
         line: &'b [u8],
     ) -> Result<Event<'b>, Defect> {
         let Self { plan, schemas, sent, counting, event, text, ids } = self;
-        let Sent { edge, batch, at_ms: sent_at_ms } = *sent;
+        let Sent { edge, batch, at_ms: sent_at_ms, .. } = *sent;
         if line.len() > EVENT_BYTES {
             return Err(Defect::TooLarge { limit: EVENT_BYTES });
         }
@@ -251,18 +330,26 @@ impl<'b> Reader<'b> {
             ([], None) => ids.push_str(&Place { edge, batch, position }.to_text()),
             _ => plan.event_id().write(event, rules, text, ids)?,
         }
-        let at_ms = plan.event_time().of(event, rules, sent_at_ms)?;
-        if at_ms > sent_at_ms.saturating_add(plan.future_ms()) {
+        let at_ms = plan.event_time().of(event, rules, arrived.unwrap_or(sent_at_ms))?;
+        let columns = schemas.columns(plan);
+        if at_ms > sent_at_ms.saturating_add(columns.future_ms().unwrap_or(plan.future_ms())) {
             let field = match plan.event_time().field() {
                 Some(field) if rules > Rules::V1 => pointer(field.path()),
                 _ => plan.time().to_owned(),
             };
             return Err(Defect::Future { field, sent_at_ms });
         }
-        schemas.columns(plan).check(event, text)?;
+        columns.check(event, text)?;
         let counted = counting.of(event)?;
         let content = plan.event_id().content(event, rules, text);
-        Ok(Event { line, id: first..ids.len(), at_ms, content, counted })
+        Ok(Event {
+            line,
+            id: first..ids.len(),
+            at_ms,
+            content,
+            counted,
+            horizon_ms: columns.horizon_ms(),
+        })
     }
 }
 

@@ -13,6 +13,8 @@ use cortado_protocol::stream::GOES_ON;
 use cortado_protocol::view::ViewId;
 use serde::{Deserialize, Serialize};
 
+use crate::compaction::Compacted;
+use crate::compressed::Compressed;
 use crate::outputs::{Attachment, OutputBatch, OutputRow};
 
 /// About the bytes that a row takes beside its texts, in an entry or in an answer.
@@ -52,7 +54,11 @@ impl OutputEntry {
             let (attachment, rest) = postcard::take_from_bytes(attachment).map_err(malformed)?;
             batch.attachment = Some(attachment);
             if !rest.is_empty() {
-                batch.late_times = frame::from_postcard(rest)?;
+                let compacted: Option<Compressed>;
+                (batch.late_times, compacted) = frame::with_optional_tail(rest)?;
+                if let Some((checkpoint, compacted)) = batch.retired.as_mut().zip(compacted) {
+                    checkpoint.compacted = compacted.value()?;
+                }
             }
             return Ok(Self { batch, part: None });
         }
@@ -117,8 +123,16 @@ impl EncodedRound {
     pub fn new(mut batch: OutputBatch, limit: usize) -> Self {
         if let Some(attachment) = &batch.attachment {
             let mut entry = [&batch.encode(), ATTACHED, &frame::to_postcard(attachment)].concat();
-            if batch.late_times.events() > 0 {
-                entry.extend(frame::to_postcard(&batch.late_times));
+            let compacted = batch
+                .retired
+                .as_ref()
+                .map(|of| &of.compacted)
+                .filter(|of| **of != Compacted::default());
+            if batch.late_times.events() > 0 || compacted.is_some() {
+                entry.extend(frame::to_postcard_with_tail(
+                    &batch.late_times,
+                    &compacted.map(Compressed::of),
+                ));
             }
             return Self {
                 batch: OutputBatch { rows: Vec::new(), ..batch },

@@ -7,12 +7,15 @@ mod document;
 mod event_time;
 mod field;
 mod identity;
+mod options;
 mod panes;
 mod parts;
 mod retention;
 mod span;
+mod values;
 mod webhook;
 
+use crate::statement::STATEMENTS;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -29,12 +32,14 @@ use event_time::EventTime;
 use field::Reading;
 pub use field::{Field, Json};
 pub(crate) use identity::EventId;
+pub(crate) use options::{CHANGING, UNLIMITED};
 pub(crate) use parts::{
     AlertRule, DEAD_PROCESSING, DEAD_VALIDATION, Payload, Piece, Rollup, Window, start_of,
 };
 use retention::Retention;
 use span::span_ms;
 pub use span::{parse_span, span_text};
+pub use values::Assigner;
 pub(crate) use webhook::without_path;
 pub use webhook::{Retry, Webhook, without_secrets};
 
@@ -72,6 +77,8 @@ pub struct PlanError {
 
 #[derive(Debug)]
 struct Checked {
+    /// Its text, and the rules by which that was read.
+    source: (String, Rules),
     name: String,
     id: EventId,
     time: EventTime,
@@ -82,6 +89,10 @@ struct Checked {
     future_ms: i64,
     seal_ms: i64,
     horizon_ms: i64,
+    /// The longest horizon of any event.
+    longest_horizon_ms: i64,
+    /// The length of coarse panes, if it does not follow from the retention.
+    coarse_ms: Option<i64>,
     retention_ms: Option<i64>,
     retention_bytes: Option<u64>,
     /// The share of the retention that is retired at once, before it is rounded to windows.
@@ -233,6 +244,9 @@ impl StreamPlan {
         let Retention { lateness_ms, horizon_ms, retention_ms, step_ms, shortest_ms } =
             Retention::new(&stream, &mut checked, &alarms).map_err(here)?;
         Ok(Self(Arc::new(Checked {
+            source: (text.to_owned(), rules),
+            longest_horizon_ms: horizon_ms,
+            coarse_ms: None,
             name,
             id,
             time,
@@ -288,7 +302,7 @@ impl StreamPlan {
     #[must_use]
     pub fn coarse_pane_ms(&self) -> i64 {
         if self.has_columns() {
-            panes::coarse_ms(self.pane_ms(), self.0.step_ms)
+            self.0.coarse_ms.unwrap_or_else(|| panes::coarse_ms(self.pane_ms(), self.0.step_ms))
         } else {
             self.pane_ms()
         }
@@ -398,7 +412,7 @@ impl StreamPlan {
     #[must_use]
     pub fn reach_ms(&self) -> i64 {
         let longest = self.0.windows.iter().map(|window| window.every_ms).max().unwrap_or(0);
-        self.0.horizon_ms.saturating_add(longest)
+        self.0.longest_horizon_ms.saturating_add(longest)
     }
 
     /// Windows that end by this time have to be retired when the watermark is at `watermark_ms`
@@ -564,7 +578,11 @@ impl StreamPlan {
         let windows = self.window_outputs();
         let rollups = self.0.rollups.iter().map(|rollup| rollup.output.as_str());
         let alerts = self.0.alerts.iter().map(|rule| rule.output.as_str());
-        windows.chain(rollups).chain(alerts).chain([DEAD_VALIDATION, DEAD_PROCESSING])
+        windows
+            .chain(rollups)
+            .chain(alerts)
+            .chain([DEAD_VALIDATION, DEAD_PROCESSING])
+            .chain(self.has_columns().then_some(STATEMENTS))
     }
 
     /// The outputs of windows. Panes have none.

@@ -14,6 +14,7 @@ use crate::letters::DeadLetter;
 use crate::outputs::{OutputBatch, OutputRow, PublishedWindow};
 use crate::plan::{DEAD_VALIDATION, StreamPlan, WindowKey};
 use crate::rows::{stats_of, window_head};
+use crate::statement::{Record, STATEMENTS};
 use crate::sums::{Span, Sum};
 use crate::text_list::listed;
 use crate::time::time_text;
@@ -34,6 +35,8 @@ pub struct Fresh {
     pub header: StreamHeader,
     /// Its dead letters.
     pub dead: Vec<DeadLetter>,
+    /// The statement that it commits, if any.
+    pub record: Option<Record>,
 }
 
 /// What the coordinator knows beside the slots' parts.
@@ -139,6 +142,7 @@ pub fn publish(
     }
     for of in fresh {
         batch.rows.extend(of.dead.iter().map(|letter| letter_row(cut, of, letter)));
+        batch.rows.extend(of.record.iter().map(|record| statement_row(cut, of.edge, record)));
     }
     Ok(Made::Batch(batch))
 }
@@ -177,6 +181,13 @@ fn add_alerts(plan: &StreamPlan, known: &Known, batch: &mut OutputBatch) {
             window.alerts.extend(alert.raised);
         }
     }
+}
+
+fn statement_row(cut: &Cut, edge: Edge, record: &Record) -> OutputRow {
+    let mut row = json!(record).as_object().cloned().unwrap_or_default();
+    row.insert("statement_id".into(), format!("{:x}", edge.0).into());
+    row.insert("cut".into(), cut.hash_text().into());
+    OutputRow::new(STATEMENTS, row)
 }
 
 fn letter_row(

@@ -16,6 +16,7 @@ use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Rules, Slot, SlotSet};
 
 use crate::batch_set::Batch;
+use crate::delta::block::Block;
 use crate::delta::{Delta, encode_rekeyed};
 use crate::event::{Fact, Facts, Spelling};
 use crate::fold::Deltas;
@@ -80,6 +81,11 @@ impl Rekeying<'_> {
     /// If a delta can't be read.
     pub fn deltas(self, mut stored: Vec<(Slot, Bytes)>) -> Result<Vec<(Slot, Bytes)>, DeltaError> {
         let mut moved: BTreeMap<Slot, Vec<Moved>> = BTreeMap::new();
+        // A part has its events under the values of their keys.
+        if stored.iter().any(|(_, delta)| Block::is_one(delta)) {
+            stored.retain(|(slot, _)| self.wanted.contains(*slot));
+            return Ok(stored);
+        }
         // All events of a batch have the same rules.
         let mut is_spelled = None;
         for (_, delta) in &stored {
@@ -91,17 +97,12 @@ impl Rekeying<'_> {
                 let id = self.plan.event_id().by_value(fact.id);
                 let slot = slot_of(id.as_bytes(), self.slots);
                 if self.wanted.contains(slot) {
-                    let (Fact { at_ms, position, .. }, spelling) =
-                        (fact.clone(), Spelling::of(fact.id, fact.content));
-                    let content = content().unwrap_or(fact.content);
+                    let (spelling, content) =
+                        (Spelling::of(fact.id, fact.content), content().unwrap_or(fact.content));
                     let fact = Fact {
-                        id: "",
-                        at_ms,
-                        content,
-                        position,
-                        keys: 0..0,
-                        paths: 0..0,
                         spelling,
+                        horizon_ms: fact.horizon_ms,
+                        ..Fact::new("", fact.at_ms, content, fact.position)
                     };
                     moved.entry(slot).or_default().push(Moved { id, fact, line: line.to_vec() });
                 }

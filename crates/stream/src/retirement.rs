@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 
 use cortado_protocol::Edge;
+use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::stream::{Cursor, Floors};
 use serde::{Deserialize, Serialize};
 
+use crate::compaction::Compacted;
 use crate::cut::Cut;
 use crate::plan::WindowKey;
 
@@ -42,6 +44,9 @@ pub struct Checkpoint {
     pub spans: Vec<GoneSpan>,
     /// Positions of the deliveries to webhooks, by output.
     pub delivered: Vec<(String, Cursor)>,
+    /// The parts. They are encoded behind the attachment of the checkpoint's batch.
+    #[serde(skip)]
+    pub compacted: Compacted,
 }
 
 /// The contribution of retired windows to a span of a roll-up.
@@ -115,6 +120,9 @@ impl Checkpoint {
             *floor > 0 || edge.generation().is_some_and(|of| of < generation)
         };
         let mut floors: Vec<_> = sources.chain(outputs).filter(is_named).collect();
+        floors.extend(self.compacted.parts.keys().map(|part| (*part, 0)));
+        // A floor frees the records of whole groups of numbers.
+        floors.extend(self.compacted.dropped.iter().map(|part| (*part, NUMBERS)));
         floors.sort_unstable();
         Floors { before_ms: self.before_ms, checkpoint: place, generation, floors }
     }

@@ -2,6 +2,9 @@
 //!
 //! The first pass sorts the facts by id, on disk if they are many, and marks the events that do not count. The second
 //! pass decodes the others. The marks take at most one bit for each line of a batch.
+//!
+//! A part knows which of its events counted when it was written. So the first pass needs only those of its events whose
+//! ids the later batches have, and the second pass reads its typed columns.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,11 +13,13 @@ use std::ops::Range;
 use bytes::Bytes;
 use cortado_engine::view::{EventChunk, EventColumn};
 use cortado_engine::{FinalError, Scratch, ScratchError};
+use hashbrown::HashSet;
 
-use crate::batch_set::{Batch, batch_of};
-use crate::decoder::Decoder;
+use crate::batch_set::Batch;
+use crate::decoder::{Decoder, signature};
 use crate::dedup::{Run, Sighting, merged};
 use crate::delta::Delta;
+use crate::delta::block::{Block, ReadBytes};
 use crate::plan::Columns;
 
 /// Most runs that are open at once.
@@ -23,6 +28,9 @@ const RUNS: usize = 64;
 /// Takes a slot's delta of a batch.
 pub type VisitDelta<'v> = &'v mut dyn FnMut(Batch, &Bytes) -> Result<(), FinalError>;
 
+/// Takes a slot's block of a part.
+pub type VisitBlock<'v> = &'v mut dyn FnMut(Batch, ReadBytes<'_>) -> Result<(), FinalError>;
+
 /// What a query reads of a stream.
 #[derive(Clone, Copy)]
 pub struct Scan<'s> {
@@ -30,7 +38,7 @@ pub struct Scan<'s> {
     pub columns: &'s Columns,
     /// Those that the query reads.
     pub wanted: &'s [EventColumn],
-    /// The stream's horizon, in milliseconds.
+    /// The horizon with which the stream began, in milliseconds.
     pub horizon_ms: i64,
     /// Events of other times are left out, but may keep these from counting.
     pub times: &'s Range<i64>,
@@ -38,6 +46,8 @@ pub struct Scan<'s> {
     pub memory: usize,
     /// Where the rest is sorted.
     pub scratch: &'s dyn Scratch,
+    /// Visits the slot's blocks, each time that it is called. A visit that fails as damaged has had no effect.
+    pub blocks: &'s dyn Fn(VisitBlock<'_>) -> Result<(), FinalError>,
 }
 
 /// Emits the events that count. `deltas` is called twice, and visits each event once, in any order.
@@ -57,12 +67,112 @@ pub fn scan_slot(
         Delta::open(delta)?.for_each(|fact, line| {
             if scan.times.contains(&fact.at_ms) && !repeats.is_some_and(|of| of.has(fact.position))
             {
-                decoder.push(0, fact.at_ms, line)?;
+                decoder.push_fact(0, fact, line)?;
             }
             if decoder.is_full() { emit(decoder.take()) } else { Ok(()) }
         })
     })?;
-    if decoder.is_empty() { Ok(()) } else { emit(decoder.take()) }
+    if !decoder.is_empty() {
+        emit(decoder.take())?;
+    }
+    (scan.blocks)(&mut |part, read| {
+        scan.scratch.between()?;
+        chunks_of(scan, &Block::open(read)?, repeats.get(&part))?
+            .into_iter()
+            .try_for_each(&mut *emit)
+    })
+}
+
+/// The wanted columns of the events that count in a block, without those that are `displaced`.
+fn chunks_of(
+    scan: Scan<'_>,
+    block: &Block<'_>,
+    displaced: Option<&Positions>,
+) -> Result<Vec<EventChunk>, FinalError> {
+    let (head, times) = (&block.head, scan.times);
+    let (first_ms, last_ms) = head.counted_times;
+    if last_ms < times.start || first_ms >= times.end {
+        return Ok(Vec::new());
+    }
+    let (mut typed, mut others) = (Vec::new(), Vec::new());
+    for column in scan.wanted {
+        match head.columns.iter().position(|stored| *stored == signature(scan.columns, column)) {
+            Some(at) => typed.push((at, column.clone())),
+            None => others.push(column.clone()),
+        }
+    }
+    let mut rows =
+        Vec::from_iter((0..head.counted).filter(|row| !displaced.is_some_and(|of| of.has(*row))));
+    if first_ms < times.start || last_ms >= times.end {
+        let events = block.events()?;
+        let facts = events.facts()?.facts;
+        rows.retain(|row| facts.get(*row as usize).is_some_and(|fact| times.contains(&fact.at_ms)));
+    }
+    let decoded = (!others.is_empty() || head.chunks.is_empty())
+        .then(|| decode(scan, block, &others, &rows))
+        .transpose()?;
+    if typed.is_empty() && decoded.is_some() {
+        return Ok(Vec::from_iter(decoded));
+    }
+    let (mut chunks, mut start) = (Vec::new(), 0);
+    for (number, (len, _)) in head.chunks.iter().enumerate() {
+        let [from, to] = [start, start + len].map(|bound| rows.partition_point(|row| *row < bound));
+        if from < to {
+            let chunk = block
+                .chunk(number, &typed)?
+                .select(&Vec::from_iter(rows[from..to].iter().map(|row| row - start)));
+            let rest =
+                decoded.as_ref().map(|all| all.select(&Vec::from_iter(from as u32..to as u32)));
+            chunks.push(rest.into_iter().fold(chunk, EventChunk::beside));
+        }
+        start += len;
+    }
+    Ok(chunks)
+}
+
+/// Reads columns that a block does not store from the lines of some rows.
+fn decode(
+    scan: Scan<'_>,
+    block: &Block<'_>,
+    wanted: &[EventColumn],
+    rows: &[u32],
+) -> Result<EventChunk, FinalError> {
+    let (mut decoder, mut rows) =
+        (Decoder::new(scan.columns, wanted).map_err(FinalError::Query)?, rows.iter().peekable());
+    block.events()?.for_each(|fact, line| match rows.next_if_eq(&&fact.position) {
+        Some(_) => decoder.push_fact(0, fact, line),
+        None => Ok(()),
+    })?;
+    Ok(decoder.take())
+}
+
+/// The ids and the times of the events in batches.
+struct Tail {
+    /// The high halves of the hashes; `None` if they are too many for the memory.
+    keys: Option<HashSet<u64>>,
+    times: (i64, i64),
+    horizon_ms: i64,
+}
+
+impl Tail {
+    fn add(&mut self, event: &Sighting, memory: usize) {
+        self.keys.iter_mut().for_each(|keys| _ = keys.insert(event.id.high));
+        self.keys.take_if(|keys| keys.len() > memory / 64);
+        self.times = (self.times.0.min(event.at_ms), self.times.1.max(event.at_ms));
+        self.horizon_ms = self.horizon_ms.max(event.horizon_ms);
+    }
+
+    fn may_have(&self, key: u64) -> bool {
+        self.keys.as_ref().is_none_or(|keys| keys.contains(&key))
+    }
+
+    fn may_meet(&self, block: &Block<'_>) -> Result<bool, FinalError> {
+        let (reach, (first, last)) =
+            (self.horizon_ms.max(block.head.horizon_ms.unwrap_or(0)), block.head.times);
+        let is_near = first <= self.times.1.saturating_add(reach)
+            && last >= self.times.0.saturating_sub(reach);
+        Ok(is_near && block.has_key(|key| self.may_have(key))?)
+    }
 }
 
 /// The events that do not count.
@@ -71,21 +181,68 @@ fn repeats(
     deltas: &dyn Fn(VisitDelta<'_>) -> Result<(), FinalError>,
 ) -> Result<BTreeMap<Batch, Positions>, FinalError> {
     let (mut events, mut runs) = (Vec::new(), Vec::new());
+    let mut add = |event: Sighting| {
+        events.push(event);
+        if size_of_val(&events[..]) > scan.memory / 2 {
+            spill(&mut events, &mut runs, scan.scratch)
+        } else {
+            Ok(())
+        }
+    };
+    let mut tail = Tail {
+        keys: Some(HashSet::new()),
+        times: (i64::MAX, i64::MIN),
+        horizon_ms: scan.horizon_ms,
+    };
     deltas(&mut |batch, delta| {
         scan.scratch.between()?;
-        events.extend(Delta::open(delta)?.facts()?.facts.iter().map(|of| Sighting::new(batch, of)));
-        if size_of_val(&events[..]) > scan.memory / 2 {
-            spill(&mut events, &mut runs, scan.scratch)?;
+        for event in Delta::open(delta)?
+            .facts()?
+            .facts
+            .iter()
+            .map(|of| Sighting::new(batch, of, scan.horizon_ms))
+        {
+            tail.add(&event, scan.memory);
+            add(event)?;
+        }
+        Ok(())
+    })?;
+    if tail.times.0 > tail.times.1 {
+        return Ok(BTreeMap::new());
+    }
+    (scan.blocks)(&mut |part, read| {
+        scan.scratch.between()?;
+        let block = Block::open(read)?;
+        if tail.may_meet(&block)? {
+            let events = block.events()?;
+            let all = events
+                .facts()?
+                .facts
+                .into_iter()
+                .map(|of| Sighting::new(part, &of, scan.horizon_ms));
+            all.filter(|of| tail.may_have(of.id.high)).try_for_each(&mut add)?;
         }
         Ok(())
     })?;
     let mut repeats = BTreeMap::<_, Positions>::new();
-    // The last event of each spelling of an id.
-    let mut last: Vec<Sighting> = Vec::new();
+    // The corrections of an id, and the last event of each of its spellings.
+    let (mut corrections, mut last) = (Vec::<Sighting>::new(), Vec::<Sighting>::new());
     let mut judge = |event: Sighting| {
-        last.retain(|of| of.id == event.id && of.reaches(&event, scan.horizon_ms));
-        if last.iter().any(|of| of.has_key_of(&event)) {
-            repeats.entry(batch_of(event.place)).or_default().insert(event.place.position);
+        let mut mark = |of: &Sighting| repeats.entry(of.batch()).or_default().insert(of.row());
+        corrections.retain(|of| of.id == event.id);
+        last.retain(|of| of.id == event.id);
+        if !event.is_sent {
+            corrections
+                .pop_if(|of| event.overrules(of))
+                .iter()
+                .chain(event.is_tombstone().then_some(&event))
+                .for_each(mark);
+            return corrections.push(event);
+        }
+        if last.iter().any(|of| of.has_key_of(&event) && of.reaches(&event))
+            || corrections.iter().any(|of| of.overrules(&event))
+        {
+            mark(&event);
         }
         last.retain(|of| of.spelling != event.spelling);
         last.push(event);

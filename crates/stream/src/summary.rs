@@ -5,8 +5,10 @@ use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::stream::StreamHeader;
 use serde::{Deserialize, Serialize};
 
+use crate::letters::CodedLetter;
 use crate::letters::{DeadLetter, DeadLetters};
 use crate::plan::WindowKey;
+use crate::statement::Record;
 
 /// The summary of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +25,8 @@ pub struct Summary {
     pub windows: Vec<WindowCount>,
     /// All other events.
     pub dead: DeadLetters,
+    /// The statement that the batch commits, if any.
+    pub record: Option<Record>,
 }
 
 /// Valid events of a batch in one window.
@@ -35,20 +39,23 @@ pub struct WindowCount {
 }
 
 /// The fields of a summary as they are stored, with the letters that have sentences. Letters with codes follow
-/// as a second value, if there are any.
+/// as a second value, if there are any, and a record as a third.
 type Stored = (StreamHeader, u32, u32, u32, Vec<WindowCount>, Vec<DeadLetter>);
 
 impl Summary {
     /// The bytes of the delta.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        let Self { header, received, valid, bytes, windows, dead } = self;
+        let Self { header, received, valid, bytes, windows, dead, record } = self;
         let (explained, coded) = match dead {
             DeadLetters::Explained(letters) => (&letters[..], None),
             DeadLetters::Coded(letters) => (&[][..], Some(letters)),
         };
         let stored = (header, received, valid, bytes, windows, explained);
         match coded {
+            None if record.is_some() => {
+                frame::to_postcard(&(stored, Vec::<CodedLetter>::new(), record))
+            }
             None => frame::to_postcard(&stored),
             Some(coded) => frame::to_postcard(&(stored, coded)),
         }
@@ -64,11 +71,14 @@ impl Summary {
             return Err(malformed);
         };
         let (header, received, valid, bytes, windows, explained) = stored;
-        let dead = match rest {
-            [] => DeadLetters::Explained(explained),
-            _ if explained.is_empty() => DeadLetters::Coded(frame::from_postcard(rest)?),
+        let (dead, record) = match rest {
+            [] => (DeadLetters::Explained(explained), None),
+            _ if explained.is_empty() => match frame::with_optional_tail(rest)? {
+                (coded, None) => (DeadLetters::Coded(coded), None),
+                (_, record) => (DeadLetters::Explained(explained), record),
+            },
             _ => return Err(malformed),
         };
-        Ok(Self { header, received, valid, bytes, windows, dead })
+        Ok(Self { header, received, valid, bytes, windows, dead, record })
     }
 }

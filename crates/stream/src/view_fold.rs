@@ -10,7 +10,8 @@ use cortado_engine::view::{Folder, View};
 use cortado_engine::{FinalError, Scratch};
 use cortado_protocol::{Slot, frame};
 
-use crate::batch_set::{batch_of, contains};
+use crate::batch_set::contains;
+use crate::compaction::Packing;
 use crate::decoder::{Decoder, Misfit};
 use crate::dedup::{Dedup, Role, Sighting};
 use crate::delta::Delta;
@@ -36,15 +37,21 @@ pub fn fold_views(
     let (FoldRequest { batches, scope, .. }, near) = (request, &request.near_batches());
     let role = |event: &Sighting| {
         let is_in_scope = match scope {
-            Scope::New { .. } => true,
+            Scope::New { .. } | Scope::Compact(_) => true,
             Scope::Panes(panes) => panes.contains(&plan.window_start(event.at_ms)),
         };
-        match batch_of(event.place) {
+        match event.batch() {
             batch if is_in_scope && contains(batches, batch) => Role::Folded,
             batch if contains(near, batch) => Role::Context,
             _ => Role::Ignored,
         }
     };
+    let has_one_horizon = columns.horizon_ms().is_none();
+    let input =
+        Input { batches, near, role: &role, horizon_ms: plan.horizon_ms(), has_one_horizon };
+    if let Scope::Compact(terms) = scope {
+        return worker.fold(&input, Packing { plan, columns, terms });
+    }
     let mut read = columns.typed();
     read.retain(|column| views.iter().any(|view| view.inputs().contains(column)));
     let decoder = Decoder::new(columns, &read).map_err(FinalError::Query)?;
@@ -53,9 +60,17 @@ pub fn fold_views(
         .iter()
         .filter_map(|of| columns.get(&of.name))
         .any(|of| plan.event_id().is_spelled_in(of));
-    let sink =
-        Views { plan, scope, reads_spelling, views, folders, decoder, scratch: worker.scratch };
-    worker.fold(&Input { batches, near, role: &role, horizon_ms: plan.horizon_ms() }, sink)
+    let sink = Views {
+        plan,
+        scope,
+        reads_spelling,
+        has_one_horizon,
+        views,
+        folders,
+        decoder,
+        scratch: worker.scratch,
+    };
+    worker.fold(&input, sink)
 }
 
 /// A view that can't be computed at all fails for each event, and so does not stop the others.
@@ -68,6 +83,7 @@ struct Views<'v> {
     plan: &'v StreamPlan,
     scope: &'v Scope,
     reads_spelling: bool,
+    has_one_horizon: bool,
     views: &'v [&'v View],
     folders: Vec<Result<Folder<'v>, String>>,
     /// Of the columns that any view reads.
@@ -106,9 +122,18 @@ impl Sink for Views<'_> {
 
     fn settle(&mut self, state: &mut SlotState, dedup: &Dedup<'_>) -> Result<(), FinalError> {
         let mut effects = vec![Effect::Nothing; state.events()];
-        let Self { plan, scope, reads_spelling, .. } = *self;
-        let mut changes = Changes { plan, scope, reads_spelling, folded: &mut state.folded };
+        let Self { plan, scope, reads_spelling, has_one_horizon, .. } = *self;
+        let mut changes =
+            Changes { plan, scope, reads_spelling, has_one_horizon, folded: &mut state.folded };
         for history in dedup.histories() {
+            for (at, number) in history
+                .corrections
+                .iter()
+                .enumerate()
+                .filter_map(|(at, seen)| Some((at, seen.subject()?)))
+            {
+                effects[number] = changes.correct(history, at, dedup.id(number));
+            }
             for (at, seen) in history.events.iter().enumerate() {
                 if let Some(number) = seen.subject() {
                     effects[number] = changes.add(history, at, dedup.id(number));
@@ -138,7 +163,7 @@ impl Sink for Views<'_> {
             of_view.partials = partials.finish(view)?;
         }
         folded.conflicts.sort_unstable();
-        Ok(frame::to_postcard(&folded))
+        Ok(frame::to_postcard_with_tail(&folded, &folded.statements))
     }
 }
 
@@ -156,7 +181,8 @@ impl Views<'_> {
         }
         let mut effects = effects.iter();
         Delta::open(delta)?.for_each(|fact, line| {
-            if effects.next() != Some(&effect) {
+            // An erased event has no line, and no row.
+            if effects.next() != Some(&effect) || line.is_empty() {
                 return Ok(());
             }
             let pane = self.plan.window_start(fact.at_ms);

@@ -20,12 +20,17 @@ pub struct ViewRow<'r> {
 }
 
 impl<'r> ViewRow<'r> {
+    /// What follows the columns.
+    pub(crate) const KEY: &'static str = ",\"key\":";
+    /// How the columns of a row without events end.
+    pub(crate) const DELETED: &'static str = "\"deleted\":true";
+
     /// Reads a row; `None` if it is of another kind of output. The fields of those are in alphabetical order, so
     /// none has `cut` behind `key`.
     #[must_use]
     pub fn parse(json: &'r str) -> Option<Self> {
         let members = json.strip_prefix('{')?;
-        let (columns, rest) = members.split_at(members.rfind(",\"key\":")?);
+        let (columns, rest) = members.split_at(members.rfind(Self::KEY)?);
         let row = serde_json::from_str(&format!("{{{}", &rest[1..])).ok()?;
         Some(Self { columns, ..row })
     }

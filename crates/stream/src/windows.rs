@@ -33,7 +33,7 @@ pub fn fold_windows(
     let role = |event: &Sighting| request.role(event);
     let (batches, near) = (&wanted.batches(), &wanted.all_batches());
     worker.fold(
-        &Input { batches, near, role: &role, horizon_ms: plan.horizon_ms() },
+        &Input { batches, near, role: &role, horizon_ms: plan.horizon_ms(), has_one_horizon: true },
         Windows(&request),
     )
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_protocol::access::Access;
 use cortado_protocol::client::{BatchReply, ClientResponse};
+use cortado_protocol::stream::Floors;
 use cortado_protocol::{JobId, NodeId};
 use cortado_stream::Webhook;
 
@@ -89,6 +90,16 @@ pub enum Effect {
         nodes: Vec<NodeId>,
         /// Whether this node is the one that is cut off.
         cut_off: bool,
+    },
+    /// Remove from the disk all records that are [below the floors](crate::is_below_floors) of a stream. Answered by
+    /// [`crate::Input::Purged`], unless that can't be done now.
+    Purge {
+        /// Names the answer.
+        ticket: u64,
+        /// The stream.
+        job: JobId,
+        /// Its floors.
+        floors: Box<Floors>,
     },
 }
 

@@ -118,4 +118,6 @@ pub enum Input {
     TaskDone(u64, TaskOutput),
     /// The operator wants this node to hand over and leave.
     Drain,
+    /// The [`crate::Effect::Purge`] with this ticket is done.
+    Purged(u64),
 }

@@ -94,5 +94,7 @@ pub use jobs::task;
 pub use memory::Budget;
 pub use metrics::{DURATION_CLASSES_MS, Durations, Metrics, StreamMetrics};
 pub use router::Core;
-pub use storage::record::{ENTRY_RECORD, Group, Located, MovedRecord, RecordRef, head_len};
+pub use storage::record::{
+    ENTRY_RECORD, Group, Located, MovedRecord, RecordRef, head_len, is_below_floors,
+};
 pub use streams::log::{StoredSet, StoredSets};

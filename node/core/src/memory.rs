@@ -70,6 +70,17 @@ impl Budget {
         (self.streams / 8) as u64
     }
 
+    /// Bytes of events, as they were sent, that go into one part of a stream.
+    pub(crate) fn stream_part(&self) -> u64 {
+        self.view_fold() / 2
+    }
+
+    /// The batches of a stream at which a compaction begins. They take an eighth of the index, and a query reads them
+    /// one by one.
+    pub(crate) fn stream_tail(&self) -> u64 {
+        (self.index / 320).min(self.round_part / 64).max(4) as u64
+    }
+
     /// For a segment of a view, and for the rows of a page.
     pub(crate) fn view_step(&self) -> usize {
         (self.round_part / 8).max(1)

@@ -247,6 +247,7 @@ impl Core {
                     self.on_own_loss();
                 }
             }
+            Input::Purged(ticket) => self.on_purged(ticket),
             Input::AppendRefused(ticket) => self.on_append_refused(ticket),
             Input::Certified(node, certificates) => {
                 if self.facts.roster.certified(node, certificates) {
@@ -323,7 +324,7 @@ impl Core {
         self.tick_blocks();
         self.tick_kept();
         self.tick_queries();
-        self.tick_pacing();
+        self.tick_streams();
         self.tick_catch_up();
         self.tick_coordination();
         self.slot_tasks.tick(&self.facts, &mut self.out);

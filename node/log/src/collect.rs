@@ -38,7 +38,61 @@ pub struct Collected {
     pub moved: Vec<Moved>,
 }
 
+/// Tells by its head whether a record has to leave the disk.
+pub type Unwanted = Box<dyn Fn(&[u8]) -> bool + Send>;
+
+/// A purge in progress: the segments that it has not looked at.
+pub struct Purging {
+    unwanted: Unwanted,
+    segments: Vec<u32>,
+    /// Whether the disk was too full for it.
+    has_failed: bool,
+}
+
+impl Purging {
+    /// Whether no unwanted record is left, once [`Log::purge`] has returned `None`.
+    #[must_use]
+    pub fn has_succeeded(&self) -> bool {
+        !self.has_failed
+    }
+}
+
 impl Log {
+    /// Begins to remove records from the disk, whatever their groups are.
+    ///
+    /// # Errors
+    /// If the disk fails; the log is poisoned.
+    pub fn begin_purge(&mut self, unwanted: Unwanted) -> Result<Purging, SyncError> {
+        let segments = self.segments.numbers().collect();
+        let rotated = unless_full(self.rotate(0, 0, 0)).map_err(|error| self.poison(error))?;
+        Ok(Purging { unwanted, segments, has_failed: rotated.is_none() })
+    }
+
+    /// Copies what is wanted of the next segment that has an unwanted record. Call it until it returns `None`, and
+    /// [`Log::collect`] only then.
+    ///
+    /// # Errors
+    /// If the disk fails; the log is poisoned.
+    pub fn purge(&mut self, purging: &mut Purging) -> Result<Option<Collected>, SyncError> {
+        let collected = self.purge_one(purging).map_err(|error| self.poison(error))?;
+        self.sync().map(|()| collected)
+    }
+
+    fn purge_one(&mut self, purging: &mut Purging) -> io::Result<Option<Collected>> {
+        while let Some(segment) = purging.segments.pop().filter(|_| !purging.has_failed) {
+            if self.segments.numbers().all(|other| other != segment) {
+                continue;
+            }
+            let mut records = self.records(segment)?;
+            if records.extract_if(.., |(_, head, _)| (purging.unwanted)(head)).count() > 0 {
+                let collected = self.copy_live(segment, records)?;
+                purging.has_failed = collected.is_none();
+                return Ok(collected);
+            }
+        }
+        Ok(None)
+    }
+
     /// Takes the next step of space reclamation: deletes all segments without live records, then copies
     /// the live records of one sparse segment. Call it until it returns `None`.
     ///
@@ -92,8 +146,18 @@ impl Log {
         let current = self.current.segment;
         self.delete(self.segments.deletable(current))?;
         let Some(segment) = self.segments.sparse(current, effort) else { return Ok(None) };
+        self.copy_live(segment, self.records(segment)?)
+    }
+
+    /// Copies the live ones among the records of a segment; `None` if the disk is full.
+    fn copy_live(
+        &mut self,
+        segment: u32,
+        mut records: Vec<(RecordRef, Bytes, u128)>,
+    ) -> io::Result<Option<Collected>> {
+        records.retain(|(.., group)| self.segments.is_live(*group));
         let mut moved = Vec::new();
-        for (record, head) in self.live_records(segment)? {
+        for (record, head, _) in records {
             // On a full disk the records copied so far are there twice until space returns.
             let Some(copied) = unless_full(self.copy(record, head))? else { return Ok(None) };
             moved.extend(copied);
@@ -103,25 +167,26 @@ impl Log {
         Ok(Some(Collected { segment, moved }))
     }
 
-    /// The live records of a sealed segment, with their heads.
-    fn live_records(&self, segment: u32) -> io::Result<Vec<(RecordRef, Bytes)>> {
-        let mut live = Vec::new();
+    /// The records of a sealed segment, with their heads and groups.
+    fn records(&self, segment: u32) -> io::Result<Vec<(RecordRef, Bytes, u128)>> {
         if let Some(footer) = self.reader().footer(segment)? {
-            let records =
-                footer.records().filter(|listed| self.segments.is_live(listed.meta.group));
-            live.extend(records.map(|listed| (listed.record, footer.share(&listed))));
-            return Ok(live);
+            return Ok(footer
+                .records()
+                .map(|listed| (listed.record, footer.share(&listed), listed.meta.group))
+                .collect());
         }
         let len = len_of(&*self.storage, &segment_name(segment))?.ok_or(io::ErrorKind::NotFound)?;
         let mut scanner = Scanner::new(&*self.storage, self.log_id, segment, len);
-        let mut from = 0;
+        let (mut all, mut from) = (Vec::new(), 0);
         while let Some(found) = scanner.search(from, |_| true)? {
             from = found.end();
-            if self.segments.is_live(found.header.meta.group) {
-                live.push((found.record(segment), Bytes::copy_from_slice(scanner.head(&found))));
-            }
+            all.push((
+                found.record(segment),
+                Bytes::copy_from_slice(scanner.head(&found)),
+                found.header.meta.group,
+            ));
         }
-        Ok(live)
+        Ok(all)
     }
 
     /// Copies a record to the end of the log, unless the record can't be read.

@@ -16,6 +16,7 @@ use crate::collect::Collected;
 use crate::error::{AppendError, SyncError};
 use crate::format::RecordRef;
 use crate::log::Log;
+use crate::queue::Purge;
 use crate::queue::{Append, CommitQueue, Queued, Request, queue};
 use crate::schedule::Schedule;
 
@@ -45,6 +46,9 @@ pub enum Committed<T> {
     /// [`CommitQueue::try_release`] when it does not read the segment any more. No space is
     /// reclaimed until then.
     Collected(Collected),
+    /// No record that the purge with this tag names is on the disk. A purge that the disk is too full for, or that meets
+    /// another one, gets no report.
+    Purged(T),
     /// The log failed: the last report of this committer. Nothing that is unreported is durable;
     /// the process has to end.
     Poisoned(SyncError),
@@ -172,7 +176,7 @@ fn run<T>(
     mut on_done: impl FnMut(Committed<T>),
 ) -> Log {
     let mut group = Vec::new();
-    let mut schedule = Schedule::default();
+    let (mut schedule, mut purge, mut purged) = (Schedule::default(), None, None);
     schedule.note(&log, Instant::now(), false);
     while let Some(first) = next_request(&queued, schedule.next()) {
         busy.set(Some(Instant::now()));
@@ -187,6 +191,7 @@ fn run<T>(
                 }
                 Request::Forget(group) => forgotten.push(group),
                 Request::Release(segment) => released.push(segment),
+                Request::Purge(request) => purge = Some(request),
             }
             // A record after a forget may belong to the same group: keep their order.
             if bytes < GROUP_BYTES && forgotten.is_empty() {
@@ -203,9 +208,18 @@ fn run<T>(
                 log.release(segment)?;
                 schedule.released(segment);
             }
+            if let Some(Purge { unwanted, tag }) = purge.take().filter(|_| !schedule.purges()) {
+                schedule.purge(log.begin_purge(unwanted)?, Instant::now());
+                purged = Some(tag);
+            }
             schedule.note(&log, Instant::now(), bytes > 0);
             if let Some(collected) = schedule.step(&mut log, Instant::now())? {
                 on_done(Committed::Collected(collected));
+            }
+            if let Some(tag) =
+                purged.take_if(|_| !schedule.purges()).filter(|_| !schedule.has_failed())
+            {
+                on_done(Committed::Purged(tag));
             }
             Ok(())
         });

@@ -62,14 +62,14 @@ mod survey;
 mod tests;
 
 pub use alternating::AlternatingFile;
-pub use collect::{Collected, Moved};
+pub use collect::{Collected, Moved, Purging, Unwanted};
 pub use commit::{Busy, Committed, Committer, Meter, SYNC_CLASSES};
 pub use error::{AppendError, OpenError, ReadError, StateError, SyncError};
 pub use file::{FileStorage, LockError};
 pub use format::{FORMAT_VERSION, PAYLOAD_BYTES, READ_VERSIONS, RecordMeta, RecordRef, file_range};
 pub use log::{Log, LogConfig};
 pub use mem::{Fate, MemStorage, Unsynced};
-pub use queue::{Append, CommitQueue, QueueClosed};
+pub use queue::{Append, CommitQueue, Purge, QueueClosed};
 pub use reader::LogReader;
 pub use report::{Damage, Recovery, Report};
 pub use state::StateFiles;

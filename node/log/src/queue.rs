@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::collect::Unwanted;
+
 /// A record to append.
 #[derive(Debug, Clone)]
 pub struct Append<T> {
@@ -41,6 +43,7 @@ pub(crate) enum Request<T> {
     Append(Append<T>),
     Forget(u128),
     Release(u32),
+    Purge(Purge<T>),
 }
 
 /// A queue for so many requests (at least 1).
@@ -67,7 +70,20 @@ impl<T> Clone for CommitQueue<T> {
     }
 }
 
+/// A request to remove records from the disk.
+pub struct Purge<T> {
+    /// Which records go.
+    pub unwanted: Unwanted,
+    /// Comes back with [`crate::Committed::Purged`].
+    pub tag: T,
+}
+
 impl<T> CommitQueue<T> {
+    /// Queues a purge, or drops it if the queue has no room.
+    pub fn try_purge(&self, purge: Purge<T>) {
+        let _ = self.try_send(Request::Purge(purge));
+    }
+
     /// The number of waiting requests, and the limit.
     #[must_use]
     pub fn load(&self) -> (usize, usize) {
@@ -141,7 +157,7 @@ impl<T> CommitQueue<T> {
 fn closed<T>(request: Request<T>, full: bool) -> QueueClosed<Append<T>> {
     match request {
         Request::Append(request) => QueueClosed { request, full },
-        Request::Forget(_) | Request::Release(_) => {
+        Request::Forget(_) | Request::Release(_) | Request::Purge(_) => {
             unreachable!("only appends are given back through here")
         }
     }

@@ -6,6 +6,7 @@
 use std::time::{Duration, Instant};
 
 use crate::collect::Collected;
+use crate::collect::Purging;
 use crate::error::SyncError;
 use crate::log::Log;
 
@@ -22,12 +23,29 @@ pub(crate) struct Schedule {
     idle_at: Option<Instant>,
     /// The segment that was copied last, until it is released.
     copied: Option<u32>,
+    /// A purge comes before all other work, which could copy its records.
+    purging: Option<Purging>,
+    has_failed: bool,
 }
 
 impl Schedule {
     /// When [`Self::step`] is due.
     pub(crate) fn next(&self) -> Option<Instant> {
         self.collect_at.or(self.idle_at).filter(|_| self.copied.is_none())
+    }
+
+    /// Begins a purge. Call it only while no other one [runs](Self::purges).
+    pub(crate) fn purge(&mut self, purging: Purging, now: Instant) {
+        (self.purging, self.collect_at) = (Some(purging), Some(now));
+    }
+
+    pub(crate) fn purges(&self) -> bool {
+        self.purging.is_some()
+    }
+
+    /// Whether the last purge has failed.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.has_failed
     }
 
     /// The caller does not read this segment any more.
@@ -53,6 +71,13 @@ impl Schedule {
     ) -> Result<Option<Collected>, SyncError> {
         if self.next().is_none_or(|at| now < at) {
             return Ok(None);
+        }
+        if let Some(purging) = &mut self.purging {
+            let collected = log.purge(purging)?;
+            (self.copied, self.has_failed) =
+                (collected.as_ref().map(|of| of.segment), !purging.has_succeeded());
+            self.purging.take_if(|_| collected.is_none());
+            return Ok(collected);
         }
         let (due, collected) = match self.collect_at {
             Some(_) => (&mut self.collect_at, log.collect()?),

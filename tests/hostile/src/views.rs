@@ -163,7 +163,7 @@ fn fold(view: &View, delta: &Bytes) -> Option<Bytes> {
 
 fn manifest_of(view: &View, answer: &Bytes) -> Option<Manifest> {
     let mut manifest = Manifest::default();
-    manifest.add_view(ID, 0, &|_| BatchSet::new());
+    manifest.add_view(ID, &|_| BatchSet::new());
     let absorbed =
         absorb(std::slice::from_ref(answer), &[(ID, view)], manifest.next_stamp()).ok()?;
     manifest.folded(cut(), absorbed);
@@ -198,8 +198,7 @@ pub(crate) fn count_twice(view: &View, delta: &Bytes) {
     let (events, mut kept) = (stored_events(0, delta).unwrap(), KeptEvents::default());
     kept.add(&PLAN, edge, &events);
     partials.add(&events).unwrap();
-    let (events, cuts) =
-        (&kept.finish(PLAN.horizon_ms(), None), &[(cut().hash_text(), cut())].into());
+    let (events, cuts) = (&kept.finish(None), &[(cut().hash_text(), cut())].into());
     let recounted = RecountedView {
         name: NAME,
         events,

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cortado_core::{Group, Input, MovedRecord, RecordRef, StateFile};
 use cortado_log::AppendError;
 use cortado_protocol::job::JobEntry;
+use cortado_protocol::stream::Floors;
 use cortado_protocol::{Edge, EntryKey, JobId, Slot, SlotSet};
 use rand::RngExt;
 
@@ -95,18 +96,44 @@ impl World {
                     return Vec::new();
                 }
             };
-            let moved = collected.moved.into_iter().map(|moved| MovedRecord {
-                from: moved.from,
-                to: moved.to,
-                head: moved.head,
-            });
-            let records: Vec<_> = moved.collect();
-            for moved in &records {
-                let copy = copy_of(moved.to, &moved.head).expect("nodes log entries");
-                self.copies.add(node, copy);
-            }
-            inputs.push(Input::Moved { segment: collected.segment, records });
+            inputs.push(self.moved(node, collected));
         }
+    }
+
+    /// Removes the records below the floors of a stream, as the log's thread does.
+    pub(crate) fn purge(&mut self, node: usize, ticket: u64, job: JobId, floors: Floors) {
+        self.sync(node);
+        let Some(process) =
+            self.nodes[node].process.as_mut().filter(|process| process.unsynced.is_empty())
+        else {
+            return;
+        };
+        let unwanted =
+            Box::new(move |head: &[u8]| cortado_core::is_below_floors(job, &floors, head));
+        let Ok(mut purging) = process.log.begin_purge(unwanted) else { return self.abort(node) };
+        let mut inputs = Vec::new();
+        while let Some(process) = &mut self.nodes[node].process {
+            match process.log.purge(&mut purging) {
+                Ok(Some(collected)) => inputs.push(self.moved(node, collected)),
+                Ok(None) => break,
+                Err(_) => return self.abort(node),
+            }
+        }
+        inputs.extend(purging.has_succeeded().then_some(Input::Purged(ticket)));
+        inputs.into_iter().for_each(|input| self.input(node, input));
+    }
+
+    fn moved(&mut self, node: usize, collected: cortado_log::Collected) -> Input {
+        let moved = collected.moved.into_iter().map(|moved| MovedRecord {
+            from: moved.from,
+            to: moved.to,
+            head: moved.head,
+        });
+        let records: Vec<_> = moved.collect();
+        for moved in &records {
+            self.copies.add(node, copy_of(moved.to, &moved.head).expect("nodes log entries"));
+        }
+        Input::Moved { segment: collected.segment, records }
     }
 
     pub(crate) fn release(&mut self, node: usize, segment: u32) {

@@ -556,6 +556,7 @@ impl World {
                 self.append(node, ticket, group, reserved, (&bytes, head));
             }
             Effect::Forget(group) => self.forget(node, group),
+            Effect::Purge { ticket, job, floors } => self.purge(node, ticket, job, *floors),
             Effect::Release(segment) => self.release(node, segment),
             Effect::Save { ticket, file, bytes } => {
                 let delay = self.delay(100, 20_000);

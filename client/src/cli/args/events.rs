@@ -222,6 +222,17 @@ pub(crate) enum DeadCommand {
     ///
     /// A letter counts once, however often it is replayed. It is left out if another event has its id.
     Replay(DeadArguments),
+    /// Delete dead letters from all disks, by their ids or by a text that they contain
+    Delete {
+        /// The `dead_id` of a dead letter
+        #[arg(value_parser = place, required_unless_present = "containing")]
+        ids: Vec<Place>,
+        /// All dead letters that contain this text
+        #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+        containing: Option<String>,
+        #[command(flatten)]
+        stream: StreamArgument,
+    },
 }
 
 /// Which dead letters.

@@ -1,5 +1,6 @@
 //! The second count of a stream with columns.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use cortado_protocol::{JobId, frame};
 use cortado_stream::recount_views::{
     Extent, KeptEvents, LastRows, Partials, RecountedView, Verdict,
 };
+use cortado_stream::statement::{Record, STATEMENTS};
 use cortado_stream::{Cut, Difference, StreamPlan};
 use serde_json::{Value, json};
 
@@ -100,8 +102,7 @@ impl Source<'_> {
                 Ok(())
             });
         let stood = reading.await?;
-        let events =
-            &kept.finish(plan.horizon_ms(), stood.status.retired.map(|retired| retired.before_ms));
+        let events = &kept.finish(stood.status.retired_ms());
         for (Published { status, rows, settled, .. }, partials) in published.iter().zip(&partials) {
             visit(RecountedView {
                 name: &status.name,
@@ -175,12 +176,29 @@ impl Source<'_> {
         let (mut ids, is_whole) =
             history::between_retirements(self.cluster, self.job, attempt).await?;
         ids.sort_unstable();
+        let mut statements = match stream::status(self.cluster, self.job).await?.deleted() {
+            0 => Vec::new(),
+            _ => stream::all_rows(self.cluster, self.job, STATEMENTS).await?,
+        };
+        // Two coordinators may have reported one statement.
+        let mut seen = BTreeSet::new();
+        statements.retain(|row| seen.insert(row.get("statement_id").map(Value::to_string)));
+        let records = statements
+            .iter()
+            .filter_map(|row| serde_json::from_value::<Record>(Value::Object(row.clone())).ok());
+        let corrections = Vec::from_iter(records.filter(|record| record.statement != "INSERT"));
+        for Record { statement, by, at, events } in corrections.iter().filter(|_| !output.json) {
+            output::note(&format!(
+                "{at}: {statement} of {} events of the stream, by {by}",
+                grouped(*events)
+            ));
+        }
         if !is_whole {
             output::note("the row may count more events: their time of retention is over");
         }
         if output.json {
             return output
-                .show(&json!({ "key": key, "complete": is_whole, "event_ids": ids }), |_| {
+                .show(&json!({ "key": key, "complete": is_whole, "event_ids": ids, "corrections": corrections }), |_| {
                     String::new()
                 });
         }

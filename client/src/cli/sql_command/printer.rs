@@ -139,6 +139,7 @@ impl Printer {
             Answer::Committed => output::note("committed"),
             Answer::RolledBack => output::note("rolled back"),
             Answer::Defined { kind, name } => output::note(&format!("created the {kind} {name}")),
+            Answer::AlteredView(view) => output::note(&format!("altered the view {view}")),
             Answer::Altered(stream) => output::note(&format!("altered the stream {stream}")),
             Answer::Dropped { kind, name } => output::note(&format!("dropped the {kind} {name}")),
             Answer::Detached(job) => {

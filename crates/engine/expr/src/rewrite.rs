@@ -21,7 +21,8 @@ struct Original {
 
 impl Op {
     /// The same operation on other operands.
-    pub(super) fn with_operands(&self, mut other: impl FnMut(NodeId) -> NodeId) -> Self {
+    #[must_use]
+    pub fn with_operands(&self, mut other: impl FnMut(NodeId) -> NodeId) -> Self {
         let mut op = self.clone();
         match &mut op {
             Self::Column(_) | Self::Number(_) | Self::Text(..) | Self::Null => {}
@@ -45,7 +46,7 @@ impl Op {
 
     pub fn operands(&self) -> Vec<NodeId> {
         let mut operands = Vec::new();
-        self.with_operands(|node| {
+        let _ = self.with_operands(|node| {
             operands.push(node);
             node
         });

@@ -58,6 +58,8 @@ pub enum StreamChange {
     AllowNull(String),
     /// `SET (options)`.
     Set(Vec<Setting>),
+    /// `RENAME TO`.
+    Rename(String),
 }
 
 /// `CREATE MATERIALIZED VIEW name WITH (options) AS query`.
@@ -71,6 +73,8 @@ pub struct NewView {
     pub options: Vec<Setting>,
     /// Its query.
     pub query: Query,
+    /// Whether it takes the place of a view with its name.
+    pub replaces: bool,
 }
 
 /// `key = value` in `WITH`. No key is in one list twice.
@@ -95,4 +99,15 @@ pub enum Shown {
     View,
     /// A materialized view.
     MaterializedView,
+}
+
+/// What `ALTER MATERIALIZED VIEW` or `REFRESH MATERIALIZED VIEW` changes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ViewChange {
+    /// `SET (…)`.
+    Set(Vec<Setting>),
+    /// `RENAME TO`.
+    Rename(String),
+    /// `REFRESH`.
+    Refresh,
 }

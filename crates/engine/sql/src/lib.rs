@@ -20,7 +20,9 @@ mod values;
 pub use self::binder::window::function_names;
 pub use self::catalog::{Catalog, NamedQuery, Parameter, RESULT_FILE, TABLE_FILE};
 pub use self::changes::{Assignment, Change, Insert, NewTable, OnConflict, TableChange};
-pub use self::definitions::{NewStream, NewView, Setting, Shown, StreamChange, StreamColumn};
+pub use self::definitions::{
+    NewStream, NewView, Setting, Shown, StreamChange, StreamColumn, ViewChange,
+};
 pub use self::error::{Place, SqlError, Unprepared};
 pub use self::outline::{OUTLINE_BYTES, outline};
 pub use self::query::{Query, quoted};

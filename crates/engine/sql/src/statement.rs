@@ -17,7 +17,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use crate::changes::{Change, Insert, NewTable, TableChange};
-use crate::definitions::{NewStream, NewView, Shown, StreamChange};
+use crate::definitions::{NewStream, NewView, Shown, StreamChange, ViewChange};
 use crate::error::{Place, SqlError};
 use crate::query::Query;
 use crate::syntax::{self, STATEMENT_BYTES};
@@ -125,6 +125,13 @@ pub enum Statement {
     ShowStreams,
     /// `CREATE MATERIALIZED VIEW`.
     CreateView(NewView),
+    /// `ALTER MATERIALIZED VIEW`, or `REFRESH MATERIALIZED VIEW`.
+    AlterView {
+        /// The view's name.
+        name: String,
+        /// What changes.
+        change: ViewChange,
+    },
     /// `DROP MATERIALIZED VIEW name`.
     DropView {
         /// The view.
@@ -184,6 +191,7 @@ impl Statement {
                 | Self::DropStream { .. }
                 | Self::CreateView(_)
                 | Self::DropView { .. }
+                | Self::AlterView { .. }
         )
     }
 }
@@ -414,7 +422,7 @@ impl<'s> Reader<'s> {
         if matches!(&second.token, Token::Word(word) if word.keyword == Keyword::OR)
             && self.parser.peek_keyword(Keyword::CREATE)
         {
-            let message = "CREATE OR REPLACE is not supported here; it takes TABLE or VIEW";
+            let message = "CREATE OR REPLACE is not supported here; it takes TABLE, VIEW or MATERIALIZED VIEW";
             return Problem::Unsupported(message.to_owned(), first.span.start);
         }
         let has_object = [Keyword::CREATE, Keyword::DROP, Keyword::SHOW, Keyword::ALTER];
@@ -424,7 +432,7 @@ impl<'s> Reader<'s> {
         };
         let message = format!(
             "{what} is not supported; expected SELECT, WITH, VALUES, COPY, EXPLAIN, DESCRIBE, INSERT INTO, \
-             UPDATE, DELETE FROM, TRUNCATE, BEGIN, COMMIT, ROLLBACK, VACUUM, SET, or CREATE, ALTER, DROP or SHOW of a \
+             UPDATE, DELETE FROM, TRUNCATE, BEGIN, COMMIT, ROLLBACK, VACUUM, REFRESH, SET, or CREATE, ALTER, DROP or SHOW of a \
              table, a stream or a view"
         );
         match first.token {

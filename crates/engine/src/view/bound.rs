@@ -6,6 +6,7 @@ use cortado_exec::lower::lost_column;
 use cortado_exec::operators::expressions::Expressions;
 use cortado_expr::{Aggregate, NodeId};
 use cortado_logical::{ColumnId, Logical, Output, Relation, Scalars, Table};
+use cortado_protocol::Rules;
 use cortado_sql::binder::bind_view;
 use cortado_sql::{Catalog, Query, SqlError, Unprepared};
 use cortado_types::{ColumnType, Field, SqlState, Type};
@@ -13,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::rules;
 use super::window::Window;
+use crate::sql::Language;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct BoundView {
@@ -30,9 +32,12 @@ pub(super) struct BoundView {
 pub(super) struct Halves {
     pub(super) input: Relation,
     pub(super) keys: Vec<(ColumnId, NodeId)>,
-    aggregates: Vec<(ColumnId, Aggregate)>,
+    pub(super) aggregates: Vec<(ColumnId, Aggregate)>,
     /// The selected expressions, over these keys and aggregates.
     results: Vec<NodeId>,
+    /// The conditions of `HAVING`, over the same.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    having: Vec<NodeId>,
 }
 
 /// The error for a query that no view can maintain.
@@ -46,7 +51,12 @@ impl BoundView {
         rules::check_text(query, catalog.language).map_err(|error| query.placed(error))?;
         match bind_view(query, catalog) {
             Err(Unprepared::NeedsFiles(_)) => Err(refusal(rules::FILES.to_owned(), query)),
-            bound => Self::of(bound?).map_err(|why| refusal(why, query)),
+            bound => match Self::of(bound?).map_err(|why| refusal(why, query))? {
+                bound if bound.halves.having.is_empty() || catalog.language >= Language::V2 => {
+                    Ok(bound)
+                }
+                _ => Err(refusal(Rules::V3.needed_by("HAVING in a view"), query)),
+            },
         }
     }
 
@@ -108,23 +118,37 @@ impl Halves {
         let Output { mut relation, select, offset, limit, .. } = output;
         rules::check_limit(offset, limit)?;
         let mut results: Vec<_> = select.iter().map(|(_, column)| scalars.read(*column)).collect();
-        while let Relation::Project { input, columns } = relation {
-            let below =
-                |column| columns.iter().find(|(id, _)| *id == column).map(|(_, node)| *node);
-            results.iter_mut().for_each(|node| *node = scalars.program.substitute(*node, below));
-            relation = *input;
+        let mut having = Vec::new();
+        loop {
+            relation = match relation {
+                Relation::Project { input, columns } => {
+                    let below = |column| {
+                        columns.iter().find(|(id, _)| *id == column).map(|(_, node)| *node)
+                    };
+                    results
+                        .iter_mut()
+                        .chain(&mut having)
+                        .for_each(|node| *node = scalars.program.substitute(*node, below));
+                    *input
+                }
+                Relation::Filter { input, conditions } => {
+                    having.extend(conditions);
+                    *input
+                }
+                _ => break,
+            };
         }
         let Relation::Aggregate { input, keys, mut aggregates } = relation else {
             return Err(rules::not_on_top(&relation));
         };
-        let read = scalars.columns_of(results.iter().copied());
+        let read = scalars.columns_of(results.iter().chain(&having).copied());
         aggregates.retain(|(id, _)| read.contains(id));
         aggregates.sort_by_key(|(_, aggregate)| aggregate.selection.is_some());
         // A state is never empty.
         if aggregates.is_empty() {
             aggregates.push((scalars.declare("count", Type::Int), Aggregate::count()));
         }
-        Ok(Self { input: *input, keys, aggregates, results })
+        Ok(Self { input: *input, keys, aggregates, results, having })
     }
 
     /// Moves the keys that follow from the time behind the others. The finest of them is the window, and the last key.
@@ -151,11 +175,14 @@ impl Halves {
         self.keys.iter().map(place).collect()
     }
 
-    pub(super) fn results(&self, scalars: &Scalars) -> Result<Expressions, String> {
+    /// The selected expressions and the conditions, over the keys and aggregates.
+    pub(super) fn results(&self, scalars: &Scalars) -> Result<[Expressions; 2], String> {
         let groups =
             self.keys.iter().map(|(id, _)| *id).chain(self.aggregates.iter().map(|(id, _)| *id));
-        Expressions::new(scalars, &self.results, &groups.collect::<Vec<_>>())
-            .ok_or_else(lost_column)
+        let groups = Vec::from_iter(groups);
+        let over =
+            |nodes: &[NodeId]| Expressions::new(scalars, nodes, &groups).ok_or_else(lost_column);
+        Ok([over(&self.results)?, over(&self.having)?])
     }
 
     /// The relation that computes all keys and arguments, and a grouping that only reads them, and so can't fail.

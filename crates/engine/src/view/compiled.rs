@@ -93,6 +93,12 @@ impl View {
         &self.definition.query
     }
 
+    /// Whether `HAVING` hides some of its keys.
+    #[must_use]
+    pub fn has_having(&self) -> bool {
+        !self.plan.having.roots.is_empty()
+    }
+
     /// The name of its stream in that query.
     #[must_use]
     pub fn stream(&self) -> &str {

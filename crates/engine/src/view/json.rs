@@ -31,7 +31,8 @@ pub fn is_text_in_json(ty: Type, value: &[u8]) -> bool {
 }
 
 impl View {
-    /// Emits the row of each key and state, in their order. A row with an empty state has only its keys and
+    /// Emits the row of each key and state, in their order. A row with an empty state, or one that `HAVING` hides, has only its keys and
+    ///
     /// `"deleted":true`; one whose expressions fail has its keys and `"error"`.
     ///
     /// The values of the keys come in the order of the columns. Null is `\N`, and a text that begins with a backslash
@@ -104,7 +105,9 @@ impl Writer<'_> {
         if self.bytes_left == 0 {
             return Ok(());
         }
-        let chunks = match (self.view.chunks(groups), groups) {
+        let finished =
+            self.view.shown(groups).and_then(|shown| Ok((self.view.chunks(&shown)?, shown)));
+        let (chunks, groups) = match (finished, groups) {
             (Err(FinalError::Query(why)), [(key, _)]) => {
                 return self.only_keys(key, &format!(",\"error\":{}", json!(why)));
             }
@@ -114,7 +117,7 @@ impl Writer<'_> {
             (finished, _) => finished?,
         };
         let mut rows = chunks.iter().flat_map(|chunk| (0..chunk.rows).map(move |row| (chunk, row)));
-        for (key, state) in groups {
+        for (key, state) in &groups {
             if state.is_empty() {
                 self.only_keys(key, ",\"deleted\":true")?;
             } else if let Some((chunk, row)) = rows.next() {

@@ -8,6 +8,7 @@ use cortado_exec::dataflow::{Dataflow, Operator};
 use cortado_exec::fold::Grouping;
 use cortado_exec::lower::{lost_column, lower_fragment};
 use cortado_exec::operators::expressions::Expressions;
+use cortado_expr::Op;
 use cortado_expr::{Aggregate, NodeId};
 use cortado_logical::{ColumnId, Relation, Scalars, Side, StreamTable, Table};
 use cortado_sql::Catalog;
@@ -15,6 +16,7 @@ use cortado_sql::optimizer::optimize_as_written;
 use cortado_types::{Field, Type};
 
 use super::bound::{BoundView, scanned};
+use super::meaning::Meanings;
 use super::rules;
 use super::window::Window;
 
@@ -43,6 +45,10 @@ pub(super) struct ViewPlan {
     /// Makes the columns of the keys and the aggregates.
     pub(super) results: Expressions,
     pub(super) columns: Vec<Field>,
+    /// The conditions for a group to have a row.
+    pub(super) having: Expressions,
+    /// What its keys and aggregates compute.
+    pub(super) meanings: Meanings,
 }
 
 impl ViewPlan {
@@ -57,7 +63,8 @@ impl ViewPlan {
                 Window::of(*key, time, &halves.input, scalars).ok_or_else(lost_column)
             })
             .transpose()?;
-        let (keys, results) = (halves.selected_keys(scalars)?, halves.results(scalars)?);
+        let (keys, [results, having]) = (halves.selected_keys(scalars)?, halves.results(scalars)?);
+        let meanings = Meanings::of(&halves, scalars, &tables);
 
         let (mut relation, arguments, grouping) = halves.into_rows(scalars)?;
         let mut made = relation.columns();
@@ -91,6 +98,8 @@ impl ViewPlan {
             keys,
             results,
             columns,
+            having,
+            meanings,
         })
     }
 
@@ -98,6 +107,15 @@ impl ViewPlan {
     pub(super) fn plain_aggregates(&self) -> &[Aggregate] {
         let all = &self.grouping.aggregates;
         &all[..all.partition_point(|aggregate| aggregate.selection.is_none())]
+    }
+
+    /// The places of the aggregates that some expressions over the groups read.
+    pub(super) fn aggregates_of(&self, of: &Expressions, roots: &[NodeId]) -> BTreeSet<usize> {
+        let column = |node: NodeId| match of.program.nodes[node].op {
+            Op::Column(at) => at.checked_sub(self.keys.len()),
+            _ => None,
+        };
+        of.program.below(roots.iter().copied()).into_iter().filter_map(column).collect()
     }
 
     /// The number of its keys without the window.

@@ -87,7 +87,6 @@ pub(super) fn not_on_top(relation: &Relation) -> String {
     }
     match relation {
         _ if !aggregates(relation) => "a view needs GROUP BY or an aggregate such as sum or count; query the stream for single events",
-        Relation::Filter { .. } => "a view keeps all its groups, since later events change them; write HAVING or QUALIFY as a condition in the query that reads the view",
         Relation::Window { .. } => WINDOWS,
         Relation::Top { .. } => ORDER,
         _ => "a view ends with its aggregates; write the joins, subqueries and unions over them in the query that reads the view",

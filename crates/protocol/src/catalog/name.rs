@@ -59,6 +59,8 @@ pub struct Name {
     pub owner: String,
     /// Its state.
     pub state: NameState,
+    /// Grows when it is renamed. The name with the greatest version holds.
+    pub version: u32,
 }
 
 impl Name {
@@ -79,7 +81,7 @@ impl Name {
     pub fn of_view(&self, view: ViewId, name: &str, state: NameState) -> Self {
         let (id, full) =
             (NameId { view: Some(view), ..self.id }, Self::prefix(&self.full).to_owned() + name);
-        Self { id, full, owner: self.owner.clone(), state }
+        Self { id, full, owner: self.owner.clone(), state, version: 0 }
     }
 
     /// Whether an admin has started the stream.

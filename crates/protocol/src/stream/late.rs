@@ -10,7 +10,7 @@ use crate::Edge;
 /// Most spans of [`LateTimes`].
 const SPANS: usize = 256;
 
-/// What a coordinator says of late and invalid events, beside their totals.
+/// What a coordinator says of late, invalid and deleted events, beside their totals.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lateness {
     /// Why no windows are retired now, if a backfill is the reason.
@@ -19,6 +19,10 @@ pub struct Lateness {
     pub too_late: BTreeMap<Edge, Option<u64>>,
     /// For each publisher with dead letters that may not be published yet: the first batch that may have one.
     pub unlettered: BTreeMap<Edge, u64>,
+    /// See [`super::StreamStatus::deleted`].
+    pub deleted: u64,
+    /// For each `INSERT` that has any, its events that did not count when they were folded.
+    pub repeats: BTreeMap<Edge, u64>,
 }
 
 /// Backfills that have not ended keep all windows from being retired.

@@ -30,7 +30,8 @@ pub(super) async fn names(cluster: &dyn Requests) -> Result<Vec<Name>, Error> {
                 JobState::Done => NameState::Ended,
                 _ => NameState::Cancelled,
             };
-            let mut names = vec![Name { id: NameId::of(job), full: plan, owner, state }];
+            let mut names =
+                vec![Name { id: NameId::of(job), full: plan, owner, state, version: 0 }];
             for view in views::list(cluster, job).await? {
                 names.push(names[0].of_view(view.id, &view.name, NameState::Live));
             }

@@ -16,6 +16,9 @@ impl Session {
         turn: Turn<'_>,
         change: &Change,
     ) -> Result<Answer, Error> {
+        if let Some(answer) = self.change_elsewhere(turn, change).await? {
+            return Ok(answer);
+        }
         if change.assignments.is_empty() && change.others.is_none() && change.condition.is_none() {
             return self.truncate(turn, std::slice::from_ref(&change.name)).await;
         }
@@ -31,6 +34,19 @@ impl Session {
         } else {
             Answer::Updated { table, rows }
         })
+    }
+
+    /// Runs a change of a stream or of a materialized view; `None` if it names neither.
+    async fn change_elsewhere(
+        &mut self,
+        turn: Turn<'_>,
+        change: &Change,
+    ) -> Result<Option<Answer>, Error> {
+        if let Some(stream) = self.changed_stream(&change.name).await? {
+            return Box::pin(self.correct(turn, stream, change)).await.map(Some);
+        }
+        let Some(view) = self.changed_view(&change.name).await? else { return Ok(None) };
+        Box::pin(self.forget_rows(turn, view, change)).await.map(Some)
     }
 
     pub(super) async fn truncate(

@@ -87,6 +87,10 @@ impl Session {
     ) -> Result<Answer, Error> {
         self.begin_statement();
         self.backend.require_catalog().await?;
+        if self.vacuum_streams(turn, name).await? && name.is_some() {
+            self.backend.end();
+            return Ok(Answer::Vacuumed);
+        }
         let tables = match name {
             Some(name) => vec![self.target(turn, name, Stripes::NONE).await?.id],
             None => {

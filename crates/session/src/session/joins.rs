@@ -35,7 +35,7 @@ impl Session {
                 };
                 turn.listener.tell(Event::Warning(&format!(
                     "the view '{view}' joins the table '{name}' as it was when the view was created, and that table \
-                     {change}; create another view, or join the table in the query"
+                     {change}; REFRESH MATERIALIZED VIEW {view} takes its present rows"
                 )));
             }
         }

@@ -11,6 +11,7 @@ use cortado_protocol::Edge;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_report::grouped;
+use cortado_stream::hidden_columns;
 use cortado_stream::{misfit_marker, parse_time, time_text};
 
 use super::queries::prepare_again;
@@ -130,7 +131,10 @@ async fn unchecked_columns(
     let oldest = table.cut.batches().map(|(edge, _)| sets.get(edge).copied().unwrap_or(0)).min();
     let read =
         table.columns.iter().enumerate().filter(|(at, _)| plan.reads_column(&table.name, *at));
-    let mut checked: Vec<_> = read.map(|(_, column)| column.clone()).collect();
+    let mut checked: Vec<_> = read
+        .map(|(_, column)| column.clone())
+        .filter(|column| !hidden_columns().contains(column))
+        .collect();
     let (schema, mut unchecked) = (stream.schema(cluster).await?, Vec::new());
     for set in oldest.unwrap_or(newest)..newest {
         let request = ClientRequest::Stream(table.job, StreamRequest::SchemaSet(set));

@@ -45,7 +45,7 @@ impl Session {
             Kind::Table => format!("add rows with INSERT INTO {name}"),
             Kind::Stream if has_ended => "choose another name".to_owned(),
             Kind::Stream => format!("change its columns with ALTER STREAM {name}"),
-            Kind::View => "choose another name".to_owned(),
+            Kind::View => "write CREATE OR REPLACE MATERIALIZED VIEW".to_owned(),
             Kind::PlainView => "write CREATE OR REPLACE VIEW".to_owned(),
         };
         Err(Error::Conflict(
@@ -153,6 +153,28 @@ impl Session {
             self.backend.end();
         }
         Ok(())
+    }
+
+    /// Checks that a stream or a materialized view can be given a name.
+    pub(super) async fn claim_name(
+        &mut self,
+        turn: Turn<'_>,
+        kind: Kind,
+        name: &str,
+    ) -> Result<(), Error> {
+        if let Some(found) = self
+            .backend
+            .kind_of(name)
+            .await?
+            .filter(|found| matches!(found, Kind::Stream | Kind::View))
+        {
+            return Err(Error::Conflict(
+                SqlState::DUPLICATE_TABLE
+                    .tag(format!("the {found} '{name}' exists; choose another name")),
+            ));
+        }
+        self.may_create(turn, kind, name, false).await?;
+        self.free_name(name).await
     }
 
     /// Checks that the caller may change an object, and says so if a bare name has reached that of another owner.

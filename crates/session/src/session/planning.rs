@@ -7,14 +7,19 @@ use cortado_engine::sql::{
     Catalog, Language, SqlError, Statement, StreamCut, StreamTable, Unprepared,
 };
 use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_stream::hidden_columns;
 
 use super::{Lookup, Session, Turn};
 use crate::Error;
 use crate::files::Files;
 use crate::kind::Kind;
 use crate::listener::Event;
+use crate::sources::EVENTS_OF;
 use crate::sources::{Sources, StreamSource};
 use crate::views::named::OpenView;
+
+/// How often a name is looked up while its view is replaced.
+const REPLACEMENTS: usize = 4;
 
 impl Session {
     /// Calls `prepare` until the catalog has all that it needs, beginning with the `expected` names. There is no plan for a
@@ -102,6 +107,14 @@ impl Session {
         lookup: Lookup,
         sources: &mut Sources,
     ) -> Result<bool, Error> {
+        let alias = self
+            .alias
+            .as_ref()
+            .filter(|(alias, _)| alias == name)
+            .map(|(_, stream)| stream.clone());
+        if let Some(stream) = alias.as_deref().or_else(|| name.strip_prefix(EVENTS_OF)) {
+            return self.add_stream(name, stream, sources).await;
+        }
         if let Some(port) = self.backend.port() {
             match self.shared.views.get(port.caller(), name) {
                 Some(view) if lookup == Lookup::Cached => {
@@ -127,28 +140,20 @@ impl Session {
             return Ok(true);
         }
         let Some(port) = self.backend.port() else { return Ok(false) };
-        let (port, (_, directory)) = (&*port, self.backend.streams().await?);
-        if let Some(stream) = directory.readable_stream(port, name).await? {
-            let (schema, schema_set) = stream.typed_schema(port).await?;
-            let table = StreamTable {
-                name: name.to_owned(),
-                owner: stream.listed.owner.clone(),
-                job: stream.job(),
-                slots: schema.slots,
-                columns: schema.columns.typed(),
-                time: schema.columns.time().map(str::to_owned),
-                cut: StreamCut::default(),
-            };
-            let full_name = if name == stream.name { &stream.listed.full } else { name };
-            sources.full_names.insert(name.to_owned(), full_name.to_owned());
-            sources.catalog.streams.insert(name.to_owned(), table);
-            let source =
-                StreamSource { stream, schema_set, retention_ms: schema.plan.retention_ms() };
-            sources.streams.insert(name.to_owned(), source);
+        if self.add_stream(name, name, sources).await? {
             return Ok(true);
         }
-        let Some(named) = directory.view(name) else { return Ok(false) };
-        let Some(view) = named.open(port).await? else { return Ok(false) };
+        let mut opened = None;
+        // A successor may just have taken the view's place.
+        for _ in 0..REPLACEMENTS {
+            let Some(named) = self.backend.streams().await?.1.view(name) else { break };
+            opened = named.open(&*port).await?.map(|view| (named, view));
+            if opened.is_some() {
+                break;
+            }
+            self.backend.remote()?.forget_streams();
+        }
+        let Some((named, view)) = opened else { return Ok(false) };
         let full_name = if name == named.name() { named.full_name() } else { name.to_owned() };
         sources.full_names.insert(name.to_owned(), full_name);
         if view.stream.is_running() {
@@ -158,11 +163,47 @@ impl Session {
         Ok(true)
     }
 
+    /// Adds a stream to the sources, under a name of the query.
+    async fn add_stream(
+        &mut self,
+        name: &str,
+        stream: &str,
+        sources: &mut Sources,
+    ) -> Result<bool, Error> {
+        let (port, directory) = self.backend.streams().await?;
+        let Some(stream) = directory.readable_stream(&*port, stream).await? else {
+            return Ok(false);
+        };
+        let (schema, schema_set) = stream.typed_schema(&*port).await?;
+        let hidden = hidden_columns().into_iter().filter(|_| name.starts_with(EVENTS_OF));
+        let table = StreamTable {
+            name: name.to_owned(),
+            owner: stream.listed.owner.clone(),
+            job: stream.job(),
+            slots: schema.slots,
+            columns: schema.columns.typed().into_iter().chain(hidden).collect(),
+            time: schema.columns.time().map(str::to_owned),
+            cut: StreamCut::default(),
+        };
+        let full_name = if name == stream.name { &stream.listed.full } else { name };
+        sources.full_names.insert(name.to_owned(), full_name.to_owned());
+        sources.catalog.streams.insert(name.to_owned(), table);
+        let retention_ms =
+            schema.plan.with_options(&schema.columns).map_err(Error::Incomplete)?.retention_ms();
+        sources.streams.insert(name.to_owned(), StreamSource { stream, schema_set, retention_ms });
+        Ok(true)
+    }
+
     fn learn_columns(&mut self, Catalog { stored, streams, views, .. }: &Catalog) {
         let of_tables = stored.values().flat_map(|table| table.visible()).map(|of| &of.name);
         let typed =
             streams.values().map(|of| &of.columns).chain(views.values().map(|of| &of.columns));
-        self.stored_columns.extend(of_tables.chain(typed.flatten().map(|of| &of.name)).cloned());
+        self.stored_columns.extend(
+            of_tables
+                .chain(typed.flatten().map(|of| &of.name))
+                .filter(|name| !name.starts_with('#'))
+                .cloned(),
+        );
     }
 }
 

@@ -3,6 +3,9 @@
 use cortado_engine::Type;
 use cortado_engine::sql::{self, SqlState, StreamChange};
 use cortado_protocol::catalog::NameState;
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::rights::Right;
+use cortado_protocol::stream::StreamRequest;
 
 use super::{Session, Turn};
 use crate::answer::Answer;
@@ -12,6 +15,9 @@ use crate::rows::Rows;
 use crate::streams::{self, NewStream, Started};
 use crate::views::named::NamedStream;
 use crate::{Error, requests};
+
+/// Running publishers learn of a new schema set within this time.
+const PUBLISHERS_LOOK: std::time::Duration = std::time::Duration::from_millis(1_100);
 
 impl Session {
     pub(super) async fn create_stream(
@@ -59,6 +65,7 @@ impl Session {
 
     pub(super) async fn alter_stream(
         &mut self,
+        turn: Turn<'_>,
         name: &str,
         change: &StreamChange,
     ) -> Result<Answer, Error> {
@@ -67,6 +74,20 @@ impl Session {
             return Err(Error::BadInput(self.missing(Kind::Stream, name).await?));
         };
         stream.check_running()?;
+        if let StreamChange::Rename(new) = change {
+            port.caller().may_with(Right::Change, &stream.listed.owner)?;
+            self.backend.require_catalog().await?;
+            self.claim_name(turn, Kind::Stream, &stream.name_of(new)).await?;
+            requests::status_after(
+                &*port,
+                ClientRequest::Stream(stream.job(), StreamRequest::Rename(new.clone())),
+            )
+            .await?;
+            turn.listener.tell(Event::Note(
+                "publishers, and tokens that name the stream, have to use the new name",
+            ));
+            return Ok(Answer::Altered(stream.name_of(new)));
+        }
         let (schema, set) = stream.typed_schema(&*port).await?;
         let mut views = Vec::new();
         for named in directory.views_of(stream.job()) {
@@ -77,6 +98,14 @@ impl Session {
         let files = cortado_stream::alter(&schema.plan, &schema.files, change, &readers)
             .map_err(Error::BadInput)?;
         streams::put_schemas(&*port, stream.job(), set.saturating_add(1), files).await?;
+        if streams::schemas(&*port, stream.job()).await.is_ok_and(|(_, files)| {
+            schema
+                .plan
+                .columns_in(&files)
+                .is_ok_and(|now| now.horizon_ms() != schema.columns.horizon_ms())
+        }) {
+            tokio::time::sleep(PUBLISHERS_LOOK).await;
+        }
         Ok(Answer::Altered(name.to_owned()))
     }
 

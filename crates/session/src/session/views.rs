@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cortado_engine::Type;
-use cortado_engine::sql::NewView;
+use cortado_engine::sql::{NewView, Query};
 use cortado_engine::view::{Draft, View};
 use cortado_protocol::catalog::{NameId, ObjectKind};
 use cortado_protocol::rights::Right;
@@ -41,13 +41,15 @@ impl Session {
         turn: Turn<'_>,
         new: &NewView,
     ) -> Result<Answer, Error> {
+        if new.replaces
+            && let Some(old) = self.changed_view(&new.name).await?
+        {
+            return self.replace_view(turn, old, new).await;
+        }
         let spec = options::spec_of(new).map_err(|error| turn.script.mistake(&error))?;
         let (port, _) = self.backend.streams().await?;
-        let planned =
-            self.plan(turn, Lookup::Fresh, &[], |catalog| Draft::new(&new.query, catalog));
-        let (draft, sources) = planned.await?.ok_or_else(not_planned)?;
-        let StreamSource { stream, retention_ms, .. } =
-            sources.streams.get(draft.stream()).ok_or_else(not_planned)?;
+        let (draft, StreamSource { stream, retention_ms, .. }) =
+            self.draft(turn, &new.query).await?;
         port.caller().may_with(Right::Change, &stream.listed.owner)?;
         let name = stream.name_of(&new.name);
         if !self.may_create(turn, Kind::View, &name, new.if_not_exists).await? {
@@ -61,14 +63,16 @@ impl Session {
             turn.listener.tell(Event::Warning(warning));
         }
         turn.warn(draft.warnings());
-        let draft = draft.with_fingerprints(&sources.catalog);
-        let spec = ViewSpec { definition: self.define(turn, draft).await?, ..spec };
+
+        let definition = self.define(turn, draft).await?;
+        let joined = View::open(&definition).map_err(Error::BadInput)?.joined_tables();
+        let spec = ViewSpec { definition, ..spec };
         self.free_name(&name).await?;
         if let Err(error) = requests::record(&*port, stream.job(), ViewRequest::Create(spec)).await
         {
             return self.not_created(turn, Kind::View, &name, new.if_not_exists, error).await;
         }
-        for table in sources.catalog.stored.keys() {
+        for table in joined {
             let note = format!(
                 "the view keeps the present rows of the table '{table}', and its queries warn of later changes"
             );
@@ -77,8 +81,20 @@ impl Session {
         Ok(Answer::Defined { kind: Kind::View, name })
     }
 
+    /// Plans the query of a view. Returns its stream, too.
+    pub(super) async fn draft(
+        &mut self,
+        turn: Turn<'_>,
+        query: &Query,
+    ) -> Result<(Draft, StreamSource), Error> {
+        let planned = self.plan(turn, Lookup::Fresh, &[], |catalog| Draft::new(query, catalog));
+        let (draft, mut sources) = planned.await?.ok_or_else(not_planned)?;
+        let source = sources.streams.remove(draft.stream()).ok_or_else(not_planned)?;
+        Ok((draft.with_fingerprints(&sources.catalog), source))
+    }
+
     /// The definition of a view, with the present rows of the tables that it joins.
-    async fn define(&mut self, turn: Turn<'_>, draft: Draft) -> Result<Bytes, Error> {
+    pub(super) async fn define(&mut self, turn: Turn<'_>, draft: Draft) -> Result<Bytes, Error> {
         let mut results = Vec::new();
         for query in draft.queries() {
             let ready = self.ready(turn, PLAN, unrounded(query)).await?;

@@ -29,10 +29,9 @@ impl Session {
             return self.backend.table(found.id, rows).await;
         }
         let message = match self.backend.kind_of(name).await? {
-            Some(Kind::Stream) => format!(
-                "'{name}' is a stream; send its events with `cortado events publish --stream {name} --from FILE`, \
-                 or POST /api/v1/streams/{name}/events"
-            ),
+            Some(Kind::Stream) => {
+                format!("'{name}' is a stream; DELETE FROM {name} removes its events")
+            }
             Some(Kind::View) => {
                 format!("'{name}' is a view; only the events of its stream change its rows")
             }

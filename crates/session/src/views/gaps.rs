@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use cortado_engine::view::View;
+use cortado_protocol::view::UnknownColumns;
 use cortado_protocol::view::{KeyRange, Snapshot, ViewStatus};
 use cortado_report::grouped;
 use cortado_stream::time_text;
@@ -45,4 +46,16 @@ pub(crate) fn of_stream(name: &str, snapshot: &Snapshot, times: &Range<i64>) -> 
     Some(format!(
         "the stream '{name}' lacks the events before {from}, which are older than its retention"
     ))
+}
+
+/// What the rows in this range lack since the view was replaced.
+pub(crate) fn of_columns(
+    name: &str,
+    view: &View,
+    unknown: &UnknownColumns,
+    range: &KeyRange,
+) -> Option<String> {
+    view.first_whole(unknown.before_ms).is_none_or(|whole| range.windows.0 < whole).then(|| format!(
+        "the view '{name}' has null for {} in rows with events before {}, which were retired when its query changed",
+        unknown.columns.join(", "), time_text(unknown.before_ms)))
 }

@@ -1,11 +1,14 @@
 //! The options of `CREATE MATERIALIZED VIEW … WITH (…)`.
 
 use cortado_engine::sql::{NewView, Parameter, Setting, SqlError, nearest};
+use cortado_protocol::view::ViewOptions;
 use cortado_protocol::view::ViewSpec;
 use cortado_stream::{Webhook, parse_span, span_text};
 
 /// The least time between two publications of a view's rows, unless it has the option `refresh`.
 const REFRESH_MS: u64 = 1_000;
+/// A retention that no window outlives: about 270 years.
+const FOREVER: (&str, i64) = ("forever", 100_000 * 86_400_000);
 const KEYS: [&str; 9] = [
     "retention",
     "refresh",
@@ -20,14 +23,39 @@ const KEYS: [&str; 9] = [
 
 /// What a statement says about its view, without the definition.
 pub(crate) fn spec_of(new: &NewView) -> Result<ViewSpec, SqlError> {
-    let mut spec =
-        ViewSpec { name: new.name.clone(), refresh_ms: REFRESH_MS, ..ViewSpec::default() };
-    let (mut webhook, mut headers) = (toml::Table::new(), toml::Table::new());
-    for setting in &new.options {
+    let ViewOptions { retention_ms, refresh_ms, webhook, .. } = changes(&new.options)?;
+    if let Some(webhook) = &webhook {
+        if let Some(first) = new
+            .options
+            .iter()
+            .find(is_of_webhook)
+            .filter(|_| new.options.iter().all(|of| of.key != "webhook"))
+        {
+            return Err(mistake(first, "it belongs to a webhook; add webhook = 'URL'"));
+        }
+        // A place would make the error quote the line, with its secrets.
+        Webhook::of_view(&new.name, webhook).map_err(|message| SqlError::new(message, None))?;
+    }
+    let refresh_ms = refresh_ms.unwrap_or(REFRESH_MS);
+    Ok(ViewSpec {
+        name: new.name.clone(),
+        retention_ms,
+        refresh_ms,
+        webhook,
+        ..ViewSpec::default()
+    })
+}
+
+/// The options that a statement names.
+pub(crate) fn changes(settings: &[Setting]) -> Result<ViewOptions, SqlError> {
+    let (mut options, mut webhook, mut headers) =
+        (ViewOptions::default(), toml::Table::new(), toml::Table::new());
+    for setting in settings {
         let key = setting.key.as_str();
         match key {
-            "retention" => spec.retention_ms = Some(span(setting)?),
-            "refresh" => spec.refresh_ms = span(setting)?.unsigned_abs(),
+            "retention" if text(setting)? == FOREVER.0 => options.retention_ms = Some(FOREVER.1),
+            "retention" => options.retention_ms = Some(span(setting)?),
+            "refresh" => options.refresh_ms = Some(span(setting)?.unsigned_abs()),
             "attempts" => drop(webhook.insert(key.to_owned(), count(setting)?.into())),
             "webhook" | "secret" | "retry" | "first" | "longest" => {
                 webhook.insert(key.to_owned(), text(setting)?.into());
@@ -38,16 +66,15 @@ pub(crate) fn spec_of(new: &NewView) -> Result<ViewSpec, SqlError> {
             }
         }
     }
-    let is_of_webhook = |of: &&Setting| !matches!(&*of.key, "retention" | "refresh");
-    let Some(first) = new.options.iter().find(is_of_webhook) else { return Ok(spec) };
-    if !webhook.contains_key("webhook") {
-        return Err(mistake(first, "it belongs to a webhook; add webhook = 'URL'"));
-    }
     webhook.insert("headers".to_owned(), headers.into());
-    let webhook = webhook.to_string();
-    // A place would make the error quote the line, with its secrets.
-    Webhook::of_view(&new.name, &webhook).map_err(|message| SqlError::new(message, None))?;
-    Ok(ViewSpec { webhook: Some(webhook), ..spec })
+    Ok(ViewOptions {
+        webhook: settings.iter().find(is_of_webhook).map(|_| webhook.to_string()),
+        ..options
+    })
+}
+
+fn is_of_webhook(setting: &&Setting) -> bool {
+    !matches!(&*setting.key, "retention" | "refresh")
 }
 
 /// The options that give a specification again.
@@ -55,7 +82,9 @@ pub(crate) fn of_spec(spec: &ViewSpec) -> toml::Table {
     let mut options: toml::Table =
         spec.webhook.as_ref().and_then(|keys| keys.parse().ok()).unwrap_or_default();
     let refresh_ms = (spec.refresh_ms != REFRESH_MS).then_some(spec.refresh_ms.cast_signed());
-    for (key, span) in [("retention", spec.retention_ms), ("refresh", refresh_ms)] {
+    for (key, span) in
+        [("retention", spec.retention_ms.filter(|ms| *ms != FOREVER.1)), ("refresh", refresh_ms)]
+    {
         options.extend(span.map(|ms| (key.to_owned(), span_text(ms).into())));
     }
     options

@@ -1,5 +1,7 @@
 //! Requests about the views of one stream.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -7,7 +9,11 @@ use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_protocol::view::{ViewRequest, ViewResponse, ViewStatus};
 
 use crate::Error;
+use crate::listener::{Event, Listener};
 use crate::requests::{Requests, status_after};
+
+/// Pause between two looks at a view that is being filled.
+pub(super) const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// The answer and its tail; `None` if the stream or the view was dropped.
 pub(crate) async fn ask(
@@ -47,5 +53,27 @@ pub(crate) async fn list(cluster: &dyn Requests, stream: JobId) -> Result<Vec<Vi
         // A stream without columns refuses the request.
         Ok(None) | Err(Error::BadInput(_)) => Ok(Vec::new()),
         Err(error) => Err(error),
+    }
+}
+
+/// Repeats a [`ViewRequest::Replace`] until the successor has taken the view's place.
+pub(crate) async fn replace(
+    cluster: &dyn Requests,
+    (stream, view): (JobId, &str),
+    request: ViewRequest,
+    listener: &dyn Listener,
+) -> Result<(), Error> {
+    let (request, mut total) = (ClientRequest::Stream(stream, StreamRequest::View(request)), None);
+    loop {
+        match cluster.ask(request.clone()).await?.0 {
+            ClientResponse::Stream(StreamResponse::View(ViewResponse::Filling(left))) => {
+                let total = *total.insert(left.max(total.unwrap_or(0)));
+                listener.tell(Event::Filling { view, batches: total - left, total });
+                tokio::time::sleep(LOOK_EVERY).await;
+            }
+            ClientResponse::Status(_) if total.is_none() => total = Some(0),
+            ClientResponse::Status(_) => return Ok(()),
+            _ => return Err(Error::unexpected()),
+        }
     }
 }

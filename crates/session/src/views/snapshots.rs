@@ -2,9 +2,9 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
 
 use cortado_protocol::frame;
+use cortado_protocol::stream::LateTimes;
 use cortado_protocol::view::{Snapshot, ViewId, ViewRequest, ViewResponse, ViewStatus};
 use cortado_stream::Cut;
 use tokio::time::Instant;
@@ -17,9 +17,6 @@ use crate::port::Port;
 use crate::requests::Requests;
 use crate::shared::{Shared, round_time};
 use crate::terms;
-
-/// Pause between two looks at a view that is being filled.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// A snapshot with the events of these times, in which these views are complete; `None` if the stream or one of them was dropped.
 pub(crate) async fn take(
@@ -60,7 +57,9 @@ async fn ask(
     match views::ask(cluster, stream.job(), request).await {
         Ok(Some((ViewResponse::Snapshot(snapshot), tail))) => {
             let (_, late): (Cut, _) = frame::first_of_postcard(&tail).unwrap_or_default();
-            Ok(Some(Arc::new(Snapshot { late, ..*snapshot })))
+            let (.., unknown): (Cut, LateTimes, _) =
+                frame::first_of_postcard(&tail).unwrap_or_default();
+            Ok(Some(Arc::new(Snapshot { late, unknown, ..*snapshot })))
         }
         Ok(Some(_)) => Err(Error::unexpected()),
         Ok(None) => Ok(None),
@@ -91,7 +90,7 @@ async fn await_filled(
                 stream.name
             )));
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(views::LOOK_EVERY).await;
         let views = views::list(cluster, stream.job()).await?;
         filling = views.iter().find(|of| of.id == view.id).and_then(|of| of.filling);
         if filling != Some(left) {

@@ -304,6 +304,14 @@ impl<'a> Node<'a> {
         matches!(self.item, Item::Object(_))
     }
 
+    /// The names and values of an object's members; none of any other value.
+    pub fn members(self) -> impl Iterator<Item = (&'a str, Self)> {
+        let range = if let Item::Object(range) = self.item { range.clone() } else { 0..0 };
+        self.document.members[range]
+            .iter()
+            .map(move |(name, item)| (&**name, Self { item, ..self }))
+    }
+
     /// The same as a value that owns everything.
     #[must_use]
     pub fn value(self) -> Value {

@@ -37,6 +37,8 @@ pub(crate) enum Outcome {
     Counted,
     Duplicate,
     Conflict,
+    /// A correction outranks it.
+    Deleted,
 }
 
 impl Outcome {
@@ -56,36 +58,72 @@ impl Outcome {
 #[derive(Clone, Copy)]
 pub(crate) struct History<'h> {
     pub(crate) events: &'h [Seen],
-    pub(super) horizon_ms: i64,
+    /// The corrections of that id, in order.
+    pub(crate) corrections: &'h [Seen],
 }
 
 impl<'h> History<'h> {
+    /// Takes sorted sightings of one id.
+    pub(crate) fn of(all: &'h [Seen]) -> Self {
+        let (corrections, events) =
+            all.split_at(all.iter().take_while(|of| !of.event.is_sent).count());
+        Self { events, corrections }
+    }
+
+    /// The corrections, and then the events.
+    pub(crate) fn all(self) -> impl Iterator<Item = &'h Seen> {
+        self.corrections.iter().chain(self.events)
+    }
+
+    pub(crate) fn is_overruled(self, event: &Sighting) -> bool {
+        self.corrections.iter().any(|of| of.event.overrules(event))
+    }
+
+    /// The outcome of an event or of a correction, and its original. A tombstone is deleted.
+    pub(crate) fn judge<'e>(self, event: &'e Sighting) -> (Outcome, &'e Sighting)
+    where
+        'h: 'e,
+    {
+        if event.is_tombstone() || self.is_overruled(event) {
+            return (Outcome::Deleted, event);
+        }
+        let original = if event.is_sent { &self.events[self.original(event)].event } else { event };
+        (Outcome::of(event, original), original)
+    }
+
     /// The index of the original of one of the events.
     pub(crate) fn original(self, event: &Sighting) -> usize {
-        let first = self.events.partition_point(|of| !of.event.reaches(event, self.horizon_ms));
+        let first = self.events.partition_point(|of| !of.event.reaches(event));
         first + self.events[first..].iter().take_while(|of| !of.event.has_key_of(event)).count()
     }
 
     /// The context whose original is the event with this index. Each comes with the original that it has without the
     /// folded events.
-    pub(crate) fn followers(self, at: usize) -> impl Iterator<Item = (&'h Sighting, &'h Sighting)> {
-        let (event, mut later) = (&self.events[at].event, &self.events[at + 1..]);
-        let end =
-            |of: &Sighting| later.partition_point(|to| of.reaches(&to.event, self.horizon_ms));
+    pub(crate) fn followers(
+        self,
+        at: usize,
+        has_one_horizon: bool,
+    ) -> impl Iterator<Item = (&'h Sighting, &'h Sighting)> {
+        let (event, later) = (&self.events[at].event, &self.events[at + 1..]);
+        let end = |of: &Sighting| later.partition_point(|to| of.reaches(&to.event));
         let before = self.events[..at].iter().map(|of| &of.event).rfind(|of| of.covers(event));
-        let reached = context(&later[before.map_or(0, end)..end(event)]);
-        reached.filter(move |old| self.original(old) == at).map(move |old| {
-            later = &later[later.iter().take_while(|of| of.role != Role::Context).count()..];
-            (old, context(later).find(|of| of.has_key_of(old)).unwrap_or(old))
+        let reached =
+            if has_one_horizon { &later[before.map_or(0, end)..end(event)] } else { later };
+        let mut rest = later;
+        context(reached).filter(move |old| self.original(old) == at).map(move |old| {
+            rest = &rest[rest.iter().take_while(|of| of.role != Role::Context).count()..];
+            (old, context(rest).find(|of| of.has_key_of(old) && of.reaches(old)).unwrap_or(old))
         })
     }
 
-    /// For each event, whether a fold needs it: the folded ones, and their originals, neighbours and followers.
+    /// For each of [all](History::all), whether a fold needs it: corrections, folded events, and their originals, neighbours and followers.
     /// More context makes no other event relevant, so an id with millions of copies needs little memory.
     pub(super) fn relevant(self) -> Vec<bool> {
-        if self.events.iter().any(|of| of.event.is_rekeyed()) {
-            // Neighbours may have other keys.
-            return vec![true; self.events.len()];
+        // Neighbours may have other keys, and a new correction may change any outcome.
+        if self.events.iter().any(|of| of.event.is_rekeyed())
+            || self.corrections.iter().any(|of| of.role == Role::Folded)
+        {
+            return vec![true; self.all().count()];
         }
         let is_folded = |at: usize| self.events[at].role == Role::Folded;
         let mut relevant = vec![false; self.events.len()];
@@ -97,6 +135,7 @@ impl<'h> History<'h> {
                 relevant[at.saturating_sub(1)..self.events.len().min(at + 2)].fill(true);
             }
         }
+        relevant.splice(..0, self.corrections.iter().map(|_| true));
         relevant
     }
 }

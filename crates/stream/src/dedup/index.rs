@@ -11,7 +11,7 @@ use cortado_protocol::view::BatchSet;
 use super::filter::Filter;
 use super::run::{Run, merged};
 use super::sighting::{IdHash, Sighting};
-use crate::batch_set::{batch_of, contains, extend, intersects, minus};
+use crate::batch_set::{contains, extend, intersects, minus};
 
 /// Most sightings that stay in memory.
 const RECENT: usize = 16 << 10;
@@ -78,7 +78,7 @@ impl IdIndex {
     /// Drops the sightings that no fold has needed since this time.
     pub(super) fn drop_cold(&mut self, since: Duration) {
         if self.aged < since {
-            self.recent.retain(|of| !contains(&self.unneeded, batch_of(of.place)));
+            self.recent.retain(|of| !contains(&self.unneeded, of.batch()));
             self.recent_batches = minus(&self.recent_batches, &self.unneeded);
             (self.unneeded, self.aged) = (self.recent_batches.clone(), self.used);
             self.recount();
@@ -211,6 +211,9 @@ mod tests {
         Sighting {
             id,
             at_ms: -i64::from(position),
+            horizon_ms: 0,
+            is_sent: true,
+            kept: None,
             spelling: 1,
             place,
             content: batch,

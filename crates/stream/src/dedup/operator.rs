@@ -9,7 +9,7 @@ use cortado_protocol::view::BatchSet;
 use super::history::{History, Role, Seen};
 use super::index::IdIndex;
 use super::sighting::{IdHash, Sighting};
-use crate::batch_set::{Batch, batch_of, contains, extend, insert, minus};
+use crate::batch_set::{Batch, contains, extend, insert, minus};
 use crate::event::Fact;
 
 /// See the module's description.
@@ -26,20 +26,23 @@ pub(crate) struct Dedup<'d> {
     wanted: Vec<IdHash>,
     /// The number of events at which irrelevant ones are dropped.
     thin_at: usize,
+    /// Whether they are. That needs one horizon for all events.
+    thins: bool,
 }
 
 impl<'d> Dedup<'d> {
-    pub(crate) fn new(horizon_ms: i64, role: &'d dyn Fn(&Sighting) -> Role) -> Self {
+    pub(crate) fn new(horizon_ms: i64, thins: bool, role: &'d dyn Fn(&Sighting) -> Role) -> Self {
         let (events, known, ids, id_ends, wanted) = Default::default();
-        Self { horizon_ms, role, events, known, ids, id_ends, wanted, thin_at: 0 }
+        Self { horizon_ms, role, events, known, ids, id_ends, wanted, thin_at: 0, thins }
     }
 
     /// Adds the events of a batch, which get the next numbers. Returns the bytes of memory that they may take.
     pub(crate) fn add(&mut self, batch: Batch, facts: &[Fact<'_>]) -> usize {
-        let before = self.ids.len();
+        let (before, horizon_ms) = (self.ids.len(), self.horizon_ms);
         insert(&mut self.known, batch);
         for fact in facts {
-            let (event, number) = (Sighting::new(batch, fact), self.events.len() as u32);
+            let (event, number) =
+                (Sighting::new(batch, fact, horizon_ms), self.events.len() as u32);
             self.events.push(Seen { event, role: (self.role)(&event), number });
             self.ids.push_str(fact.id);
             self.id_ends.push(self.ids.len());
@@ -56,8 +59,7 @@ impl<'d> Dedup<'d> {
     ) -> BatchSet {
         self.events.sort_unstable_by_key(|seen| seen.event);
         let new = minus(&self.known, index.batches());
-        let of_new =
-            self.events.iter().map(|of| of.event).filter(|of| contains(&new, batch_of(of.place)));
+        let of_new = self.events.iter().map(|of| of.event).filter(|of| contains(&new, of.batch()));
         let of_new: Vec<_> = of_new.collect();
         self.events.retain(|of| of.role != Role::Ignored);
         let folded = self.events.iter().filter(|of| of.role == Role::Folded);
@@ -83,13 +85,14 @@ impl<'d> Dedup<'d> {
         index: &mut IdIndex,
         scratch: &dyn Scratch,
     ) {
-        let mut one = BatchSet::new();
+        let (mut one, horizon_ms) = (BatchSet::new(), self.horizon_ms);
         insert(&mut one, batch);
-        let events = facts.iter().map(|fact| Sighting::new(batch, fact)).inspect(|event| {
-            if self.wanted.binary_search(&event.id).is_ok() {
-                self.offer(*event);
-            }
-        });
+        let events =
+            facts.iter().map(|fact| Sighting::new(batch, fact, horizon_ms)).inspect(|event| {
+                if self.wanted.binary_search(&event.id).is_ok() {
+                    self.offer(*event);
+                }
+            });
         index.insert(&one, events, scratch);
     }
 
@@ -102,7 +105,7 @@ impl<'d> Dedup<'d> {
     /// The histories, in the order of the hashes of their ids.
     pub(crate) fn histories(&self) -> impl Iterator<Item = History<'_>> {
         let by_id = self.events.chunk_by(|a, b| a.event.id == b.event.id);
-        by_id.map(|events| History { events, horizon_ms: self.horizon_ms })
+        by_id.map(History::of)
     }
 
     /// The id of the event with this number.
@@ -113,13 +116,12 @@ impl<'d> Dedup<'d> {
 
     /// Takes an event with one of the wanted ids.
     fn offer(&mut self, event: Sighting) {
-        let role =
-            if self.knows(batch_of(event.place)) { Role::Ignored } else { (self.role)(&event) };
+        let role = if self.knows(event.batch()) { Role::Ignored } else { (self.role)(&event) };
         if role == Role::Ignored {
             return;
         }
         self.events.push(Seen { event, role, number: Seen::FOUND });
-        if self.events.len() > self.thin_at {
+        if self.thins && self.events.len() > self.thin_at {
             self.sort();
             let relevant: Vec<_> = self.histories().flat_map(History::relevant).collect();
             let mut relevant = relevant.into_iter();

@@ -4,50 +4,99 @@ use cortado_protocol::stream::Place;
 use cortado_protocol::{Edge, wide_hash};
 
 use crate::batch_set::Batch;
+use crate::event::Standing;
 use crate::event::{Fact, Spelling};
+use crate::statement::TOMBSTONE;
 
 /// 128 bits that stand for an id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct IdHash {
-    pub(super) high: u64,
+    pub(crate) high: u64,
     pub(super) low: u64,
 }
 
 impl IdHash {
     pub(super) fn of(id: &str) -> Self {
-        let hash = wide_hash(id.as_bytes());
+        wide_hash(id.as_bytes()).into()
+    }
+}
+
+impl From<u128> for IdHash {
+    fn from(hash: u128) -> Self {
         Self { high: (hash >> 64) as u64, low: hash as u64 }
     }
 }
 
-/// An event. Sightings are ordered by id, and those of one id as deduplication orders them.
+impl From<IdHash> for u128 {
+    fn from(hash: IdHash) -> Self {
+        Self::from(hash.high) << 64 | Self::from(hash.low)
+    }
+}
+
+/// An event. Sightings are ordered by id, and those of one id as deduplication orders them, behind its
+/// corrections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Sighting {
     pub(crate) id: IdHash,
+    /// Whether it is no correction.
+    pub(crate) is_sent: bool,
     pub(crate) at_ms: i64,
     /// This and `spelled_content` are its [`Spelling`].
     pub(crate) spelling: u32,
     pub(crate) place: Place,
     pub(crate) content: u64,
     pub(super) spelled_content: u32,
+    pub(crate) horizon_ms: i64,
+    /// The part that has it, its row there, and its standing.
+    pub(crate) kept: Option<(Edge, u16, Standing)>,
 }
 
 /// A sighting in a file.
-pub(super) type Record = [[u8; 8]; 7];
+pub(super) type Record = [[u8; 8]; 9];
 /// The number of a batch has the other bits of a word.
 const POSITION_BITS: u32 = 16;
 
 impl Sighting {
-    pub(crate) fn new((edge, batch): Batch, fact: &Fact<'_>) -> Self {
-        let place = Place { edge, batch, position: fact.position };
+    /// `horizon_ms` is the one with which the stream began.
+    pub(crate) fn new((edge, batch): Batch, fact: &Fact<'_>, horizon_ms: i64) -> Self {
+        let place =
+            fact.kept.map_or(Place { edge, batch, position: fact.position }, |kept| kept.place);
         let Spelling { id: spelling, content: spelled_content } = fact.spelling;
         Self {
-            id: IdHash::of(fact.id),
+            id: fact.kept.map_or_else(|| IdHash::of(fact.id), |kept| kept.id.into()),
+            is_sent: !place.edge.is_correction(),
             at_ms: fact.at_ms,
             spelling,
             place,
             content: fact.content,
             spelled_content,
+            horizon_ms: fact.horizon_ms.unwrap_or(horizon_ms),
+            kept: fact.kept.map(|kept| (edge, fact.position as u16, kept.standing)),
+        }
+    }
+
+    /// The batch or the part that has it.
+    pub(crate) fn batch(&self) -> Batch {
+        self.kept.map_or((self.place.edge, self.place.batch), |(part, ..)| (part, 0))
+    }
+
+    /// Its position there.
+    pub(crate) fn row(&self) -> u32 {
+        self.kept.map_or(self.place.position, |(_, row, _)| row.into())
+    }
+
+    /// Whether it is the mark that a `DELETE` leaves, and no event.
+    pub(crate) fn is_tombstone(&self) -> bool {
+        !self.is_sent && self.content == TOMBSTONE
+    }
+
+    /// Whether this correction outranks another sighting of its id: an earlier correction of the same event, or
+    /// any copy of that event.
+    pub(crate) fn overrules(&self, other: &Self) -> bool {
+        match other.is_sent {
+            true if self.at_ms <= other.at_ms => self.reaches(other),
+            true => other.reaches(self),
+            false => self.at_ms == other.at_ms && self.place > other.place,
         }
     }
 
@@ -71,9 +120,9 @@ impl Sighting {
             && (self.spelling != other.spelling || self.spelled_content == other.spelled_content)
     }
 
-    /// Whether it keeps a later event with its key from counting.
-    pub(crate) fn reaches(&self, later: &Self, horizon_ms: i64) -> bool {
-        self.at_ms >= later.at_ms.saturating_sub(horizon_ms)
+    /// Whether it is within the horizon of a later event.
+    pub(crate) fn reaches(&self, later: &Self) -> bool {
+        self.at_ms >= later.at_ms.saturating_sub(later.horizon_ms)
     }
 
     /// Whether both events have one time and one content.
@@ -82,15 +131,20 @@ impl Sighting {
     }
 
     pub(super) fn encode(&self) -> Record {
-        let Self { id, at_ms, spelling, place, content, spelled_content } = *self;
+        let Self { id, at_ms, spelling, place, content, spelled_content, horizon_ms, kept, .. } =
+            *self;
+        let (part, row, standing) =
+            kept.map_or((0, 0, 0), |(part, row, of)| (part.0, u64::from(row), of as u64));
+        let rest = (horizon_ms.unsigned_abs() << 2 | standing) << POSITION_BITS | row;
         let spelled = u64::from(spelling) << u32::BITS | u64::from(spelled_content);
         let line = place.batch << POSITION_BITS | u64::from(place.position);
-        [id.high, id.low, at_ms.cast_unsigned(), place.edge.0, line, content, spelled]
+        [id.high, id.low, at_ms.cast_unsigned(), place.edge.0, line, content, spelled, part, rest]
             .map(u64::to_le_bytes)
     }
 
     pub(super) fn decode(record: &Record) -> Self {
-        let [high, low, at_ms, edge, line, content, spelled] = record.map(u64::from_le_bytes);
+        let [high, low, at_ms, edge, line, content, spelled, part, rest] =
+            record.map(u64::from_le_bytes);
         let place = Place {
             edge: Edge(edge),
             batch: line >> POSITION_BITS,
@@ -99,6 +153,13 @@ impl Sighting {
         let (spelling, spelled_content) = ((spelled >> u32::BITS) as u32, spelled as u32);
         Self {
             id: IdHash { high, low },
+            is_sent: !place.edge.is_correction(),
+            horizon_ms: (rest >> (POSITION_BITS + 2)).cast_signed(),
+            kept: (part != 0).then(|| {
+                let standing = [Standing::Counts, Standing::Repeats, Standing::Erased]
+                    [(rest >> POSITION_BITS) as usize % 4 % 3];
+                (Edge(part), rest as u16, standing)
+            }),
             at_ms: at_ms.cast_signed(),
             spelling,
             place,

@@ -11,10 +11,10 @@ use cortado_protocol::{content_hash, frame};
 use serde::{Deserialize, Serialize};
 use zstd::bulk::{Compressor, Decompressor};
 
-use crate::event::{Fact, Facts, Spelling};
+use crate::event::{Fact, Facts};
 
 /// The first byte. A delta of rules 1 begins with the number of its texts, and has at least one.
-pub(super) const MARK: u8 = 0;
+pub(crate) const MARK: u8 = 0;
 /// Stands in a line for the longest part of the id. JSON has no such byte.
 const HOLE: u8 = 0;
 /// A shorter part stays in the line.
@@ -55,7 +55,7 @@ impl Section {
 
 /// What follows the mark (postcard).
 #[derive(Serialize, Deserialize)]
-pub(super) struct Packed {
+pub(crate) struct Packed {
     /// The ids, one behind the other. Few characters make them up, so they compress best alone.
     ids: Section,
     /// [`FactColumns`].
@@ -88,7 +88,7 @@ pub(super) struct Unpacked {
 
 impl Packed {
     /// Compresses facts and the lines that they were read from. Also returns [`Packed::identity`].
-    pub(super) fn new<'l>(
+    pub(crate) fn new<'l>(
         all: &Facts<'_>,
         lines: impl Iterator<Item = &'l [u8]> + Clone,
     ) -> (Self, u64) {
@@ -165,13 +165,9 @@ impl Unpacked {
             position = position.checked_add(*positions.get(at)?)?;
             let content = u64::from_le_bytes(*contents.get(at)?);
             facts.push(Fact {
-                id,
-                at_ms,
-                content,
-                position,
                 keys: list()?,
                 paths: list()?,
-                spelling: Spelling::ANY,
+                ..Fact::new(id, at_ms, content, position)
             });
         }
         Some(Facts { texts, facts, numbers })

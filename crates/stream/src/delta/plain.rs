@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cortado_protocol::limits::EVENTS_PER_BATCH;
 use serde::{Deserialize, Serialize};
 
-use crate::event::{Fact, Facts, Spelling};
+use crate::event::{Fact, Facts};
 
 fn put(delta: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
     postcard::to_extend(value, delta).expect("facts have no unserializable type")
@@ -49,13 +49,9 @@ pub(super) fn split(mut rest: &[u8]) -> Option<(Facts<'_>, &[u8])> {
             Some(first..numbers.len())
         };
         facts.push(Fact {
-            id,
-            at_ms,
-            content,
-            position,
             keys: list()?,
             paths: list()?,
-            spelling: Spelling::ANY,
+            ..Fact::new(id, at_ms, content, position)
         });
     }
     Some((Facts { texts, facts, numbers }, rest))

@@ -9,6 +9,7 @@ use cortado_protocol::Rules;
 use serde::{Deserialize, Serialize};
 
 use super::field::Field;
+use super::options::Options;
 use crate::defect::Defect;
 
 /// Most columns of a stream.
@@ -40,6 +41,7 @@ pub(crate) struct ColumnsFile {
     pub(crate) time: Option<String>,
     pub(crate) quota_bytes: Option<u64>,
     pub(crate) columns: Vec<ColumnTable>,
+    pub(crate) options: Option<Options>,
 }
 
 /// A column of a stream.
@@ -84,6 +86,11 @@ impl Column {
     #[must_use]
     pub fn path(&self) -> &str {
         self.field.name()
+    }
+
+    /// All that decides its values, beside its name.
+    pub(crate) fn definition(&self) -> impl Serialize {
+        (&self.table.ty, self.field.name(), self.field.path(), &self.table.format, &self.table.zone)
     }
 
     pub(crate) fn ty(&self) -> Type {
@@ -138,6 +145,7 @@ pub struct Columns {
     /// The place of the one with the event's time.
     time: Option<usize>,
     quota_bytes: Option<u64>,
+    options: Option<Arc<Options>>,
 }
 
 impl Columns {
@@ -156,7 +164,7 @@ impl Columns {
                 ));
             }
         }
-        Ok(Self { all: all.into(), time, quota_bytes: None })
+        Ok(Self { all: all.into(), time, quota_bytes: None, options: None })
     }
 
     /// Reads what [`Columns::to_text`] wrote.
@@ -174,7 +182,7 @@ impl Columns {
     }
 
     pub(crate) fn of_file(
-        ColumnsFile { time, quota_bytes, columns }: ColumnsFile,
+        ColumnsFile { time, quota_bytes, columns, options }: ColumnsFile,
     ) -> Result<Self, String> {
         if columns.is_empty() {
             return Err("a stream needs at least one column".to_owned());
@@ -185,16 +193,28 @@ impl Columns {
                 .ok_or_else(|| format!("the column '{name}' has the time of events, and must stay"))
         });
         let all = columns.into_iter().map(Column::new).collect::<Result<_, _>>()?;
-        Ok(Self { quota_bytes, ..Self::new(all, time.transpose()?)? })
+        Ok(Self {
+            quota_bytes,
+            options: options.map(Options::checked).transpose()?.map(Arc::new),
+            ..Self::new(all, time.transpose()?)?
+        })
     }
 
     pub(crate) fn to_file(&self) -> ColumnsFile {
         let columns = self.iter().map(|column| column.table.clone()).collect();
-        ColumnsFile { time: self.time().map(str::to_owned), quota_bytes: self.quota_bytes, columns }
+        ColumnsFile {
+            time: self.time().map(str::to_owned),
+            quota_bytes: self.quota_bytes,
+            columns,
+            options: self.options.as_deref().cloned(),
+        }
     }
 
     /// Checks that all nodes with these rules know the types.
     pub(crate) fn check_rules(&self, rules: Rules) -> Result<(), String> {
+        if rules < Rules::V3 && self.options.is_some() {
+            return Err(Rules::V3.needed_by("a change of this option"));
+        }
         let is_known = rules >= Rules::V3 || !self.iter().any(|column| column.ty().is_numeric());
         if is_known { Ok(()) } else { Err(Rules::V3.needed_by("numeric without digits")) }
     }
@@ -222,6 +242,21 @@ impl Columns {
         self.quota_bytes
     }
 
+    /// The options that replace the plan's while these columns are in force.
+    pub(crate) fn options(&self) -> Option<&Options> {
+        self.options.as_deref()
+    }
+
+    /// The horizon of new events in milliseconds, if it has ever changed.
+    #[must_use]
+    pub fn horizon_ms(&self) -> Option<i64> {
+        self.options()?.horizon_ms
+    }
+
+    pub(crate) fn future_ms(&self) -> Option<i64> {
+        self.options()?.future_ms
+    }
+
     pub(crate) fn get(&self, name: &str) -> Option<&Column> {
         self.iter().find(|column| column.name() == name)
     }
@@ -239,6 +274,13 @@ impl Columns {
     pub fn check_change(&self, new: &Self) -> Result<(), String> {
         if self.time() != new.time() {
             return Err("the time of events can't move to another column".to_owned());
+        }
+        let longest = |of: &Self| of.options().and_then(|options| options.longest_horizon_ms);
+        if longest(new) < longest(self) || new.horizon_ms().is_none() && self.horizon_ms().is_some()
+        {
+            return Err(
+                "the columns lack the horizon that the stream has now: use ALTER STREAM".to_owned()
+            );
         }
         for (old, new) in self.iter().filter_map(|old| Some((old, new.get(old.name())?))) {
             let (name, from, to) = (old.name(), old.spelling(), new.spelling());

@@ -82,6 +82,36 @@ pub struct Webhook {
 }
 
 impl Webhook {
+    /// The keys of a view's webhook after a change of some of them. An empty URL removes the webhook, and an empty
+    /// secret or header removes that.
+    ///
+    /// # Errors
+    /// If either is no TOML, or no URL is left.
+    pub fn changed(keys: Option<&str>, changes: &str) -> Result<Option<String>, String> {
+        fn merge(keys: &mut toml::Table, changes: toml::Table) {
+            for (key, value) in changes {
+                match (keys.entry(key.clone()).or_insert_with(|| toml::Table::new().into()), value)
+                {
+                    (toml::Value::Table(own), toml::Value::Table(changes)) => merge(own, changes),
+                    (_, value) if value.as_str() == Some("") => drop(keys.remove(&key)),
+                    (own, value) => *own = value,
+                }
+            }
+        }
+        let read = |text: &str| {
+            text.parse::<toml::Table>()
+                .map_err(|_| "the options of the webhook can't be read".to_owned())
+        };
+        let (mut keys, changes) = (read(keys.unwrap_or_default())?, read(changes)?);
+        let is_removed = changes.get("webhook").is_some_and(|url| url.as_str() == Some(""));
+        merge(&mut keys, changes);
+        match keys.contains_key("webhook") {
+            true => Ok(Some(keys.to_string())),
+            false if is_removed => Ok(None),
+            false => Err("the view has no webhook; add webhook = 'URL'".to_owned()),
+        }
+    }
+
     /// The webhook of a view. `keys` are those of a `[[webhooks]]` table without `output`, as TOML.
     ///
     /// # Errors

@@ -12,12 +12,11 @@ use super::last_rows::{Last, LastRows};
 use super::partials::{Partial, Partials};
 use crate::cut::Cut;
 use crate::recount::Difference;
+use crate::view_row::ViewRow;
 use crate::views::row_key;
 
 /// Rows that the engine finishes at once.
 const CHUNK: usize = 1_024;
-/// How the columns of a row without events end.
-const DELETED: &str = "\"deleted\":true";
 
 /// Which rows are compared.
 #[derive(Clone, Debug, Default)]
@@ -97,6 +96,14 @@ impl<'r> RecountedView<'r, '_> {
                 continue;
             }
             let cut = last.map_or(&nothing, |last| &self.cuts[&*last.cut]);
+            // No row can be counted as of a cut before a correction whose old values are erased.
+            let Some(cut) = [cut, settled]
+                .into_iter()
+                .find(|cut| last.is_none() || cut.reaches(self.events.erased()))
+            else {
+                verdict.pending += 1;
+                continue;
+            };
             let events = |cut| self.counted(group, cut).map(|partial| partial.event);
             let lacks = |other| !events(cut).eq(events(other)) && !cut.reaches(other);
             if lacks(settled) {
@@ -121,16 +128,19 @@ impl<'r> RecountedView<'r, '_> {
         }
         let known: HashSet<_> = groups.iter().map(|group| group.text.as_str()).collect();
         for (key, last) in
-            self.rows.by_key.iter().filter(|(_, last)| !last.columns.ends_with(DELETED))
+            self.rows.by_key.iter().filter(|(_, last)| !last.columns.ends_with(ViewRow::DELETED))
         {
             let mut differs = |published, recounted| {
                 verdict.wrong.push(Difference { what: key.to_string(), published, recounted });
             };
-            if extent.has_ended && !last.is_final {
+            if extent.has_ended && !last.is_final && !last.is_baseline {
                 differs("not final".into(), "final".into());
             }
             match extent.retired_ms {
                 _ if known.contains(&**key) => {}
+                _ if !extent.has_ended && !self.settled.reaches(self.events.erased()) => {
+                    verdict.pending += 1
+                }
                 Some(_) => verdict.skipped += 1,
                 None => differs(shown(&last.columns), Value::Null),
             }
@@ -161,7 +171,7 @@ impl<'r> RecountedView<'r, '_> {
         let wanted = groups.iter().filter(|group| is_whole(group));
         let wanted: Vec<_> = wanted.map(|group| (group, self.events.cut())).collect();
         self.finish(&wanted, |group, columns| {
-            if !columns.ends_with(DELETED) {
+            if !columns.ends_with(ViewRow::DELETED) {
                 rows.push(format!("{{{columns},\"key\":{}}}", Value::from(group.text.as_str())));
             }
         })?;
@@ -206,7 +216,10 @@ impl<'r> RecountedView<'r, '_> {
         let mut differences = Vec::new();
         self.finish(wanted, |group, columns| {
             let published = self.last(group).map(|last| &*last.columns);
-            if published != Some(columns) {
+            // A key without a row needs no row that says so.
+            if published != Some(columns)
+                && (published.is_some() || !columns.ends_with(ViewRow::DELETED))
+            {
                 let (published, recounted) = (published.map_or(Value::Null, shown), shown(columns));
                 differences.push(Difference { what: group.text.clone(), published, recounted });
             }

@@ -6,6 +6,7 @@ use cortado_protocol::Edge;
 use cortado_protocol::stream::Row;
 
 use crate::view_row::ViewRow;
+use crate::views::Baseline;
 
 /// A published row.
 pub(super) struct Last {
@@ -14,6 +15,7 @@ pub(super) struct Last {
     /// The hash of its cut.
     pub(super) cut: Box<str>,
     pub(super) is_final: bool,
+    pub(super) is_baseline: bool,
 }
 
 /// See the module's description.
@@ -32,10 +34,11 @@ impl LastRows {
     pub fn add(&mut self, row: &Row) -> Result<(), String> {
         let parsed = ViewRow::parse(&row.json)
             .ok_or_else(|| format!("a row of a view can't be read: {:.200}", row.json))?;
-        let is_newer = self
-            .by_key
-            .get(&*parsed.key)
-            .is_none_or(|last| (last.revision, &*last.cut) < parsed.rank());
+        let is_baseline = row.edge == Baseline::EDGE;
+        let is_newer = self.by_key.get(&*parsed.key).is_none_or(|last| {
+            // A row of the baseline stands in for published ones that a vacuum has removed. It hides no wrong one.
+            (!last.is_baseline, (last.revision, &*last.cut)) < (!is_baseline, parsed.rank())
+        });
         let ViewRow { columns, key, revision, cut, state } = parsed;
         if is_newer {
             self.batches.insert(cut.clone(), (row.edge, row.batch));
@@ -46,6 +49,7 @@ impl LastRows {
                     revision,
                     cut: cut.into(),
                     is_final: state == "final",
+                    is_baseline,
                 },
             );
         }

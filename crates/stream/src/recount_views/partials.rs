@@ -58,9 +58,11 @@ impl<'v> Partials<'v> {
     pub fn add(&mut self, events: &[StoredEvent]) -> Result<(), FinalError> {
         for (number, event) in (1..).zip(events) {
             // Each event has a pane of its own, so the engine merges no states.
-            self.decoder.push(self.events, event.at_ms, &event.raw)?;
+            if !event.raw.is_empty() {
+                self.decoder.push(self.events, event.at_ms, &event.raw)?;
+            }
             self.events += 1;
-            if self.decoder.is_full() || number == events.len() {
+            if self.decoder.is_full() || number == events.len() && !self.decoder.is_empty() {
                 self.fold()?;
             }
         }

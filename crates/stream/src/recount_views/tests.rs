@@ -15,7 +15,6 @@ name = "s"
 columns = [{ name = "id", type = "text" }, { name = "ts", type = "timestamp" }, { name = "who", type = "text" }]
 stream = { id = "id", time = "ts" }
 "#;
-const HORIZON_MS: i64 = 10;
 
 /// The id, the time and the key of the only event of each batch.
 const EVENTS: [(&str, i64, &str); 6] = [
@@ -46,7 +45,15 @@ fn recounted<T>(published: &[Published], look: impl FnOnce(RecountedView<'_, '_>
     for (batch, (id, at_ms, who)) in (0..).zip(EVENTS) {
         let raw =
             format!(r#"{{"id":"{id}","ts":"{}","who":"{who}"}}"#, crate::time_text(at_ms)).into();
-        let events = [StoredEvent { batch, position: 0, at_ms, id: id.into(), content: 0, raw }];
+        let events = [StoredEvent {
+            batch,
+            position: 0,
+            at_ms,
+            id: id.into(),
+            content: 0,
+            raw,
+            terms: Default::default(),
+        }];
         kept.add(&plan, edge, &events);
         partials.add(&events).unwrap();
     }
@@ -61,7 +68,7 @@ fn recounted<T>(published: &[Published], look: impl FnOnce(RecountedView<'_, '_>
     }
     look(RecountedView {
         name: "v",
-        events: &kept.finish(HORIZON_MS, None),
+        events: &kept.finish(None),
         partials: &partials,
         rows: &rows,
         // The rows of the last cut are still being published.

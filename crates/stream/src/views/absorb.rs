@@ -10,6 +10,7 @@ use cortado_protocol::view::ViewId;
 
 use super::block::Record;
 use super::error::TreeError;
+use super::folded::StatementCounts;
 use super::folded::{Counts, Folded, FoldedView, Partial};
 use super::run::Run;
 use super::scan::Group;
@@ -28,6 +29,7 @@ pub struct Absorbed {
     pub displaced: BTreeSet<i64>,
     pub(super) views: BTreeMap<ViewId, Added>,
     conflicts: Vec<Conflict>,
+    pub(super) statements: StatementCounts,
 }
 
 /// What a fold adds to one view.
@@ -49,7 +51,9 @@ pub fn absorb(
 ) -> Result<Absorbed, TreeError> {
     let (mut all, mut by_view) = (Absorbed::default(), vec![Vec::new(); views.len()]);
     for answer in answers {
-        let Folded { counts, conflicts, displaced, views } = frame::from_postcard(answer)?;
+        let (Folded { counts, conflicts, displaced, views, .. }, statements) =
+            frame::with_optional_tail(answer)?;
+        all.statements.add(&statements);
         if views.len() != by_view.len() {
             return Err(TreeError::Malformed);
         }

@@ -10,10 +10,12 @@
 
 use cortado_engine::view::View;
 use cortado_protocol::Edge;
+use cortado_protocol::stream::Floors;
 use cortado_protocol::stream::{self, Row};
 use cortado_protocol::view::ViewId;
 
 use super::cursor::Cursor;
+use super::digests::digest_of;
 use super::error::TreeError;
 use super::manifest::Manifest;
 use super::page::Readable;
@@ -55,7 +57,9 @@ impl Baseline {
     /// The numbers of the batches of a checkpoint. A later one has greater numbers, so a reader begins again there.
     #[must_use]
     pub fn batches(checkpoint_ms: i64) -> std::ops::Range<u64> {
-        let rank = checkpoint_ms.max(EARLIEST_MS).abs_diff(EARLIEST_MS).min(u64::MAX / BATCHES - 1);
+        let earliest_ms =
+            if checkpoint_ms < EARLIEST_MS { Floors::NOTHING_RETIRED.start } else { EARLIEST_MS };
+        let rank = checkpoint_ms.max(earliest_ms).abs_diff(earliest_ms).min(u64::MAX / BATCHES - 1);
         rank * BATCHES..(rank + 1) * BATCHES
     }
 
@@ -93,14 +97,22 @@ impl Baseline {
         }
         let json = label.json(view, &rows, &self.cut, self.progress.frontiers(view))?;
         let (mut page, mut bytes) = (Vec::new(), 0);
+        let mut taken = 0;
         for (&row, json) in numbers.iter().zip(json) {
             if bytes > reading.step_bytes {
                 break;
             }
             bytes += json.len();
-            page.push(Row { edge: Self::EDGE, batch, row, json });
+            taken += 1;
+            // `HAVING` may hide the row.
+            page.extend((!digest_of(&json).is_empty()).then_some(Row {
+                edge: Self::EDGE,
+                batch,
+                row,
+                json,
+            }));
         }
-        let next = match numbers.get(page.len()) {
+        let next = match numbers.get(taken) {
             Some(row) => (batch, *row),
             None if goes_on(&scan) => (batch, number),
             None => (batch + 1, 0),

@@ -4,7 +4,9 @@ use bytes::Bytes;
 use cortado_engine::view::View;
 use cortado_protocol::Edge;
 
+use super::digests::DIGESTS;
 use super::error::TreeError;
+use super::heritage::Heritage;
 use super::run::{Bounds, Reading, Run};
 use super::scan::{Group, Scan};
 use super::segment::SegmentWriter;
@@ -23,6 +25,8 @@ pub struct Compaction {
     /// Whether the new run goes to the log.
     pub is_logged: bool,
     pub(super) aging: Aging,
+    /// If the runs are those of another view: what this one takes of them.
+    pub heritage: Option<Heritage>,
     /// The key of the next step; `None` at the end.
     pub(super) from: Option<Vec<u8>>,
 }
@@ -39,6 +43,8 @@ pub(super) struct Aging {
     pub(super) expired_ms: Option<i64>,
     /// The changes up to this stamp are published.
     pub(super) published: u64,
+    /// Whether it reads all runs of its kind, and drops all keys that have no row.
+    pub(super) is_major: bool,
 }
 
 /// What a step has made.
@@ -46,8 +52,8 @@ pub(super) struct Aging {
 pub struct Merged {
     /// The next segments of the new run.
     pub segments: Vec<Bytes>,
-    bounds: Bounds,
-    next: Option<Vec<u8>>,
+    pub(super) bounds: Bounds,
+    pub(super) next: Option<Vec<u8>>,
 }
 
 impl Aging {
@@ -91,10 +97,11 @@ impl Compaction {
             }
             group.parts.iter_mut().for_each(|part| part.pane = aging.pane(part.pane));
             group.by_pane(&mut merger, |record| {
-                if record.state.is_empty()
-                    && record.pane == RETIRED
-                    && record.stamp <= aging.published
-                {
+                let is_told = match record.pane {
+                    DIGESTS => aging.is_major,
+                    pane => (pane == RETIRED || aging.is_major) && record.stamp <= aging.published,
+                };
+                if record.state.is_empty() && is_told {
                     return Ok(());
                 }
                 bounds.add(record);

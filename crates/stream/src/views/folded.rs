@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use cortado_protocol::Edge;
 use cortado_protocol::view::{BatchSet, MIXED_KEYS, ViewId};
 use serde::{Deserialize, Serialize};
 
+use crate::compaction::PartTerms;
 use crate::cut::Cut;
 use crate::totals::Conflict;
 
@@ -53,6 +55,8 @@ pub enum Scope {
     },
     /// The events that count in the panes with these starts. The answer has only views.
     Panes(BTreeSet<i64>),
+    /// All events. The answer has them as blocks, and no views.
+    Compact(PartTerms),
 }
 
 /// The answer of one slot.
@@ -66,6 +70,27 @@ pub struct Folded {
     pub displaced: BTreeSet<i64>,
     /// In the order of the request.
     pub views: Vec<FoldedView>,
+    /// It follows as a tail.
+    #[serde(skip)]
+    pub statements: StatementCounts,
+}
+
+/// What SQL statements have done to the events of a stream, or a change of that.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StatementCounts {
+    /// The events that corrections outrank. [`Counts::duplicates`] includes them.
+    pub deleted: u64,
+    /// For each `INSERT` that has any, its events that do not count.
+    pub repeats: BTreeMap<Edge, u64>,
+}
+
+impl StatementCounts {
+    pub(super) fn add(&mut self, more: &Self) {
+        self.deleted += more.deleted;
+        more.repeats
+            .iter()
+            .for_each(|(edge, events)| *self.repeats.entry(*edge).or_default() += events);
+    }
 }
 
 /// The valid events of a pane by their outcome, or a change of these numbers.

@@ -7,16 +7,22 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
 use cortado_protocol::view::{BatchSet, ViewId, ViewStatus};
+use cortado_protocol::view::{Succession, UnknownColumns};
 use cortado_protocol::{Coverage, frame};
 use serde::{Deserialize, Serialize};
 
 use super::absorb::Absorbed;
 use super::compaction::{Aging, Compaction};
+use super::digests::Digests;
 use super::folded::Counts;
+use super::folded::StatementCounts;
+use super::heritage::Heritage;
 use super::run::{Run, Void};
 use super::sweep::Progress;
 use super::tree::Tree;
+use super::tree::{History, Stage};
 use crate::batch_set;
+use crate::compressed::Compressed;
 use crate::cut::Cut;
 use crate::plan::{StreamPlan, start_of};
 
@@ -46,6 +52,12 @@ pub struct Manifest {
     coarse_before_ms: Option<i64>,
     /// Its cut and progress when it was last written.
     history: VecDeque<(Cut, Progress)>,
+    /// It is stored behind the other fields.
+    #[serde(skip)]
+    pub statements: StatementCounts,
+    /// How often a view has forgotten retired events. It is stored there, too.
+    #[serde(skip)]
+    forgettings: u64,
 }
 
 /// Events that some views lack, although the manifest's cut has their batches.
@@ -67,6 +79,37 @@ pub struct Refold {
 type BatchesOf<'b> = &'b dyn Fn(&BTreeSet<i64>) -> BatchSet;
 
 impl Manifest {
+    /// Its stored form.
+    #[must_use]
+    pub fn pack(&self) -> Compressed {
+        let histories = self.trees.iter().filter(|(_, tree)| tree.history != History::default());
+        let histories =
+            BTreeMap::from_iter(histories.map(|(view, tree)| (*view, tree.history.clone())));
+        Compressed::with_tail(self, &(self.statements.clone(), self.forgettings, histories))
+    }
+
+    /// Reads what [`Manifest::pack`] has made.
+    ///
+    /// # Errors
+    /// If it is no manifest.
+    pub fn unpack(packed: &Compressed) -> Result<Self, frame::FrameError> {
+        let (mut manifest, (statements, forgettings, mut histories)): (
+            Self,
+            (_, _, BTreeMap<ViewId, History>),
+        ) = packed.value_and_tail()?;
+        manifest
+            .trees
+            .iter_mut()
+            .for_each(|(view, tree)| tree.history = histories.remove(view).unwrap_or_default());
+        Ok(Self { statements, forgettings, ..manifest })
+    }
+
+    /// A number that grows whenever values are deleted.
+    #[must_use]
+    pub fn deletions(&self) -> u64 {
+        self.statements.deleted + self.forgettings
+    }
+
     /// Earlier events are retired, if there were any.
     #[must_use]
     pub fn retired_ms(&self) -> Option<i64> {
@@ -95,20 +138,24 @@ impl Manifest {
     #[must_use]
     pub fn is_filling(&self) -> bool {
         self.refolds.back().is_some_and(|refold| !refold.is_repair)
+            || self.trees.values().any(Tree::is_inheriting)
     }
 
     /// Whether a view has exactly the events that count as of the cut.
     #[must_use]
     pub fn is_exact(&self, view: ViewId) -> bool {
         self.displaced.is_empty()
-            && self.trees.contains_key(&view)
+            && self.trees.get(&view).is_some_and(|tree| !tree.is_inheriting())
             && self.refolds.iter().all(|refold| !refold.views.contains(&view))
     }
 
     /// Whether all views are exact, and have the batches of this cut.
     #[must_use]
     pub fn has_folded(&self, cut: &Cut) -> bool {
-        self.displaced.is_empty() && self.refolds.is_empty() && self.cut.reaches(cut)
+        self.displaced.is_empty()
+            && self.refolds.is_empty()
+            && !self.is_filling()
+            && self.cut.reaches(cut)
     }
 
     /// Bytes of the runs that are only in memory. The manifest can be written when there are none.
@@ -118,19 +165,21 @@ impl Manifest {
         runs.filter(|run| run.is_resident()).map(|run| run.bytes).sum()
     }
 
-    /// Adds a view that is kept so much longer than the events, and has it filled.
-    pub fn add_view(&mut self, view: ViewId, outlives_ms: i64, batches_of: BatchesOf<'_>) {
-        self.trees
-            .insert(view, Tree { from_ms: self.retired_ms(), outlives_ms, ..Tree::default() });
+    /// Adds a view, and has it filled.
+    pub fn add_view(&mut self, view: ViewId, batches_of: BatchesOf<'_>) {
+        self.trees.insert(view, Tree { from_ms: self.retired_ms(), ..Tree::default() });
         let panes = self.panes.keys().copied().collect();
         let (cut, batches) = (self.cut.clone(), batches_of(&panes));
         self.refolds.push_back(Refold { views: vec![view], cut, panes, batches, is_repair: false });
         self.end_refolds();
     }
 
-    /// Drops a view.
-    pub fn drop_view(&mut self, view: ViewId) {
-        self.trees.remove(&view);
+    /// Drops a view. If it has an `heir`, that one goes on from its published rows.
+    pub fn drop_view(&mut self, view: ViewId, heir: Option<ViewId>) {
+        let old = self.trees.remove(&view);
+        if let Some((old, new)) = old.zip(heir.and_then(|heir| self.trees.get_mut(&heir))) {
+            new.succeed(old);
+        }
         self.refolds.iter_mut().for_each(|refold| refold.views.retain(|other| *other != view));
         self.end_refolds();
     }
@@ -143,6 +192,7 @@ impl Manifest {
             .iter()
             .for_each(|(pane, change)| *self.panes.entry(*pane).or_default() += *change);
         self.displaced.append(&mut absorbed.displaced);
+        self.statements.add(&absorbed.statements);
         self.add_runs(absorbed);
     }
 
@@ -195,6 +245,62 @@ impl Manifest {
     /// Begins the compactions that are due. With `flush`, all runs in memory go to the log. New entries of the log
     /// are kept until `until_ms`.
     pub fn plan_compactions(&mut self, plan: &StreamPlan, until_ms: i64, flush: bool) {
+        let aging = self.aging(plan);
+        // The log drops entries only from the start of an edge, so a run moves before it would keep others there.
+        let next_ms = aging.retired_ms.saturating_add(plan.retention_step_ms().unwrap_or(0));
+        let is_old =
+            |run: &Run| !run.is_resident() && run.until_ms <= next_ms && run.until_ms < until_ms;
+        for tree in self.trees.values_mut() {
+            tree.compactions.retain(|compaction| compaction.is_logged || !flush);
+            let mut due = Vec::from_iter(
+                tree.idle_runs()
+                    .filter(|run| if flush { run.is_resident() } else { is_old(run) })
+                    .cloned(),
+            );
+            let (is_due, has_digests) =
+                (!due.is_empty(), due.first().is_some_and(Run::has_digests));
+            due.retain(|run| run.has_digests() == has_digests);
+            if let Some(inputs) = if is_due { Some(due) } else { tree.full_tier() } {
+                self.progress.stamp += 1;
+                let is_logged = is_due || !inputs.iter().any(Run::is_resident);
+                tree.begin_compaction(inputs, is_logged, (self.progress.stamp, until_ms), aging);
+            }
+        }
+    }
+
+    /// Begins to write all runs of a view again, without the keys that have no row. Returns `false` while other
+    /// compactions of the view run.
+    pub fn begin_major_compaction(
+        &mut self,
+        view: ViewId,
+        plan: &StreamPlan,
+        until_ms: i64,
+    ) -> bool {
+        let aging = Aging { is_major: true, ..self.aging(plan) };
+        let Some(tree) = self.trees.get_mut(&view) else { return true };
+        if !tree.compactions.is_empty() {
+            return false;
+        }
+        let kinds: (Vec<_>, Vec<_>) = tree.runs.iter().cloned().partition(Run::has_digests);
+        for inputs in <[_; 2]>::from(kinds).into_iter().filter(|inputs| !inputs.is_empty()) {
+            self.progress.stamp += 1;
+            tree.begin_compaction(inputs, true, (self.progress.stamp, until_ms), aging);
+        }
+        // It may quote a deleted value.
+        tree.error
+            .iter_mut()
+            .for_each(|error| error.truncate(error.find('\'').unwrap_or(error.len())));
+        true
+    }
+
+    /// Whether such a compaction runs.
+    #[must_use]
+    pub fn has_major_compaction(&self) -> bool {
+        self.trees.values().flat_map(|tree| &tree.compactions).any(|of| of.aging.is_major)
+    }
+
+    /// What compactions may forget now, in any view.
+    pub(super) fn aging(&mut self, plan: &StreamPlan) -> Aging {
         let (coarse_ms, retired_ms) = (plan.coarse_pane_ms(), self.progress.final_ms);
         // Most displaced events are recent, and a short pane is repaired sooner.
         let recent = self
@@ -204,44 +310,129 @@ impl Manifest {
             .map(|newest| start_of(newest.saturating_sub(plan.pane_ms()), coarse_ms));
         self.coarse_before_ms = self.coarse_before_ms.max(recent);
         let coarse_before_ms = self.coarse_before_ms.unwrap_or(i64::MIN);
-        // The log drops entries only from the start of an edge, so a run moves before it would keep others there.
-        let next_ms = retired_ms.saturating_add(plan.retention_step_ms().unwrap_or(0));
-        let is_old =
-            |run: &Run| !run.is_resident() && run.until_ms <= next_ms && run.until_ms < until_ms;
-        for tree in self.trees.values_mut() {
-            tree.compactions.retain(|compaction| compaction.is_logged || !flush);
-            let due =
-                tree.idle_runs().filter(|run| if flush { run.is_resident() } else { is_old(run) });
-            let due: Vec<_> = due.cloned().collect();
-            let is_due = !due.is_empty();
-            let Some(inputs) = (if is_due { Some(due) } else { tree.full_tier() }) else {
-                continue;
-            };
-            self.progress.stamp += 1;
-            tree.compactions.push(Compaction {
-                is_logged: is_due || !inputs.iter().any(Run::is_resident),
-                inputs,
-                output: Run { id: self.progress.stamp, until_ms, ..Run::default() },
-                aging: Aging {
-                    coarse_before_ms,
-                    coarse_ms,
-                    retired_ms,
-                    expired_ms: tree.purged_ms(),
-                    published: tree.published.stamp,
-                },
-                from: Some(Vec::new()),
-            });
+        Aging {
+            coarse_before_ms,
+            coarse_ms,
+            retired_ms,
+            expired_ms: None,
+            published: 0,
+            is_major: false,
         }
     }
 
+    /// A step of a sweep is published.
+    pub fn swept(&mut self, view: ViewId, next: Option<Vec<u8>>, digests: Run) {
+        let id = self.next_stamp();
+        if let Some(tree) = self.trees.get_mut(&view).filter(|tree| tree.sweep.is_some()) {
+            tree.runs.extend(Some(Run { id, ..digests }).filter(Run::is_resident));
+            tree.advance_sweep(next);
+        }
+    }
+
+    /// Whether a view has counted events that are retired.
+    #[must_use]
+    pub fn has_retired_events(&self, view: ViewId) -> bool {
+        self.trees.get(&view).is_some_and(|tree| tree.from_ms != self.retired_ms())
+    }
+
+    /// Adds a view that is to replace another one, and whose rows are stored as those of `rows_of`.
+    pub fn add_successor(
+        &mut self,
+        (view, rows_of): (ViewId, ViewId),
+        succession: &Succession,
+        is_whole: bool,
+        batches_of: BatchesOf<'_>,
+    ) {
+        let Some(old) = self.trees.get(&succession.of) else { return };
+        let (mut unknown, had_retired) =
+            (old.history.unknown.clone(), self.has_retired_events(succession.of));
+        let is_unchanged = |name: &String| {
+            succession.columns.iter().any(|(column, is_same)| column == name && *is_same)
+        };
+        unknown.iter_mut().for_each(|of| of.columns.retain(is_unchanged));
+        let columns = succession
+            .columns
+            .iter()
+            .filter(|(_, is_same)| !is_same && had_retired)
+            .map(|(name, _)| name.clone());
+        unknown
+            .push(UnknownColumns { columns: columns.collect(), before_ms: self.progress.final_ms });
+        unknown.retain(|of| !of.columns.is_empty());
+        if is_whole {
+            self.trees.insert(view, Tree::default());
+        } else {
+            self.add_view(view, batches_of);
+        }
+        self.forgettings += u64::from(!succession.forgotten.is_empty());
+        let stage = if succession.has_same_keys { Stage::Inheriting } else { Stage::Complete };
+        if let Some(tree) = self.trees.get_mut(&view) {
+            let digests = Digests { are_kept: true, ..Digests::default() };
+            tree.history = History {
+                digests,
+
+                rows_of: Some(rows_of),
+                succession: Some((succession.of, stage)),
+                unknown,
+            };
+        }
+    }
+
+    /// Begins the compaction by which a view inherits, unless it runs or has to wait.
+    pub fn begin_heritage(
+        &mut self,
+        view: ViewId,
+        heritage: Heritage,
+        plan: &StreamPlan,
+        until_ms: i64,
+    ) {
+        let is_due = self.trees.get(&view).is_some_and(|tree| {
+            tree.is_inheriting() && tree.compactions.iter().all(|of| of.heritage.is_none())
+        });
+        if !is_due || !self.is_exact(heritage.of) {
+            return;
+        }
+        let (old, aging, id) =
+            (self.trees[&heritage.of].clone(), self.aging(plan), self.next_stamp());
+        let Some(new) = self.trees.get_mut(&view) else { return };
+        if heritage.is_whole {
+            (new.runs, new.compactions, new.failed) = Default::default();
+        }
+        new.failed.extend(
+            old.failed.iter().filter(|(pane, _)| heritage.is_whole || **pane < aging.retired_ms),
+        );
+        (new.from_ms, new.expired_ms, new.error) =
+            (old.from_ms, old.expired_ms, new.error.take().or(old.error.clone()));
+        new.compactions.push(Compaction {
+            inputs: old.states().cloned().collect(),
+            output: Run { id, until_ms, ..Run::default() },
+            is_logged: true,
+            aging: Aging { expired_ms: old.purged_ms(), ..aging },
+            heritage: Some(heritage),
+            from: Some(Vec::new()),
+        });
+    }
+
+    /// It is that of a checkpoint, whose `cut` has the same batches as its own.
+    pub fn checkpoint(&mut self, cut: Cut) {
+        self.statements.repeats.retain(|edge, _| !cut.is_over(*edge));
+        self.cut = cut;
+        self.trees
+            .values_mut()
+            .filter_map(|tree| tree.history.succession.as_mut())
+            .for_each(|(_, stage)| *stage = Stage::Saved);
+    }
+
     /// Retires the events before a time. Those before `aged_ms` are older than the retention; a limit of bytes may
-    /// retire later ones, which shortens the life of no view. `cut` has the same batches as its own.
-    pub fn retire(&mut self, retired_ms: i64, aged_ms: i64, cut: Cut) {
-        (self.progress.final_ms, self.cut) = (retired_ms, cut);
+    /// retire later ones, which shortens the life of no view. `outlives_ms` says how much longer a view is kept.
+    pub fn retire(&mut self, retired_ms: i64, aged_ms: i64, outlives_ms: impl Fn(ViewId) -> i64) {
+        self.progress.final_ms = retired_ms;
         self.oldest_ms =
             self.oldest_ms.or(self.panes.range(..retired_ms).next().map(|(start, _)| *start));
         self.panes = self.panes.split_off(&retired_ms);
-        self.trees.values_mut().for_each(|tree| tree.retire(retired_ms, aged_ms));
+        for (view, tree) in &mut self.trees {
+            tree.outlives_ms = outlives_ms(*view);
+            tree.retire(retired_ms, aged_ms);
+        }
     }
 
     /// It is about to be written.
@@ -262,6 +453,27 @@ impl Manifest {
             published.closed_ms = published.closed_ms.min(agreed.closed_ms);
             (*published_cut, *sweep) = Default::default();
         }
+    }
+
+    /// Another coordinator has published rows under the id of this view, which its digests do not know.
+    pub fn doubt(&mut self, rows_of: ViewId) {
+        for (_, tree) in self
+            .trees
+            .iter_mut()
+            .filter(|(view, tree)| tree.history.rows_of.unwrap_or(**view) == rows_of)
+        {
+            tree.history.digests.are_doubted = tree.history.digests.are_kept;
+        }
+    }
+
+    /// Whether the rows of all views are published as of these batches.
+    #[must_use]
+    pub fn has_published(&self, cut: &Cut) -> bool {
+        let is_told = |(view, tree): (&ViewId, &Tree)| {
+            tree.published_cut.reaches(cut)
+                || self.is_exact(*view) && !tree.has_news(tree.published)
+        };
+        self.cut.reaches(cut) && self.trees.iter().all(is_told)
     }
 
     /// The state of a view, for clients.

@@ -12,6 +12,7 @@ use super::error::TreeError;
 use super::rows::Rows;
 use super::run::{Reading, Run};
 use super::scan::{Group, Scan};
+use crate::compressed::Compressed;
 use crate::cut::Cut;
 
 /// A snapshot with the views that can be read in it.
@@ -41,6 +42,24 @@ pub struct Page {
     pub rows: Bytes,
     /// The key at which the next page begins, if there is one.
     pub next: Option<Vec<u8>>,
+}
+
+impl Pinned {
+    /// Its stored form, at the end of a stream.
+    #[must_use]
+    pub fn pack(&self) -> Compressed {
+        Compressed::with_tail(self, &self.snapshot.unknown)
+    }
+
+    /// Reads what [`Pinned::pack`] has made.
+    ///
+    /// # Errors
+    /// If it is no snapshot.
+    pub fn unpack(packed: &Compressed) -> Result<Self, TreeError> {
+        let (mut pinned, unknown): (Self, _) = packed.value_and_tail()?;
+        pinned.snapshot.unknown = unknown;
+        Ok(pinned)
+    }
 }
 
 impl Readable {

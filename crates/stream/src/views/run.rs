@@ -8,8 +8,10 @@ use cortado_protocol::{Coverage, Edge};
 use serde::{Deserialize, Serialize};
 
 use super::block::Record;
+use super::digests::DIGESTS;
 use super::error::TreeError;
 use super::fences::Fences;
+use super::segment::SegmentWriter;
 
 /// What a task needs to work on the runs of one view.
 #[derive(Clone, Copy)]
@@ -82,6 +84,24 @@ impl Bounds {
 }
 
 impl Run {
+    /// Whether it has [digests](super::digests) instead of states.
+    pub(super) fn has_digests(&self) -> bool {
+        self.bounds.panes.0 == DIGESTS
+    }
+
+    /// A run in memory with sorted records. Its id is set when a tree takes it.
+    pub(super) fn of_records<'r>(
+        records: impl Iterator<Item = Record<'r>>,
+    ) -> Result<Self, TreeError> {
+        let (mut run, mut writer) = (Self::default(), SegmentWriter::new(usize::MAX));
+        for record in records {
+            run.bounds.add(&record);
+            writer.push(&record)?;
+        }
+        run.extend(writer.finish()?, None);
+        Ok(run)
+    }
+
     /// Whether it is only in memory.
     #[must_use]
     pub fn is_resident(&self) -> bool {

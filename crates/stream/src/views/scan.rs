@@ -6,6 +6,7 @@ use cortado_engine::view::Merger;
 
 use super::block::Record;
 use super::cursor::Cursor;
+use super::digests::DIGESTS;
 use super::error::TreeError;
 use super::run::{Reading, Run};
 
@@ -21,6 +22,8 @@ pub(super) struct Group {
     pub(super) parts: Vec<Part>,
     states: Vec<u8>,
     merged: Vec<u8>,
+    /// The stamp and the bytes of its latest digest.
+    pub(super) digest: Option<(u64, Vec<u8>)>,
 }
 
 /// A record of a group.
@@ -35,10 +38,15 @@ impl Group {
     pub(super) fn reset(&mut self, key: &[u8]) {
         key.clone_into(&mut self.key);
         self.parts.clear();
+        self.digest = None;
         self.states.clear();
     }
 
     pub(super) fn add(&mut self, Record { pane, stamp, state, .. }: Record<'_>) {
+        if pane == DIGESTS {
+            self.digest = self.digest.take().max(Some((stamp, state.to_vec())));
+            return;
+        }
         let start = self.states.len();
         self.states.extend_from_slice(state);
         self.parts.push(Part { pane, stamp, state: start..self.states.len() });
@@ -55,7 +63,8 @@ impl Group {
 
     /// About the bytes of its records.
     pub(super) fn bytes(&self) -> usize {
-        self.parts.len() * (self.key.len() + RECORD_BYTES) + self.states.len()
+        (self.parts.len() + usize::from(self.digest.is_some())) * (self.key.len() + RECORD_BYTES)
+            + self.states.len()
     }
 
     /// Whether any event counts in it.
@@ -78,7 +87,10 @@ impl Group {
         merger: &mut Merger<'_>,
         mut visit: impl FnMut(&Record<'_>) -> Result<(), TreeError>,
     ) -> Result<(), TreeError> {
-        let Self { key, parts, states, merged } = self;
+        let Self { key, parts, states, merged, digest } = self;
+        if let Some((stamp, state)) = digest {
+            visit(&Record { key, pane: DIGESTS, stamp: *stamp, state })?;
+        }
         parts.sort_unstable_by_key(|part| (part.pane, part.state.len()));
         let mut rest = &parts[..];
         while let Some(&Part { pane, ref state, .. }) = rest.first() {

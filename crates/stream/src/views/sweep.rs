@@ -3,7 +3,9 @@
 use cortado_engine::view::View;
 use serde::{Deserialize, Serialize};
 
+use super::block::Record;
 use super::cursor::Cursor;
+use super::digests::{DIGESTS, Digests, Owed, digest_of};
 use super::error::TreeError;
 use super::revisions::{Label, state_of};
 use super::rows::Rows;
@@ -55,6 +57,7 @@ pub struct Sweep {
     pub(super) purged_ms: Option<i64>,
     /// The key of the next step.
     pub(super) from: Vec<u8>,
+    pub(super) digests: Digests,
 }
 
 /// What a step has made.
@@ -64,6 +67,8 @@ pub struct Swept {
     pub rows: Vec<String>,
     /// The key of the next step; `None` at the end.
     pub next: Option<Vec<u8>>,
+    /// The digests of the rows.
+    pub digests: Run,
 }
 
 impl Sweep {
@@ -78,14 +83,19 @@ impl Sweep {
         let kept = self.purged_ms.map_or(i64::MIN, |at| view.first_open(at));
         let passed = before.into_iter().zip(now).filter(|(from, to)| from < to);
         let passed: Vec<_> = passed.map(|(from, to)| (from as i64, (to - 1) as i64)).collect();
+        let Digests { are_kept, are_doubted, owed } = self.digests;
         let has_news = |run: &&Run| {
-            run.bounds.stamp > self.since.stamp
-                || passed.iter().any(|windows| run.bounds.meets(*windows))
+            owed > Owed::Changes
+                || !run.has_digests()
+                    && (run.bounds.stamp > self.since.stamp
+                        || passed.iter().any(|windows| run.bounds.meets(*windows)))
         };
         let (scanned, others): (Vec<_>, Vec<_>) = self.runs.iter().partition(has_news);
         let mut scan = Scan::new(scanned, &self.from, reading)?;
         let mut others: Vec<_> = others.into_iter().map(|run| Cursor::new(run, reading)).collect();
         let (mut rows, mut group, mut read) = (Rows::new(view), Group::default(), 0);
+        // For each row, whether it may have changed, and the digest that it had.
+        let mut known = Vec::new();
         let (mut opened, most_opened) = (0, others.len() + LOOKUP_BLOCKS);
         while read < 8 * reading.step_bytes
             && opened < most_opened
@@ -93,9 +103,10 @@ impl Sweep {
             && scan.next(&mut group)?
         {
             let window = View::window_of(&group.key);
-            let is_changed = group.parts.iter().any(|part| part.stamp > self.since.stamp);
+            let is_changed =
+                owed == Owed::Rows || group.parts.iter().any(|part| part.stamp > self.since.stamp);
             let is_passed = group.has_state() && state_of(before, window) != state_of(now, window);
-            if (is_changed || is_passed) && window >= kept {
+            if (is_changed || is_passed || owed == Owed::Digests) && window >= kept {
                 for cursor in
                     others.iter_mut().filter(|cursor| cursor.run.bounds.meets((window, window)))
                 {
@@ -104,12 +115,26 @@ impl Sweep {
                 }
                 opened = others.iter().map(|cursor| cursor.opened).sum();
                 rows.push(&group)?;
+                known.push((is_changed || is_passed, group.digest.take().unwrap_or_default().1));
             }
             read += group.bytes();
         }
         let json = label.json(view, &rows, &self.cut, now)?;
-        let next =
-            rows.all().get(json.len()).map(|(key, _)| *key).or(scan.peek()).map(<[u8]>::to_vec);
-        Ok(Swept { rows: json, next })
+        let all = rows.all();
+        let next = all.get(json.len()).map(|(key, _)| *key).or(scan.peek()).map(<[u8]>::to_vec);
+        let (mut published, mut digests) = (Vec::new(), Vec::new());
+        for ((json, (key, _)), (may_differ, before)) in json.into_iter().zip(&all).zip(known) {
+            let digest = digest_of(&json);
+            let differs = digest != before;
+            published.extend((may_differ && (differs || are_doubted || !are_kept)).then_some(json));
+            digests.extend((differs && are_kept).then_some((*key, digest)));
+        }
+        let records = digests.iter().map(|(key, state)| Record {
+            key,
+            pane: DIGESTS,
+            stamp: self.until.stamp,
+            state,
+        });
+        Ok(Swept { rows: published, next, digests: Run::of_records(records)? })
     }
 }

@@ -57,7 +57,7 @@ impl Bench {
             Draft::new(&Query::new("SELECT who, sum(n) AS n FROM usage GROUP BY who"), &catalog)
                 .unwrap();
         let view = View::open(&draft.define(Vec::<&[u8]>::new()).unwrap()).unwrap();
-        manifest.add_view(VIEW, 0, &|_| BatchSet::new());
+        manifest.add_view(VIEW, &|_| BatchSet::new());
         let (log, loads, events, published) = Default::default();
         Self { plan, view, manifest, log, loads, events, published }
     }
@@ -146,7 +146,7 @@ impl Bench {
         let (progress, mut count) = (self.manifest.progress, 0);
         self.tree().begin_sweep(Cut::default(), progress);
         while let Some(sweep) = self.tree().sweep.clone() {
-            let Swept { rows, next } = self.read(|reading| sweep.step(LABEL, reading));
+            let Swept { rows, next, .. } = self.read(|reading| sweep.step(LABEL, reading));
             count += rows.len();
             for row in rows.iter().map(|row| row.parse::<serde_json::Value>().unwrap()) {
                 let who = row["who"].as_i64().unwrap();
@@ -197,7 +197,7 @@ proptest! {
                 Action::Fold(events) => bench.fold(events),
                 Action::Displace(at) => bench.displace(at),
                 Action::Compact(flush) => bench.compact(flush),
-                Action::RetireDay(day) => bench.manifest.retire(bench.manifest.progress.final_ms.max(day * 24 * HOUR), i64::MAX, Cut::default()),
+                Action::RetireDay(day) => bench.manifest.retire(bench.manifest.progress.final_ms.max(day * 24 * HOUR), i64::MAX, |_| 0),
                 Action::Restart => bench.restart(),
                 Action::Publish => _ = bench.publish(),
             }
@@ -287,8 +287,8 @@ fn a_missing_segment_gives_no_smaller_answer() {
 #[test]
 fn events_that_are_retired_early_do_not_shorten_a_view() {
     let mut manifest = Manifest::default();
-    manifest.add_view(VIEW, 10 * HOUR, &|_| BatchSet::new());
-    manifest.retire(96 * HOUR, 24 * HOUR, Cut::default());
+    manifest.add_view(VIEW, &|_| BatchSet::new());
+    manifest.retire(96 * HOUR, 24 * HOUR, |_| 10 * HOUR);
     assert_eq!(manifest.trees[&VIEW].readable().expired_ms, Some(14 * HOUR));
 }
 

@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use cortado_protocol::view::{UnknownColumns, ViewId};
 use serde::{Deserialize, Serialize};
 
 use super::absorb::Added;
+use super::compaction::Aging;
 use super::compaction::{Compaction, RETIRED};
+use super::digests::{Digests, Owed};
 use super::page::Readable;
 use super::run::{Run, Void};
 use super::sweep::{Progress, Sweep};
@@ -40,18 +43,80 @@ pub struct Tree {
     /// The sweep.
     #[serde(skip)]
     pub sweep: Option<Sweep>,
+    /// It is stored behind the manifest.
+    #[serde(skip)]
+    pub(super) history: History,
+}
+
+/// What a tree knows from protocol 24 on.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct History {
+    pub(super) digests: Digests,
+
+    /// The view under whose id these rows are stored, if that is another one.
+    pub(super) rows_of: Option<ViewId>,
+    /// How far it is, while it is to replace another view.
+    pub(super) succession: Option<(ViewId, Stage)>,
+    pub(super) unknown: Vec<UnknownColumns>,
+}
+
+/// The stages of a view that is to replace another one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Stage {
+    /// It still has to inherit.
+    Inheriting,
+    /// It has inherited.
+    Complete,
+    /// A checkpoint has it, so no coordinator needs the other view any more.
+    Saved,
 }
 
 impl Tree {
     /// The view as it is now.
     #[must_use]
     pub fn readable(&self) -> Readable {
-        Readable { runs: self.runs.clone(), expired_ms: self.expired_ms }
+        Readable { runs: self.states().cloned().collect(), expired_ms: self.expired_ms }
+    }
+
+    pub(super) fn states(&self) -> impl Iterator<Item = &Run> {
+        self.runs.iter().filter(|run| !run.has_digests())
+    }
+
+    /// The view that it is to replace, and how far it is.
+    #[must_use]
+    pub fn succession(&self) -> Option<(ViewId, Stage)> {
+        self.history.succession
+    }
+
+    pub(super) fn is_inheriting(&self) -> bool {
+        matches!(self.history.succession, Some((_, Stage::Inheriting)))
+    }
+
+    /// The columns that it can't compute for all rows.
+    #[must_use]
+    pub fn unknown(&self) -> &[UnknownColumns] {
+        &self.history.unknown
+    }
+
+    /// From now on it keeps digests of its rows.
+    pub fn keep_digests(&mut self) {
+        if !self.history.digests.are_kept {
+            let has_rows = !self.runs.is_empty();
+            self.history.digests = Digests {
+                are_kept: true,
+                are_doubted: has_rows,
+                owed: if has_rows { Owed::Digests } else { Owed::Changes },
+            };
+            self.sweep = None;
+        }
     }
 
     /// All runs that are still needed.
     pub fn live_runs(&self) -> impl Iterator<Item = &Run> {
-        let outputs = self.compactions.iter().map(|compaction| &compaction.output);
+        let outputs = self
+            .compactions
+            .iter()
+            .flat_map(|compaction| compaction.inputs.iter().chain([&compaction.output]));
         self.runs.iter().chain(outputs).chain(self.sweep.iter().flat_map(|sweep| &sweep.runs))
     }
 
@@ -77,6 +142,7 @@ impl Tree {
             .for_each(|run| run.void(void));
         self.compactions.iter_mut().for_each(|compaction| compaction.output.void(void));
         self.failed.retain(|pane, _| !void.panes.contains(pane));
+        self.error.take_if(|_| self.failed.values().all(|events| *events == 0));
     }
 
     /// See [`Manifest::retire`](super::Manifest::retire).
@@ -95,7 +161,12 @@ impl Tree {
 
     /// The runs that no compaction reads.
     pub(super) fn idle_runs(&self) -> impl Iterator<Item = &Run> {
-        let inputs = || self.compactions.iter().flat_map(|compaction| &compaction.inputs);
+        let inputs = || {
+            self.compactions
+                .iter()
+                .filter(|of| of.heritage.is_none())
+                .flat_map(|compaction| &compaction.inputs)
+        };
         self.runs.iter().filter(move |run| inputs().all(|input| input.id != run.id))
     }
 
@@ -104,17 +175,56 @@ impl Tree {
         let mut tiers: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for run in self.idle_runs() {
             let tier = (run.bytes / SMALL_BYTES).max(1).ilog(FAN_IN as u64);
-            tiers.entry((tier, run.is_resident())).or_default().push(run);
+            tiers.entry((tier, run.is_resident(), run.has_digests())).or_default().push(run);
         }
         Some(tiers.into_values().find(|runs| runs.len() >= FAN_IN)?.into_iter().cloned().collect())
     }
 
+    /// Begins a merge into a run with this id, whose entries are kept until this time.
+    pub(super) fn begin_compaction(
+        &mut self,
+        inputs: Vec<Run>,
+        is_logged: bool,
+        (id, until_ms): (u64, i64),
+        aging: Aging,
+    ) {
+        let aging =
+            Aging { expired_ms: self.purged_ms(), published: self.published.stamp, ..aging };
+        let output = Run { id, until_ms, ..Run::default() };
+        self.compactions.push(Compaction {
+            inputs,
+            output,
+            is_logged,
+            aging,
+            heritage: None,
+            from: Some(Vec::new()),
+        });
+    }
+
+    /// Takes the place of another view. The next sweep publishes the rows that differ from those of that view.
+    pub(super) fn succeed(&mut self, old: Self) {
+        let has_its_readers =
+            self.history.succession.take().is_some_and(|(of, _)| {
+                self.history.rows_of == Some(old.history.rows_of.unwrap_or(of))
+            });
+        if has_its_readers {
+            self.history.digests.are_doubted |=
+                old.history.digests.are_doubted || !old.history.digests.are_kept;
+
+            self.runs.extend(old.runs.into_iter().filter(Run::has_digests));
+        }
+        self.history.digests.owed = Owed::Rows;
+    }
+
     /// Replaces the inputs of finished compactions by their outputs, once these can be read.
     pub fn install(&mut self, is_readable: impl Fn(&Run) -> bool) {
-        for Compaction { inputs, output, .. } in
+        for Compaction { inputs, output, heritage, .. } in
             self.compactions.extract_if(.., |of| of.is_done() && is_readable(&of.output))
         {
-            self.runs.retain(|run| inputs.iter().all(|input| input.id != run.id));
+            match heritage {
+                None => self.runs.retain(|run| inputs.iter().all(|input| input.id != run.id)),
+                Some(heritage) => self.history.succession = Some((heritage.of, Stage::Complete)),
+            }
             self.runs.extend(Some(output).filter(|run| run.bytes > 0));
         }
     }
@@ -124,21 +234,34 @@ impl Tree {
     pub fn has_news(&self, now: Progress) -> bool {
         let Progress { stamp, closed_ms, final_ms } = self.published;
         let has_passed = now.closed_ms > closed_ms.max(final_ms) || now.final_ms > final_ms;
-        self.runs.iter().any(|run| has_passed || run.bounds.stamp > stamp)
+        self.history.digests.owed > Owed::Changes
+            || self.states().any(|run| has_passed || run.bounds.stamp > stamp)
     }
 
     /// Begins to publish what has changed.
     pub fn begin_sweep(&mut self, cut: Cut, now: Progress) {
         let (runs, since, purged_ms) = (self.runs.clone(), self.published, self.purged_ms());
         let until = Progress { final_ms: now.final_ms.max(since.final_ms), ..now };
-        self.sweep = Some(Sweep { runs, cut, since, until, purged_ms, from: Vec::new() });
+        self.sweep = Some(Sweep {
+            runs,
+            cut,
+            since,
+            until,
+            purged_ms,
+            from: Vec::new(),
+            digests: self.history.digests,
+        });
     }
 
     /// The rows of a step are published; see [`Swept::next`](super::Swept::next).
     pub fn advance_sweep(&mut self, next: Option<Vec<u8>>) {
         match (self.sweep.take(), next) {
             (Some(sweep), Some(from)) => self.sweep = Some(Sweep { from, ..sweep }),
-            (Some(sweep), None) => (self.published, self.published_cut) = (sweep.until, sweep.cut),
+            (Some(sweep), None) => {
+                (self.published, self.published_cut) = (sweep.until, sweep.cut);
+                self.history.digests =
+                    Digests { are_kept: sweep.digests.are_kept, ..Digests::default() };
+            }
             (None, _) => {}
         }
     }

@@ -126,7 +126,7 @@ impl<'p> Parts<'p> {
         for event in events {
             match Outcome::of(event, original) {
                 Outcome::Counted => {}
-                Outcome::Duplicate => part.duplicates += 1,
+                Outcome::Duplicate | Outcome::Deleted => part.duplicates += 1,
                 Outcome::Conflict => {
                     let (origin, is_news) =
                         (event.place, has_news || !(had(event) && had(original)));
@@ -148,7 +148,7 @@ impl<'p> Parts<'p> {
         let end_ms = request.plan.end_of(wanted.key);
         let later = &history.events[history.events.partition_point(|of| of.event.at_ms < end_ms)..];
         for first in later.chunk_by(|a, b| key_of(a) == key_of(b)).map(|of| &of[0]) {
-            let reaches = |of: &&Seen| of.event.reaches(&first.event, request.plan.horizon_ms());
+            let reaches = |of: &&Seen| of.event.reaches(&first.event);
             if !of_window.last().is_some_and(|last| reaches(&last)) {
                 return;
             }

@@ -257,7 +257,7 @@ proptest! {
         at_once.add(&owner.fold(&near, &near, ALL_NEW));
         prop_assert_eq!(&panes.counts, &at_once.counts);
         let counted: i64 = panes.counts.values().map(|counts| counts[0]).sum();
-        prop_assert_eq!(kept.finish(HORIZON_MS, None).counted(), counted.unsigned_abs());
+        prop_assert_eq!(kept.finish(None).counted(), counted.unsigned_abs());
         let states = panes.states.values().flat_map(States::clone).collect();
         prop_assert_eq!(owner.stream.scan(&owner.view, i64::MIN, memory, &owner.disk), rows(&owner.view, &states));
     }

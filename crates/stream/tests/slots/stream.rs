@@ -131,8 +131,15 @@ impl Stream {
                     deltas.iter().filter(|of| of.0 == slot).try_for_each(|of| visit(*batch, &of.1))
                 })
             };
-            let scan =
-                Scan { columns, wanted, horizon_ms, times: &(from_ms..i64::MAX), memory, scratch };
+            let scan = Scan {
+                columns,
+                wanted,
+                horizon_ms,
+                times: &(from_ms..i64::MAX),
+                memory,
+                scratch,
+                blocks: &|_| Ok(()),
+            };
             scan_slot(scan, &deltas, &mut |chunk| folder.add(&chunk, &mut add)).unwrap();
         }
         rows(view, &states)

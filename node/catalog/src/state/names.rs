@@ -103,10 +103,11 @@ impl State {
     }
 
     /// Whether a report would change anything. Only a stream with data has views.
-    pub(super) fn is_news(&self, Name { id, state, .. }: &Name) -> bool {
-        self.name(*id).is_none_or(|known| known.state < *state)
-            && (id.view.is_none()
-                || self.name(NameId::of(id.stream)).is_some_and(|of| of.state.has_data()))
+    pub(super) fn is_news(&self, Name { id, state, version, .. }: &Name) -> bool {
+        self.name(*id).is_none_or(|known| {
+            known.state < *state || known.state.has_data() && known.version < *version
+        }) && (id.view.is_none()
+            || self.name(NameId::of(id.stream)).is_some_and(|of| of.state.has_data()))
     }
 
     pub(crate) fn report(&mut self, name: &Name) {
@@ -117,12 +118,16 @@ impl State {
         let has_lost = reserved.is_some_and(|of| self.is_taken(name, of.is_of_sql));
         let name = match has_lost || name.state == NameState::Dropped {
             true => Name {
-                id: name.id,
                 full: String::new(),
                 owner: String::new(),
                 state: NameState::Dropped,
+                ..*name
             },
-            false => name.clone(),
+            false => {
+                let both = || self.name(name.id).into_iter().chain([name]);
+                let state = both().map(|of| of.state).fold(name.state, Ord::max);
+                Name { state, ..both().max_by_key(|of| of.version).unwrap_or(name).clone() }
+            }
         };
         if name.id.view.is_none() && !name.state.has_data() {
             self.names.retain(|id, _| id.stream != name.id.stream);

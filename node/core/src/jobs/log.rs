@@ -183,9 +183,9 @@ fn check_streams(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
         (1..=spec.slots).contains(slots)
             && batches <= limits::NUMBERS
             && cut.kept.is_sorted_by(|a, b| a.0 < b.0)
-            && cut
-                .batches()
-                .all(|(edge, numbers)| edge.is_publisher() && numbers.end() <= limits::NUMBERS)
+            && cut.batches().all(|(edge, numbers)| {
+                (edge.is_publisher() || edge.is_part()) && numbers.end() <= limits::NUMBERS
+            })
     };
     match plan.streams().iter().find(|stream| !fits(stream)) {
         Some(StreamTable { name, .. }) => Err(format!(
@@ -437,6 +437,18 @@ impl JobLog {
             JobEntry::Cancel => self.cancelled = true,
             JobEntry::View(id, spec) => self.stream_mut().views.add(id, spec),
             JobEntry::DropView(id) => self.stream_mut().views.drop(id),
+            JobEntry::Successor { view, spec, rows_of, succession } => {
+                self.stream_mut().views.add_successor((view, rows_of), spec, succession)
+            }
+            JobEntry::Succeeded(new, old) => self.stream_mut().views.succeed(new, old),
+            JobEntry::ViewOptions { view, version, spec } => {
+                self.stream_mut().views.alter(view, version, spec)
+            }
+            JobEntry::Rename(version, name) => {
+                let stream = self.stream_mut();
+                stream.name = stream.name.take().max(Some((version, name)));
+                self.rename();
+            }
             JobEntry::Claim(hash) => self.claims.add(hash),
             JobEntry::Crash(crash) => self.blame.get_or_insert_default().add(crash),
             JobEntry::Pardon(crashes) => self.blame.get_or_insert_default().pardon(crashes),
@@ -483,6 +495,16 @@ impl JobLog {
             self.submitted_ms = wall_ms;
             self.brief = Some(Box::new(Brief::new(&spec, rules)));
             self.uncompiled = (!self.is_done()).then(|| Arc::new(spec));
+            self.rename();
+        }
+    }
+
+    /// Lets lists show the newest name of a stream.
+    fn rename(&mut self) {
+        if let Some((brief, (_, name))) =
+            self.brief.as_mut().zip(self.stream.as_ref().and_then(|stream| stream.name.as_ref()))
+        {
+            brief.names = [brief.owner(), name].concat().into();
         }
     }
 

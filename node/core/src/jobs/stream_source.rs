@@ -3,6 +3,7 @@
 //! The plan comes from a client. The submission has checked that the client may look at what the owner in the plan has;
 //! each worker checks that this is the stream's owner.
 
+use cortado_engine::sql::SqlState;
 use cortado_engine::sql::StreamTable;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::EdgeCoverage;
@@ -70,9 +71,10 @@ impl<'p> StreamBatches<'p> {
             numbers.iter().next().is_some_and(|first| first < facts.ledger.floor(job, *edge))
         };
         if cut.batches().any(is_retired) {
-            return Some(Lack::Lost(format!(
-                "the oldest events of the stream '{name}' were retired before the query had read them: run it again"
-            )));
+            let message = format!(
+                "events of the stream '{name}' were compacted or retired before the query had read them: run it again"
+            );
+            return Some(Lack::Lost(SqlState::SERIALIZATION.tag(message)));
         }
         let batches = cut.batches().cloned().map(|(edge, coverage)| EdgeCoverage {
             edge,

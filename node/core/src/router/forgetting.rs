@@ -122,7 +122,8 @@ impl Core {
             Then::SayFrozen { job, to, question } => {
                 self.notices(to, job).frozen(question.edge, question.from, question.round);
             }
-            Then::DropRetired(job) => self.drop_retired(job),
+            Then::DropRetired(job) => self.on_floors_saved(job),
+            Then::Purge(job, to) => self.purge(job, to),
             Then::RosterWritten(members) => self.roster_written(members),
             Then::CatalogSaved(file) => self.catalog_saved(file),
             Then::BeginRefill => self.begin_refill(),

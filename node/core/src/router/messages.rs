@@ -102,6 +102,8 @@ impl Core {
                 self.on_retiring(from, job, &promised);
             }
             PeerMessage::Retired { job, floors } => self.on_retired(from, job, floors),
+            PeerMessage::Purge { job, floors } => self.on_purge(from, job, floors),
+            PeerMessage::Purged { job, before_ms } => self.streams.on_purged(from, job, before_ms),
             PeerMessage::Freeze { job, edge, from: first, round } => {
                 self.on_freeze(from, job, Question { edge, from: first, round }, &tail);
             }

@@ -2,14 +2,19 @@
 //! are retired.
 
 use cortado_protocol::peer::EdgeCoverage;
+use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::Floors;
 use cortado_protocol::{JobId, NodeId, frame};
 
 use super::Core;
+use crate::effect::Effect;
 use crate::effect::StateFile;
 use crate::facts::Facts;
 use crate::storage::state_files::{Question, Then};
 use crate::streams::retention::Promised;
+
+/// With more publishers in its log, nothing of a stream stays for readers.
+const CROWD: usize = 4_096;
 
 impl Core {
     /// A coordinator wants windows to get no more revisions. This node stores none from now on, and
@@ -75,9 +80,56 @@ impl Core {
         }
     }
 
-    /// The floors are on disk.
-    pub(super) fn drop_retired(&mut self, job: JobId) {
-        let Some(floors) = self.facts.retention.floors(job) else { return };
+    /// The floors are on disk. Queries may still read what a compaction has replaced, so that stays for a while.
+    pub(super) fn on_floors_saved(&mut self, job: JobId) {
+        match self.facts.retention.floors(job).cloned() {
+            Some(floors) if floors.floors.iter().any(|(edge, _)| edge.is_part()) => {
+                self.facts.retention.linger(self.facts.now, job, floors)
+            }
+            Some(floors) => self.drop_retired(job, &floors),
+            None => {}
+        }
+    }
+
+    pub(super) fn tick_streams(&mut self) {
+        self.tick_pacing();
+        let Facts { retention, ledger, config, jobs, now, .. } = &mut self.facts;
+        let is_crowded = |job| {
+            ledger.bytes().0 > config.memory.index / 2
+                || jobs.get(job).is_some_and(|log| log.stream().publishers.len() > CROWD)
+        };
+        for (job, floors) in retention.take_lingering(*now, is_crowded) {
+            self.drop_retired(job, &floors);
+        }
+    }
+
+    /// A vacuum wants all that is below some floors to leave the disk.
+    pub(super) fn on_purge(&mut self, from: NodeId, job: JobId, floors: Floors) {
+        if !self.notices(from, job).forgotten() {
+            self.facts.retention.retire(job, floors);
+            self.state_files.save(StateFile::Retention, Some(Then::Purge(job, from)));
+        }
+    }
+
+    pub(super) fn purge(&mut self, job: JobId, coordinator: NodeId) {
+        let Some(floors) = self.facts.retention.floors(job).cloned() else { return };
+        self.drop_retired(job, &floors);
+        let ticket = self.facts.retention.begin_purge(
+            job,
+            (coordinator, floors.before_ms),
+            self.out.fresh_id(),
+        );
+        self.out.effect(Effect::Purge { ticket, job, floors: Box::new(floors) });
+    }
+
+    pub(super) fn on_purged(&mut self, ticket: u64) {
+        if let Some((job, (to, before_ms))) = self.facts.retention.end_purge(ticket) {
+            self.out.send(to, PeerMessage::Purged { job, before_ms });
+        }
+    }
+
+    fn drop_retired(&mut self, job: JobId, floors: &Floors) {
+        self.facts.retention.stop_lingering(job, floors.before_ms);
         self.facts.ledger.retire(&mut self.out, job, floors);
         self.drop_publishers(job);
         // Work that waited for retired batches does not need them any more.
@@ -88,9 +140,9 @@ impl Core {
 
     /// Drops the entries of the job log about publishers that are over.
     pub(super) fn drop_publishers(&mut self, job: JobId) {
-        let Facts { retention, jobs, ledger, .. } = &mut self.facts;
-        if let (Some(floors), Some(log)) = (retention.floors(job), jobs.get_mut(job)) {
-            let over = log.take_over(floors);
+        let Facts { jobs, ledger, .. } = &mut self.facts;
+        if let (Some(floors), Some(log)) = (ledger.floors(job).cloned(), jobs.get_mut(job)) {
+            let over = log.take_over(&floors);
             ledger.drop_publishers(&mut self.out, job, &over);
         }
     }

@@ -105,7 +105,7 @@ fn read_head(record: RecordRef, records: &dyn Records) -> Option<(EntryHead, usi
 /// The first bytes of a record usually have the heads of the entry and of its block. A scan that skips it needs no more.
 const READ_AHEAD: usize = 1 << 10;
 
-/// Unchecked reads of the home delta of a part's entry. The engine checks them by its own hashes.
+/// Unchecked reads of the first wanted delta of a part's entry. The engine checks them by its own hashes.
 pub(crate) fn home_of<'r>(
     located: &Located,
     records: &'r dyn Records,
@@ -119,7 +119,11 @@ pub(crate) fn home_of<'r>(
         Err(_) => read_head(record, records)?,
     };
     // The home slot comes before the meta slot.
-    let home = head.parts.first().filter(|part| head.key == key && slots.contains(part.slot))?;
+    let at = head.parts.iter().position(|part| head.key == key && slots.contains(part.slot))?;
+    let (home, start) = (
+        head.parts[at],
+        start + head.parts[..at].iter().map(|part| part.len as usize).sum::<usize>(),
+    );
     let len = home.len.min(record.len) as usize;
     Some(move |range: Range<usize>| {
         if range.start > range.end || range.end > len {

@@ -31,7 +31,8 @@ pub(crate) fn entry(
     }
     let frozen = facts.is_closed(key.job, key.edge);
     let expiring = facts.jobs.closed_by(key.job).is_some();
-    let over = facts.ledger.is_over(key.job, key.edge);
+    // The ledger may still keep what the floors have given up.
+    let over = facts.retention.floors(key.job).is_some_and(|floors| floors.is_over(key.edge));
     if moved || !(over || frozen || expiring) {
         // A moved entry may be lost with the job, or the seal of its publisher may leave it out. It is
         // stored without an answer, because the sender might count the answer for a new batch.

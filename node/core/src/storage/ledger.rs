@@ -147,13 +147,13 @@ impl Ledger {
         self.jobs.get(&job).and_then(|held| held.edge(edge))
     }
 
-    /// What is held of some edges of a job.
+    /// What is held of some publishers or outputs of a stream.
     pub(crate) fn edges(
         &self,
         job: JobId,
         which: fn(Edge) -> bool,
     ) -> impl Iterator<Item = (Edge, &EdgeIndex)> {
-        let held = self.jobs.get(&job).into_iter().flat_map(JobIndex::edges);
+        let held = self.jobs.get(&job).into_iter().flat_map(JobIndex::sent_edges);
         held.filter(move |(edge, _)| which(*edge))
     }
 
@@ -275,6 +275,11 @@ impl Ledger {
             self.job_mut(job).drop_entry(number);
             out.effect(Effect::Forget(Group::of(&EntryKey { job, edge: Edge::JOB, number })));
         }
+    }
+
+    /// The floors by which publishers of a stream are over here.
+    pub(crate) fn floors(&self, job: JobId) -> Option<&Floors> {
+        self.jobs.get(&job)?.floors()
     }
 
     /// Whether it is the edge of a publisher that is over.
@@ -468,7 +473,9 @@ impl Ledger {
         // Coordinators need it, and it is small. A result may be larger than the reserve.
         let is_large =
             key.edge == Edge::RESULT && key.number >= RESERVED_CHUNKS && bytes.len() > CHUNK_BYTES;
-        let reserved = !is_large && (!key.edge.is_upload() || head.slots == SlotSet::META);
+        let reserved = !is_large
+            && !key.edge.is_part()
+            && (!key.edge.is_upload() || head.slots == SlotSet::META);
         let fresh = if moved || !key.edge.is_upload() { 0 } else { bytes.len() };
         let ticket = log(out, &key, reserved, bytes);
         self.edge_of(key).insert(head, Location::Pending(ticket));

@@ -28,6 +28,8 @@ pub(crate) enum Then {
     SayFrozen { job: JobId, to: NodeId, question: Question },
     /// Drop the retired batches of a stream.
     DropRetired(JobId),
+    /// The floors of a stream are on disk: purge the log for this coordinator.
+    Purge(JobId, NodeId),
     /// The roster is on disk with these members.
     RosterWritten(BTreeMap<NodeId, u64>),
     /// Ask the members for their proofs: this node's doubt is on disk.

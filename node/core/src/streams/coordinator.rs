@@ -27,7 +27,7 @@ use cortado_protocol::job::{JobEntry, Manifest};
 use cortado_protocol::peer::{EdgeCoverage, NotStored};
 use cortado_protocol::view::ALL_TIMES;
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, NodeId, Slot, SlotSet, content_hash};
-use cortado_stream::{Attachment, Compressed, OutputBatch, StreamPlan};
+use cortado_stream::{Attachment, OutputBatch, StreamPlan};
 
 use crate::config::PlantedBug;
 use crate::facts::Facts;
@@ -60,6 +60,7 @@ mod snapshots;
 mod state;
 mod status;
 mod stream;
+mod vacuum;
 mod views;
 
 use events::Reads;
@@ -140,6 +141,7 @@ impl Streams {
             let span = tracing::error_span!("stream", %job, stream = name);
             Stream::new(now, edge, (Arc::clone(plan), slots), span)
         });
+        stream.follow_options(facts, out, log.stream(), plan);
         let _within = stream.span.clone().entered();
         stream.state.expect(now, log.stream());
         let suspension =
@@ -153,6 +155,7 @@ impl Streams {
         if now < stream.resume_at {
             return Next::Nothing;
         }
+        stream.purge(facts, out, job);
         stream.give_up_frozen(facts, out, job);
         stream.give_up_dropped(log.stream());
         stream.deliver(facts, out, job);
@@ -229,6 +232,14 @@ impl Streams {
     pub(crate) fn appended(&mut self, facts: &Facts, out: &mut Outbox, key: EntryKey) -> Next {
         if let Some(stream) = self.all.get_mut(&key.job) {
             stream.progress_at = facts.now;
+            // Nothing of a statement is read before its end, but it is alive.
+            stream
+                .state
+                .sources
+                .get_mut(&key.edge)
+                .into_iter()
+                .filter(|_| key.edge.is_statement())
+                .for_each(|source| source.heard_at = facts.now);
             let is_read = || {
                 stream.committed.has(&stream.state, key.edge, key.number)
                     || facts.seal(key.job, key.edge).is_some()
@@ -431,6 +442,13 @@ impl Streams {
                 stream.resume_at = facts.now + RECORDED_WITHIN;
                 stream.commit_view_step(facts, key.job);
             }
+            Step::Store { entry, rest, sent } if of(entry) => match rest.pop() {
+                Some(next) => (*entry, *sent) = (next, false),
+                None => {
+                    stream.step = Step::Idle;
+                    stream.commit_view_step(facts, key.job);
+                }
+            },
             Step::Close { summary, written, sent } if of(summary) => {
                 (*written, *sent) = (true, false)
             }
@@ -444,6 +462,11 @@ impl Streams {
         let Some(stream) = self.all.get_mut(&key.job) else { return };
         if key.edge == Edge::JOB {
             stream.new_views.retain(|view, _| JobEntry::number_of_view(*view) != key.number);
+        }
+        if matches!(&stream.step, Step::Store { entry, .. } if entry.head.key == key) {
+            tracing::warn!(job = %key.job, error = error.message, "a part can't be stored, so the compaction waits");
+            stream.step = Step::Idle;
+            return stream.give_up_compaction();
         }
         let again = match &mut stream.step {
             Step::Write { entry, sent, .. } | Step::Record { entry, sent }
@@ -482,6 +505,33 @@ fn manifest(job: JobId) -> Entry {
 }
 
 impl Stream {
+    /// Puts the options of the newest schema set in force. The ages of batches depend on the steps of the retention, so
+    /// after a change of these all is read again.
+    fn follow_options(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        log: &StreamLog,
+        first: &Arc<StreamPlan>,
+    ) {
+        if self.set == log.newest_set() {
+            return;
+        }
+        let plan = log.altered(first);
+        if plan.retention_step_ms() != self.plan.retention_step_ms() {
+            if !matches!(self.step, Step::Idle) {
+                return;
+            }
+            let edge = Edge::output(facts.config.node, out.fresh_id());
+            let queries = std::mem::take(&mut self.queries);
+            *self = Self {
+                queries,
+                ..Self::new(facts.now, edge, (Arc::clone(&plan), self.slots), self.span.clone())
+            };
+        }
+        (self.plan, self.set) = (plan, log.newest_set());
+    }
+
     /// Takes the next step of the end, if the stream is to end and everything is published and delivered.
     fn end(&mut self, facts: &Facts, out: &mut Outbox, (job, log): (JobId, &JobLog)) -> Next {
         let is_over = self.may_close(log.stream()) && self.deliveries.are_over(&self.state.outputs);
@@ -513,9 +563,8 @@ impl Stream {
         edges.insert(self.edge, self.state.read_of(self.edge) + 1);
         let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
         batch.end = Some(edges.into_iter().collect());
-        batch.attachment = self
-            .snapshot(log, &ALL_TIMES, |_| true)
-            .map(|views| Attachment::End(Compressed::of(&views)));
+        batch.attachment =
+            self.snapshot(log, &ALL_TIMES, |_| true).map(|views| Attachment::End(views.pack()));
         self.attach_late_times(facts, &mut batch);
         batch
     }
@@ -545,6 +594,7 @@ impl Stream {
         let entry = match &mut self.step {
             Step::Write { entry, sent: sent @ false, .. }
             | Step::Record { entry, sent: sent @ false }
+            | Step::Store { entry, sent: sent @ false, .. }
             | Step::Close { summary: entry, written: false, sent: sent @ false } => {
                 *sent = true;
                 entry.clone()

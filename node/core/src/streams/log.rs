@@ -54,6 +54,8 @@ pub(crate) struct StreamLog {
     pub(crate) schemas: StoredSets,
     /// The views.
     pub(crate) views: ViewLog,
+    /// The stream's name with its version, if it was renamed.
+    pub(crate) name: Option<(u32, String)>,
 }
 
 impl StreamLog {
@@ -83,6 +85,24 @@ impl StreamLog {
     /// The columns that are in force, in the stream with this plan.
     pub(crate) fn columns<'c>(&'c self, plan: &'c StreamPlan) -> Result<&'c Columns, String> {
         self.schemas.values().next_back().map_or(Ok(plan.columns()), |set| set.columns(plan))
+    }
+
+    /// The plan with the options that are in force.
+    pub(crate) fn altered(&self, plan: &Arc<StreamPlan>) -> Arc<StreamPlan> {
+        // The coordinator has checked them.
+        self.columns(plan)
+            .and_then(|columns| plan.with_options(columns))
+            .map_or_else(|_| Arc::clone(plan), Arc::new)
+    }
+
+    /// The version of the stream's name.
+    pub(crate) fn name_version(&self) -> u32 {
+        self.name.as_ref().map_or(0, |(version, _)| *version)
+    }
+
+    /// The version of the next change of a name or of options.
+    pub(crate) fn next_version(&self) -> u32 {
+        self.name_version().max(self.views.version()).saturating_add(1)
     }
 
     /// The quota that is in force, in the stream with this plan.

@@ -37,9 +37,12 @@
 //! Publishers are dropped only by a promise of all members. A node that joins later receives the promises before it gets the
 //! job's log, and without that log it neither coordinates the stream nor takes batches of clients.
 
+use std::collections::VecDeque;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_protocol::NodeId;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::Floors;
 use cortado_protocol::{Coverage, Edge, JobId, frame};
@@ -81,7 +84,14 @@ pub(crate) struct Retention {
     streams: BTreeMap<JobId, Kept>,
     /// Votes on the seals of publishers.
     votes: BTreeMap<(JobId, Edge), Vote>,
+    /// Floors that are on disk and that the ledger does not follow yet, with the time at which it will. Not stored.
+    lingering: BTreeMap<JobId, VecDeque<(Duration, Floors)>>,
+    /// The ticket of each purge in progress, its coordinator and the time of its floors. Not stored.
+    purges: BTreeMap<JobId, (u64, (NodeId, i64))>,
 }
+
+/// How long batches and parts stay after a compaction has replaced them. A reader that takes longer begins again.
+const LINGER: Duration = Duration::from_secs(30);
 
 impl Retention {
     /// Windows that end by this time get no revision any more.
@@ -159,6 +169,58 @@ impl Retention {
         true
     }
 
+    /// The ledger is to follow these floors after a while.
+    pub(crate) fn linger(&mut self, now: Duration, job: JobId, floors: Floors) {
+        let waiting = self.lingering.entry(job).or_default();
+        // Floors may be long, so only the next and the newest ones are kept.
+        waiting.truncate(1);
+        waiting.push_back((now + LINGER, floors));
+    }
+
+    /// Takes the floors whose time has come, and the newest ones of streams that need room.
+    pub(crate) fn take_lingering(
+        &mut self,
+        now: Duration,
+        is_crowded: impl Fn(JobId) -> bool,
+    ) -> Vec<(JobId, Floors)> {
+        let due = self.lingering.iter_mut().filter_map(|(job, waiting)| {
+            let due = if is_crowded(*job) {
+                waiting.pop_back()
+            } else {
+                waiting.pop_front_if(|(at, _)| now >= *at)
+            };
+            Some((*job, due?.1))
+        });
+        due.collect()
+    }
+
+    /// The ledger follows the floors of this time, so it must not go back to earlier ones.
+    pub(crate) fn stop_lingering(&mut self, job: JobId, before_ms: i64) {
+        self.lingering
+            .get_mut(&job)
+            .into_iter()
+            .for_each(|waiting| waiting.retain(|(_, floors)| floors.before_ms > before_ms));
+        self.lingering.retain(|_, waiting| !waiting.is_empty());
+    }
+
+    /// The ticket of a purge. A repeated one keeps its ticket.
+    pub(crate) fn begin_purge(&mut self, job: JobId, of: (NodeId, i64), fresh: u64) -> u64 {
+        let ticket = self
+            .purges
+            .get(&job)
+            .filter(|(_, known)| *known == of)
+            .map_or(fresh, |(ticket, _)| *ticket);
+        self.purges.insert(job, (ticket, of));
+        ticket
+    }
+
+    pub(crate) fn end_purge(&mut self, ticket: u64) -> Option<(JobId, (NodeId, i64))> {
+        self.purges
+            .extract_if(.., |_, (own, _)| *own == ticket)
+            .next()
+            .map(|(job, (_, of))| (job, of))
+    }
+
     /// The first stream after the given one, and all promises about it, for a peer's [`Self::adopt`].
     pub(crate) fn promises_after(&self, after: Option<JobId>) -> Option<(JobId, Bytes)> {
         let (job, kept) = self.streams.iter().find(|(job, _)| Some(**job) > after)?;
@@ -190,6 +252,8 @@ impl Retention {
     /// The job was dropped; returns whether anything was known.
     pub(crate) fn forget(&mut self, job: JobId) -> bool {
         self.votes.retain(|(of, _), _| *of != job);
+        self.lingering.remove(&job);
+        self.purges.remove(&job);
         self.streams.remove(&job).is_some()
     }
 
@@ -209,7 +273,7 @@ impl Retention {
         let without_votes =
             |_| frame::from_postcard(bytes).map(|streams| (streams, BTreeMap::new()));
         let (streams, votes) = frame::from_postcard(bytes).or_else(without_votes)?;
-        Ok(Self { streams, votes })
+        Ok(Self { streams, votes, ..Self::default() })
     }
 }
 

@@ -3,22 +3,29 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cortado_protocol::Edge;
+use cortado_protocol::stream::Place;
 use cortado_protocol::{META_SLOT, Slot};
 use cortado_stream::{
-    Cut, DeadLetter, DeadLetters, Fresh, LateEvents, Made, OutputBatch, Reason, StreamPlan,
-    Summary, late_rows, publish,
+    Cut, DeadLetters, Fresh, LateEvents, Made, OutputBatch, Reason, StreamPlan, Summary, late_rows,
+    publish,
 };
+use summary::{explained, summary_of};
 
 use crate::storage::reading::{Records, Stop, for_each};
 use crate::storage::record::Located;
-use crate::streams::log::{StoredSet, StoredSets};
+use crate::streams::log::StoredSets;
 
+pub(crate) mod compacting;
 mod outputs;
+mod parts;
 pub(crate) mod slots;
+mod summary;
 mod values;
 pub(crate) mod views;
 
 pub(crate) use outputs::{OutputRun, RowsWanted};
+pub(crate) use parts::Parts;
 pub(crate) use values::{
     Brief, Change, Making, Packing, PublishedBatch, Reasons, StreamOutput, Unfinished,
 };
@@ -54,6 +61,10 @@ pub enum StreamTask {
         /// The stream's schema sets.
         sets: StoredSets,
     },
+    /// Read a dead letter or a row whose batch has gone into a part.
+    Compacted(Parts, Place),
+    /// Read which batches such an output batch includes.
+    CompactedCut(Parts, Edge, u64),
     /// Read a row, for a client or to deliver it again.
     Row {
         /// The batches that may have pieces of it; the last one has its place.
@@ -97,6 +108,8 @@ pub(crate) fn execute(task: StreamTask, records: &dyn Records) -> Result<StreamO
         StreamTask::Cut(located) => outputs::cut(&located, records),
         StreamTask::Dead { located, position, sets } => dead((located, position), &sets, records),
         StreamTask::Row { entries, row } => outputs::row_at(&entries, row, records),
+        StreamTask::Compacted(parts, place) => parts.at(place, records),
+        StreamTask::CompactedCut(parts, edge, batch) => parts.cut(edge, batch, records),
         StreamTask::Rows(wanted) => outputs::rows(*wanted, records),
     }
 }
@@ -130,27 +143,13 @@ fn read_fresh(
 ) -> Result<Vec<Fresh>, Stop> {
     let mut all = Vec::with_capacity(fresh.len());
     for_each(fresh, records, |entry, _| {
-        let Summary { header, dead, .. } = summary_of(&entry.delta(META_SLOT).unwrap_or_default())?;
+        let Summary { header, dead, record, .. } =
+            summary_of(&entry.delta(META_SLOT).unwrap_or_default())?;
         let (key, dead) = (entry.head.key, explained(dead, sets.get(&header.schema_set))?);
-        all.push(Fresh { edge: key.edge, number: key.number, header, dead });
+        all.push(Fresh { edge: key.edge, number: key.number, header, dead, record });
         Ok(())
     })?;
     Ok(all)
-}
-
-/// Dead letters with sentences. A node may hold a batch a moment before the schema set that the batch names;
-/// then the task is repeated, so that all nodes say the same.
-fn explained(dead: DeadLetters, set: Option<&Arc<StoredSet>>) -> Result<Vec<DeadLetter>, Stop> {
-    match (dead, set) {
-        (DeadLetters::Explained(letters), _) => Ok(letters),
-        (coded, Some(set)) => Ok(coded.explain(set.compiled())),
-        (_, None) => Err(Stop::Unreadable(Vec::new())),
-    }
-}
-
-fn summary_of(delta: &[u8]) -> Result<Summary, Stop> {
-    Summary::decode(delta)
-        .map_err(|error| Stop::Failed(format!("the summary of a batch can't be read: {error}")))
 }
 
 fn summaries(wanted: &[Located], records: &dyn Records) -> Result<StreamOutput, Stop> {
@@ -173,7 +172,11 @@ fn summaries(wanted: &[Located], records: &dyn Records) -> Result<StreamOutput, 
                 schema_set: summary.header.schema_set,
                 received: u64::from(summary.received),
                 dead,
-                letters_bytes: if dead > 0 { dead * LETTER_BYTES + delta.len() as u64 } else { 0 },
+                letters_bytes: if dead > 0 || summary.record.is_some() {
+                    dead * LETTER_BYTES + delta.len() as u64
+                } else {
+                    0
+                },
                 bytes: u64::from(summary.bytes),
                 reasons: reasons_of(&summary.dead),
                 windows: summary.windows,

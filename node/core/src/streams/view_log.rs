@@ -4,24 +4,62 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use cortado_engine::view::View;
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::view::Succession;
 use cortado_protocol::view::{ViewId, ViewSpec};
 use cortado_stream::Webhook;
 
 /// A view.
-#[derive(Debug)]
-pub(crate) struct StoredView {
+#[derive(Clone, Debug)]
+pub struct StoredView {
     pub(crate) id: ViewId,
     pub(crate) spec: ViewSpec,
     pub(crate) webhook: Option<Webhook>,
-    compiled: OnceLock<Result<View, String>>,
+    /// The view under whose id its rows are stored.
+    pub(crate) rows_of: ViewId,
+    /// How it came to replace another view, if it did.
+    pub(crate) succession: Option<Arc<Succession>>,
+    /// The version of its options; 0 for those that it began with.
+    pub(crate) version: u32,
+    /// The options that it began with.
+    first: ViewSpec,
+    compiled: Arc<OnceLock<Result<View, String>>>,
 }
 
 impl StoredView {
+    fn new(id: ViewId, spec: ViewSpec) -> Self {
+        let (webhook, compiled) = (webhook_of(&spec), Arc::default());
+        Self {
+            id,
+            first: spec.clone(),
+            spec,
+            webhook,
+            rows_of: id,
+            succession: None,
+            version: 0,
+            compiled,
+        }
+    }
+
+    /// The entry that has created it.
+    pub(crate) fn entry(&self) -> JobEntry {
+        let (view, spec, rows_of) = (self.id, self.first.clone(), self.rows_of);
+        match self.succession.as_deref().cloned() {
+            Some(succession) => JobEntry::Successor { view, spec, rows_of, succession },
+            None => JobEntry::View(view, spec),
+        }
+    }
+
     /// Its query. The first task that needs it compiles it.
     pub(crate) fn compiled(&self) -> Result<&View, String> {
         let view = self.compiled.get_or_init(|| View::open(&self.spec.definition));
         view.as_ref().map_err(|why| format!("the view '{}' can't be read: {why}", self.spec.name))
     }
+}
+
+/// The coordinator has checked it.
+fn webhook_of(spec: &ViewSpec) -> Option<Webhook> {
+    Webhook::of_view(&spec.name, spec.webhook.as_ref()?).ok()
 }
 
 /// See the module's description.
@@ -30,8 +68,13 @@ pub(crate) struct ViewLog {
     live: BTreeMap<ViewId, Arc<StoredView>>,
     /// The views that were dropped or replaced.
     gone: BTreeSet<ViewId>,
-    /// The greatest id that each name has had.
+    /// The greatest id that `CREATE` has given to each name.
     newest: BTreeMap<String, ViewId>,
+    /// The successor of each view that has handed its place over.
+    heirs: BTreeMap<ViewId, ViewId>,
+    /// The newest options of the views that were altered, and the greatest version of any.
+    options: BTreeMap<ViewId, (u32, ViewSpec)>,
+    version: u32,
 }
 
 impl ViewLog {
@@ -41,18 +84,83 @@ impl ViewLog {
             let older = id.min(std::mem::replace(newest, id.max(*newest)));
             self.drop(older);
         }
+        self.insert(StoredView::new(id, spec));
+    }
+
+    pub(crate) fn add_successor(
+        &mut self,
+        (id, rows_of): (ViewId, ViewId),
+        spec: ViewSpec,
+        succession: Succession,
+    ) {
+        self.insert(StoredView {
+            rows_of,
+            succession: Some(Arc::new(succession)),
+            ..StoredView::new(id, spec)
+        });
+    }
+
+    fn insert(&mut self, view: StoredView) {
+        let id = view.id;
         if !self.is_gone(id) {
-            // The coordinator has checked it.
-            let webhook =
-                spec.webhook.as_ref().and_then(|keys| Webhook::of_view(&spec.name, keys).ok());
-            let view = StoredView { id, spec, webhook, compiled: OnceLock::new() };
             self.live.entry(id).or_insert_with(|| Arc::new(view));
+            self.apply_options(id);
         }
+    }
+
+    /// A successor takes the place of a view.
+    pub(crate) fn succeed(&mut self, new: ViewId, old: ViewId) {
+        self.heirs.insert(old, new);
+        self.drop(old);
+    }
+
+    pub(crate) fn alter(&mut self, id: ViewId, version: u32, spec: ViewSpec) {
+        self.version = self.version.max(version);
+        if !self.is_gone(id) && self.options.get(&id).is_none_or(|(known, _)| *known < version) {
+            self.options.insert(id, (version, spec));
+            self.apply_options(id);
+        }
+    }
+
+    fn apply_options(&mut self, id: ViewId) {
+        if let Some((view, (version, spec))) = self.live.get_mut(&id).zip(self.options.get(&id)) {
+            let spec = ViewSpec { definition: view.spec.definition.clone(), ..spec.clone() };
+            *view = Arc::new(StoredView {
+                webhook: webhook_of(&spec),
+                spec,
+                version: *version,
+                ..StoredView::clone(view)
+            });
+        }
+    }
+
+    /// The greatest version of any options.
+    pub(crate) fn version(&self) -> u32 {
+        self.version
     }
 
     pub(crate) fn drop(&mut self, id: ViewId) {
         self.live.remove(&id);
+        self.options.remove(&id);
         self.gone.insert(id);
+    }
+
+    /// The view that has taken the place of this one.
+    pub(crate) fn heir(&self, id: ViewId) -> Option<ViewId> {
+        self.heirs.get(&id).copied()
+    }
+
+    /// The view that this one still waits to replace.
+    pub(crate) fn awaited(&self, view: &StoredView) -> Option<ViewId> {
+        view.succession
+            .as_ref()
+            .map(|succession| succession.of)
+            .filter(|old| self.heir(*old) != Some(view.id))
+    }
+
+    /// The views that have their names, in the order of their ids.
+    pub(crate) fn current(&self) -> impl Iterator<Item = &Arc<StoredView>> {
+        self.all().filter(|view| self.awaited(view).is_none())
     }
 
     pub(crate) fn get(&self, id: ViewId) -> Option<&Arc<StoredView>> {
@@ -60,7 +168,7 @@ impl ViewLog {
     }
 
     pub(crate) fn named(&self, name: &str) -> Option<&Arc<StoredView>> {
-        self.get(self.last_of(name)?)
+        self.current().filter(|view| view.spec.name == name).last()
     }
 
     /// The greatest id that a name has had.
@@ -68,7 +176,7 @@ impl ViewLog {
         self.newest.get(name).copied()
     }
 
-    /// The views, in the order of their ids.
+    /// The views with their waiting successors, in the order of their ids.
     pub(crate) fn all(&self) -> impl Iterator<Item = &Arc<StoredView>> {
         self.live.values()
     }

@@ -27,6 +27,7 @@ fn of_stream(job: JobId, log: &JobLog) -> Option<Name> {
         full: brief.plan_name().to_owned(),
         owner: brief.owner().to_owned(),
         state,
+        version: log.stream().name_version(),
     })
 }
 
@@ -35,8 +36,10 @@ pub(crate) fn unreported(facts: &Facts, job: JobId) -> Vec<Name> {
     let is_behind = |id, state| listed(facts, id).is_none_or(|known| known.state < state);
     let (log, mut names) = (facts.jobs.get(job), Vec::new());
     if let Some((log, stream)) = log.and_then(|log| Some((log, of_stream(job, log)?))) {
-        names.extend(is_behind(stream.id, stream.state).then(|| stream.clone()));
-        let views = log.stream().views.all();
+        let is_renamed = listed(facts, stream.id)
+            .is_some_and(|known| known.state.has_data() && known.version < stream.version);
+        names.extend((is_renamed || is_behind(stream.id, stream.state)).then(|| stream.clone()));
+        let views = log.stream().views.current();
         let new = views
             .filter(|view| is_behind(NameId { stream: job, view: Some(view.id) }, NameState::Live));
         names.extend(new.map(|view| stream.of_view(view.id, &view.spec.name, NameState::Live)));
@@ -84,7 +87,8 @@ pub(crate) fn removal(facts: &Facts, caller: &Caller, job: JobId) -> Option<Chan
 /// The change that has to come before the specification of a new stream.
 pub(crate) fn reserve_stream(facts: &Facts, spec: &JobSpec, is_of_sql: bool) -> Option<Change> {
     let (id, state) = (NameId::of(spec.job), NameState::Reserved);
-    let name = Name { id, full: spec.plan_name.clone(), owner: spec.owner.clone(), state };
+    let name =
+        Name { id, full: spec.plan_name.clone(), owner: spec.owner.clone(), state, version: 0 };
     needed(facts, Change::Reserve { name, is_of_sql })
 }
 

@@ -92,7 +92,7 @@ impl Outcome {
             Answer::Vacuumed => changed("vacuumed", None, None)?,
             Answer::Committed => changed("committed", None, None)?,
             Answer::RolledBack => changed("rolled back", None, None)?,
-            Answer::Altered(name) | Answer::AlteredTable(name) => {
+            Answer::Altered(name) | Answer::AlteredView(name) | Answer::AlteredTable(name) => {
                 changed("altered", Some(name), None)?
             }
             Answer::Dropped { name, .. } => changed("dropped", Some(name), None)?,

@@ -8,13 +8,16 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_engine::sql::SqlState;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
+use cortado_protocol::job::BatchHeader;
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::{JobId, Rules};
+use cortado_publisher::Outcome;
 use cortado_session::{Allowance, Error, Observer, Port, Reply, Requests};
 use tempfile::TempDir;
 
 use super::abandoned;
+use crate::http::publisher::InsidePort;
 use crate::session::WAIT_MS;
 
 use super::turns::RequestTurn;
@@ -95,6 +98,11 @@ impl Port for SessionPort {
                 Err(End::Unreadable(why)) => Err(Error::BadInput(why)),
             }
         })
+    }
+
+    fn send_events(&self, job: JobId, header: BatchHeader, payload: Bytes) -> Reply<'_, Outcome> {
+        let port = InsidePort { inside: self.inside.clone(), job };
+        Box::pin(async move { Ok(cortado_publisher::Port::send(&port, header, payload).await?) })
     }
 
     fn lengthen(&self) -> Reply<'_, ()> {

@@ -23,6 +23,7 @@ fn tails_have_their_released_bytes_and_begin_as_in_protocol_23() {
         hold,
         too_late: [(publisher(), Some(3))].into(),
         unlettered: [(publisher(), 5)].into(),
+        ..Lateness::default()
     });
     let full = Stall { cause: StallCause::Full, for_ms: 4, why: "why".to_owned() };
     for (name, stall) in [("Status", None), ("Status with a stall", Some(full))] {

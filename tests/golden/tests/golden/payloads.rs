@@ -187,6 +187,7 @@ fn checkpoint() -> Checkpoint {
     Checkpoint {
         before_ms: 20,
         cut: cut(),
+        compacted: Default::default(),
         generation: 21,
         sources: vec![source],
         over: Over { publishers: 26, received: 27, dead: 28 },

@@ -35,7 +35,15 @@ fn every_tail_has_its_released_bytes() {
     golden.value("JobIs", &(spec(), vec![(2_u32, schemas())]));
     golden.value("Rows", &vec![Row { edge: output(), batch: 2, row: 3, json: "{}".to_owned() }]);
     let (id, raw) = ("e1".to_owned(), Bytes::from("{}"));
-    let events = vec![StoredEvent { batch: 1, position: 2, at_ms: -3, id, content: 4, raw }];
+    let events = vec![StoredEvent {
+        terms: Default::default(),
+        batch: 1,
+        position: 2,
+        at_ms: -3,
+        id,
+        content: 4,
+        raw,
+    }];
     golden.value("stored events", &events);
     golden.value("Events", &vec![to_postcard(&events)]);
     golden.check();

@@ -42,6 +42,7 @@ pub fn snapshot() -> Snapshot {
         ended: true,
         views: vec![view],
         late: Default::default(),
+        unknown: Default::default(),
     }
 }
 

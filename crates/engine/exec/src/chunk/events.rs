@@ -1,12 +1,16 @@
 //! The events of a stream as chunks with named columns.
 
+use std::ops::Range;
 use std::rc::Rc;
 
+use bytes::Bytes;
 use cortado_types::{Field, Value};
 
+use super::Vector;
 use super::builder::Builder;
 use super::rows::Chunk;
 use crate::error::FinalError;
+use crate::stored::{self, StoredBatch};
 
 /// Takes chunks of events.
 pub type VisitEvents<'v> = &'v mut dyn FnMut(&EventChunk) -> Result<(), FinalError>;
@@ -83,6 +87,46 @@ impl EventChunk {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
+    }
+
+    /// Some of its events.
+    #[must_use]
+    pub fn select(&self, rows: &[u32]) -> Self {
+        Self::of(&self.columns, self.chunk.clone().select(rows))
+    }
+
+    /// The same events, with the columns of another chunk behind their own.
+    #[must_use]
+    pub fn beside(mut self, other: Self) -> Self {
+        self.columns = self.columns.iter().chain(&*other.columns).cloned().collect();
+        self.chunk.vectors.extend(other.chunk.vectors);
+        self
+    }
+
+    /// Its columns, stored like those of a table; `None` if they are larger than an entry.
+    #[must_use]
+    pub fn pack(&self) -> Option<Bytes> {
+        let columns = self
+            .chunk
+            .vectors
+            .iter()
+            .zip(&*self.columns)
+            .map(|(vector, of)| Some((Vector::clone(vector), of.ty)));
+        stored::pack(self.len(), columns).map(|(_, block)| stored::owned_by(block, 0))
+    }
+
+    /// Reads some columns of what [`EventChunk::pack`] has made. Each comes with its place there.
+    ///
+    /// # Errors
+    /// [`FinalError::Damaged`] if the bytes are not those that were written.
+    pub fn unpack(
+        parts: &dyn Fn(Range<usize>) -> Option<Bytes>,
+        wanted: &[(usize, Field)],
+    ) -> Result<Self, FinalError> {
+        let batch = StoredBatch::open(parts)?;
+        let vectors = wanted.iter().map(|(at, of)| batch.column(*at, of.ty).map(Rc::new));
+        let chunk = Chunk { rows: batch.rows()?, vectors: vectors.collect::<Result<_, _>>()? };
+        Ok(Self::of(&Vec::from_iter(wanted.iter().map(|(_, field)| field.clone())), chunk))
     }
 
     /// Its columns with these names and types.

@@ -3,6 +3,7 @@
 use cortado_expr::spelling_of;
 use cortado_types::ValueReader;
 use sqlparser::ast::Ident;
+use sqlparser::keywords::Keyword;
 use sqlparser::keywords::Keyword::{
     ADD, ALTER, AS, CASCADE, COLUMN, CREATE, DATA, DROP, EXISTS, FALSE, FORMAT, IF, KEY,
     MATERIALIZED, NOT, NULL, PRIMARY, RESTRICT, SET, SHOW, STREAM, TRUE, TYPE, VIEW, VIEWS, WITH,
@@ -13,7 +14,7 @@ use sqlparser::tokenizer::Token;
 
 use super::{Problem, Reader, Statement};
 use crate::catalog::Parameter;
-use crate::definitions::{NewStream, NewView, Setting, StreamChange, StreamColumn};
+use crate::definitions::{NewStream, NewView, Setting, StreamChange, StreamColumn, ViewChange};
 use crate::error::Place;
 
 impl Reader<'_> {
@@ -33,10 +34,14 @@ impl Reader<'_> {
                 cascade: !self.takes(&[RESTRICT]) && self.takes(&[CASCADE]),
             }
         } else if self.takes(&[CREATE, MATERIALIZED, VIEW]) {
-            let (if_not_exists, name) = (self.takes(&[IF, NOT, EXISTS]), self.name("view")?);
-            let options = self.options()?;
-            self.parser.expect_keyword_is(AS)?;
-            Statement::CreateView(NewView { name, if_not_exists, options, query: self.query()? })
+            Statement::CreateView(self.new_view(false)?)
+        } else if self.takes(&[CREATE, Keyword::OR, Keyword::REPLACE, MATERIALIZED, VIEW]) {
+            Statement::CreateView(self.new_view(true)?)
+        } else if self.takes(&[ALTER, MATERIALIZED, VIEW]) {
+            Statement::AlterView { name: self.known_name("view")?, change: self.view_change()? }
+        } else if self.takes(&[Keyword::REFRESH, MATERIALIZED, VIEW]) {
+            self.takes(&[Keyword::CONCURRENTLY]);
+            Statement::AlterView { name: self.known_name("view")?, change: ViewChange::Refresh }
         } else if self.takes(&[DROP, MATERIALIZED, VIEW]) {
             Statement::DropView {
                 if_exists: self.takes(&[IF, EXISTS]),
@@ -52,6 +57,24 @@ impl Reader<'_> {
         } else {
             return Ok(None);
         }))
+    }
+
+    fn new_view(&mut self, replaces: bool) -> Result<NewView, Problem> {
+        let (if_not_exists, name) =
+            (!replaces && self.takes(&[IF, NOT, EXISTS]), self.name("view")?);
+        let options = self.options()?;
+        self.parser.expect_keyword_is(AS)?;
+        Ok(NewView { name, if_not_exists, options, query: self.query()?, replaces })
+    }
+
+    fn view_change(&mut self) -> Result<ViewChange, Problem> {
+        if self.takes(&[Keyword::RENAME, Keyword::TO]) {
+            self.name("view").map(ViewChange::Rename)
+        } else if self.takes(&[SET]) {
+            self.settings().map(ViewChange::Set)
+        } else {
+            self.expected("SET or RENAME TO; CREATE OR REPLACE MATERIALIZED VIEW changes the query")
+        }
     }
 
     fn new_stream(&mut self) -> Result<NewStream, Problem> {
@@ -152,6 +175,9 @@ impl Reader<'_> {
     }
 
     fn change(&mut self) -> Result<StreamChange, Problem> {
+        if self.takes(&[Keyword::RENAME, Keyword::TO]) {
+            return self.name("stream").map(StreamChange::Rename);
+        }
         let (at, action) =
             (self.here(), self.parser.expect_one_of_keywords(&[ADD, DROP, ALTER, SET])?);
         if action == SET {

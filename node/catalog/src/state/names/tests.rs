@@ -6,7 +6,13 @@ use super::*;
 use crate::Change;
 
 fn stream(job: u128, full: &str) -> Name {
-    Name { id: NameId::of(JobId(job)), full: full.into(), owner: "ann".into(), state: Reserved }
+    Name {
+        id: NameId::of(JobId(job)),
+        full: full.into(),
+        owner: "ann".into(),
+        state: Reserved,
+        version: 0,
+    }
 }
 
 fn reserve(state: &mut State, name: &Name) -> Result<bool, Conflict> {

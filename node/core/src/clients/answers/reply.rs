@@ -4,6 +4,7 @@ use bytes::Bytes;
 use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::limits::BATCH_BYTES;
+use cortado_protocol::stream::{EndedStatus, Lateness};
 use cortado_protocol::stream::{StreamResponse, StreamStatus};
 use cortado_protocol::view::ViewResponse;
 use cortado_protocol::{META_SLOT, Rules, frame};
@@ -83,12 +84,18 @@ pub(crate) fn on_stream_summary(out: &mut Outbox, origin: Origin, output: TaskOu
     };
     let summaries = entries
         .iter()
-        .filter_map(|entry| serde_json::from_slice::<StreamStatus>(&entry.delta(META_SLOT)?).ok());
-    let response = match summaries.max_by_key(|status| status.events.received) {
-        Some(status) => ClientResponse::Stream(StreamResponse::Status(Box::new(status))),
-        None => damaged(),
+        .filter_map(|entry| serde_json::from_slice::<EndedStatus>(&entry.delta(META_SLOT)?).ok());
+    let Some(EndedStatus { status, deleted }) =
+        summaries.max_by_key(|of| of.status.events.received)
+    else {
+        return answer(out, origin, damaged());
     };
-    answer(out, origin, response);
+    let status = StreamStatus {
+        lateness: (deleted > 0).then(|| Lateness { deleted, ..Lateness::default() }),
+        ..status
+    };
+    let tail = status.tail();
+    out.answer(origin, ClientResponse::Stream(StreamResponse::Status(Box::new(status))), tail);
 }
 
 /// Sends rows that a stream has published.
@@ -130,6 +137,10 @@ pub(crate) fn on_rows(out: &mut Outbox, origin: Origin, output: TaskOutput) {
         }
         TaskOutput::Stream(StreamOutput::Dead(None) | StreamOutput::Row(_, None)) => {
             let message = "there is no dead letter at this place; a conflict is a valid event";
+            answer(out, origin, ClientResponse::error(ErrorKind::NotFound, message));
+        }
+        TaskOutput::Stream(StreamOutput::Gone) => {
+            let message = "there is nothing at this place: it is deleted or older than the retention, or was never there";
             answer(out, origin, ClientResponse::error(ErrorKind::NotFound, message));
         }
         TaskOutput::Unreadable(records) if records.is_empty() => {

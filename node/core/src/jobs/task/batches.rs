@@ -6,9 +6,11 @@ use cortado_engine::FinalError;
 use cortado_engine::blocks::in_memory;
 use cortado_engine::stages::{Batches, Held, Source};
 use cortado_engine::view::{EventColumn, VisitEvents};
+use cortado_protocol::Slot;
 use cortado_protocol::SlotSet;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::JobEntry;
+use cortado_stream::VisitBlock;
 use cortado_stream::rekey::Rekeying;
 use cortado_stream::{Columns, Scan, StreamPlan, VisitDelta, scan_slot};
 
@@ -77,16 +79,22 @@ impl Batches for LoggedBatches<'_> {
             return Ok(());
         };
         let (plan, columns) = self.definitions(records)?;
-        let scan = Scan {
-            columns: &columns,
-            wanted,
-            horizon_ms: plan.horizon_ms(),
-            times: &stream.cut.times,
-            memory: self.memory,
-            scratch: self.scratch,
-        };
+        let (parts, records): (Vec<_>, Vec<_>) =
+            records.iter().partition(|(key, ..)| key.edge.is_part());
+        let (horizon_ms, times, records) = (plan.horizon_ms(), &stream.cut.times, &records);
         let (slots, is_mixed) = (stream.slots.into(), stream.cut.has_mixed_keys());
-        self.partitions.and(SlotSet::first(slots)).iter().map(SlotSet::one).try_for_each(|wanted| {
+        self.partitions.and(SlotSet::first(slots)).iter().try_for_each(|slot| {
+            let blocks = &|visit: VisitBlock<'_>| self.blocks(&parts, slot, visit);
+            let scan = Scan {
+                columns: &columns,
+                wanted,
+                horizon_ms,
+                times,
+                memory: self.memory,
+                scratch: self.scratch,
+                blocks,
+            };
+            let wanted = SlotSet::one(slot);
             let read = if is_mixed { SlotSet::first(slots) } else { wanted };
             let deltas = |take: VisitDelta<'_>| {
                 self.entries(records, read, |entry, held| {
@@ -107,6 +115,35 @@ impl Batches for LoggedBatches<'_> {
 impl LoggedBatches<'_> {
     fn records_of(&self, source: Source) -> &[Located] {
         self.sources.iter().find(|(of, _)| *of == source).map_or(&[], |(_, records)| records)
+    }
+
+    /// Visits the blocks that some parts have in a slot, and reads no more of them than the visitor does.
+    fn blocks(
+        &self,
+        parts: &[Located],
+        slot: Slot,
+        visit: VisitBlock<'_>,
+    ) -> Result<(), FinalError> {
+        let mut unreadable = Vec::new();
+        for located @ (key, record, _) in parts.iter().filter(|(.., slots)| slots.contains(slot)) {
+            let batch = (key.edge, key.number);
+            let visited = home_of(&(*key, *record, SlotSet::one(slot)), self.scratch.records)
+                .map(|read| visit(batch, &read));
+            match visited {
+                // The log's checksum decides whether the record is damaged.
+                None | Some(Err(FinalError::Damaged)) => {
+                    match read_entry(located, self.scratch.records) {
+                        Some(entry) => entry
+                            .delta(slot)
+                            .filter(|block| !block.is_empty())
+                            .map_or(Ok(()), |block| visit(batch, &in_memory(&block)))?,
+                        None => unreadable.push(*located),
+                    }
+                }
+                Some(visited) => visited?,
+            }
+        }
+        self.report(unreadable)
     }
 
     /// Fails if there are unreadable records.

@@ -480,6 +480,10 @@ impl JobIndex {
         self.over.as_ref().is_some_and(|over| over.floors.is_over(edge))
     }
 
+    pub(crate) fn floors(&self) -> Option<&Floors> {
+        self.over.as_ref().map(|over| &over.floors)
+    }
+
     /// What is held of an edge.
     pub(crate) fn edge(&self, edge: Edge) -> Option<&EdgeIndex> {
         match &self.over {
@@ -488,9 +492,11 @@ impl JobIndex {
         }
     }
 
-    /// What is held, by edge.
-    pub(crate) fn edges(&self) -> impl Iterator<Item = (Edge, &EdgeIndex)> {
-        self.edges.iter().map(|(edge, held)| (*edge, held))
+    /// What is held of the edges of outputs and publishers. They follow those of parts, which may be many.
+    pub(crate) fn sent_edges(&self) -> impl Iterator<Item = (Edge, &EdgeIndex)> {
+        let first =
+            self.edges.partition_point(|(edge, _)| !edge.is_output() && !edge.is_publisher());
+        self.edges[first..].iter().map(|(edge, held)| (*edge, held))
     }
 
     /// Drops all batches, for good.

@@ -2,40 +2,22 @@
 //! time.
 
 use std::collections::VecDeque;
-use std::ops::AddAssign;
 
-/// The content of some batches.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Held {
-    /// Events, or rows.
-    pub(super) rows: u64,
-    /// Dead letters.
-    pub(super) dead: u64,
-    /// Bytes of events as they were sent.
-    pub(super) bytes: u64,
-}
-
-impl AddAssign for Held {
-    fn add_assign(&mut self, more: Self) {
-        self.rows += more.rows;
-        self.dead += more.dead;
-        self.bytes += more.bytes;
-    }
-}
+use cortado_stream::compaction::Sent;
 
 /// Consecutive batches that are kept equally long.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Run {
     /// They are kept until all windows are retired that end by this time, in milliseconds since the
     /// Unix epoch.
     until_ms: i64,
     batches: u64,
-    held: Held,
+    held: Sent,
 }
 
 /// The batches of an edge that were read and are kept, oldest first. Times are rounded to steps of
 /// retention, so that there are few of them.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Age {
     /// The first batch that is kept.
     pub(super) floor: u64,
@@ -51,7 +33,7 @@ impl Age {
 
     /// Adds the next batches, whose last event has this time. A batch is kept at least as long as the one
     /// before it.
-    pub(super) fn add(&mut self, step_ms: i64, until_ms: i64, batches: u64, held: Held) {
+    pub(super) fn add(&mut self, step_ms: i64, until_ms: i64, batches: u64, held: Sent) {
         let step = until_ms.saturating_neg().div_euclid(step_ms).saturating_mul(step_ms);
         let until_ms = step.saturating_neg();
         match self.runs.back_mut().filter(|last| last.until_ms >= until_ms) {
@@ -91,9 +73,9 @@ impl Age {
 
     /// The first batch that is kept once windows that end by a time are retired, and the content of the
     /// batches before it that are kept until then.
-    pub(super) fn after(&self, before_ms: i64) -> (u64, Held) {
+    pub(super) fn after(&self, before_ms: i64) -> (u64, Sent) {
         let gone = self.runs.iter().take_while(|run| run.until_ms <= before_ms);
-        gone.fold((self.floor, Held::default()), |(floor, mut held), run| {
+        gone.fold((self.floor, Sent::default()), |(floor, mut held), run| {
             held += run.held;
             (floor + run.batches, held)
         })
@@ -109,6 +91,22 @@ impl Age {
         run.map_or(i64::MAX, |run| run.until_ms.saturating_sub(1))
     }
 
+    /// The batches below a number have gone into parts, with this content.
+    pub(super) fn compact(&mut self, floor: u64, mut sent: Sent) {
+        while self.floor < floor
+            && let Some(first) = self.runs.front_mut()
+        {
+            let batches = first.batches.min(floor - self.floor);
+            let taken = if batches == first.batches { first.held } else { sent };
+            (self.floor, self.bytes) =
+                (self.floor + batches, self.bytes.saturating_sub(taken.bytes));
+            (first.batches, first.held, sent) =
+                (first.batches - batches, first.held.without(taken), sent.without(taken));
+            self.runs.pop_front_if(|first| first.batches == 0);
+        }
+        self.floor = self.floor.max(floor);
+    }
+
     /// Retires windows that end by a time.
     pub(super) fn retire(&mut self, before_ms: i64) {
         let (floor, gone) = self.after(before_ms);
@@ -122,8 +120,8 @@ impl Age {
 mod tests {
     use super::*;
 
-    fn held(rows: u64, dead: u64) -> Held {
-        Held { rows, dead, bytes: 100 * rows }
+    fn held(rows: u64, dead: u64) -> Sent {
+        Sent { rows, dead, bytes: 100 * rows }
     }
 
     #[test]

@@ -71,8 +71,10 @@ pub(super) struct Queries {
 
 /// A member's answer to [`PeerMessage::AskHeld`].
 pub(crate) fn held_here(facts: &Facts, job: JobId, round: u64) -> PeerMessage {
-    let ends =
-        facts.ledger.edges(job, Edge::is_publisher).map(|(edge, held)| (edge, held.meta().end()));
+    let ends = facts.ledger.edges(job, Edge::is_publisher).map(|(edge, held)| {
+        // The coordinator knows where a statement ends, once its first batch has committed it.
+        (edge, if edge.is_statement() { held.meta().contains(0).into() } else { held.meta().end() })
+    });
     let retired_ms = facts.retention.floors(job).map(|floors| floors.before_ms);
     PeerMessage::Held { job, round, ends: ends.collect(), retired_ms }
 }

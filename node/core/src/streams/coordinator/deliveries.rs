@@ -34,6 +34,8 @@ pub(super) struct Delivery {
     pub(super) webhook: Arc<Webhook>,
     /// The view, if the output is one.
     pub(super) view: Option<ViewId>,
+    /// The version of that view's options.
+    pub(super) version: u32,
     /// All rows before this position are delivered, or dead letters.
     pub(super) done: Cursor,
     /// The rows that follow, up to `ahead`.
@@ -77,6 +79,7 @@ impl Delivery {
             number,
             webhook,
             view,
+            version: 0,
             done,
             rows,
             ahead,

@@ -19,6 +19,7 @@ use crate::facts::Facts;
 use crate::jobs::purpose::Purpose;
 use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
+use crate::streams::task::RowsWanted;
 use crate::streams::task::{StreamOutput, StreamTask};
 
 /// Rows that are sent to a webhook at the same time.
@@ -40,11 +41,22 @@ impl Stream {
     /// Begins and ends deliveries, so that each webhook of the plan and of the views has one.
     fn follow_webhooks(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
         let views = &facts.jobs[job].stream().views;
-        self.deliveries.all.retain(|of| of.view.is_none_or(|view| !views.is_gone(view)));
+        self.deliveries.all.retain_mut(|of| {
+            let Some(view) = of.view else { return true };
+            match views.get(view).map(|view| (&view.webhook, view.version)) {
+                Some((Some(webhook), version)) if version != of.version => {
+                    (of.webhook, of.version) = (Arc::new(webhook.clone()), version);
+                    (of.is_gone, of.paused_until, of.error) = Default::default();
+                    true
+                }
+                Some((webhook, _)) => webhook.is_some(),
+                None => !views.is_gone(view),
+            }
+        });
         let is_added =
             |view| self.state.manifest().is_some_and(|manifest| manifest.trees.contains_key(&view));
         let of_views = views
-            .all()
+            .current()
             .filter(|view| is_added(view.id))
             .filter_map(|view| Some((view.webhook.as_ref()?, Some(view.id))));
         for (webhook, view) in
@@ -97,10 +109,12 @@ impl Stream {
             send_due(facts.now, out, (job, &target), names_stream, of);
             if !of.is_reading && of.has_room() && letters.len() < LETTERS {
                 let (number, after) = (of.number, of.ahead.clone());
-                let wanted =
-                    requests::rows(facts, (job, target.webhook.output.clone()), after, Some(self));
+                let wanted = RowsWanted {
+                    is_delivery: true,
+                    ..requests::rows(facts, (job, target.webhook.output.clone()), after, Some(self))
+                };
                 // Missing output batches are fetched first.
-                if wanted.runs.iter().any(|run| !run.entries.is_empty()) {
+                if wanted.parts.is_some() || wanted.runs.iter().any(|run| !run.entries.is_empty()) {
                     self.deliveries.all[place].is_reading = true;
                     let task = Task::Stream(job, StreamTask::Rows(Box::new(wanted)));
                     out.run(task, Purpose::Deliver(job, number));

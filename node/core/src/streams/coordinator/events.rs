@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_protocol::PartOf;
 use cortado_protocol::client::{ClientResponse, ErrorKind, TableCoverage};
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::peer::EdgeCoverage;
@@ -40,6 +41,8 @@ enum RequestKind {
     /// The events of the batches from `from` up to `next`. Slots that no owner could complete are left out: a
     /// batch that was not acknowledged may be missing there.
     Events { from: u64, next: u64, prefix: u64, gone: u64, left_out: SlotSet },
+    /// One slot of a part.
+    Part,
     /// The batches that are complete in all slots, on W nodes each: the nodes that confirmed that, and the
     /// number of owners of each slot that were asked.
     Whole { there: TableCoverage, holders: BTreeMap<Slot, BTreeSet<NodeId>>, turns: usize },
@@ -63,6 +66,13 @@ impl Reads {
         (origin, job): (Origin, JobId),
         (edge, from, batches): (Edge, u64, u16),
     ) -> Option<ClientResponse> {
+        let has_parts = facts
+            .retention
+            .floors(job)
+            .is_some_and(|floors| floors.parts(PartOf::Events).next().is_some());
+        if has_parts && from < facts.ledger.floor(job, edge) {
+            return Some(compacted());
+        }
         if facts.ledger.is_over(job, edge) {
             let response = StreamResponse::Events { next: from, prefix: from, lost: 0, gone: 0 };
             return Some(ClientResponse::Stream(response));
@@ -81,6 +91,39 @@ impl Reads {
         let wanted = RequestKind::Events { from, next, prefix, gone, left_out: SlotSet::EMPTY };
         let since = facts.now;
         self.ask(facts, out, origin, Read { job, edge, slots, wanted, since, for_stream: false })
+    }
+
+    /// A client requests a slot of a part. Returns the answer if there is one now.
+    pub(super) fn begin_part(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (origin, job): (Origin, JobId),
+        (edge, slot): (Edge, Slot),
+    ) -> Option<ClientResponse> {
+        if edge.holds() != Some(PartOf::Events) || !slots_of(facts, job).contains(slot) {
+            return Some(ClientResponse::error(
+                ErrorKind::BadInput,
+                "no part of the stream has such a slot",
+            ));
+        }
+        if facts.ledger.floor(job, edge) > 0 {
+            return Some(compacted());
+        }
+        let slots = SlotRound::events(SlotSet::one(slot), edge, &Coverage::range(0, 1));
+        self.ask(
+            facts,
+            out,
+            origin,
+            Read {
+                job,
+                edge,
+                slots,
+                wanted: RequestKind::Part,
+                since: facts.now,
+                for_stream: false,
+            },
+        )
     }
 
     /// A client asks which batches are complete in all slots, so that it sends the others. Returns the
@@ -199,6 +242,10 @@ impl Reads {
         for read in self.all.values_mut() {
             let Some(of) = read.slots.pass_on(attempt, lacks) else { continue };
             match &mut read.wanted {
+                // The client asks again, and then learns if the part is gone.
+                RequestKind::Part => {
+                    read.since = read.since.min(facts.now.saturating_sub(PATIENCE / 2))
+                }
                 // A slot is left out once all its owners were asked.
                 RequestKind::Events { left_out, .. } => {
                     let tried = |slot: &Slot| {
@@ -308,6 +355,10 @@ impl Read {
 
     fn finish(self, facts: &Facts, out: &mut Outbox, origin: Origin) {
         match self.wanted {
+            RequestKind::Part => {
+                let delta = self.slots.done.into_values().next().unwrap_or_default();
+                out.answer(origin, ClientResponse::Stream(StreamResponse::Part), delta);
+            }
             RequestKind::Events { from, prefix, gone, .. } if !fits(self.slots.bytes) => {
                 ask_for_fewer(out, origin, from, (prefix, gone));
             }
@@ -354,6 +405,12 @@ impl Read {
     }
 }
 
+/// The answer to a reader whose batches or parts have gone into other parts.
+fn compacted() -> ClientResponse {
+    let message = "these events were compacted meanwhile: run the command again, with the program `cortado` of this release";
+    ClientResponse::error(ErrorKind::Conflict, message)
+}
+
 /// The slots that fewer than W nodes have confirmed to be complete.
 fn held_by_few(facts: &Facts, holders: &BTreeMap<Slot, BTreeSet<NodeId>>) -> SlotSet {
     let copies = usize::from(facts.config.min_copies);
@@ -376,7 +433,8 @@ fn lacking(counts: &Bytes, parts: &[Bytes]) -> u64 {
     let counts: Vec<(u64, u32)> = frame::from_postcard(counts).unwrap_or_default();
     let valid = counts.iter().map(|(_, valid)| u64::from(*valid)).sum::<u64>();
     let events = |part: &Bytes| {
-        frame::from_postcard::<Vec<StoredEvent>>(part).map_or(0, |events| events.len() as u64)
+        StoredEvent::decode_all(part)
+            .map_or(0, |events| events.iter().filter(|event| !event.raw.is_empty()).count() as u64)
     };
     valid.saturating_sub(parts.iter().map(events).sum())
 }

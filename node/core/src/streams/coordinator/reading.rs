@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use cortado_protocol::PartOf;
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet};
 use cortado_stream::Cut;
 use cortado_stream::views::Run;
 
 use super::state::State;
 use crate::facts::Facts;
+use crate::streams::task::Parts;
 use crate::streams::task::views::Segments;
 use crate::streams::task::{OutputRun, StreamTask};
 use crate::streams::view_log::StoredView;
@@ -53,7 +55,13 @@ pub(super) fn run(facts: &Facts, job: JobId, edge: Edge, from: u64, hidden: u64)
     let end = run_end(facts, job, edge, from).min(hidden).max(from);
     let wanted = (edge, Coverage::range(from, end.min(from.saturating_add(AT_ONCE as u64))));
     let held = facts.ledger.edge(job, edge).map_or(0, |index| index.meta().end());
-    OutputRun { edge, entries: facts.located(job, [&wanted].into_iter(), SlotSet::META), end, held }
+    OutputRun {
+        edge,
+        floor: facts.ledger.floor(job, edge),
+        entries: facts.located(job, [&wanted].into_iter(), SlotSet::META),
+        end,
+        held,
+    }
 }
 
 /// The task that reads the summaries of the next committed batches, if there are any. Publishers take turns,
@@ -102,6 +110,12 @@ pub(super) fn gaps(
     let gap = |edge: Edge| {
         let read = state.read_of(edge);
         let last = facts.ledger.edge(job, edge).map_or(0, |index| index.meta().end());
+        let last =
+            match state.sources.get(&edge).filter(|source| edge.is_statement() && !source.ended) {
+                Some(_) if read == 0 => 0,
+                Some(_) => last.max(read + 1),
+                None => last,
+            };
         let last = facts.seal(job, edge).map_or(last.max(wanted.of(edge)), |seal| seal.end);
         let end = last.max(state.included().of(edge));
         let wanted = facts.not_void(job, edge, Coverage::range(read.min(end), end));
@@ -152,4 +166,16 @@ pub(super) fn segments(
     let located = facts.located(job, runs.iter().flat_map(|run| &run.logged), SlotSet::META);
     let located = located.into_iter().map(|of| ((of.0.edge, of.0.number), of)).collect();
     Segments { job, view: Arc::clone(view), located, step_bytes: facts.config.memory.view_step() }
+}
+
+/// Where this node has the parts with letters or rows, if the stream has any.
+pub(super) fn parts(facts: &Facts, job: JobId) -> Option<Parts> {
+    let floors = facts.retention.floors(job)?;
+    let all = Vec::from_iter(floors.parts(PartOf::Letters).chain(floors.parts(PartOf::Rows)));
+    let located =
+        all.iter().filter_map(|part| Some((*part, facts.located_at(job, *part, 0)?))).collect();
+    (!all.is_empty()).then(|| Parts {
+        checkpoint: facts.located_at(job, floors.checkpoint.0, floors.checkpoint.1),
+        located,
+    })
 }

@@ -27,6 +27,8 @@ use crate::streams::log::StoredSet;
 use crate::streams::task::{OutputRun, RowsWanted, StreamTask};
 
 mod answer;
+mod changes;
+mod checks;
 mod followers;
 mod views;
 
@@ -69,16 +71,30 @@ impl Streams {
                 return answer.unwrap_or_else(|refused| now(ClientResponse::Error(refused)));
             }
             StreamRequest::Resume => pardon(facts, log),
+            StreamRequest::Rename(name) => changes::rename(log, name),
+            StreamRequest::Parts => return now(self.parts(facts, job)),
+            StreamRequest::Part(part, slot) => {
+                return self
+                    .reads
+                    .begin_part(facts, out, (origin, job), (part, slot))
+                    .map_or(Answer::Later, now);
+            }
+            StreamRequest::Vacuum(request) => {
+                return now(self.vacuum(facts, job, request).unwrap_or_else(ClientResponse::Error));
+            }
             StreamRequest::Rows { output, after } => {
                 let known = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
-                let views = log.stream().views.all().map(|view| view.spec.name.as_str());
+                let views = log.stream().views.current().map(|view| view.spec.name.as_str());
                 let names = known.map(|plan| views.chain(plan.outputs()).collect::<Vec<_>>());
                 if let Some(names) = names.filter(|names| !names.contains(&output.as_str())) {
                     let names = names.join(", ");
                     let message = format!("there is no output '{output}': expected {names}");
                     return now(ClientResponse::error(ErrorKind::NotFound, message));
                 }
-                if let Some(answer) = followers::begin(facts, out, (origin, job), &output, &after) {
+                if !self.all.get(&job).is_some_and(|stream| stream.state.has_all_rows())
+                    && let Some(answer) =
+                        followers::begin(facts, out, (origin, job), &output, &after)
+                {
                     return answer;
                 }
                 let wanted = rows(facts, (job, output), after, self.all.get(&job));
@@ -96,17 +112,26 @@ impl Streams {
             }
             StreamRequest::Dead(place) | StreamRequest::Deliver(place) => {
                 let Place { edge, batch, position } = place;
-                let Some(located) = facts.located_at(job, edge, batch) else {
-                    let floors = facts.retention.floors(job);
-                    let message = match floors.is_some_and(|floors| floors.is_gone(edge, batch)) {
-                        true => "it is older than the stream's retention: only its row may be left",
-                        false => "there is no such dead letter",
-                    };
-                    return now(ClientResponse::error(ErrorKind::NotFound, message));
-                };
                 let purpose = match request {
                     StreamRequest::Deliver(_) => Purpose::DeliverAgain(origin, job),
                     _ => Purpose::Rows(origin),
+                };
+                let Some(located) = facts.located_at(job, edge, batch) else {
+                    let is_gone = facts
+                        .retention
+                        .floors(job)
+                        .is_some_and(|floors| floors.is_gone(edge, batch));
+                    if let Some(parts) = reading::parts(facts, job).filter(|_| is_gone) {
+                        out.run(Task::Stream(job, StreamTask::Compacted(parts, place)), purpose);
+                        return Answer::Later;
+                    }
+                    let message = match is_gone {
+                        true => {
+                            "it is deleted, or older than the stream's retention: only its row may be left"
+                        }
+                        false => "there is no such dead letter",
+                    };
+                    return now(ClientResponse::error(ErrorKind::NotFound, message));
                 };
                 // An output batch contains rows that were not delivered, and others contain dead
                 // letters.
@@ -132,11 +157,15 @@ impl Streams {
             StreamRequest::Cut { edge, batch } => {
                 let (edge, batch) = followers::batch_with_cut(facts, job, edge, batch);
                 let found = facts.located_at(job, edge, batch).filter(|_| edge.is_output());
-                let Some(located) = found else {
+                let compacted = || {
+                    reading::parts(facts, job)
+                        .map(|parts| StreamTask::CompactedCut(parts, edge, batch))
+                };
+                let Some(task) = found.map(StreamTask::Cut).or_else(compacted) else {
                     let message = "nothing was published under this number";
                     return now(ClientResponse::error(ErrorKind::NotFound, message));
                 };
-                out.run(Task::Stream(job, StreamTask::Cut(located)), Purpose::Rows(origin));
+                out.run(Task::Stream(job, task), Purpose::Rows(origin));
                 return Answer::Later;
             }
             StreamRequest::Coverage { edge, from, whole: true } => {
@@ -158,7 +187,8 @@ impl Streams {
                 let has_ended =
                     |before: &Publisher| state.is_some_and(|state| state.has_ended(before));
                 let lowest = facts.retention.generation(job);
-                let may = may_open((log, lowest), &publisher, has_ended);
+                let may = may_open((log, lowest), &publisher, has_ended)
+                    .and_then(|()| changes::may_write(facts, log, &publisher));
                 may.map(|()| JobEntry::Publisher(publisher))
             }
             // It may have ended before the answer to the first request arrived.
@@ -171,6 +201,23 @@ impl Streams {
             Ok(entry) => Answer::Record(Box::new(entry)),
             Err(refused) => now(ClientResponse::Error(refused)),
         }
+    }
+
+    /// The floors, once they are those of the checkpoint by which this coordinator lists publishers.
+    fn parts(&self, facts: &Facts, job: JobId) -> ClientResponse {
+        let floors = facts.retention.floors(job).cloned();
+        if self.all.get(&job).is_some_and(|stream| {
+            stream.state.gone_before() != floors.as_ref().map(|of| of.before_ms)
+        }) {
+            return ClientResponse::error(
+                ErrorKind::Unavailable,
+                "the stream's newest checkpoint is on its way",
+            );
+        }
+        ClientResponse::Stream(StreamResponse::Parts {
+            floors,
+            slots: facts.jobs[job].slots(&facts.config),
+        })
     }
 
     /// The position before the rows of the newest windows. For a stream that has columns or has ended, or that this node has
@@ -241,15 +288,18 @@ pub(super) fn rows(
     mut after: Cursor,
     stream: Option<&Stream>,
 ) -> RowsWanted {
-    let (mut gone, mut runs) = (0, Vec::new());
+    let (mut gone, mut runs, mut parts) = (0, Vec::new(), None);
     let has_ended = facts.jobs.get(job).is_some_and(JobLog::is_done);
     let retired = facts.retention.floors(job).map(|floors| floors.before_ms);
     let lacks_checkpoint =
         facts.is_running_stream(job) && retired > stream.and_then(|of| of.state.gone_before());
     for (edge, index) in facts.ledger.edges(job, Edge::is_output) {
         let (read, floor) = (after.of(edge).0, index.floor());
-        gone += floor.saturating_sub(read);
-        if read < floor {
+        if read < floor && parts.is_none() {
+            parts = reading::parts(facts, job);
+        }
+        if read < floor && parts.is_none() {
+            gone += floor - read;
             after.advance(edge, floor, 0);
         }
         let writes = stream.and_then(Stream::writes).filter(|(of, _)| *of == edge);
@@ -261,9 +311,12 @@ pub(super) fn rows(
     let last = |run: &OutputRun| facts.located_at(job, run.edge, run.held.saturating_sub(1));
     let ends = has_ended.then(|| runs.iter().filter_map(last).collect());
     let fence = stream.and_then(|stream| stream.state.fence());
-    let view =
-        facts.jobs.get(job).and_then(|log| log.stream().views.named(&output)).map(|view| view.id);
-    RowsWanted { output, view, after, gone, runs, ends, fence }
+    let view = facts
+        .jobs
+        .get(job)
+        .and_then(|log| log.stream().views.named(&output))
+        .map(|view| view.rows_of);
+    RowsWanted { output, view, after, gone, runs, ends, fence, parts, is_delivery: false }
 }
 
 /// The answer with a schema set.
@@ -385,5 +438,8 @@ fn put(
     }
     let planned = facts.plans.schemas(out, job, stream, files.clone(), rules, Budget::NEW)?;
     views::check_columns(facts, out, job, stream, planned.columns(stream))?;
+    stream
+        .with_options(planned.columns(stream))
+        .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
     Ok(Answer::Record(JobEntry::schemas(rules, set, files).into()))
 }

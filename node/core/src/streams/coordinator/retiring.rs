@@ -1,16 +1,20 @@
 //! The coordinator's part of retention; see [`crate::streams::retention`].
 
 use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::stream::Floors;
 use cortado_protocol::{Coverage, Edge, JobId, NodeId};
 use cortado_stream::views::Manifest;
+use cortado_stream::views::Stage;
 use cortado_stream::{Fence, OutputBatch};
 
 use super::promises::Retiring;
 use super::stream::{Step, Stream};
+use super::vacuum::Vacuuming;
 use super::{Streams, reading};
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
 use crate::outbox::Outbox;
+use crate::streams::log::StreamLog;
 use crate::streams::retention::Promised;
 
 impl Streams {
@@ -63,7 +67,7 @@ impl Stream {
         if is_ballot {
             Fence::raise(&mut batch, self.state.counted_outputs());
         }
-        self.retire_views(&mut batch);
+        self.retire_views(log.stream(), &mut batch);
         self.attach_late_times(facts, &mut batch);
         self.write_batch(facts, job, batch);
         true
@@ -95,17 +99,53 @@ impl Stream {
             {
                 None
             }
+            // A retirement would make the compaction void, so both share a checkpoint.
+            None if self.state.compacting().is_some_and(|of| !of.is_complete) => None,
             None if self.state.retirement_hold(log.stream(), &self.plan, facts.now).is_some() => {
                 self.state.postpone_retirement();
                 None
             }
             None => self.state.next_retirement(log.stream(), &self.plan, facts.now),
         };
+        let due = due.or_else(|| {
+            self.wants_checkpoint(log.stream()).then(|| self.next_ballot(facts, job))?
+        });
         let generation = facts.retention.generation(job).max(self.state.next_generation());
         self.retiring = due.map(|before_ms| Retiring::new(before_ms, generation, is_ballot));
         if due.is_none() {
             self.retired_at = facts.now;
         }
+    }
+
+    /// Whether something waits for a checkpoint, although no windows may be due.
+    fn wants_checkpoint(&self, log: &StreamLog) -> bool {
+        let Some(manifest) =
+            self.state.manifest().filter(|manifest| !manifest.is_filling() && !log.stopping)
+        else {
+            return false;
+        };
+        let has_successor = manifest
+            .trees
+            .values()
+            .any(|tree| matches!(tree.succession(), Some((_, Stage::Complete))));
+        self.state.compacting().map_or(
+            has_successor || self.vacuum.as_ref().is_some_and(Vacuuming::wants_checkpoint),
+            |of| of.is_complete,
+        )
+    }
+
+    /// The time of a checkpoint that retires nothing more. There is none without a quorum, since a promise holds up the
+    /// rows of views, or if the ballots have reached the end of the next window.
+    pub(super) fn next_ballot(&self, facts: &Facts, job: JobId) -> Option<i64> {
+        let last = self
+            .state
+            .gone_before()
+            .max(facts.retention.promised(job))
+            .unwrap_or(Floors::NOTHING_RETIRED.start);
+        let next = last.saturating_add(1);
+        let retires_nothing = Floors::NOTHING_RETIRED.contains(&next)
+            || self.plan.last_end_by(next) == self.plan.last_end_by(last);
+        (retires_nothing && !facts.misses_too_many()).then_some(next)
     }
 
     /// Whether windows may be retired without this node's knowledge, and members in doubt may have lost their promises.

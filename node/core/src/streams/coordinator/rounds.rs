@@ -205,7 +205,8 @@ impl Stream {
         }
         self.close_latency.published(now, batch.windows.iter().map(|window| window.key));
         if let Some(left) = &batch.retired {
-            tracing::info!(job = %key.job, before_ms = left.before_ms, "windows are retired");
+            tracing::info!(job = %key.job, before_ms = left.before_ms, parts = left.compacted.parts.len(), "a checkpoint is written");
+            self.advance_vacuum(facts.jobs[key.job].stream(), left.before_ms);
             let retired =
                 PeerMessage::Retired { job: key.job, floors: left.floors((key.edge, first)) };
             out.send_to_all(facts.roster.known(), &retired);

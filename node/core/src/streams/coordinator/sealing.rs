@@ -27,6 +27,11 @@ use crate::jobs::log::JobLog;
 use crate::outbox::Outbox;
 use crate::streams::vote::{Ballot, Proposal, Vote};
 
+/// A statement that has been silent for so long is taken back. Other corrections wait for it meanwhile.
+const STATEMENT_SILENCE_MS: u64 = 15_000;
+/// With more publishers, those are sealed that have vanished and whose batches are in parts.
+const CROWD: usize = 2_048;
+
 impl Streams {
     /// A member has promised to take no new batch of a publisher, and sends what it has.
     pub(crate) fn on_frozen(
@@ -123,6 +128,10 @@ impl Stream {
             (None, None) => Sealing { before: Some(whole), ..next },
             (None, Some(before)) => {
                 whole.union(&before);
+                // Without its first batch, nothing of a statement counts.
+                if edge.is_statement() && !whole.contains(0) && self.state.read_of(edge) == 0 {
+                    whole = Coverage::default();
+                }
                 Sealing { whole: Some(whole), ..next }
             }
         };
@@ -195,6 +204,9 @@ impl Stream {
             return true;
         }
         let silent_ms = (facts.now.saturating_sub(source.heard_at)).as_millis() as u64;
+        if edge.is_statement() && !source.ended && source.read == 0 {
+            return silent_ms >= STATEMENT_SILENCE_MS;
+        }
         if silent_ms < self.plan.idle_ms().unsigned_abs() {
             return false;
         }
@@ -206,7 +218,8 @@ impl Stream {
         // for ever.
         let is_gone = || {
             let kept_ms = self.plan.retention_ms().map_or(u64::MAX, i64::unsigned_abs);
-            silent_ms >= kept_ms && self.state.has_nothing_of(edge)
+            (silent_ms >= kept_ms || log.stream().publishers.len() > CROWD)
+                && self.state.has_nothing_of(edge)
         };
         match (source.ended, log.stream().stopping) {
             (false, stopping) => stopping || for_long && (has_gap() || is_stuck() || is_gone()),

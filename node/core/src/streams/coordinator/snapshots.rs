@@ -44,7 +44,7 @@ impl Pins {
     ) {
         let snapshot = Box::new(Snapshot { id: out.fresh_id(), ..pinned.snapshot });
         self.keep(now, (job, snapshot.id), pinned.views);
-        let tail = frame::to_postcard(&(&pinned.cut, &snapshot.late));
+        let tail = frame::to_postcard(&(&pinned.cut, &snapshot.late, &snapshot.unknown));
         let response =
             ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot)));
         origins.iter().for_each(|origin| out.answer(*origin, response.clone(), tail.clone()));
@@ -97,7 +97,7 @@ impl Pins {
 
 /// The state of each view.
 pub(super) fn statuses(log: &StreamLog, manifest: &Manifest) -> Vec<ViewStatus> {
-    log.views.all().map(|view| manifest.status(view.id, &view.spec.name)).collect()
+    log.views.current().map(|view| manifest.status(view.id, &view.spec.name)).collect()
 }
 
 /// What a query waits for, if anything.
@@ -112,7 +112,7 @@ fn obstacle(state: &State, log: &StreamLog, query: &Query) -> Option<&'static st
     };
     let is_missing =
         |view: &ViewId| log.views.get(*view).is_some() && !manifest.trees.contains_key(view);
-    if !manifest.cut.reaches(&held.ends) {
+    if !manifest.cut.reaches(&held.ends) || state.is_torn(&manifest.cut) {
         Some("not all acknowledged events are counted yet: see `cortado events status`")
     } else if !query.scope.views.is_empty() && manifest.has_displaced() {
         Some("an event has displaced a counted one, and its pane is being counted again")
@@ -180,7 +180,7 @@ impl Stream {
             id: 0,
             cut: cut.hash_text(),
             batches: cut.batches(),
-            kept: self.state.mark_mixed_keys(log, &self.plan, kept),
+            kept: self.state.mark_mixed_keys(log, &self.plan, kept, false),
             from_ms,
             counted: panes.range(times.clone()).map(|(_, pane)| pane.counted.unsigned_abs()).sum(),
             times,
@@ -188,6 +188,11 @@ impl Stream {
             ended: false,
             views: statuses(log, manifest),
             late: self.state.late_times(&self.plan),
+            unknown: trees
+                .iter()
+                .filter(|(_, tree)| !tree.unknown().is_empty())
+                .map(|(view, tree)| (*view, tree.unknown().to_vec()))
+                .collect(),
         };
         let views = trees.iter().filter(|(view, _)| is_wanted(**view) && manifest.is_exact(**view));
         Some(Pinned {

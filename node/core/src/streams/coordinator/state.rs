@@ -7,17 +7,19 @@ use std::time::Duration;
 
 use cortado_protocol::stream::{Cursor, EventCounts, LateTimes, Publisher, Seal};
 use cortado_protocol::{Coverage, Edge};
+use cortado_stream::views::StatementCounts;
 use cortado_stream::{Checkpoint, Cut, Fence, SharedTexts, StreamPlan, Tally, WindowKey};
 
 use source::Source;
 use span::SpanSum;
 
-use super::age::{Age, Held};
+use super::age::Age;
 use crate::streams::log::StreamLog;
 use crate::streams::task::{Brief, LETTERS_BYTES, Reasons};
 
 use span::OutputsRead;
 
+pub(super) mod compaction;
 mod hold;
 mod keys;
 mod late;
@@ -135,6 +137,8 @@ pub(super) struct State {
     sealed: BTreeSet<Edge>,
     /// The checkpoint of the retired windows.
     gone: Option<Box<Checkpoint>>,
+    /// Bytes of the events in its parts, as they were sent.
+    compacted_bytes: u64,
     /// Number of events that came too late for retired windows, and that the checkpoint does not
     /// include.
     late: u64,
@@ -194,7 +198,7 @@ impl State {
                     self.dirty.insert(count.key);
                 }
             }
-            if brief.dead > 0 && !self.lettered.has(edge, number) {
+            if brief.letters_bytes > 0 && !self.lettered.has(edge, number) {
                 self.dead.insert((edge, number), brief.letters_bytes);
             }
         }
@@ -381,6 +385,20 @@ impl State {
         let gone = self.gone.as_ref().map(|gone| &gone.cut);
         let (generation, over) = gone.map_or((0, 0), |cut| (cut.generation(), cut.over()));
         Cut::new(generation, over, self.sources.iter().map(|(edge, source)| (*edge, source.read)))
+    }
+
+    /// Whether a cut has a part of a SQL statement, and not all of it.
+    pub(super) fn is_torn(&self, cut: &Cut) -> bool {
+        let is_whole = |edge, end| {
+            self.is_over(edge)
+                || self.sources.get(&edge).is_some_and(|of| of.ended && end >= of.read)
+        };
+        cut.edges().any(|(edge, end)| edge.is_statement() && end > 0 && !is_whole(edge, end))
+    }
+
+    /// What SQL statements have done, as far as the views have folded them.
+    pub(super) fn statements(&self) -> StatementCounts {
+        self.manifest().map(|of| of.statements.clone()).unwrap_or_default()
     }
 
     /// Whether everything read was published.

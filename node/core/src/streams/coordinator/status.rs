@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use cortado_protocol::entry::Entry;
 use cortado_protocol::limits::RESULT_NUMBERS;
+use cortado_protocol::stream::EndedStatus;
 use cortado_protocol::stream::{
     Lateness, Publisher, PublisherStatus, Stall, StallCause, StreamStatus,
 };
@@ -40,6 +41,8 @@ pub(super) fn live_status(
         hold,
         too_late: stream.state.too_late_by_edge(),
         unlettered: unlettered.collect(),
+        deleted: stream.state.statements().deleted,
+        repeats: stream.state.statements().repeats,
     });
     StreamStatus { coordinator: Some(facts.config.node), waits_for, stall, lateness, ..status }
 }
@@ -140,7 +143,11 @@ pub(super) fn summary(facts: &Facts, job: JobId, of: (&JobLog, &Stream)) -> Entr
         (publisher.waiting, publisher.still_ms, publisher.late_ms) = (0, 0, 0);
     }
     (status.lag_ms, status.webhooks) = (None, Vec::new());
-    let bytes = serde_json::to_vec_pretty(&status).unwrap_or_default();
+    let bytes = serde_json::to_vec_pretty(&EndedStatus {
+        status,
+        deleted: of.1.state.statements().deleted,
+    })
+    .unwrap_or_default();
     let number = content_hash(&bytes) % RESULT_NUMBERS;
     Entry::meta(EntryKey { job, edge: Edge::RESULT, number }, bytes.into())
 }
@@ -209,7 +216,8 @@ fn waits_for(
         );
     }
     // A publisher that is not silent still sends what is missing.
-    let has_gap = |publisher: &&PublisherStatus| publisher.beyond_gap > 0 && publisher.idle;
+    let has_gap =
+        |of: &&PublisherStatus| of.beyond_gap > 0 && of.idle && !of.publisher.edge().is_statement();
     let gaps = status.publishers.iter().filter(has_gap);
     if let Some(gaps) = names(gaps.map(named)) {
         return Some(format!(
@@ -249,7 +257,7 @@ fn waits_for(
     }
     match &stream.step {
         Step::Fold { slots, .. } => Some(format!("waits for {} slots", slots.open.len())),
-        Step::Write { .. } | Step::Record { .. } => {
+        Step::Write { .. } | Step::Record { .. } | Step::Store { .. } => {
             Some("writes what it publishes to the replicas".to_owned())
         }
         Step::Idle

@@ -1,12 +1,15 @@
 //! What a coordinator knows of one stream, and its current step.
 
+use std::collections::VecDeque;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::entry::Entry;
+use cortado_protocol::job::JobEntry;
 use cortado_protocol::stream::StallCause;
+use cortado_protocol::stream::Vacuumed;
 use cortado_protocol::view::{ViewId, ViewSpec};
 use cortado_protocol::{Coverage, Edge, NodeId, SlotSet};
 use cortado_stream::{LateEvents, OutputBatch, StreamPlan};
@@ -21,6 +24,7 @@ use super::promises::{Retiring, Sealing};
 use super::refusals::Refusals;
 use super::state::State;
 use super::state::rounds::Round;
+use super::vacuum::Vacuuming;
 use crate::jobs::slot_round::SlotRound;
 
 /// One stream.
@@ -28,6 +32,8 @@ pub(super) struct Stream {
     pub(super) plan: Arc<StreamPlan>,
     /// All its slots.
     pub(super) slots: SlotSet,
+    /// The schema set whose options the plan has.
+    pub(super) set: Option<u32>,
     pub(super) state: State,
     /// Which batches of publishers may be read.
     pub(super) committed: Committed,
@@ -78,6 +84,13 @@ pub(super) struct Stream {
     /// The requests for snapshots.
     pub(super) queries: Queries,
     pub(super) pace: Pace,
+    /// The vacuum in progress, and the last outcomes by their ids.
+    pub(super) vacuum: Option<Vacuuming>,
+    pub(super) vacuumed: VecDeque<(u64, Vacuumed)>,
+    /// The number of parts that this coordinator has written.
+    pub(super) parts_written: u64,
+    /// The successors whose entries are being written, by the numbers of their statements.
+    pub(super) successors: BTreeMap<u64, JobEntry>,
     /// Views whose entries are being written, and the last id that this coordinator has given to one.
     pub(super) new_views: BTreeMap<ViewId, ViewSpec>,
     pub(super) last_view: Option<ViewId>,
@@ -169,6 +182,12 @@ pub(super) enum Step {
         entry: Entry,
         sent: bool,
     },
+    /// A part is replicated, and then the `rest`.
+    Store {
+        entry: Entry,
+        rest: Vec<Entry>,
+        sent: bool,
+    },
     /// The summary is replicated, and then the manifest.
     Close {
         summary: Entry,
@@ -224,6 +243,11 @@ impl Stream {
             own_checkpoint_ms: None,
             queries: Queries::default(),
             pace: Pace::default(),
+            set: None,
+            vacuum: None,
+            vacuumed: VecDeque::new(),
+            parts_written: 0,
+            successors: BTreeMap::new(),
             new_views: BTreeMap::new(),
             last_view: None,
             reserving: BTreeMap::new(),

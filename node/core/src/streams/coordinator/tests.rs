@@ -648,6 +648,7 @@ fn events_that_no_owner_has_are_left_out_and_count_as_lost_only_if_no_member_is_
             reach(&mut bench.facts, &["a", "b"]);
         }
         let event = StoredEvent {
+            terms: Default::default(),
             batch: 0,
             position: 0,
             at_ms: 0,

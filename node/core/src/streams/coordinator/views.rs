@@ -5,7 +5,6 @@
 
 use bytes::Bytes;
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::stream::Cursor;
 use cortado_protocol::{Coverage, Edge, JobId, Slot};
 
 use cortado_stream::{EncodedRound, OutputBatch};
@@ -14,16 +13,16 @@ use super::reading;
 use super::state::views::{Doing, Live};
 use super::stream::{Step, Stream};
 use crate::facts::Facts;
-use crate::jobs::log::job_log_entry;
 use crate::jobs::purpose::Purpose;
 use crate::jobs::task::Task;
 use crate::outbox::Outbox;
 use crate::streams::log::StreamLog;
 use crate::streams::task::views::{Absorbing, ViewTask};
 use crate::streams::task::{Change, StreamTask};
-use crate::streams::view_log::StoredView;
 
+mod compacting;
 mod folding;
+mod membership;
 mod saving;
 mod sweeping;
 
@@ -67,7 +66,12 @@ impl Stream {
     /// No step of the views is in progress. One that has not taken effect is taken again.
     pub(super) fn end_view_step(&mut self) {
         if let Some(live) = &mut self.state.views.live {
-            (live.doing, live.outcome) = (None, None);
+            if let (Some(Doing::Pack(_) | Doing::Archive(_)), Some(compacting)) =
+                (live.doing.take(), &mut live.compacting)
+            {
+                compacting.failures += 1;
+            }
+            live.outcome = None;
         }
     }
 
@@ -79,6 +83,14 @@ impl Stream {
         job: JobId,
         answers: Vec<(Slot, Bytes)>,
     ) {
+        if let Some(Live { doing: Some(Doing::Pack(batches)), .. }) =
+            self.state.views.live.as_deref()
+        {
+            let batches = batches.clone();
+            return self
+                .with_views(facts, job, |views| Ok(views.assemble(out, batches, answers)))
+                .map_or((), drop);
+        }
         let (until_ms, told) = (self.state.until_ms(), self.state.views.told.clone());
         let Some(Live { doing: Some(Doing::Fold(fold)), manifest, growth, .. }) =
             self.state.views.live.as_deref_mut()
@@ -112,10 +124,19 @@ impl Stream {
         facts: &Facts,
         job: JobId,
         round: Option<Box<EncodedRound>>,
-        change: Change,
+        mut change: Change,
     ) {
+        let mut parts = if let Change::Parts(new) = &mut change {
+            self.entries_of(facts, job, std::mem::take(&mut new.parts))
+        } else {
+            Vec::new()
+        };
         let Some(live) = &mut self.state.views.live else { return };
         live.outcome = Some(change);
+        if let Some(entry) = parts.pop() {
+            self.step = Step::Store { entry, rest: parts, sent: false };
+            return;
+        }
         match round {
             Some(round) => self.write(job, *round),
             None => self.commit_view_step(facts, job),
@@ -145,12 +166,26 @@ impl Stream {
         let log = &facts.jobs[job].stream().views;
         let views = self.state.manifest().into_iter().flat_map(|manifest| manifest.trees.keys());
         let unknown = views.filter(|view| log.get(**view).is_none() && !log.is_gone(**view));
-        let definitions =
-            (Edge::JOB, unknown.map(|view| JobEntry::number_of_view(*view)).collect());
+        let set = Some(self.state.newest_set())
+            .filter(|set| Some(*set) > facts.jobs[job].stream().newest_set().or(Some(0)));
+        let definitions = (
+            Edge::JOB,
+            unknown
+                .map(|view| JobEntry::number_of_view(*view))
+                .chain(set.map(JobEntry::number_of_set))
+                .collect(),
+        );
+        let compacted = self
+            .state
+            .compacting()
+            .into_iter()
+            .flat_map(|of| of.todo.iter().chain(&of.outputs))
+            .map(|(edge, numbers)| (*edge, numbers.clone()));
         self.state
             .segments()
             .cloned()
             .chain([definitions])
+            .chain(compacted)
             .filter_map(|wanted| reading::lacks(facts, job, wanted))
             .collect()
     }
@@ -161,16 +196,28 @@ impl Maintenance<'_> {
         if self.change_views() {
             return Ok(true);
         }
-        if self.live.manifest.trees.keys().any(|view| self.log.views.get(*view).is_none()) {
+        if self.live.manifest.trees.keys().any(|view| self.log.views.get(*view).is_none())
+            || self.stream.state.newest_set() > self.stream.set.unwrap_or(0)
+        {
             return Ok(false);
         }
         self.install();
         self.plan_folds()?;
+        self.plan_heritages();
+        self.plan_compaction();
         self.plan_sweeps();
         if self.is_save_due() {
             return Ok(self.save(out));
         }
-        let turns = [Self::fold, Self::compact, Self::fold, Self::sweep, Self::fold, Self::fill];
+        let turns = [
+            Self::fold,
+            Self::compact,
+            Self::fold,
+            Self::sweep,
+            Self::fold,
+            Self::fill,
+            Self::pack,
+        ];
         for _ in turns {
             let work = turns[self.live.turn];
             self.live.turn = (self.live.turn + 1) % turns.len();
@@ -184,21 +231,6 @@ impl Maintenance<'_> {
         Ok(false)
     }
 
-    /// Begins to add or drop a view, if the job log has other views than the manifest.
-    fn change_views(&mut self) -> bool {
-        let (log, trees) = (&self.log.views, &self.live.manifest.trees);
-        let (doing, entry) = if let Some(&view) = trees.keys().find(|view| log.is_gone(**view)) {
-            (Doing::Drop(view), JobEntry::DropView(view))
-        } else if let Some(view) = log.all().find(|view| !trees.contains_key(&view.id)) {
-            (Doing::Add(view.id), JobEntry::View(view.id, view.spec.clone()))
-        } else {
-            return false;
-        };
-        self.live.doing = Some(doing);
-        self.stream.step = Step::Record { entry: job_log_entry(self.job, &entry), sent: false };
-        true
-    }
-
     fn commit(&mut self, doing: Doing) -> Result<(), String> {
         match (doing, self.live.outcome.take()) {
             (Doing::Fold(fold), Some(Change::Absorbed(absorbed))) => {
@@ -209,9 +241,13 @@ impl Maintenance<'_> {
                     tree.compactions[at].advance(merged, first);
                 }
             }
-            (Doing::Sweep(view), Some(Change::Swept { next, rows })) => {
-                self.commit_sweep(view, next, rows)
+            (Doing::Sweep(view), Some(Change::Swept { next, rows, digests })) => {
+                self.live.manifest.swept(view, next, digests);
+                self.commit_sweep(view, rows);
             }
+            (Doing::Pack(batches), Some(Change::Parts(new))) => self.commit_parts(&batches, new),
+            (Doing::Archive(source), Some(Change::Parts(new))) => self.commit_archive(source, new),
+            (Doing::Succeed, _) => {}
             (Doing::Save(manifest), _) => {
                 (self.live.manifest, self.live.unsaved) = (*manifest, None)
             }
@@ -219,28 +255,12 @@ impl Maintenance<'_> {
                 self.log.views.get(view).into_iter().for_each(|view| self.add(view))
             }
             (Doing::Drop(view), _) => {
-                self.live.manifest.drop_view(view);
+                self.live.manifest.drop_view(view, self.log.views.heir(view));
                 self.live.paces.remove(&view);
             }
             (doing, _) => return Err(format!("the step {doing:?} has another outcome")),
         }
         Ok(())
-    }
-
-    fn add(&mut self, view: &StoredView) {
-        let (state, cut) = (&mut self.stream.state, self.live.manifest.cut.clone());
-        let retentions = view.spec.retention_ms.zip(self.stream.plan.retention_ms());
-        let outlives_ms = retentions.map_or(0, |(own, events)| own.saturating_sub(events).max(0));
-        self.live.manifest.add_view(view.id, outlives_ms, &|panes| state.batches_of(panes, &cut));
-        self.live.growth = None;
-        if view.webhook.is_some() {
-            // An earlier coordinator may have published rows of the view, but none of these is retired.
-            let mut start = Cursor::default();
-            for (edge, held) in self.facts.ledger.edges(self.job, Edge::is_output) {
-                start.advance(edge, held.floor(), 0);
-            }
-            state.take_delivered(&[(view.spec.name.clone(), start)]);
-        }
     }
 
     fn run(&mut self, out: &mut Outbox, doing: Doing, task: ViewTask) {

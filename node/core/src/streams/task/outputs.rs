@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use cortado_protocol::stream::{Cursor, GOES_ON, Place, Row};
 use cortado_protocol::view::ViewId;
-use cortado_protocol::{Edge, EntryKey, META_SLOT};
+use cortado_protocol::{Edge, EntryKey};
+use cortado_stream::compaction::Holds;
 use cortado_stream::{Fence, OutputBatch, OutputEntry, OutputRow, ROW_OVERHEAD, for_readers};
 
+use super::parts::{Parts, meta_of, unreadable};
 use super::values::{PublishedBatch, StreamOutput, Unfinished};
-use crate::storage::reading::{Records, Stop, for_each};
+use crate::storage::reading::{Records, Stop};
 use crate::storage::record::Located;
 
 /// Bytes of rows after which an answer to a reader is complete.
@@ -33,6 +35,10 @@ pub struct RowsWanted {
     pub ends: Option<Vec<Located>>,
     /// The rounds that nobody reads.
     pub fence: Option<Arc<Fence>>,
+    /// If the position is below the floor of an edge, the parts that may have those rows.
+    pub parts: Option<Parts>,
+    /// Whether the reader is a webhook, whose rows no vacuum takes.
+    pub is_delivery: bool,
 }
 
 /// Consecutive entries on an edge of outputs.
@@ -40,6 +46,8 @@ pub struct RowsWanted {
 pub struct OutputRun {
     /// The edge.
     pub edge: Edge,
+    /// The first number that is in no part.
+    pub floor: u64,
     /// The first of them, as many as a task reads.
     pub entries: Vec<Located>,
     /// The number behind all of them. A round that ends later is not read.
@@ -48,17 +56,8 @@ pub struct OutputRun {
     pub held: u64,
 }
 
-fn unreadable(error: impl std::fmt::Display) -> Stop {
-    Stop::Failed(format!("what was published can't be read: {error}"))
-}
-
 pub(super) fn read(located: &Located, records: &dyn Records) -> Result<OutputEntry, Stop> {
-    let mut delta = None;
-    for_each([located], records, |entry, _| {
-        delta = entry.delta(META_SLOT);
-        Ok(())
-    })?;
-    OutputEntry::decode(&delta.unwrap_or_default()).map_err(unreadable)
+    OutputEntry::decode(&meta_of(Some(located), records)?).map_err(unreadable)
 }
 
 /// Reads rounds for a coordinator. Each run of entries begins with a round.
@@ -147,47 +146,43 @@ fn marks(ends: &[Located], records: &dyn Records) -> Result<Marks, Stop> {
 }
 
 pub(super) fn rows(wanted: RowsWanted, records: &dyn Records) -> Result<StreamOutput, Stop> {
-    let RowsWanted { output, view, after, gone, runs, ends, fence } = wanted;
+    let RowsWanted { output, view, after, gone, runs, ends, fence, parts, is_delivery } = wanted;
     let marks = ends.map(|ends| marks(&ends, records)).transpose()?;
     let counting = |edge: Edge| {
         let of_edge =
             |marks: &Marks| marks.iter().flatten().filter(|of| of.0 == edge).map(|of| of.1).max();
         marks.as_ref().map_or(u64::MAX, |marks| of_edge(marks).unwrap_or(0))
     };
-    let (mut rows, mut cursor) = (Vec::new(), after.clone());
-    let (mut bytes, mut read_bytes) = (0, 0);
-    for OutputRun { edge, entries, end, .. } in &runs {
+    let mut page = Page {
+        output,
+        view,
+        cursor: after.clone(),
+        rows: Vec::new(),
+        gone,
+        bytes: 0,
+        read_bytes: 0,
+    };
+    if let Some(parts) = parts {
+        page.add_compacted(&parts, &runs, is_delivery, records)?;
+    }
+    for OutputRun { edge, entries, end, floor, .. } in &runs {
         let (edge, end) = (*edge, counting(*edge).min(*end));
         for located in entries.iter().take_while(|(key, ..)| key.number < end) {
-            if bytes > ROWS_BYTES || read_bytes > READ_BYTES {
+            if page.is_full() || page.cursor.of(edge).0 < *floor {
                 break;
             }
             let (number, entry) = (located.0.number, read(located, records)?);
-            read_bytes += u64::from(located.1.len);
+            page.read_bytes += u64::from(located.1.len);
             if number.saturating_add(entry.more()) >= end {
                 break;
             }
-            let is_void =
-                fence.as_ref().is_some_and(|of| of.bars(edge, number, entry.batch.oldest_ms));
-            let is_wanted = |(at, row): &(u32, OutputRow)| {
-                !is_void && row.output == output && (number, *at) >= after.of(edge)
-            };
-            let all = if entry.view() == view {
-                entry.into_rows().map_err(unreadable)?
-            } else {
-                Vec::new()
-            };
-            let mut of_output = (0..).zip(all).filter(is_wanted).peekable();
-            while let Some((row, of)) = of_output.next_if(|_| bytes <= ROWS_BYTES) {
-                bytes += of.json.len() + ROW_OVERHEAD;
-                rows.push(Row { edge, batch: number, row, json: for_readers(of) });
-            }
-            match of_output.peek() {
-                Some((row, _)) => cursor.advance(edge, number, *row),
-                None => cursor.advance(edge, number + 1, 0),
+            match fence.as_ref().is_some_and(|of| of.bars(edge, number, entry.batch.oldest_ms)) {
+                true => page.cursor.advance(edge, number + 1, 0),
+                false => page.add(edge, number, entry)?,
             }
         }
     }
+    let Page { rows, cursor, gone, .. } = page;
     // Some batches may not be here yet.
     let is_read = |run: &OutputRun| cursor.of(run.edge).0 >= counting(run.edge).min(run.held);
     let had = |edges: &Vec<(Edge, u64)>| edges.iter().all(|of| cursor.of(of.0).0 >= of.1);
@@ -198,4 +193,90 @@ pub(super) fn rows(wanted: RowsWanted, records: &dyn Records) -> Result<StreamOu
         return Err(Stop::Unreadable(Vec::new()));
     }
     Ok(StreamOutput::Rows { rows, cursor, ended, gone })
+}
+
+/// The answer to a reader, while it grows.
+struct Page {
+    output: String,
+    view: Option<ViewId>,
+    rows: Vec<Row>,
+    cursor: Cursor,
+    gone: u64,
+    bytes: usize,
+    read_bytes: u64,
+}
+
+impl Page {
+    fn is_full(&self) -> bool {
+        self.bytes > ROWS_BYTES || self.read_bytes > READ_BYTES
+    }
+
+    /// Adds the wanted rows of an entry, as far as there is room.
+    fn add(&mut self, edge: Edge, number: u64, entry: OutputEntry) -> Result<(), Stop> {
+        let (after, all) = (
+            self.cursor.of(edge),
+            if entry.view() == self.view {
+                entry.into_rows().map_err(unreadable)?
+            } else {
+                Vec::new()
+            },
+        );
+        let mut wanted = (0..)
+            .zip(all)
+            .filter(|(at, row)| row.output == self.output && (number, *at) >= after)
+            .peekable();
+        while let Some((row, of)) = wanted.next_if(|_| self.bytes <= ROWS_BYTES) {
+            self.bytes += of.json.len() + ROW_OVERHEAD;
+            self.rows.push(Row { edge, batch: number, row, json: for_readers(of) });
+        }
+        let (batch, row) = wanted.peek().map_or((number + 1, 0), |(row, _)| (number, *row));
+        self.cursor.advance(edge, batch, row);
+        Ok(())
+    }
+
+    /// Adds the rows below the floors.
+    fn add_compacted(
+        &mut self,
+        parts: &Parts,
+        runs: &[OutputRun],
+        is_delivery: bool,
+        records: &dyn Records,
+    ) -> Result<(), Stop> {
+        let directory = parts.directory(records)?;
+        for &OutputRun { edge, floor, .. } in runs {
+            if self.view.is_some() && !is_delivery {
+                self.skip_to(edge, directory.erased.get(&edge).map_or(0, |end| floor.min(*end)));
+            }
+            for (numbers, part, info) in directory
+                .rows_from(edge, self.cursor.of(edge).0)
+                .into_iter()
+                .take_while(|(numbers, ..)| numbers.start < floor)
+            {
+                self.skip_to(edge, numbers.start);
+                let has_some = matches!(info.holds, Holds::Rows { has_views, has_others, .. } if if self.view.is_some() { has_views } else { has_others });
+                for (number, entry) in if has_some && !self.is_full() {
+                    parts.entries(part, records)?
+                } else {
+                    Vec::new()
+                } {
+                    if !self.is_full() && number >= self.cursor.of(edge).0 {
+                        self.read_bytes += entry.len() as u64;
+                        self.add(edge, number, OutputEntry::decode(&entry).map_err(unreadable)?)?;
+                    }
+                }
+                if self.is_full() {
+                    return Ok(());
+                }
+                self.cursor.advance(edge, numbers.end, 0);
+            }
+            self.skip_to(edge, floor);
+        }
+        Ok(())
+    }
+
+    /// The rows before an entry are gone.
+    fn skip_to(&mut self, edge: Edge, number: u64) {
+        self.gone += number.saturating_sub(self.cursor.of(edge).0);
+        self.cursor.advance(edge, number, 0);
+    }
 }

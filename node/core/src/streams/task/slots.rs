@@ -5,8 +5,10 @@ mod fold;
 use bytes::Bytes;
 use cortado_engine::mebi;
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
+use cortado_protocol::stream::StoredEvent;
 use cortado_protocol::{META_SLOT, Slot, SlotSet, frame};
 use cortado_stream::stored_events;
+use std::collections::BTreeMap;
 
 pub(crate) use self::fold::{FoldTask, Target};
 use super::summary_of;
@@ -16,13 +18,22 @@ use crate::storage::record::Located;
 /// About the bytes of an event in an answer, beside its id and its line.
 const FACT_BYTES: usize = 20;
 
-/// Reads the events of batches, in batch order; for the meta slot, the number of events of each batch.
+/// Reads the events of batches, in batch order; for the meta slot, the number of events of each batch. Of a part
+/// it reads the deltas as they are.
 pub(crate) fn events(
     slots: SlotSet,
     entries: &[Located],
     records: &dyn Records,
     memory: usize,
 ) -> Result<Vec<(Slot, Bytes)>, Stop> {
+    if entries.first().is_some_and(|(key, ..)| key.edge.is_part()) {
+        let mut all = BTreeMap::from_iter(slots.iter().map(|slot| (slot, Bytes::new())));
+        for_each(entries, records, |entry, of| {
+            all.extend(entry.deltas().filter(|(slot, _)| of.contains(*slot)));
+            Ok(())
+        })?;
+        return Ok(Vec::from_iter(all));
+    }
     let of_events = slots.minus(SlotSet::META);
     let mut all: Vec<_> = of_events.iter().map(|slot| (slot, Vec::new())).collect();
     let mut counts: Vec<(u64, u32)> = Vec::new();
@@ -52,7 +63,7 @@ pub(crate) fn events(
         }
         Ok(())
     })?;
-    let events = all.into_iter().map(|(slot, events)| (slot, frame::to_postcard(&events)));
+    let events = all.into_iter().map(|(slot, events)| (slot, StoredEvent::encode_all(&events)));
     let counts = slots.contains(META_SLOT).then(|| (META_SLOT, frame::to_postcard(&counts)));
     Ok(events.chain(counts).collect())
 }

@@ -8,6 +8,8 @@ use bytes::Bytes;
 use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::stream::{Cursor, Place, Row};
 use cortado_protocol::{Edge, Slot};
+use cortado_stream::compaction::Assembled;
+use cortado_stream::views::Run;
 use cortado_stream::views::{Absorbed, Baseline, Merged, Page, Pinned};
 use cortado_stream::{
     Cut, DeadLetter, EncodedRound, Known, OutputBatch, OutputRow, Reason, StreamPlan, Touch,
@@ -50,6 +52,8 @@ pub enum StreamOutput {
     Baseline(Option<Box<Baseline>>),
     /// The views of a stream that has ended, if it had columns.
     End(Option<Box<Pinned>>),
+    /// No part has what was asked for.
+    Gone,
     /// Of [`super::StreamTask::Cut`].
     Cut(Cut),
     /// Of [`super::StreamTask::Dead`]: the event, if it is a dead letter.
@@ -71,7 +75,11 @@ pub enum Change {
         next: Option<Vec<u8>>,
         /// The number of rows.
         rows: u64,
+        /// Their digests.
+        digests: Run,
     },
+    /// Of a step of the stream's own compaction.
+    Parts(Assembled),
 }
 
 /// Dead letters by class of their reasons.

@@ -8,11 +8,13 @@ use bytes::Bytes;
 use cortado_protocol::stream::Cursor;
 use cortado_protocol::view::{PageRequest, ViewId};
 use cortado_protocol::{Edge, JobId, Slot};
+use cortado_stream::views::Merged;
 use cortado_stream::views::{
     Baseline, Compaction, Label, Pinned, Readable, Reading, Sweep, TreeError, absorb, revision_base,
 };
 use cortado_stream::{Attachment, Cut, EncodedRound, OutputBatch, PackedRows};
 
+use super::compacting::{Archiving, Packing};
 use super::outputs::read;
 use super::values::{Change, StreamOutput};
 use crate::storage::reading::{Records, Stop};
@@ -31,6 +33,12 @@ pub enum ViewTask {
     Absorb(Absorbing),
     /// Take a step of a compaction.
     Compact(Segments, Compaction, OutputBatch),
+    /// Take a step of a compaction that reads another view, for this one.
+    Inherit(Segments, Arc<StoredView>, Compaction, OutputBatch),
+    /// Make parts of events and dead letters.
+    Pack(Packing),
+    /// Make a part of rows.
+    Archive(Archiving),
     /// Take a step of a sweep.
     Sweep(Segments, Sweep, OutputBatch),
     /// Read a page for a client.
@@ -113,12 +121,21 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
         ViewTask::Absorb(absorbing) => absorbed(absorbing),
         ViewTask::Compact(segments, compaction, pattern) => {
             let merged = segments.read(records, |reading| compaction.step(reading))?;
-            let logged = merged.segments.iter().filter(|_| compaction.is_logged);
-            let round = attached(&pattern, logged.cloned().map(Attachment::Segment));
-            Ok(StreamOutput::Views(round.map(Box::new), Change::Merged(merged)))
+            Ok(compacted(merged, &compaction, &pattern))
+        }
+        ViewTask::Inherit(segments, heir, compaction, pattern) => {
+            let heir = heir.compiled().map_err(Stop::Failed)?;
+            let merged = segments.read(records, |reading| compaction.inherit(reading, heir))?;
+            Ok(compacted(merged, &compaction, &pattern))
+        }
+        ViewTask::Pack(packing) => {
+            Ok(StreamOutput::Views(None, Change::Parts(packing.run(records)?)))
+        }
+        ViewTask::Archive(archiving) => {
+            Ok(StreamOutput::Views(None, Change::Parts(archiving.run(records)?)))
         }
         ViewTask::Sweep(segments, sweep, pattern) => {
-            let StoredView { id, spec, .. } = &*segments.view;
+            let StoredView { rows_of, spec, .. } = &*segments.view;
             let (swept, mut bytes) =
                 (segments.read(records, |reading| sweep.step(segments.label(), reading))?, 0);
             let entries = swept.rows.split_inclusive(|row| {
@@ -126,12 +143,15 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
                 bytes >= ROWS_BYTES
             });
             let entry = |rows| Attachment::Rows {
-                view: *id,
+                view: *rows_of,
                 output: spec.name.clone(),
                 rows: PackedRows::of(rows),
             };
             let (round, rows) = (attached(&pattern, entries.map(entry)), swept.rows.len() as u64);
-            Ok(StreamOutput::Views(round.map(Box::new), Change::Swept { next: swept.next, rows }))
+            Ok(StreamOutput::Views(
+                round.map(Box::new),
+                Change::Swept { next: swept.next, rows, digests: swept.digests },
+            ))
         }
         ViewTask::Page(segments, view, PageRequest { range, from, .. }) => segments
             .read(records, |reading| view.page(&range, &from, reading))
@@ -149,7 +169,7 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
             for located in &ends {
                 match read(located, records)?.batch {
                     OutputBatch { attachment: Some(Attachment::End(end)), late_times, .. } => {
-                        let mut end: Box<Pinned> = end.value().map_err(TreeError::from)?;
+                        let mut end = Box::new(Pinned::unpack(&end)?);
                         end.snapshot.late = late_times;
                         return Ok(StreamOutput::End(Some(end)));
                     }
@@ -160,6 +180,12 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
             Err(TreeError::Missing.into())
         }
     }
+}
+
+fn compacted(merged: Merged, compaction: &Compaction, pattern: &OutputBatch) -> StreamOutput {
+    let logged = merged.segments.iter().filter(|_| compaction.is_logged);
+    let round = attached(pattern, logged.cloned().map(Attachment::Segment));
+    StreamOutput::Views(round.map(Box::new), Change::Merged(merged))
 }
 
 fn baseline_in(checkpoint: OutputBatch, view: ViewId) -> Result<StreamOutput, Stop> {

@@ -1,23 +1,21 @@
 //! Answers the requests of clients about views.
 
 use bytes::Bytes;
+use cortado_engine::Budget;
 use cortado_engine::sql::SqlState;
-use cortado_engine::view::{EventColumn, View};
-use cortado_engine::{Budget, mebi};
 use cortado_protocol::catalog::NameId;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::limits::NAME_BYTES;
-use cortado_protocol::rights::Caller;
+use cortado_protocol::stream::Vacuum;
 use cortado_protocol::stream::{SchemaFile, StreamResponse};
-use cortado_protocol::view::{
-    DEFINITION_BYTES, PageRequest, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec,
-};
-use cortado_protocol::{Coverage, Edge, JobId, Rules};
+use cortado_protocol::view::{PageRequest, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec};
+use cortado_protocol::{Coverage, Edge, JobId};
 use cortado_stream::views::{Manifest, Pinned, next_view_id};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 
 use super::answer::{Answer, not_ended, now, once_planned};
+use super::changes;
+use super::checks::{bad_input, check_definition, check_inputs};
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
 use crate::jobs::plan_cache::NotReady;
@@ -31,11 +29,6 @@ use crate::streams::log::StreamLog;
 use crate::streams::task::StreamTask;
 use crate::streams::task::views::ViewTask;
 use crate::tables::names;
-
-/// Routes of a stream have these names beside those of its outputs.
-const RESERVED: [&str; 3] = ["events", "metrics", "status"];
-/// Most bytes of a webhook's options, which the state machine reads itself. A statement has no more.
-const WEBHOOK_BYTES: usize = 128 << 10;
 
 fn response(response: ViewResponse) -> ClientResponse {
     ClientResponse::Stream(StreamResponse::View(response))
@@ -63,6 +56,24 @@ impl Streams {
         let log = &facts.jobs[job];
         let views = &log.stream().views;
         Ok(match request {
+            // The catalog is about to list the successor, which the client then finds.
+            ViewRequest::Definition(view) | ViewRequest::Options(view)
+                if views.heir(view).is_some() && !names::unreported(facts, job).is_empty() =>
+            {
+                return Err(ClientError::new(ErrorKind::Unavailable, "the view is being replaced"));
+            }
+            ViewRequest::Alter(view, options) => {
+                changes::alter(facts, log, views.get(view).ok_or_else(no_view)?, options)?
+            }
+            ViewRequest::Replace(succession, options, definition) => {
+                once_planned(changes::replace(
+                    facts,
+                    out,
+                    job,
+                    self.with_columns(log, job)?,
+                    (succession, options, definition),
+                ))
+            }
             ViewRequest::Definition(view) => {
                 let definition = views.get(view).ok_or_else(no_view)?.spec.definition.clone();
                 Answer::Now(Box::new(response(ViewResponse::Definition)), definition)
@@ -126,6 +137,21 @@ impl Streams {
                 not_ended(log).map(|()| Answer::Record(Box::new(JobEntry::DropView(view))))?
             }
         })
+    }
+
+    /// Begins a vacuum, or tells its outcome.
+    pub(super) fn vacuum(
+        &mut self,
+        facts: &Facts,
+        job: JobId,
+        request: Vacuum,
+    ) -> Result<ClientResponse, ClientError> {
+        let stream = self.with_columns(&facts.jobs[job], job)?;
+        changes::may_checkpoint(facts, job, stream)?;
+        if request.letters.text.as_ref().is_some_and(String::is_empty) {
+            return Err(bad_input("the text of the dead letters is empty".to_owned()));
+        }
+        Ok(ClientResponse::Stream(StreamResponse::Vacuumed(stream.ask_for_vacuum(request))))
     }
 
     fn with_columns(&mut self, log: &JobLog, job: JobId) -> Result<&mut Stream, ClientError> {
@@ -192,7 +218,7 @@ fn create(
     let log = &facts.jobs[job];
     let views = &log.stream().views;
     stream.new_views.retain(|view, _| views.get(*view).is_none() && !views.is_gone(*view));
-    let all = || views.all().map(|view| (&view.id, &view.spec)).chain(&stream.new_views);
+    let all = || views.current().map(|view| (&view.id, &view.spec)).chain(&stream.new_views);
     let has_lost =
         |view: &ViewId| names::is_dropped(facts, NameId { stream: job, view: Some(*view) });
     match all().find(|(view, known)| known.name == spec.name && !has_lost(view)) {
@@ -218,13 +244,7 @@ fn create(
         }
         None => {}
     }
-    check(facts, log, &spec).map_err(bad_input)?;
-    let rules = if facts.has_protocol_24() { Rules::V3 } else { Rules::V2 };
-    View::check_rules(&spec.definition, rules).map_err(bad_input)?;
-    let inputs = facts.plans.view_inputs(out, job, &spec.definition, Budget::NEW)?;
-    let columns = log.stream().columns(&stream.plan);
-    columns.and_then(|columns| check_inputs(&inputs, &spec.name, columns)).map_err(bad_input)?;
-    check_webhook(facts, log, &spec)?;
+    check_definition(facts, out, job, stream, &spec)?;
     let begun = stream.reserving.extract_if(.., |_, name| *name == spec.name).next();
     let view = begun
         .map(|(view, _)| view)
@@ -245,55 +265,6 @@ fn create(
     }
     stream.new_views.insert(view, spec.clone());
     Ok(Answer::Record(JobEntry::View(view, spec).into()))
-}
-
-fn check(
-    facts: &Facts,
-    log: &JobLog,
-    ViewSpec { name, definition, webhook, .. }: &ViewSpec,
-) -> Result<(), String> {
-    let is_plain = (1..=NAME_BYTES).contains(&name.len())
-        && name.chars().all(|c| c.is_alphanumeric() || c == '_');
-    if !is_plain || RESERVED.contains(&name.as_str()) {
-        return Err(format!(
-            "the name of a view has 1 to {NAME_BYTES} letters, digits and '_', and is none of {}",
-            RESERVED.join(", ")
-        ));
-    }
-    let room = (facts.config.memory.jobs / 4)
-        .saturating_sub(log.stream().views.bytes())
-        .min(DEFINITION_BYTES);
-    if definition.len() > room {
-        return Err(format!(
-            "the view and its tables take {}, and {} are left for it: join fewer rows, or drop a view",
-            mebi(definition.len()),
-            mebi(room)
-        ));
-    }
-    if webhook.as_ref().is_some_and(|keys| keys.len() > WEBHOOK_BYTES) {
-        return Err(format!("the options of a webhook have at most {WEBHOOK_BYTES} bytes"));
-    }
-    Ok(())
-}
-
-fn bad_input(why: String) -> ClientError {
-    ClientError::new(ErrorKind::BadInput, why)
-}
-
-fn check_inputs(inputs: &[EventColumn], name: &str, columns: &Columns) -> Result<(), String> {
-    let columns = columns.typed();
-    inputs.iter().find(|input| !columns.contains(input)).map_or(Ok(()), |input| {
-        Err(format!("the view '{name}' needs the column '{}' of the type {}", input.name, input.ty))
-    })
-}
-
-fn check_webhook(facts: &Facts, log: &JobLog, spec: &ViewSpec) -> Result<(), ClientError> {
-    let Some(keys) = &spec.webhook else { return Ok(()) };
-    let webhook = Webhook::of_view(&spec.name, keys)
-        .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
-    let is_admins =
-        log.brief.as_ref().is_some_and(|of| Caller::is_admins_stream(of.owner(), of.plan_name()));
-    facts.config.streams.check_webhook(&webhook, is_admins)
 }
 
 /// Lets the schema set with this number keep the columns of the one before it, unless it names others.

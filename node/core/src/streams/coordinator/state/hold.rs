@@ -50,7 +50,8 @@ impl State {
     fn may_send_more(&self, log: &StreamLog, publisher: &Publisher) -> bool {
         let ended = self.sources.get(&publisher.edge()).filter(|source| source.ended);
         ended.is_none_or(|source| {
-            source.watermark_ms != Some(i64::MAX)
+            !publisher.edge().is_statement()
+                && source.watermark_ms != Some(i64::MAX)
                 && log.newest_of(&publisher.name) == Some(publisher)
         })
     }

@@ -17,6 +17,7 @@ impl State {
         log: &StreamLog,
         plan: &StreamPlan,
         mut batches: BatchSet,
+        is_for_parts: bool,
     ) -> BatchSet {
         if !may_have_spelled_keys(plan) {
             return batches;
@@ -26,7 +27,10 @@ impl State {
             sets.filter(|(_, of_set)| !of_set.and(numbers).is_empty()).map(|(set, _)| set)
         });
         let kind = |set| log.schemas.get(set).map(|known| known.rules.compares_values()).ok_or(set);
-        if sets.map(kind).collect::<BTreeSet<_>>().len() > 1 {
+        // Parts compare values, also those that are about to be written.
+        let of_parts =
+            (is_for_parts || batches.keys().any(|edge| edge.is_part())).then_some(Ok(true));
+        if sets.map(kind).chain(of_parts).collect::<BTreeSet<_>>().len() > 1 {
             batches.insert(MIXED_KEYS, Coverage::range(0, 1));
         }
         batches

@@ -51,6 +51,7 @@ impl State {
             + views
             + self.texts.bytes()
             + self.sources.len() * SOURCE_BYTES
+            + self.compacted().parts.len() * EDGE_BYTES
     }
 
     /// Events that count, by output of a roll-up and part of its rows. Sums whose windows are all retired

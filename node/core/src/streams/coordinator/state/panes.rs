@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,7 +56,24 @@ impl State {
 
     /// The batches of a cut that have events in these panes.
     pub(crate) fn batches_of(&self, panes: &BTreeSet<i64>, cut: &Cut) -> BatchSet {
-        union(panes.iter().filter_map(|pane| self.batches_in(*pane)), cut)
+        let batches = union(panes.iter().filter_map(|pane| self.batches_in(*pane)), cut);
+        self.with_parts(batches, |of| panes.range(of).next().is_some())
+    }
+
+    /// Adds the parts whose panes pass a test.
+    fn with_parts(
+        &self,
+        mut batches: BatchSet,
+        test: impl Fn(RangeInclusive<i64>) -> bool,
+    ) -> BatchSet {
+        let parts = self.compacted().events().filter(|(_, panes)| test(panes.clone()));
+        batches.extend(parts.map(|(part, _)| (part, Coverage::range(0, 1))));
+        batches
+    }
+
+    /// The panes with events of batches or parts, retired or not.
+    pub(crate) fn all_panes(&self) -> BTreeSet<i64> {
+        self.windows.keys().map(|(_, start)| start).chain(self.behind.keys()).copied().collect()
     }
 
     /// The batches of a cut that decide which events count in the panes of these times.
@@ -68,7 +86,13 @@ impl State {
         if times.is_empty() {
             return BatchSet::new();
         }
-        union(self.panes_in(times.start.saturating_sub(plan.reach_ms() - 1)..times.end), cut)
+        // A correction also outranks earlier events.
+        let end =
+            times.end.saturating_add(if self.has_corrections() { plan.reach_ms() } else { 0 });
+        let start = times.start.saturating_sub(plan.reach_ms() - 1);
+        self.with_parts(union(self.panes_in(start..end), cut), |of| {
+            start <= *of.end() && *of.start() < end
+        })
     }
 
     /// The batches of each pane that starts in these times.
@@ -86,13 +110,28 @@ impl State {
         cut: &Cut,
     ) -> BatchSet {
         let is_met = |of: &BatchSet| batch_set::intersects(of, batches);
-        let (mut near, mut next) = (Vec::new(), i64::MIN);
-        for pane in panes.iter().filter(|pane| self.batches_in(**pane).is_some_and(is_met)) {
-            let from = next.max(pane.saturating_sub(plan.reach_ms() - 1));
-            next = pane.saturating_add(plan.reach_ms());
-            near.extend(self.panes_in(from..next));
+        let parts = Vec::from_iter(
+            self.compacted().events().filter(|(part, _)| batches.contains_key(part)),
+        );
+        let is_met = |pane: &&i64| {
+            self.batches_in(**pane).is_some_and(is_met)
+                || parts.iter().any(|(_, of)| of.contains(pane))
+        };
+        // A correction changes events within the horizon, whose outcomes so far depend on further ones.
+        let reach = plan.reach_ms().saturating_mul(1 + i64::from(self.has_corrections()));
+        let mut spans: Vec<Range<i64>> = Vec::new();
+        for pane in panes.iter().filter(is_met) {
+            let (start, end) = (pane.saturating_sub(reach - 1), pane.saturating_add(reach));
+            match spans.last_mut().filter(|last| last.end >= start) {
+                Some(last) => last.end = end,
+                None => spans.push(start..end),
+            }
         }
-        union(near.into_iter(), cut)
+        let mut near = union(spans.iter().flat_map(|span| self.panes_in(span.clone())), cut);
+        batch_set::extend(&mut near, batches);
+        self.with_parts(near, |of| {
+            spans.iter().any(|span| span.start <= *of.end() && *of.start() < span.end)
+        })
     }
 
     /// Takes the counts of a manifest for the panes that had new batches, and for these others.

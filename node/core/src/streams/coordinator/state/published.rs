@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_protocol::Edge;
+use cortado_stream::compaction::Sent;
 use cortado_stream::{Cut, Fence, OutputBatch, PublishedWindow, StreamPlan, group_key};
 
 use super::span::OutputsRead;
-use super::{Held, Published, State};
+use super::{Published, State};
 use crate::streams::task::{PublishedBatch, Unfinished};
 
 impl State {
@@ -40,7 +41,7 @@ impl State {
         let rows = if is_void { 0 } else { batch.windows.len() as u64 };
         self.rows += rows;
         if let Some(step_ms) = plan.retention_step_ms() {
-            let held = Held { rows, ..Held::default() };
+            let held = Sent { rows, ..Sent::default() };
             self.ages.entry(edge).or_default().add(step_ms, batch.until_ms, last + 1 - first, held);
         }
         if is_void {

@@ -5,15 +5,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_protocol::Edge;
+use cortado_protocol::stream::Cursor;
 use cortado_protocol::stream::{LateSpan, LateTimes, Publisher, Retirement};
+use cortado_stream::compaction::Compacted;
+use cortado_stream::compaction::Sent;
 use cortado_stream::{
     Checkpoint, Cut, Fence, GoneOutput, GoneSource, GoneSpan, Span, StreamPlan, WindowCount,
     WindowKey,
 };
 
+use super::Window;
 use super::span::SpanSum;
-use super::{Age, Held, Source, State};
+use super::{Age, Source, State};
 use crate::streams::log::StreamLog;
+
+/// Most seals that a stream keeps of publishers whose batches are all in parts.
+const SEALS: usize = 4_096;
 
 impl State {
     /// Whether a window is retired.
@@ -42,7 +49,18 @@ impl State {
     pub(crate) fn next_generation(&self) -> u32 {
         let ended = self.sources.iter().filter(|(_, source)| source.ended);
         let next = ended.filter_map(|(edge, _)| Some(edge.generation()? + 1)).max();
-        self.gone.as_ref().map(|gone| gone.generation).max(next).unwrap_or_default()
+        // Parts that were written in vain go with their generation.
+        let has_parts = self.compacting().is_some() || *self.compacted() != Compacted::default();
+        self.gone
+            .as_ref()
+            .map_or(0, |gone| gone.generation)
+            .saturating_add(has_parts.into())
+            .max(next.unwrap_or(0))
+    }
+
+    /// The lowest generation that the last checkpoint allows.
+    pub(crate) fn promised_generation(&self) -> u32 {
+        self.gone.as_ref().map_or(0, |gone| gone.generation)
     }
 
     /// Whether nothing is kept of a publisher that is in the last checkpoint.
@@ -81,16 +99,32 @@ impl State {
         now: Duration,
     ) -> Option<i64> {
         let watermark = self.watermark(log, plan, now)?;
-        let reached = |backfill: bool| {
-            let publishers = self.publishers(log).filter(|of| backfill || !of.backfill);
-            publishers.filter_map(|of| self.sources.get(&of.edge())?.reached_ms).max()
-        };
-        let reached = reached(false).or_else(|| reached(true))?;
+        let reached = self.reached_ms(log, false).or_else(|| self.reached_ms(log, true))?;
         let at = watermark.min(reached);
         plan.retires_before(at).max(self.retires_for_size(plan, at))
     }
 
-    /// The same, so that the kept events do not exceed the plan's limit of bytes.
+    /// How far the watermark of any live publisher has come; with `backfill`, of any publisher.
+    pub(super) fn reached_ms(&self, log: &StreamLog, backfill: bool) -> Option<i64> {
+        let publishers = self.publishers(log).filter(|of| backfill || !of.backfill);
+        let reached = publishers.filter_map(|of| self.sources.get(&of.edge())?.reached_ms).max();
+        reached.max(self.compacted().reached_ms[usize::from(backfill)])
+    }
+
+    /// The positions of all webhooks.
+    pub(super) fn delivered_to_webhooks<'s>(
+        &'s self,
+        log: &'s StreamLog,
+        plan: &'s StreamPlan,
+    ) -> impl Iterator<Item = Cursor> {
+        let hooks = plan
+            .webhooks()
+            .iter()
+            .chain(log.views.current().filter_map(|view| view.webhook.as_ref()));
+        hooks.map(|hook| self.delivered(&hook.output))
+    }
+
+    /// Windows that end by this time have to be retired, so that the kept events do not exceed the plan's limit of bytes.
     fn retires_for_size(&self, plan: &StreamPlan, watermark_ms: i64) -> Option<i64> {
         let mut over = self.kept_bytes().checked_sub(plan.retention_bytes()?)?;
         if over == 0 {
@@ -98,6 +132,7 @@ impl State {
         }
         let mut by_time: Vec<_> =
             self.sources.values().flat_map(|source| source.age.by_time()).collect();
+        by_time.extend(self.compacted().sent().map(|part| (part.until_ms, part.bytes)));
         by_time.sort_unstable();
         let mut until_ms = i64::MIN;
         for (at_ms, bytes) in by_time {
@@ -112,7 +147,7 @@ impl State {
 
     /// Bytes of the kept events, as they were sent.
     pub(crate) fn kept_bytes(&self) -> u64 {
-        self.sources.values().map(|source| source.age.bytes()).sum()
+        self.tail_bytes() + self.compacted_bytes
     }
 
     /// The time by which windows are retired now, if any are due. Those that wait for a round when they become due
@@ -172,12 +207,18 @@ impl State {
             }
             left.windows += u64::from(published.is_some());
         }
+        left.compacted = self.next_parts((log, plan), before_ms, left.generation);
+        let has_parts = left.compacted != Compacted::default();
         let before: BTreeMap<_, _> = left.sources.iter().map(|of| (of.edge, of)).collect();
         let kept_ms = before_ms.saturating_sub(plan.reach_ms());
         let source = |(edge, source): (&Edge, &Source)| {
-            let (floor, Held { rows: received, dead, .. }) = source.age.after(kept_ms);
+            let (age, mut sent) = self.compacted_age(*edge, &source.age);
+            let (floor, retired) = age.after(kept_ms);
+            sent += retired;
+            let Sent { rows: received, dead, .. } = sent;
             let (ended, watermark_ms) = match source.ended && floor == source.read {
                 true => (true, source.watermark_ms),
+                false if has_parts && floor == source.read => (false, source.watermark_ms),
                 false => (false, source.reached_ms.map(|at| at.min(before_ms))),
             };
             let known = before.get(edge);
@@ -189,9 +230,16 @@ impl State {
         // are known.
         let known_below = left.generation;
         left.generation = generation.unwrap_or(known_below);
+        // If its events can't be told from new ones, a publisher that returns needs its seal to go on.
+        let needs_seals = has_parts
+            && (plan.id_fields().is_empty() || plan.has_arrival_times())
+            && log.seals.len() <= SEALS;
         let leaves = |of: &GoneSource| {
             let is_known = of.edge.generation().is_some_and(|of| of < known_below);
-            is_known && of.ended && of.floor == self.read_of(of.edge)
+            is_known
+                && of.ended
+                && of.floor == self.read_of(of.edge)
+                && !(needs_seals && log.seals.contains_key(&of.edge) && !of.edge.is_statement())
         };
         let sources: Vec<_> = self.sources.iter().map(source).collect();
         // The generation after a sealed one sends its uncounted batches, and a later generation has to know
@@ -215,18 +263,19 @@ impl State {
         let before: BTreeMap<_, _> = left.outputs.iter().map(|of| (of.edge, of.rows)).collect();
         let output = |edge: &Edge| {
             // Rows are kept until they are delivered, and segments while a view has them.
-            let hooks = plan
-                .webhooks()
-                .iter()
-                .chain(log.views.all().filter_map(|view| view.webhook.as_ref()));
-            let undelivered = hooks.map(|hook| self.delivered(&hook.output).of(*edge).0);
+            let undelivered =
+                self.delivered_to_webhooks(log, plan).map(|done| done.of(*edge).0).min();
             let segments = self
                 .segments()
                 .filter(|(of, _)| of == edge)
                 .filter_map(|(_, numbers)| numbers.iter().next());
-            let needed = undelivered.chain(segments).min().unwrap_or(u64::MAX);
-            let after = |age: &Age| age.after(before_ms.min(age.keeping(needed)));
+            let segment = segments.min().unwrap_or(u64::MAX);
+            let after = |age: &Age| {
+                age.after(before_ms.min(age.keeping(segment.min(undelivered.unwrap_or(u64::MAX)))))
+            };
             let (floor, held) = self.ages.get(edge).map_or_else(Default::default, after);
+            let floor =
+                floor.max(left.compacted.archived.get(edge).map_or(0, |end| segment.min(*end)));
             let rows = held.rows + before.get(edge).copied().unwrap_or_default();
             GoneOutput { edge: *edge, floor, rows }
         };
@@ -261,13 +310,18 @@ impl State {
         let own = self.cut();
         let has_other_rounds =
             fence.as_ref().is_some_and(|fence| fence.read() != self.counted_outputs());
-        if own.batches() != left.cut.batches() || !left.cut.contains(&own) || has_other_rounds {
+        if own.batches() != left.cut.batches()
+            || !left.cut.contains(&own)
+            || has_other_rounds
+            || !self.take_parts(plan, &left)
+        {
             *self = Self::resumed(now, left, fence);
             return;
         }
         if left.late > self.counts().retired {
             self.sources.values_mut().for_each(|source| source.too_late = None);
         }
+        self.compacted_bytes = left.compacted.sent().map(|part| part.bytes).sum();
         let before_ms = left.before_ms;
         (self.gone, self.fence) = (Some(Box::new(left.clone())), fence);
         let kept_ms = before_ms.saturating_sub(plan.reach_ms());
@@ -286,6 +340,9 @@ impl State {
             let age = self.ages.get_mut(edge);
             if let Some(age) = age.filter(|age| *floor > age.floor) {
                 age.retire(before_ms.min(age.keeping(*floor)));
+            }
+            if left.compacted.archived.contains_key(edge) {
+                self.ages.entry(*edge).or_default().compact(*floor, Sent::default());
             }
             self.void.retain(|of, first| of != edge || *first >= *floor);
         }
@@ -322,6 +379,18 @@ impl State {
             let sum = SpanSum::new(*windows, paths.collect());
             state.spans.insert(*key, sum);
         }
+        state.windows.extend(
+            left.compacted
+                .valid
+                .iter()
+                .map(|(pane, valid)| ((0, *pane), Window { valid: *valid, ..Window::default() })),
+        );
+        state.until_ms = left
+            .compacted
+            .events()
+            .map(|(part, _)| left.compacted.parts[&part].until_ms)
+            .fold(until_ms, i64::max);
+        state.compacted_bytes = left.compacted.sent().map(|part| part.bytes).sum();
         state.gone = Some(Box::new(left));
         state
     }

@@ -6,8 +6,9 @@ use std::time::Duration;
 use cortado_protocol::Coverage;
 use cortado_protocol::stream::Publisher;
 use cortado_stream::StreamPlan;
+use cortado_stream::compaction::Sent;
 
-use crate::streams::coordinator::age::{Age, Held};
+use crate::streams::coordinator::age::Age;
 use crate::streams::task::Brief;
 
 /// The state of one edge.
@@ -107,7 +108,7 @@ impl Source {
         // or from the first valid events if those are older: no later batch could go before them.
         let arrival_ms = (dead > 0 && self.newest_ms.is_none()).then_some(sent_at_ms);
         let until_ms = arrival_ms.unwrap_or(i64::MIN).max(until_ms);
-        let held = Held { rows: received, dead, bytes: brief.bytes };
+        let held = Sent { rows: received, dead, bytes: brief.bytes };
         let step_ms = plan.retention_step_ms().unwrap_or(i64::MAX);
         if !had_valid_event && self.newest_ms.is_some() {
             self.age.cap(step_ms, until_ms);
@@ -134,19 +135,24 @@ impl Source {
         (self.sent_at_ms < i64::MAX).then(|| self.sent_at_ms.saturating_add(silent_ms))
     }
 
+    /// Whether its batches can be made again. These all name the time at which the publisher was opened.
+    pub(in crate::streams::coordinator) fn is_of_file(&self, of: &Publisher) -> bool {
+        self.sent_at_ms == of.opened_ms
+    }
+
     /// How long its low watermark has stood still.
     pub(in crate::streams::coordinator) fn still_for(&self, now: Duration) -> Duration {
         now.saturating_sub(self.grown_at)
     }
 
     /// How long after it was sent the last batch was read, in milliseconds. The clock is also given as the
-    /// time since the Unix epoch. All batches of a file name the time at which the publisher was opened.
+    /// time since the Unix epoch.
     pub(in crate::streams::coordinator) fn late_ms(
         &self,
         of: &Publisher,
         (now, wall_ms): (Duration, u64),
     ) -> u64 {
-        if self.sent_at_ms == of.opened_ms {
+        if self.is_of_file(of) {
             return 0;
         }
         let read_ms = wall_ms.saturating_sub(now.saturating_sub(self.heard_at).as_millis() as u64);

@@ -9,6 +9,7 @@ use cortado_protocol::view::{BatchSet, ViewId};
 use cortado_stream::views::{Manifest, Progress};
 use cortado_stream::{Attachment, Compressed, Cut, OutputBatch};
 
+use super::compaction::Compacting;
 use crate::streams::task::Change;
 
 /// Most cuts of published rows that are kept for one edge.
@@ -34,6 +35,8 @@ struct Swept {
     cuts: VecDeque<(u64, Cut)>,
     /// Whether a manifest follows the last rows.
     is_saved: bool,
+    /// The number of the last entry with rows of each view.
+    views: BTreeMap<ViewId, u64>,
 }
 
 /// A manifest in the log.
@@ -69,6 +72,11 @@ pub(crate) struct Live {
     pub(crate) unsaved: Option<(u64, Duration)>,
     /// Whether the stream ends, so that all rows become final.
     pub(crate) is_ending: bool,
+    /// The compaction of the stream, and when the need for one is looked at next.
+    pub(crate) compacting: Option<Box<Compacting>>,
+    pub(crate) compact_at: Duration,
+    /// Whether a compaction waits for rows, so that sweeps take no pauses.
+    pub(crate) is_awaited: bool,
 }
 
 /// When the sweeps of a view run.
@@ -91,11 +99,16 @@ pub(crate) enum Doing {
         first: (Edge, u64),
     },
     Sweep(ViewId),
+    /// These batches and parts, or the next rows, go into new parts.
+    Pack(BatchSet),
+    Archive(Edge),
     /// This manifest is written.
     Save(Box<Manifest>),
     /// The entry that creates or drops the view is written again. Nothing may depend on it before it is on W disks.
     Add(ViewId),
     Drop(ViewId),
+    /// The entry by which a successor takes its place is written.
+    Succeed,
 }
 
 /// A fold in progress.
@@ -144,11 +157,13 @@ impl Views {
     pub(super) fn take(&mut self, (edge, number): (Edge, u64), batch: &OutputBatch) {
         let cut = &batch.cut;
         match &batch.attachment {
-            Some(Attachment::Rows { .. }) => {
+            Some(Attachment::Rows { view, .. }) => {
+                self.swept.entry(edge).or_default().views.insert(*view, number);
                 self.published.join(cut);
                 self.swept.entry(edge).or_default().add(number, cut);
                 if let Some(live) = self.live.as_mut().filter(|live| live.edge != Some(edge)) {
                     live.manifest.rewind(cut);
+                    live.manifest.doubt(*view);
                 }
             }
             Some(Attachment::Conflicts { is_last: true })
@@ -175,6 +190,11 @@ impl Views {
         self.live.take_if(|live| live.edge != Some(edge));
     }
 
+    /// Whether any rows of a view were read.
+    pub(crate) fn has_rows_of(&self, view: ViewId) -> bool {
+        self.swept.values().any(|of| of.views.contains_key(&view))
+    }
+
     /// The manifest to go on from, if one of the checkpoint in force was read.
     pub(super) fn latest(
         &self,
@@ -183,12 +203,16 @@ impl Views {
         let Some(saved) = self.saved.get(&checkpoint_ms) else {
             return Ok(checkpoint_ms.is_none().then(Manifest::default));
         };
-        let mut manifest: Manifest = saved.manifest.value()?;
-        for (edge, Swept { cuts, .. }) in &self.swept {
+        let mut manifest = Manifest::unpack(&saved.manifest)?;
+        for (edge, Swept { cuts, views, .. }) in &self.swept {
             let read = saved.outputs.get(edge).copied().unwrap_or(0);
             cuts.iter()
                 .filter(|(number, _)| *number >= read)
                 .for_each(|(_, cut)| manifest.rewind(cut));
+            views
+                .iter()
+                .filter(|(_, number)| **number >= read)
+                .for_each(|(view, _)| manifest.doubt(*view));
         }
         Ok(Some(manifest))
     }

@@ -76,7 +76,7 @@ fn with_run(id: u64) -> Readable {
     let mut folded = Folded::default();
     folded.views.push(FoldedView { partials, ..FoldedView::default() });
     let answer = frame::to_postcard(&folded);
-    manifest.add_view(VIEW, 0, &|_| BatchSet::new());
+    manifest.add_view(VIEW, &|_| BatchSet::new());
     manifest.folded(Cut::default(), absorb(&[answer], &[(VIEW, &view)], id).unwrap());
     manifest.trees[&VIEW].readable()
 }

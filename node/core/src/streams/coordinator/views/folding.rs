@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use cortado_protocol::view::BatchSet;
+use cortado_protocol::view::ViewId;
 use cortado_protocol::{Coverage, Edge, frame};
 use cortado_stream::views::{Absorbed, FoldRequest, Refold, Scope, Tree};
 use cortado_stream::{Cut, batch_set};
@@ -92,7 +93,7 @@ impl Maintenance<'_> {
         }
         let (panes, target) = (self.stream.state.unfolded_panes(), &self.live.target);
         let new = self.new_batches(&panes);
-        let (batches, bytes) = self.first_of(&new);
+        let (batches, bytes) = self.first_of(&new, self.fold_bytes());
         let left = batch_set::minus(&new, &batches);
         let first_left = |edge| left.get(&edge)?.iter().next();
         let cut = Cut::new(
@@ -110,20 +111,27 @@ impl Maintenance<'_> {
     pub(super) fn fill(&mut self, out: &mut Outbox) -> bool {
         let refold = self.live.manifest.refolds.front().filter(|_| self.has_room());
         let Some(Refold { views, cut, panes, batches, .. }) = refold.cloned() else { return false };
-        let (batches, bytes) = self.first_of(&batches);
+        let (batches, bytes) = self.first_of(&batches, self.fold_bytes());
         let fold = Fold { cut, views, bytes, refolded: Some(batches.clone()) };
         self.ask(out, fold, batches, &panes, Scope::Panes(panes.clone()));
         true
     }
 
-    /// As many batches as one fold takes, from the start of each edge in turn, and their bytes.
-    fn first_of(&self, batches: &BatchSet) -> (BatchSet, u64) {
-        let limit =
-            self.facts.config.memory.view_fold() / self.live.growth.unwrap_or(FIRST_GROWTH).max(1);
+    fn fold_bytes(&self) -> u64 {
+        self.facts.config.memory.view_fold() / self.live.growth.unwrap_or(FIRST_GROWTH).max(1)
+    }
+
+    /// The batches that have about so many bytes, from the start of each edge in turn, and their bytes.
+    pub(super) fn first_of(&self, batches: &BatchSet, limit: u64) -> (BatchSet, u64) {
+        let parts = &self.stream.state.compacted().parts;
         let bytes_of = |edge: Edge, number| {
             let source =
                 self.facts.ledger.edge(self.job, edge).and_then(|held| held.sources(number).next());
-            source.map_or(0, |(_, source)| u64::from(source.bytes)).max(limit / BATCHES_PER_FOLD)
+            let bytes = parts
+                .get(&edge)
+                .map(|part| part.bytes)
+                .or(source.map(|(_, source)| source.bytes.into()));
+            bytes.unwrap_or(0).max(limit / BATCHES_PER_FOLD)
         };
         let mut edges: VecDeque<_> =
             batches.iter().map(|(edge, numbers)| (*edge, numbers.iter())).collect();
@@ -148,15 +156,37 @@ impl Maintenance<'_> {
         panes: &BTreeSet<i64>,
         scope: Scope,
     ) {
-        let near = self.stream.state.near_batches(&self.stream.plan, panes, &batches, &fold.cut);
-        let near = self.stream.state.mark_mixed_keys(self.log, &self.stream.plan, near);
-        let (cut, views, schema_set) =
-            (fold.cut.clone(), fold.views.clone(), self.log.newest_set().unwrap_or(0));
-        let request = FoldRequest { cut, batches, near, scope, schema_set, views };
+        self.ask_slots(out, (fold.cut.clone(), fold.views.clone()), batches, panes, scope);
+        self.live.doing = Some(Doing::Fold(fold));
+    }
+
+    /// Asks the slots to fold the events that some batches have in these panes.
+    pub(super) fn ask_slots(
+        &mut self,
+        out: &mut Outbox,
+        (cut, views): (Cut, Vec<ViewId>),
+        batches: BatchSet,
+        panes: &BTreeSet<i64>,
+        scope: Scope,
+    ) {
+        let near = self.stream.state.near_batches(&self.stream.plan, panes, &batches, &cut);
+        let near = self.stream.state.mark_mixed_keys(
+            self.log,
+            &self.stream.plan,
+            near,
+            matches!(scope, Scope::Compact(_)),
+        );
+        let request = FoldRequest {
+            cut,
+            batches,
+            near,
+            scope,
+            schema_set: self.log.newest_set().unwrap_or(0),
+            views,
+        };
         let mut slots = Box::new(SlotRound::views(self.stream.slots, frame::to_postcard(&request)));
         slots.ask(self.facts, out, self.job);
         self.stream.step = Step::Fold { slots, then: Folded::Views };
-        self.live.doing = Some(Doing::Fold(fold));
     }
 
     pub(super) fn commit_fold(&mut self, fold: Fold, mut absorbed: Absorbed) -> Result<(), String> {

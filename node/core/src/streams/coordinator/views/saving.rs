@@ -1,11 +1,13 @@
 //! Merges the runs of views, and writes them and their manifest to the log: now and then, with each checkpoint, and at
 //! the end of the stream.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_protocol::JobId;
+use cortado_protocol::stream::Floors;
 use cortado_stream::views::{Compaction, Manifest, Run};
-use cortado_stream::{Attachment, Compressed, Cut, OutputBatch};
+use cortado_stream::{Attachment, Cut, OutputBatch};
 
 use super::Maintenance;
 use crate::facts::Facts;
@@ -74,13 +76,18 @@ impl Maintenance<'_> {
             |of: &Compaction| !of.is_done() && (!flush || of.inputs.iter().any(Run::is_resident));
         let next = all.filter(|(.., of)| is_open(of)).min_by_key(|(.., of)| of.bytes());
         let Some((view, at, compaction)) = next else { return false };
-        let Some(stored) = self.log.views.get(view) else { return false };
-        let segments = reading::segments(self.facts, self.job, stored, &compaction.inputs);
-        let task = ViewTask::Compact(
-            segments,
-            compaction.clone(),
-            OutputBatch::new(Cut::default(), until_ms),
-        );
+        let read = compaction.heritage.as_ref().map_or(view, |heritage| heritage.of);
+        let Some((read, written)) = self.log.views.get(read).zip(self.log.views.get(view)) else {
+            return false;
+        };
+        let segments = reading::segments(self.facts, self.job, read, &compaction.inputs);
+        let pattern = OutputBatch::new(Cut::default(), until_ms);
+        let task = match compaction.heritage {
+            Some(_) => {
+                ViewTask::Inherit(segments, Arc::clone(written), compaction.clone(), pattern)
+            }
+            None => ViewTask::Compact(segments, compaction.clone(), pattern),
+        };
         let first = (self.stream.edge, self.stream.state.read_of(self.stream.edge));
         self.run(out, Doing::Compact { view, at, first }, task);
         true
@@ -100,7 +107,7 @@ impl Maintenance<'_> {
 /// The attachment with a manifest, which replaces the present one once it is durable.
 fn attach(live: &mut Live, mut manifest: Manifest, checkpoint_ms: Option<i64>) -> Attachment {
     manifest.mark();
-    let attachment = Attachment::Manifest { checkpoint_ms, manifest: Compressed::of(&manifest) };
+    let attachment = Attachment::Manifest { checkpoint_ms, manifest: manifest.pack() };
     live.doing = Some(Doing::Save(Box::new(manifest)));
     attachment
 }
@@ -111,17 +118,41 @@ impl Stream {
         !self.plan.has_columns()
             || self.state.manifest().is_some_and(|manifest| {
                 manifest.has_folded(&self.state.cut())
+                    && !self.state.is_torn(&manifest.cut)
                     && manifest.resident_bytes() == 0
                     && manifest.trees.keys().eq(log.views.all().map(|view| &view.id))
             })
     }
 
     /// Adds the manifest to a batch with a checkpoint.
-    pub(in crate::streams::coordinator) fn retire_views(&mut self, batch: &mut OutputBatch) {
+    pub(in crate::streams::coordinator) fn retire_views(
+        &mut self,
+        log: &StreamLog,
+        batch: &mut OutputBatch,
+    ) {
         if let (Some(live), Some(left)) = (&mut self.state.views.live, &batch.retired) {
             let mut manifest = live.manifest.clone();
             let aged_ms = batch.until_ms.saturating_sub(self.plan.retention_ms().unwrap_or(0));
-            manifest.retire(self.plan.last_end_by(left.before_ms), aged_ms, left.cut.clone());
+            let outlives_ms = |view| {
+                let retentions = log
+                    .views
+                    .get(view)
+                    .and_then(|view| view.spec.retention_ms)
+                    .zip(self.plan.retention_ms());
+                retentions.map_or(0, |(own, events)| own.saturating_sub(events).max(0))
+            };
+            let retired_ms = self.plan.last_end_by(left.before_ms);
+            // A checkpoint that only commits parts changes no view.
+            if left.before_ms >= Floors::NOTHING_RETIRED.end
+                && (retired_ms > manifest.progress.final_ms || self.plan.retention_ms().is_some())
+            {
+                manifest.retire(retired_ms, aged_ms, outlives_ms);
+            }
+            manifest.checkpoint(left.cut.clone());
+            live.compacting
+                .iter_mut()
+                .filter(|of| of.is_complete)
+                .for_each(|of| of.committed_ms = Some(left.before_ms));
             live.edge = Some(self.edge);
             batch.attachment = Some(attach(live, manifest, Some(left.before_ms)));
         }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use cortado_protocol::view::ViewId;
 use cortado_stream::OutputBatch;
+use cortado_stream::views::{Progress, Tree};
 
 use super::Maintenance;
 use crate::outbox::Outbox;
@@ -25,19 +26,27 @@ impl Maintenance<'_> {
         let (now, state, live) = (self.facts.now, &self.stream.state, &mut *self.live);
         // Revisions must not fall behind those of an earlier coordinator.
         let least = if live.is_ending { &state.cut() } else { &state.views.published };
-        let progress = live.progress();
-        for view in self.log.views.all().map(|view| view.id) {
+        let is_torn = state.is_torn(&live.manifest.cut);
+        if self.facts.has_protocol_24() {
+            live.manifest.trees.values_mut().for_each(Tree::keep_digests);
+        }
+        for view in self.log.views.current().map(|view| view.id) {
+            let progress = live.progress();
             let (pace, manifest) = (live.paces.entry(view).or_default(), &mut live.manifest);
-            if (now >= pace.next_at || live.is_ending)
+            let has_news = |tree: &Tree| {
+                tree.sweep.is_none() && tree.succession().is_none() && tree.has_news(progress)
+            };
+            if (now >= pace.next_at || live.is_ending || live.is_awaited)
+                && !is_torn
                 && manifest.is_exact(view)
                 && manifest.cut.reaches(least)
-                && let Some(tree) = manifest
-                    .trees
-                    .get_mut(&view)
-                    .filter(|tree| tree.sweep.is_none() && tree.has_news(progress))
+                && manifest.trees.get(&view).is_some_and(has_news)
             {
                 pace.began_at = now;
-                tree.begin_sweep(manifest.cut.clone(), progress);
+                // Its digests need a stamp of their own.
+                let (progress, cut) =
+                    (Progress { stamp: manifest.next_stamp(), ..progress }, manifest.cut.clone());
+                manifest.trees.entry(view).and_modify(|tree| tree.begin_sweep(cut, progress));
             }
         }
     }
@@ -65,13 +74,13 @@ impl Maintenance<'_> {
         true
     }
 
-    pub(super) fn commit_sweep(&mut self, view: ViewId, next: Option<Vec<u8>>, rows: u64) {
+    pub(super) fn commit_sweep(&mut self, view: ViewId, rows: u64) {
         let (now, pace) = (self.facts.now, self.live.paces.entry(view).or_default());
         let refresh =
             Duration::from_millis(self.log.views.get(view).map_or(0, |view| view.spec.refresh_ms));
         let rest = (REST * (now - pace.began_at)).clamp(PAUSES.0, PAUSES.1);
         pace.next_at = pace.began_at.saturating_add(refresh).max(now + rest);
-        self.live.manifest.trees.entry(view).and_modify(|tree| tree.advance_sweep(next));
+
         self.live.manifest.rows += rows;
         if rows > 0 {
             self.note_unsaved(rows * ROW_BYTES);

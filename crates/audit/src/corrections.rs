@@ -1,0 +1,94 @@
+//! The labels of a stream whose events were corrected, or whose horizon has changed.
+//!
+//! The table `exceptions` has what `events_in` can't say: corrections, erased events, and horizons. If it has any row,
+//! all labels are decided again, by the rules of the second count.
+
+use std::collections::HashMap;
+
+use cortado_protocol::Edge;
+use cortado_protocol::stream::StoredEvent;
+use cortado_stream::recount_views::KeptEvents;
+use rusqlite::{Connection, params};
+
+use crate::labels::{COUNTED, DELETED, DUPLICATE, LABEL, place_of};
+use crate::{AuditError, AuditFile};
+
+const EVENTS: &str =
+    "SELECT publisher, generation, batch, position, event, at_ms, event_id, content, payload_json,
+    contribution_type FROM events_in WHERE contribution_type != 'too_late'";
+
+/// Notes an event, with its row in `events_in` if it has one.
+pub(crate) fn note(
+    db: &Connection,
+    edge: Edge,
+    event: &StoredEvent,
+    row: Option<i64>,
+) -> rusqlite::Result<()> {
+    db.execute_batch("CREATE TABLE IF NOT EXISTS exceptions (edge INTEGER NOT NULL, event INTEGER, facts BLOB NOT NULL)")?;
+    let facts =
+        StoredEvent::encode_all(&[StoredEvent { raw: Default::default(), ..event.clone() }]);
+    db.execute(
+        "INSERT INTO exceptions VALUES (?1, ?2, ?3)",
+        params![edge.0.cast_signed(), row, &facts[..]],
+    )
+    .map(drop)
+}
+
+impl AuditFile {
+    /// Gives the events their last labels, and commits those of parts. It follows each round of
+    /// [`AuditFile::add_events`].
+    ///
+    /// # Errors
+    /// If SQLite can't write the file.
+    pub fn apply_corrections(&mut self) -> Result<(), AuditError> {
+        if self.sql(self.db.table_exists(None, "exceptions"))? {
+            self.sql(self.db.execute_batch(if self.db.is_autocommit() { "BEGIN" } else { "" }))?;
+            self.sql(self.relabel())?;
+        }
+        self.sql(self.db.execute_batch(if self.db.is_autocommit() { "" } else { "COMMIT" }))
+    }
+
+    fn relabel(&self) -> rusqlite::Result<()> {
+        let (mut kept, mut terms, mut labels) = (KeptEvents::default(), HashMap::new(), Vec::new());
+        let mut exceptions = self.db.prepare("SELECT edge, event, facts FROM exceptions")?;
+        for row in exceptions.query_map([], |row| row.try_into())? {
+            let (edge, number, facts): (i64, Option<i64>, Vec<u8>) = row?;
+            let events = StoredEvent::decode_all(&facts)
+                .map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
+            match number {
+                Some(number) => terms.extend(events.iter().map(|event| (number, event.terms))),
+                None => {
+                    kept.add(&self.plan, Edge(edge.cast_unsigned()), &events);
+                    labels.extend(events.iter().map(|_| None));
+                }
+            }
+        }
+        let mut all = self.db.prepare(EVENTS)?;
+        let mut rows = all.query([])?;
+        while let Some(row) = rows.next()? {
+            let (place, number): (_, i64) = (place_of(row)?, row.get(4)?);
+            let event = StoredEvent {
+                batch: place.batch,
+                position: place.position,
+                at_ms: row.get(5)?,
+                id: row.get(6)?,
+                content: row.get::<_, i64>(7)?.cast_unsigned(),
+                raw: row.get::<_, String>(8)?.into(),
+                terms: terms.get(&number).copied().unwrap_or_default(),
+            };
+            kept.add(&self.plan, place.edge, &[event]);
+            labels.push(Some((number, row.get_ref(9)?.as_str()? == COUNTED)));
+        }
+        let (events, mut label) = (kept.finish(None), self.db.prepare(LABEL)?);
+        for (at, row) in labels.into_iter().enumerate() {
+            let Some((number, was_counted)) = row else { continue };
+            match events.outcome(at) {
+                (true, _) if !was_counted => label.execute(params![number, COUNTED])?,
+                (false, true) => label.execute(params![number, DELETED])?,
+                (false, false) if was_counted => label.execute(params![number, DUPLICATE])?,
+                _ => 0,
+            };
+        }
+        Ok(())
+    }
+}

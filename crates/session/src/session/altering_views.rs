@@ -1,0 +1,221 @@
+//! `ALTER`, `REFRESH` and `CREATE OR REPLACE` of a materialized view, and `DELETE` from one.
+//!
+//! Only options change in place. For anything else a successor is filled beside the view, inherits what that one keeps
+//! of retired events, and then takes its place.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cortado_engine::sql::{Change, NewView, Query, SqlState, ViewChange, quoted};
+use cortado_engine::view::{Heir, View};
+use cortado_protocol::rights::Right;
+use cortado_protocol::view::{Succession, ViewOptions, ViewRequest};
+
+use super::{Session, Turn};
+use crate::answer::Answer;
+use crate::kind::Kind;
+use crate::listener::Event;
+use crate::rows::type_name;
+use crate::views::named::{NamedView, OpenView};
+use crate::views::{options, requests};
+use crate::{Error, streams, terms};
+
+/// Most keys that one successor forgets.
+const FORGOTTEN: usize = 20_000;
+
+/// A view that a statement may change.
+pub(super) type Changed = (NamedView, Arc<OpenView>);
+
+impl Session {
+    /// The materialized view that has a name, unless that stands for something else.
+    pub(super) async fn changed_view(&mut self, name: &str) -> Result<Option<Changed>, Error> {
+        if self.backend.kind_of(name).await? != Some(Kind::View) {
+            return Ok(None);
+        }
+        let (port, directory) = self.backend.streams().await?;
+        let Some(named) = directory.view(name) else { return Ok(None) };
+        self.check_outside_of_transactions()?;
+        port.caller().may_with(Right::Change, &named.stream.listed.owner)?;
+        named.stream.check_running()?;
+        self.backend.require_catalog().await?;
+        self.shared.views.forget(port.caller(), name);
+        let open = named.open(&*port).await?.ok_or_else(Error::stale)?;
+        Ok(Some((named, open)))
+    }
+
+    pub(super) async fn alter_view(
+        &mut self,
+        turn: Turn<'_>,
+        name: &str,
+        change: &ViewChange,
+    ) -> Result<Answer, Error> {
+        let Some(old) = self.changed_view(name).await? else {
+            return Err(Error::coded(
+                SqlState::UNDEFINED_TABLE,
+                self.missing(Kind::View, name).await?,
+            ));
+        };
+        let (port, named) = (Arc::clone(&self.backend.remote()?.port), &old.0);
+        match change {
+            ViewChange::Set(settings) => {
+                let options =
+                    options::changes(settings).map_err(|error| turn.script.mistake(&error))?;
+                // A first webhook gets all rows, as that of a new view does.
+                match options.webhook.is_some() && named.options(&*port).await?.webhook.is_none() {
+                    true => self.succeed(turn, &old, options, Bytes::new(), Vec::new()).await?,
+                    false => {
+                        requests::record(
+                            &*port,
+                            named.stream.job(),
+                            ViewRequest::Alter(named.id, options),
+                        )
+                        .await?
+                    }
+                }
+            }
+            ViewChange::Rename(new) => {
+                self.claim_name(turn, Kind::View, &named.stream.name_of(new)).await?;
+                let options = ViewOptions { name: Some(new.clone()), ..ViewOptions::default() };
+                self.succeed(turn, &old, options, Bytes::new(), Vec::new()).await?;
+                return Ok(Answer::AlteredView(named.stream.name_of(new)));
+            }
+            ViewChange::Refresh => {
+                // The stream may have another name by now.
+                let query = Query::generated(old.1.view.query().to_owned());
+                self.alias = Some((old.1.view.stream().to_owned(), named.stream.job().to_string()));
+                let drafted = self.draft(turn, &query).await;
+                self.alias = None;
+                let definition = self.define(turn, drafted?.0).await?;
+                self.succeed(turn, &old, ViewOptions::default(), definition, Vec::new()).await?;
+            }
+        }
+        Ok(Answer::AlteredView(named.name()))
+    }
+
+    pub(super) async fn replace_view(
+        &mut self,
+        turn: Turn<'_>,
+        old: Changed,
+        new: &NewView,
+    ) -> Result<Answer, Error> {
+        let options =
+            options::changes(&new.options).map_err(|error| turn.script.mistake(&error))?;
+        let (draft, source) = self.draft(turn, &new.query).await?;
+        if source.stream.job() != old.0.stream.job() {
+            let (name, stream) = (old.0.name(), &old.0.stream.name);
+            let message = format!(
+                "the view '{name}' belongs to the stream '{stream}'; DROP MATERIALIZED VIEW {name} first, which deletes its rows"
+            );
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
+        turn.warn(draft.warnings());
+        let definition = self.define(turn, draft).await?;
+        self.succeed(turn, &old, options, definition, Vec::new()).await?;
+        Ok(Answer::AlteredView(old.0.name()))
+    }
+
+    /// Deletes what a view keeps of retired events for the keys of some rows.
+    pub(super) async fn forget_rows(
+        &mut self,
+        turn: Turn<'_>,
+        old: Changed,
+        change: &Change,
+    ) -> Result<Answer, Error> {
+        let (Change { name, alias, assignments, others, condition }, view) = (change, &old.1.view);
+        if !assignments.is_empty() {
+            let message = format!(
+                "'{name}' is a view; UPDATE the events of the stream '{}'",
+                old.0.stream.name
+            );
+            return Err(Error::coded(SqlState::WRONG_KIND, message));
+        }
+        let places =
+            BTreeSet::from_iter(view.key_columns().into_iter().chain(view.window_column()));
+        let columns = places
+            .iter()
+            .map(|at| format!("{}.{}, ", quoted(alias), quoted(&view.columns()[*at].name)));
+        let joined = others.as_ref().map(|others| format!(", {others}")).unwrap_or_default();
+        let from = format!(
+            "FROM {} AS {}{joined} WHERE {}",
+            quoted(name),
+            quoted(alias),
+            condition.as_deref().unwrap_or("true")
+        );
+        let query = Query::generated(format!(
+            "SELECT DISTINCT {}1 AS \"#\" {from}",
+            String::from_iter(columns)
+        ));
+        let mut keys = Vec::new();
+        self.rows_aside(turn, query.clone()).await?.visit(usize::MAX, |row| {
+            keys.push(View::hash_of_key_texts(row.fields().take(places.len())))
+        })?;
+        if view.has_having() {
+            turn.listener.tell(Event::Warning("the view keeps the keys that its HAVING hides; replace it without HAVING to delete these, too"));
+        }
+        for some in keys.chunks(FORGOTTEN) {
+            let old = self.changed_view(name).await?.ok_or_else(Error::stale)?;
+            self.succeed(turn, &old, ViewOptions::default(), Bytes::new(), some.to_vec()).await?;
+        }
+        let left = if keys.is_empty() { 0 } else { self.rows_aside(turn, query).await?.count };
+        if left > 0 {
+            let warning = format!(
+                "the stream '{}' still has events of {left} of these rows, which stay until DELETE removes the events",
+                old.0.stream.name
+            );
+            turn.listener.tell(Event::Warning(&warning));
+        }
+        Ok(Answer::Deleted { table: old.0.name(), rows: (keys.len() as u64).saturating_sub(left) })
+    }
+
+    /// Replaces a view, and returns once the successor has its place. An empty definition is the view's own.
+    async fn succeed(
+        &mut self,
+        turn: Turn<'_>,
+        (named, old): &Changed,
+        options: ViewOptions,
+        definition: Bytes,
+        forgotten: Vec<u128>,
+    ) -> Result<(), Error> {
+        let (port, job) = (Arc::clone(&self.backend.remote()?.port), named.stream.job());
+        let has_retired = streams::status(&*port, job).await?.retired_ms().is_some();
+        let succession = {
+            let new = (!definition.is_empty())
+                .then(|| View::open(&definition))
+                .transpose()
+                .map_err(Error::BadInput)?;
+            let heir = Heir::new(&old.view, new.as_ref().unwrap_or(&old.view))
+                .map_err(|error| Error::Incomplete(error.to_string()))?;
+            if let Some((was, is)) = heir.as_ref().and_then(Heir::narrowed).filter(|_| has_retired)
+            {
+                return Err(Error::coded(
+                    SqlState::UNSUPPORTED,
+                    format!(
+                        "the column '{}' keeps values of retired events as {}, which {} can't hold; cast it, or give it another name",
+                        is.name,
+                        type_name(was.ty),
+                        type_name(is.ty)
+                    ),
+                ));
+            }
+            let columns = heir.as_ref().map(Heir::columns).unwrap_or_default();
+            Succession {
+                statement: terms::random(),
+                of: named.id,
+                has_same_keys: heir.is_some(),
+                columns,
+                forgotten,
+            }
+        };
+        requests::replace(
+            &*port,
+            (job, &named.name()),
+            ViewRequest::Replace(succession, options, definition),
+            turn.listener,
+        )
+        .await?;
+        self.shared.views.forget(port.caller(), &named.name());
+        self.backend.remote()?.forget_streams();
+        Ok(())
+    }
+}

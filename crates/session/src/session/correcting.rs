@@ -1,0 +1,318 @@
+//! `INSERT`, `UPDATE` and `DELETE` on a stream. A query computes the rows, and a [`Lane`] sends them as events.
+
+use std::ops::Range;
+
+use cortado_engine::sql::{Assignment, Change, Insert, Query, SqlState, quoted};
+use cortado_protocol::rights::Right;
+use cortado_protocol::{Edge, Rules};
+use cortado_publisher::{Lane, newest_rules, now_ms};
+use cortado_stream::statement::Record;
+use cortado_stream::{hidden_columns, time_text};
+
+use super::{PLAN, Session, Turn, unrounded};
+use crate::answer::Answer;
+use crate::blocking::blocking;
+use crate::kind::Kind;
+use crate::listener::Event;
+use crate::rows::Rows;
+use crate::sources::EVENTS_OF;
+use crate::streams::lines::{Form, Lines};
+use crate::streams::port::StreamPort;
+use crate::views::named::{NamedStream, StreamSchema};
+use crate::{Error, streams, terms};
+
+/// A stream that a statement may change.
+pub(super) struct Changed {
+    stream: NamedStream,
+    port: StreamPort,
+    schema: StreamSchema,
+}
+
+impl Session {
+    /// The stream that has a name, unless that stands for something else.
+    pub(super) async fn changed_stream(&mut self, name: &str) -> Result<Option<Changed>, Error> {
+        if self.backend.kind_of(name).await? != Some(Kind::Stream) {
+            return Ok(None);
+        }
+        let (port, directory) = self.backend.streams().await?;
+        let Some(stream) = directory.readable_stream(&*port, name).await? else { return Ok(None) };
+        self.check_outside_of_transactions()?;
+        port.caller().may_with(Right::Change, &stream.listed.owner)?;
+        stream.check_running()?;
+        self.backend.require_catalog().await?;
+        let ((schema, set), port) =
+            (stream.typed_schema(&*port).await?, StreamPort(port, stream.job()));
+        // Only the newest rules compare the values of keys.
+        if newest_rules(&port).await? < Rules::V3 {
+            streams::put_schemas(&*port.0, stream.job(), set.saturating_add(1), schema.files)
+                .await?;
+            return Err(Error::stale());
+        }
+        Ok(Some(Changed { stream, port, schema }))
+    }
+
+    /// Checks that nothing expects a change of a stream or of its views to be part of a transaction.
+    pub(super) fn check_outside_of_transactions(&self) -> Result<(), Error> {
+        if self.block.is_some() {
+            let message = "ROLLBACK could not take a change of a stream back; run it outside of the transaction";
+            return Err(Error::coded(SqlState::IN_TRANSACTION, message));
+        }
+        if self.idempotency_key.is_some() || self.options.detach {
+            let message = "a change of a stream takes no idempotency key and no --detach; an event with a key counts once anyway";
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
+        Ok(())
+    }
+
+    pub(super) async fn insert_events(
+        &mut self,
+        turn: Turn<'_>,
+        changed: Changed,
+        insert: &Insert,
+    ) -> Result<Answer, Error> {
+        if insert.on_conflict.as_ref().is_some_and(|conflict| !conflict.assignments.is_empty()) {
+            return Err(Error::coded(
+                SqlState::UNSUPPORTED,
+                "a stream keeps the first event with a key; change that one with UPDATE",
+            ));
+        }
+        let query = insert.query.as_ref().ok_or_else(|| {
+            Error::coded(SqlState::UNSUPPORTED, "an event needs VALUES or a query")
+        })?;
+        let copy = match insert.columns.is_empty() {
+            true => self.as_copy(query, &changed.schema).await?,
+            false => None,
+        };
+        let mut results = Vec::new();
+        for query in if insert.pieces.is_empty() {
+            std::slice::from_ref(copy.as_ref().unwrap_or(query))
+        } else {
+            &insert.pieces
+        } {
+            results.push(self.rows_aside(turn, query.clone()).await?);
+        }
+        let given = results.first().map_or(&[][..], |rows| &rows.columns);
+        let form = match copy {
+            Some(_) => Form::Copies,
+            None => Form::Values(named(
+                insert,
+                Vec::from_iter(given.iter().map(|(name, _)| name.clone())),
+                &changed.schema,
+            )?),
+        };
+        let Changed { stream, port, schema } = changed;
+        let (folder, set) = (self.options.temporary.clone(), schema.set);
+        let lines = blocking(move || Lines::of(&results, &form, &schema, folder)).await?;
+        let lane = open(port, 1..Edge::LANES, set).await?;
+        if let Some(retired) =
+            lane.status.retired_ms().filter(|retired| lines.times.start() < retired)
+        {
+            lane.abandon().await;
+            return Err(Error::coded(
+                SqlState::INVALID_ARGUMENT,
+                format!(
+                    "the stream '{}' has retired its events before {}, so it can't tell whether one of {} counts already; nothing was \
+                 stored. Leave the older rows out, or import all into a new stream before its retention is set",
+                    stream.name,
+                    time_text(retired),
+                    time_text(*lines.times.start())
+                ),
+            ));
+        }
+        let newest_ms = *lines.times.end();
+        let rows = self.publish(lane, lines, "INSERT", newest_ms).await?;
+        Ok(Answer::Inserted { table: stream.name, rows })
+    }
+
+    /// The query for the whole events, if a query is `SELECT * FROM` a stream with the same columns.
+    async fn as_copy(&mut self, query: &Query, to: &StreamSchema) -> Result<Option<Query>, Error> {
+        let mut rest = query.text.trim();
+        let mut word = || {
+            let (word, behind) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
+            rest = behind.trim_start();
+            word
+        };
+        let (begins, source) = (
+            ["SELECT", "*", "FROM"].iter().all(|expected| word().eq_ignore_ascii_case(expected)),
+            word(),
+        );
+        let name = source
+            .strip_prefix('"')
+            .and_then(|name| name.strip_suffix('"'))
+            .map_or_else(|| source.to_lowercase(), str::to_owned);
+        let words = Vec::from_iter(
+            rest.split(|c: char| !c.is_alphanumeric() && c != '_').map(str::to_uppercase),
+        );
+        let is_plain = (rest.is_empty() || ["WHERE", "ORDER", "LIMIT"].contains(&&*words[0]))
+            && !words.iter().any(|word| ["UNION", "INTERSECT", "EXCEPT"].contains(&&**word));
+        if !begins || !is_plain || self.backend.kind_of(&name).await? != Some(Kind::Stream) {
+            return Ok(None);
+        }
+        let (port, directory) = self.backend.streams().await?;
+        let Some(from) = directory.stream(&name) else { return Ok(None) };
+        let from = from.schema(&*port).await?;
+        let is_alike = from.columns.reads_like(&to.columns)
+            && from.plan.has_arrival_times() == to.plan.has_arrival_times();
+        Ok(is_alike.then(|| {
+            Query::generated(format!(
+                "SELECT * FROM {} AS {source} {rest}",
+                quoted(&format!("{EVENTS_OF}{name}"))
+            ))
+        }))
+    }
+
+    pub(super) async fn correct(
+        &mut self,
+        turn: Turn<'_>,
+        changed: Changed,
+        change: &Change,
+    ) -> Result<Answer, Error> {
+        let (Changed { stream, port, schema }, deletes) = (changed, change.assignments.is_empty());
+        let query = correction(change, &schema)?;
+        let form =
+            Form::Corrections(change.assignments.iter().map(|of| of.column.clone()).collect());
+        let mut lane = open(port, 0..1, schema.set).await?;
+        if let Some(retired) = lane.status.retired.filter(|retired| retired.counted > 0) {
+            turn.listener.tell(Event::Warning(&format!("the events before {} are retired, and beyond this statement's reach; DELETE FROM a view removes what that keeps of them", time_text(retired.before_ms))));
+        }
+        let lines = lane.during(async {
+            let (rows, folder) =
+                (self.rows_aside(turn, query).await?, self.options.temporary.clone());
+            blocking(move || Lines::of(&[rows], &form, &schema, folder)).await
+        });
+        let rows = match lines.await {
+            Ok(lines) => {
+                self.publish(lane, lines, if deletes { "DELETE" } else { "UPDATE" }, i64::MIN)
+                    .await?
+            }
+            Err(error) => {
+                lane.abandon().await;
+                return Err(error);
+            }
+        };
+        let table = stream.name;
+        Ok(if deletes { Answer::Deleted { table, rows } } else { Answer::Updated { table, rows } })
+    }
+
+    /// The rows of a query whose result the cluster does not keep.
+    pub(super) async fn rows_aside(&mut self, turn: Turn<'_>, query: Query) -> Result<Rows, Error> {
+        let (listener, turn) = (turn.listener, Turn { is_aside: true, ..turn });
+        let ready = self.ready(turn, PLAN, unrounded(query)).await?;
+        let has_files = !ready.prepared.plan.tables().is_empty();
+        let keeps = std::mem::replace(&mut self.keeps, has_files);
+        let rows = self.rows(turn, ready).await;
+        self.keeps = keeps;
+        let rows = rows?;
+        if let Some(job) = rows.job.filter(|job| !job.keeps_nothing())
+            && let Err(error) =
+                crate::requests::delete(&*self.backend.remote()?.port, job, true).await
+        {
+            listener.tell(Event::Warning(&format!("the result of job {job} has these rows, too ({error}); `cortado delete {job}` removes it")));
+        }
+        rows.receipt.as_deref().map_or(Ok(()), crate::rejects::check_accepted)?;
+        Ok(rows)
+    }
+
+    /// Sends lines, and commits them. Returns their number.
+    async fn publish(
+        &mut self,
+        mut lane: Lane<StreamPort>,
+        mut lines: Lines,
+        statement: &str,
+        newest_ms: i64,
+    ) -> Result<u64, Error> {
+        if lines.events == 0 {
+            lane.abandon().await;
+            return Ok(0);
+        }
+        while let Some(payload) = lines.next_payload()? {
+            if !lane.send(payload).await? {
+                return Err(Error::stale());
+            }
+        }
+        let record = Record {
+            statement: statement.to_owned(),
+            by: self.backend.me(),
+            at: time_text(now_ms()),
+            events: lines.events,
+        };
+        self.backend.remote()?.catalog.has_sent = true;
+        match lane.commit(&record, newest_ms).await.map_err(Error::from) {
+            Ok(true) => Ok(lines.events),
+            Ok(false) => Err(Error::stale()),
+            Err(Error::Unreachable(why)) => Err(crate::remote::catalog::unknown_outcome(&why)),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// Opens a lane, if the columns are still those of this schema set.
+async fn open(
+    port: StreamPort,
+    lanes: Range<u64>,
+    set: Option<u32>,
+) -> Result<Lane<StreamPort>, Error> {
+    let lane = Lane::open(port, lanes, terms::random()).await?;
+    if Some(lane.schema_set()) == set {
+        return Ok(lane);
+    }
+    lane.abandon().await;
+    Err(Error::stale())
+}
+
+/// The columns that get the columns of an `INSERT`'s query.
+fn named(insert: &Insert, given: Vec<String>, schema: &StreamSchema) -> Result<Vec<String>, Error> {
+    let names = match &insert.columns[..] {
+        _ if insert.by_name => return Ok(given),
+        [] => {
+            schema.columns.iter().take(given.len()).map(|column| column.name().to_owned()).collect()
+        }
+        names => names.to_vec(),
+    };
+    if names.len() == given.len() {
+        return Ok(names);
+    }
+    Err(Error::coded(
+        SqlState::SYNTAX,
+        format!("INSERT gives {} values for the columns {}", given.len(), names.join(", ")),
+    ))
+}
+
+/// The query for the events that a statement corrects. See [`Form::Corrections`].
+fn correction(
+    Change { name, alias, assignments, others, condition }: &Change,
+    schema: &StreamSchema,
+) -> Result<Query, Error> {
+    let mut values = Vec::new();
+    for Assignment { column, value } in assignments {
+        if schema
+            .columns
+            .find(column)
+            .map_err(|why| Error::coded(SqlState::UNDEFINED_COLUMN, why))?
+            .identifies(&schema.plan)
+        {
+            let message = format!(
+                "the column '{column}' belongs to the key or the time of an event; DELETE the event, and INSERT one with another key"
+            );
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
+        values.push(format!("({})", value.as_deref().unwrap_or("NULL")));
+    }
+    let [id, time, horizon, line] =
+        hidden_columns().map(|column| format!("{}.{}", quoted(alias), quoted(&column.name)));
+    let (joined, order) = others
+        .as_ref()
+        .map(|others| (format!(", {others}"), format!(" ORDER BY {id}, {time}")))
+        .unwrap_or_default();
+    values.extend([id, time, horizon, if assignments.is_empty() { "''".to_owned() } else { line }]);
+    let values = Vec::from_iter(
+        values.iter().enumerate().map(|(at, value)| format!("{value} AS \"#{at}\"")),
+    )
+    .join(", ");
+    let (events, condition) =
+        (quoted(&format!("{EVENTS_OF}{name}")), condition.as_deref().unwrap_or("true"));
+    Ok(Query::generated(format!(
+        "SELECT {values} FROM {events} AS {}{joined} WHERE {condition}{order}",
+        quoted(alias)
+    )))
+}

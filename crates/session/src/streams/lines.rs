@@ -1,0 +1,216 @@
+//! Turns the rows of a statement's query into the lines of its batches. All are checked before the first is sent.
+
+use std::fs::File;
+use std::io::{BufReader, BufWriter, Read, Seek, Write};
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
+
+use bytes::Bytes;
+use cortado_engine::Type;
+use cortado_engine::sql::SqlState;
+use cortado_protocol::Rules;
+use cortado_protocol::limits::{EVENT_BYTES, EVENTS_BATCH_BYTES, EVENTS_PER_BATCH};
+use cortado_publisher::now_ms;
+use cortado_stream::statement::Target;
+use cortado_stream::{Assigner, SchemaSet, check_inserted, hidden_columns, parse_time};
+
+use crate::rows::Rows;
+use crate::views::named::StreamSchema;
+use crate::{Error, temporary};
+
+/// What the rows of a query are.
+#[derive(Clone)]
+pub(crate) enum Form {
+    /// The values of these columns, for new events.
+    Values(Vec<String>),
+    /// The hidden columns, last in the row, of events that are copied as they are.
+    Copies,
+    /// The new values of these columns, and then the hidden columns. Without any, the events are deleted. The rows of
+    /// one event are neighbours.
+    Corrections(Vec<String>),
+}
+
+/// The payloads of a statement's batches, in a temporary file.
+pub(crate) struct Lines {
+    file: BufReader<File>,
+    lengths: std::vec::IntoIter<usize>,
+    folder: PathBuf,
+    pub(crate) events: u64,
+    /// The times of the events, in milliseconds since the Unix epoch.
+    pub(crate) times: RangeInclusive<i64>,
+}
+
+type Values<'r> = [Option<&'r [u8]>];
+
+impl Lines {
+    /// # Errors
+    /// If a row gives no valid event.
+    pub(crate) fn of(
+        results: &[Rows],
+        form: &Form,
+        schema: &StreamSchema,
+        folder: PathBuf,
+    ) -> Result<Self, Error> {
+        let failed = temporary::failed(&folder);
+        let schemas = SchemaSet::compile(&schema.plan, &schema.files, Rules::NEWEST)
+            .map_err(|error| Error::Incomplete(error.to_string()))?;
+        let (mut file, mut lengths) =
+            (BufWriter::new(temporary::file(&folder)?.into_file()), Vec::new());
+        let (mut events, mut in_batch, mut first, mut last, mut before) =
+            (0, 0, i64::MAX, i64::MIN, (Target::default(), Vec::new()));
+        for rows in results {
+            let writer = Writer::new(schema, &schemas, form, rows)?;
+            let mut add = |values: &Values<'_>| {
+                let refused = |why| {
+                    Error::coded(
+                        SqlState::INVALID_ARGUMENT,
+                        format!("row {}: {why}; nothing was stored", events + 1),
+                    )
+                };
+                let (target, line) = writer.line(values).map_err(refused)?;
+                if matches!(form, Form::Corrections(_))
+                    && (&target.id, target.at_ms) == (&before.0.id, before.0.at_ms)
+                {
+                    let message = "the join gives one event several new values; nothing was stored";
+                    return (line == before.1)
+                        .then_some(())
+                        .ok_or_else(|| Error::coded(SqlState::CARDINALITY, message));
+                }
+                match lengths.last_mut() {
+                    Some(length)
+                        if in_batch < EVENTS_PER_BATCH
+                            && *length + line.len() <= EVENTS_BATCH_BYTES =>
+                    {
+                        *length += line.len()
+                    }
+                    _ => {
+                        lengths.push(line.len());
+                        in_batch = 0;
+                    }
+                }
+                (events, in_batch, first, last) =
+                    (events + 1, in_batch + 1, first.min(target.at_ms), last.max(target.at_ms));
+                before = (target, line);
+                file.write_all(&before.1).map_err(failed)
+            };
+            let mut outcome = Ok(());
+            rows.visit(usize::MAX, |row| {
+                if outcome.is_ok() {
+                    outcome = add(&Vec::from_iter(row.fields()));
+                }
+            })?;
+            outcome?;
+        }
+        let mut file = file.into_inner().map_err(|error| failed(error.into_error()))?;
+        file.rewind().map_err(failed)?;
+        Ok(Self {
+            file: BufReader::new(file),
+            lengths: lengths.into_iter(),
+            events,
+            times: first..=last,
+            folder: folder.clone(),
+        })
+    }
+
+    /// The payload of the next batch.
+    pub(crate) fn next_payload(&mut self) -> Result<Option<Bytes>, Error> {
+        let Some(length) = self.lengths.next() else { return Ok(None) };
+        let mut payload = vec![0; length];
+        self.file.read_exact(&mut payload).map_err(temporary::failed(&self.folder))?;
+        Ok(Some(payload.into()))
+    }
+}
+
+struct Writer<'s> {
+    schema: &'s StreamSchema,
+    schemas: &'s SchemaSet,
+    form: &'s Form,
+    assigner: Assigner<'s>,
+    /// The place of the time of arrival among the values, if a statement gives it.
+    arrival: Option<usize>,
+}
+
+impl<'s> Writer<'s> {
+    fn new(
+        schema: &'s StreamSchema,
+        schemas: &'s SchemaSet,
+        form: &'s Form,
+        rows: &Rows,
+    ) -> Result<Self, Error> {
+        let names = match form {
+            Form::Values(names) | Form::Corrections(names) => &names[..],
+            Form::Copies => &[],
+        };
+        let mut wanted: Vec<(&str, Type)> =
+            names.iter().zip(&rows.columns).map(|(name, (_, ty))| (&**name, *ty)).collect();
+        let time = schema.columns.time().filter(|_| schema.plan.has_arrival_times());
+        let arrival = wanted
+            .iter()
+            .position(|(name, _)| time.is_some_and(|time| time.eq_ignore_ascii_case(name)));
+        arrival.into_iter().for_each(|at| _ = wanted.remove(at));
+        let assigner = Assigner::new(&schema.columns, &wanted)
+            .map_err(|why| Error::coded(SqlState::UNDEFINED_COLUMN, why))?;
+        Ok(Self { schema, schemas, form, assigner, arrival })
+    }
+
+    /// The line of a row, and the event that it is about.
+    fn line(&self, values: &Values<'_>) -> Result<(Target, Vec<u8>), String> {
+        let mut line = Vec::new();
+        let (mut target, event) = match self.form {
+            Form::Values(_) => {
+                let own = values
+                    .iter()
+                    .enumerate()
+                    .filter(|(at, _)| Some(*at) != self.arrival)
+                    .map(|(_, value)| *value);
+                let arrived = self.arrival.and_then(|at| values[at]).map(String::from_utf8_lossy);
+                let at_ms = arrived.map_or(Ok(now_ms()), |text| {
+                    parse_time(&text).ok_or(format!("'{text:.80}' is no time"))
+                })?;
+                (Target { at_ms, ..Target::default() }, self.assigner.event(b"{}", own)?)
+            }
+            Form::Copies => hidden(values).map(|(target, old)| {
+                (Target { at_ms: target.at_ms, ..Target::default() }, old.to_vec())
+            })?,
+            Form::Corrections(names) if names.is_empty() => (hidden(values)?.0, Vec::new()),
+            Form::Corrections(_) => {
+                let (target, old) = hidden(values)?;
+                (target, self.assigner.event(old, values.iter().copied())?)
+            }
+        };
+        if event.len() > EVENT_BYTES {
+            return Err(format!("the event would have more than {EVENT_BYTES} bytes"));
+        }
+        let is_correction = matches!(self.form, Form::Corrections(_));
+        if is_correction || self.schema.plan.has_arrival_times() {
+            target.write(&mut line);
+        }
+        line.extend(event);
+        if !is_correction {
+            target.at_ms = check_inserted(&self.schema.plan, self.schemas, now_ms(), &line)
+                .map_err(|letter| {
+                    format!("{} {}", letter.reason, letter.path).trim_end().to_owned()
+                })?;
+        }
+        line.push(b'\n');
+        Ok((target, line))
+    }
+}
+
+/// The event whose hidden columns end a row, and its line.
+fn hidden<'r>(values: &Values<'r>) -> Result<(Target, &'r [u8]), String> {
+    let number = |text: &[u8]| std::str::from_utf8(text).ok()?.parse().ok();
+    let read = || {
+        let &[id, at_ms, horizon_ms, line] =
+            values.get(values.len().checked_sub(hidden_columns().len())?..)?
+        else {
+            return None;
+        };
+        let id = String::from_utf8(id?.to_vec()).ok()?;
+        Some((
+            Target { at_ms: number(at_ms?)?, id, horizon_ms: horizon_ms.and_then(number) },
+            line.unwrap_or_default(),
+        ))
+    };
+    read().ok_or_else(|| "the query has not named its event".to_owned())
+}

@@ -1,0 +1,161 @@
+//! The parts of a stream as of a checkpoint. Times are milliseconds since the Unix epoch.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Range, RangeInclusive};
+
+use cortado_protocol::stream::Place;
+use cortado_protocol::{Edge, PartOf};
+use serde::{Deserialize, Serialize};
+
+/// So many small parts of about one size are merged.
+const FAN_IN: usize = 8;
+
+/// See the module's description.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Compacted {
+    /// The parts.
+    pub parts: BTreeMap<Edge, PartInfo>,
+    /// Those that were replaced or retired, until their generation is over.
+    pub dropped: BTreeSet<Edge>,
+    /// The number of valid events in parts, by the start of the pane.
+    pub valid: BTreeMap<i64, u64>,
+    /// For each edge of outputs, the number behind the last entry that has gone into a part.
+    pub archived: BTreeMap<Edge, u64>,
+    /// The same of the entries that have lost the rows of their views in a vacuum.
+    pub erased: BTreeMap<Edge, u64>,
+    /// The number of deletions that there had been when the last vacuum began.
+    pub vacuumed: u64,
+    /// Whether a part may have a correction.
+    pub has_corrections: bool,
+    /// The newest schema set that any of their batches has named.
+    pub schema_set: u32,
+    /// How far the watermarks of live publishers have come, and how far those of all.
+    pub reached_ms: [Option<i64>; 2],
+}
+
+/// What a coordinator knows of a part.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartInfo {
+    /// It ages from this time.
+    pub until_ms: i64,
+    /// Bytes of its events or letters as they were sent, or of its rows.
+    pub bytes: u64,
+    /// What it has.
+    pub holds: Holds,
+}
+
+/// The content of a part.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Holds {
+    /// Events.
+    Events {
+        /// The starts of their first and their last pane.
+        panes: RangeInclusive<i64>,
+        /// Their number, without tombstones.
+        events: u64,
+        /// Earlier events were retired when it was written, and are erased.
+        retired_ms: i64,
+        /// See [`crate::layout_of`].
+        layout: u64,
+    },
+    /// Dead letters.
+    Letters {
+        /// Their number.
+        letters: u64,
+        /// The least and the greatest generation of their publishers.
+        generations: RangeInclusive<u32>,
+        /// The least and the greatest number of their batches.
+        batches: RangeInclusive<u64>,
+    },
+    /// Entries with published rows.
+    Rows {
+        /// Their edge.
+        edge: Edge,
+        /// Their numbers, with those of entries that have no rows.
+        numbers: Range<u64>,
+        /// Whether some rows are of views.
+        has_views: bool,
+        /// Whether some are of other outputs.
+        has_others: bool,
+    },
+}
+
+impl PartInfo {
+    /// What kind of part it is.
+    #[must_use]
+    pub fn kind(&self) -> PartOf {
+        match self.holds {
+            Holds::Events { .. } => PartOf::Events,
+            Holds::Letters { .. } => PartOf::Letters,
+            Holds::Rows { .. } => PartOf::Rows,
+        }
+    }
+
+    /// Whether it may have the dead letter of a place.
+    #[must_use]
+    pub fn may_have_letter(&self, place: Place) -> bool {
+        matches!(&self.holds, Holds::Letters { generations, batches, .. } if batches.contains(&place.batch) && place.edge.generation().is_some_and(|of| generations.contains(&of)))
+    }
+}
+
+impl Compacted {
+    /// The parts with events, each with the starts of its first and its last pane.
+    pub fn events(&self) -> impl Iterator<Item = (Edge, RangeInclusive<i64>)> {
+        self.parts.iter().filter_map(|(edge, part)| match &part.holds {
+            Holds::Events { panes, .. } => Some((*edge, panes.clone())),
+            _ => None,
+        })
+    }
+
+    /// The parts with rows of an edge from a number on, in order.
+    #[must_use]
+    pub fn rows_from(&self, of: Edge, from: u64) -> Vec<(Range<u64>, Edge, &PartInfo)> {
+        let mut all =
+            Vec::from_iter(self.parts.iter().filter_map(|(part, info)| match &info.holds {
+                Holds::Rows { edge, numbers, .. } if *edge == of && numbers.end > from => {
+                    Some((numbers.clone(), *part, info))
+                }
+                _ => None,
+            }));
+        all.sort_by_key(|(numbers, ..)| numbers.start);
+        all
+    }
+
+    /// The parts with events or letters that count as kept bytes.
+    pub fn sent(&self) -> impl Iterator<Item = &PartInfo> {
+        self.parts.values().filter(|part| part.kind() != PartOf::Rows)
+    }
+
+    /// The number of dead letters in parts.
+    #[must_use]
+    pub fn letters(&self) -> u64 {
+        self.parts
+            .values()
+            .map(|part| if let Holds::Letters { letters, .. } = part.holds { letters } else { 0 })
+            .sum()
+    }
+
+    /// The small parts that are enough for a merge (size-tiered compaction). A part is small below `small` bytes. Parts
+    /// that retire in different steps stay apart.
+    #[must_use]
+    pub fn full_tiers(&self, small: u64, step_ms: Option<i64>) -> Vec<Edge> {
+        let mut tiers = BTreeMap::<_, Vec<_>>::new();
+        for (edge, part) in
+            self.parts.iter().filter(|(_, part)| part.bytes < small && part.kind() != PartOf::Rows)
+        {
+            let step = step_ms.map(|step| part.until_ms.saturating_sub(1).div_euclid(step));
+            tiers
+                .entry((part.kind(), step, (small / part.bytes.max(1)).ilog(FAN_IN as u64).min(3)))
+                .or_default()
+                .push(*edge);
+        }
+        tiers.into_values().filter(|parts| parts.len() >= FAN_IN).flatten().collect()
+    }
+
+    /// Takes parts off the list.
+    pub fn remove(&mut self, mut which: impl FnMut(Edge, &PartInfo) -> bool) {
+        self.dropped.extend(
+            self.parts.extract_if(.., |edge, part| which(*edge, part)).map(|(edge, _)| edge),
+        );
+    }
+}

@@ -1,0 +1,201 @@
+//! The work of a slot's owner: judges the events of some batches and parts, and writes them as blocks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use cortado_engine::FinalError;
+use cortado_engine::view::EventColumn;
+use cortado_protocol::limits::ENTRY_BYTES;
+use cortado_protocol::stream::Place;
+use cortado_protocol::{Edge, frame};
+use serde::{Deserialize, Serialize};
+
+use crate::decoder::stored_columns;
+use crate::dedup::{Dedup, Outcome, Role, Sighting};
+use crate::delta::{Delta, block};
+use crate::event::{Facts, Kept, Standing};
+use crate::fold::Sink;
+use crate::plan::{Columns, StreamPlan};
+use crate::statement::TOMBSTONE;
+
+/// How parts are written. Times are milliseconds since the Unix epoch.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartTerms {
+    /// Earlier events are erased.
+    pub retired_ms: i64,
+    /// Earlier events are left out, since they are beyond the horizon of all others.
+    pub kept_ms: i64,
+    /// Events that retire in different steps of this length go to different parts.
+    pub step_ms: Option<i64>,
+    /// Most bytes of a block.
+    pub block_bytes: usize,
+}
+
+/// The answer of a slot.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Packed {
+    pub(super) blocks: Vec<NewBlock>,
+    /// The number of events that it has read, without tombstones.
+    pub(super) read: u64,
+    /// The number of those that come from batches, by the start of the pane.
+    pub(super) valid: BTreeMap<i64, u64>,
+    /// Other parts with an event whose standing is outdated.
+    pub(super) outdated: BTreeSet<Edge>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct NewBlock {
+    /// The step of retention that its events are in.
+    pub(super) step: i64,
+    pub(super) bytes: Bytes,
+    pub(super) times: (i64, i64),
+    pub(super) events: u64,
+    pub(super) sent_bytes: u64,
+    /// For each publisher of its events, the number behind the last batch.
+    pub(super) ends: BTreeMap<Edge, u64>,
+}
+
+/// See the module's description.
+pub(crate) struct Packing<'p> {
+    pub(crate) plan: &'p StreamPlan,
+    pub(crate) columns: &'p Columns,
+    pub(crate) terms: &'p PartTerms,
+}
+
+#[derive(Default)]
+pub(crate) struct SlotState {
+    /// The deltas of the group, and the number of their events.
+    group: Vec<Vec<u8>>,
+    events: usize,
+    rows: Vec<block::Row>,
+    packed: Packed,
+}
+
+impl Sink for Packing<'_> {
+    type State = SlotState;
+
+    fn add(
+        &self,
+        state: &mut SlotState,
+        delta: &[u8],
+        facts: &Facts<'_>,
+    ) -> Result<usize, FinalError> {
+        state.group.push(delta.to_vec());
+        state.events += facts.facts.len();
+        Ok(delta.len() + facts.facts.len() * size_of::<Sighting>())
+    }
+
+    fn settle(&mut self, state: &mut SlotState, dedup: &Dedup<'_>) -> Result<(), FinalError> {
+        let mut judged = vec![None; std::mem::take(&mut state.events)];
+        for history in dedup.histories() {
+            for seen in
+                history.all().filter(|seen| seen.subject().is_some() || seen.role == Role::Context)
+            {
+                let now = match history.judge(&seen.event).0 {
+                    Outcome::Counted => Standing::Counts,
+                    Outcome::Duplicate | Outcome::Conflict => Standing::Repeats,
+                    Outcome::Deleted => Standing::Erased,
+                };
+                match (seen.subject(), seen.event.kept) {
+                    (Some(number), kept) => {
+                        judged[number] =
+                            Some((seen.event, kept.map_or(now, |(.., before)| now.max(before))))
+                    }
+                    (None, Some((part, _, before))) if now > before => {
+                        _ = state.packed.outdated.insert(part)
+                    }
+                    (None, _) => {}
+                }
+            }
+        }
+        let mut judged = judged.into_iter();
+        for delta in std::mem::take(&mut state.group) {
+            Delta::open(&delta)?.for_each(|fact, line| {
+                let (event, standing) = judged.next().flatten().ok_or(FinalError::Damaged)?;
+                state.packed.read += u64::from(!event.is_tombstone());
+                if event.kept.is_none() && !event.is_tombstone() {
+                    *state.packed.valid.entry(self.plan.window_start(event.at_ms)).or_default() +=
+                        1;
+                }
+                if event.at_ms >= self.terms.kept_ms {
+                    let standing = if event.at_ms < self.terms.retired_ms {
+                        Standing::Erased
+                    } else {
+                        standing
+                    };
+                    state.rows.push(block::Row::new(
+                        fact,
+                        Kept { id: event.id.into(), place: event.place, standing },
+                        line,
+                    ));
+                }
+                Ok::<_, FinalError>(())
+            })?;
+        }
+        Ok(())
+    }
+
+    fn finish(
+        &self,
+        SlotState { mut rows, mut packed, .. }: SlotState,
+    ) -> Result<Bytes, FinalError> {
+        rows.sort_by_key(|row| (row.fact.at_ms, row.kept.place));
+        let typed = stored_columns(self.plan, self.columns);
+        for of_step in rows
+            .chunk_by(|a, b| self.step_of(a) == self.step_of(b))
+            .flat_map(|rows| rows.chunks(block::ROWS))
+        {
+            self.write(of_step, &typed, &mut packed.blocks)?;
+        }
+        Ok(frame::to_postcard(&packed))
+    }
+}
+
+impl Packing<'_> {
+    fn step_of(&self, row: &block::Row) -> i64 {
+        self.terms.step_ms.map_or(0, |step| row.fact.at_ms.div_euclid(step.max(1)))
+    }
+
+    /// Writes some rows as one block, or as several if that would be too large.
+    fn write(
+        &self,
+        rows: &[block::Row],
+        typed: &[EventColumn],
+        blocks: &mut Vec<NewBlock>,
+    ) -> Result<(), FinalError> {
+        let (Some(first), Some(last)) = (rows.first(), rows.last()) else { return Ok(()) };
+        let sent_bytes = rows.iter().map(|row| row.line.len() + 1).sum::<usize>();
+        // A reader takes no section that is larger than an entry before compression.
+        let bytes = (sent_bytes <= ENTRY_BYTES / 2)
+            .then(|| block::encode(rows, self.columns, typed))
+            .transpose()?;
+        let bytes = match bytes.filter(|bytes| bytes.len() <= self.terms.block_bytes) {
+            Some(bytes) => bytes,
+            None if rows.len() == 1 => block::encode(rows, self.columns, &[])?,
+            None => {
+                return rows
+                    .chunks(rows.len().div_ceil(2))
+                    .try_for_each(|half| self.write(half, typed, blocks));
+            }
+        };
+        let mut ends = BTreeMap::new();
+        for Place { edge, batch, .. } in rows.iter().map(|row| row.kept.place) {
+            let end = ends.entry(edge).or_default();
+            *end = (batch + 1).max(*end);
+        }
+        let is_event = |row: &&block::Row| {
+            !row.kept.place.edge.is_correction() || row.fact.content != TOMBSTONE
+        };
+        let (times, events) =
+            ((first.fact.at_ms, last.fact.at_ms), rows.iter().filter(is_event).count() as u64);
+        blocks.push(NewBlock {
+            step: self.step_of(first),
+            bytes,
+            times,
+            events,
+            sent_bytes: sent_bytes as u64,
+            ends,
+        });
+        Ok(())
+    }
+}

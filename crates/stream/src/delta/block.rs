@@ -1,0 +1,280 @@
+//! A block: the events of one slot in a part. Those that count come first, in the order of their times.
+//!
+//! | section | holds | read by |
+//! |---|---|---|
+//! | head | the mark, the length and the hash of the [`Head`], and that head | all |
+//! | columns | the typed values of the events that count, in the format of tables | queries |
+//! | keys | half of the hash of each id | queries, to find the events that later batches displace |
+//! | events | all events as a batch has them, and their [`Origins`] | folds, `check`, columns that were added later |
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use cortado_engine::FinalError;
+use cortado_engine::view::{EventChunk, EventColumn};
+use cortado_protocol::stream::Place;
+use cortado_protocol::{Edge, content_hash, frame, wide_hash};
+use serde::{Deserialize, Serialize};
+
+use super::packed::Packed;
+use super::{Delta, Form, Terms};
+use crate::compressed::Compressed;
+use crate::decoder::{Decoder, signature};
+use crate::event::{Fact, Facts, Kept, Standing};
+use crate::plan::Columns;
+
+/// No batch begins so, because it has at least one id.
+const MARK: [u8; 2] = [0, 0];
+/// The bytes before the head.
+const FIXED: usize = MARK.len() + 4 + 8;
+/// Most events of a block.
+pub(crate) const ROWS: usize = u16::MAX as usize;
+
+/// Reads some bytes of a block without a check; `None` beyond its end.
+pub type ReadBytes<'r> = &'r dyn Fn(Range<usize>) -> Option<Bytes>;
+
+/// Describes a block. Times are milliseconds since the Unix epoch.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Head {
+    /// The number of events that count, and the first and last of their times.
+    pub(crate) counted: u32,
+    pub(crate) counted_times: (i64, i64),
+    /// The first and the last time of all events, and the longest horizon that any has of its own.
+    pub(crate) times: (i64, i64),
+    pub(crate) horizon_ms: Option<i64>,
+    /// The [`signature`] of each typed column.
+    pub(crate) columns: Vec<u64>,
+    /// The rows and the bytes of each chunk of these columns. There are none if they would be too large.
+    pub(crate) chunks: Vec<(u32, u32)>,
+    /// The length and the hash of these two sections.
+    keys: (u32, u64),
+    events: (u32, u64),
+}
+
+/// Where the events of a block were sent, and their standings.
+pub(super) struct Origins {
+    columns: OriginColumns,
+    keys: Bytes,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct OriginColumns {
+    /// Each has the difference to the event before.
+    edges: Vec<i64>,
+    batches: Vec<i64>,
+    positions: Vec<i32>,
+    standings: Vec<Standing>,
+}
+
+impl Origins {
+    pub(super) fn apply(&self, facts: &mut [Fact<'_>]) -> Option<()> {
+        let OriginColumns { edges, batches, positions, standings } = &self.columns;
+        let mut place = Place { edge: Edge(0), batch: 0, position: 0 };
+        for (at, fact) in facts.iter_mut().enumerate() {
+            place = Place {
+                edge: Edge(place.edge.0.wrapping_add_signed(*edges.get(at)?)),
+                batch: place.batch.wrapping_add_signed(*batches.get(at)?),
+                position: place.position.wrapping_add_signed(*positions.get(at)?),
+            };
+            let standing = *standings.get(at)?;
+            // In the place of its id, an erased event has the other half of the hash.
+            let id = match standing {
+                Standing::Erased => {
+                    u128::from(u64::from_le_bytes(*self.keys.as_chunks().0.get(at)?)) << 64
+                        | u128::from(u64::from_str_radix(fact.id, 16).ok()?)
+                }
+                _ => wide_hash(fact.id.as_bytes()),
+            };
+            fact.kept = Some(Kept { id, place, standing });
+        }
+        (facts.len() <= ROWS).then_some(())
+    }
+}
+
+/// An event on its way into a block.
+pub(crate) struct Row {
+    /// It has no id.
+    pub(crate) fact: Fact<'static>,
+    pub(crate) kept: Kept,
+    id: String,
+    pub(crate) line: Vec<u8>,
+}
+
+impl Row {
+    pub(crate) fn new(fact: &Fact<'_>, kept: Kept, line: &[u8]) -> Self {
+        let (id, line) = match kept.standing {
+            Standing::Erased => (format!("{:x}", kept.id as u64), Vec::new()),
+            _ => (fact.id.to_owned(), line.to_vec()),
+        };
+        let fact = Fact {
+            spelling: fact.spelling,
+            horizon_ms: fact.horizon_ms,
+            ..Fact::new("", fact.at_ms, fact.content, 0)
+        };
+        Self { fact, kept, id, line }
+    }
+}
+
+/// Encodes some rows, with their values in the `typed` columns.
+pub(crate) fn encode(
+    rows: &[Row],
+    columns: &Columns,
+    typed: &[EventColumn],
+) -> Result<Bytes, FinalError> {
+    let mut rows = Vec::from_iter(rows);
+    rows.sort_by_key(|row| (row.kept.standing != Standing::Counts, row.fact.at_ms));
+    let counted = &rows[..rows.partition_point(|row| row.kept.standing == Standing::Counts)];
+    let chunks = if typed.is_empty() {
+        Vec::new()
+    } else {
+        typed_chunks(counted, columns, typed)?.unwrap_or_default()
+    };
+    let keys =
+        Vec::from_iter(rows.iter().flat_map(|row| ((row.kept.id >> 64) as u64).to_le_bytes()));
+    let events = events_of(&rows);
+    let times = |rows: &[&Row]| {
+        rows.iter().fold((i64::MAX, i64::MIN), |(first, last), row| {
+            (first.min(row.fact.at_ms), last.max(row.fact.at_ms))
+        })
+    };
+    let head = frame::to_postcard(&Head {
+        counted: counted.len() as u32,
+        counted_times: times(counted),
+        times: times(&rows),
+        horizon_ms: rows.iter().filter_map(|row| row.fact.horizon_ms).max(),
+        columns: typed
+            .iter()
+            .filter(|_| !chunks.is_empty())
+            .map(|column| signature(columns, column))
+            .collect(),
+        chunks: chunks.iter().map(|(rows, bytes)| (*rows, bytes.len() as u32)).collect(),
+        keys: (keys.len() as u32, content_hash(&keys)),
+        events: (events.len() as u32, content_hash(&events)),
+    });
+    let mut block =
+        [&MARK[..], &(head.len() as u32).to_le_bytes(), &content_hash(&head).to_le_bytes(), &head]
+            .concat();
+    chunks
+        .iter()
+        .map(|(_, bytes)| &bytes[..])
+        .chain([&keys[..], &events])
+        .for_each(|bytes| block.extend_from_slice(bytes));
+    Ok(block.into())
+}
+
+/// The number of rows and the bytes of each chunk; `None` if one is too large.
+fn typed_chunks(
+    rows: &[&Row],
+    columns: &Columns,
+    typed: &[EventColumn],
+) -> Result<Option<Vec<(u32, Bytes)>>, FinalError> {
+    let (mut decoder, mut chunks) =
+        (Decoder::new(columns, typed).map_err(FinalError::Query)?, Vec::new());
+    for (number, row) in (1..).zip(rows) {
+        decoder.push(0, row.fact.at_ms, &row.line)?;
+        if decoder.is_full() || number == rows.len() {
+            let chunk = decoder.take();
+            chunks.push(chunk.pack().map(|bytes| (chunk.len() as u32, bytes)));
+        }
+    }
+    Ok(chunks.into_iter().collect())
+}
+
+fn events_of(rows: &[&Row]) -> Bytes {
+    let facts =
+        (0..).zip(rows).map(|(position, row)| Fact { id: &row.id, position, ..row.fact.clone() });
+    let facts = Facts { facts: facts.collect(), ..Facts::default() };
+    let (mut origins, mut last) =
+        (OriginColumns::default(), Place { edge: Edge(0), batch: 0, position: 0 });
+    for Kept { place, standing, .. } in rows.iter().map(|row| row.kept) {
+        origins.edges.push(place.edge.0.wrapping_sub(last.edge.0).cast_signed());
+        origins.batches.push(place.batch.wrapping_sub(last.batch).cast_signed());
+        origins.positions.push(place.position.wrapping_sub(last.position).cast_signed());
+        origins.standings.push(standing);
+        last = place;
+    }
+    let packed = Packed::new(&facts, rows.iter().map(|row| &row.line[..])).0;
+    frame::to_postcard(&(packed, Compressed::of(&(Terms::of(&facts), origins))))
+}
+
+/// A block whose head is read and checked. Each section is checked when it is read.
+pub(crate) struct Block<'r> {
+    read: ReadBytes<'r>,
+    pub(crate) head: Head,
+    /// Where the columns begin.
+    start: usize,
+}
+
+impl<'r> Block<'r> {
+    pub(crate) fn is_one(delta: &[u8]) -> bool {
+        delta.starts_with(&MARK)
+    }
+
+    pub(crate) fn open(read: ReadBytes<'r>) -> Result<Self, FinalError> {
+        let open = || {
+            let fixed = read(0..FIXED)?;
+            let (len, hash) = fixed.strip_prefix(&MARK)?.split_first_chunk()?;
+            let start = FIXED + u32::from_le_bytes(*len) as usize;
+            let head =
+                read(FIXED..start).filter(|head| content_hash(head).to_le_bytes() == hash)?;
+            Some(Self { read, head: frame::from_postcard(&head).ok()?, start })
+        };
+        open().ok_or(FinalError::Damaged)
+    }
+
+    /// Where the chunk with this number begins. The keys follow the last one.
+    fn start_of(&self, chunk: usize) -> usize {
+        self.start
+            + self.head.chunks.iter().take(chunk).map(|(_, len)| *len as usize).sum::<usize>()
+    }
+
+    fn section(&self, start: usize, (len, hash): (u32, u64)) -> Result<Bytes, FinalError> {
+        (self.read)(start..start + len as usize)
+            .filter(|bytes| content_hash(bytes) == hash)
+            .ok_or(FinalError::Damaged)
+    }
+
+    /// Some columns of a chunk, each with its place in [`Head::columns`].
+    pub(crate) fn chunk(
+        &self,
+        number: usize,
+        wanted: &[(usize, EventColumn)],
+    ) -> Result<EventChunk, FinalError> {
+        let start = self.start_of(number);
+        let chunk = EventChunk::unpack(
+            &|range| (self.read)(start + range.start..start + range.end),
+            wanted,
+        )?;
+        if chunk.len() == self.head.chunks[number].0 as usize {
+            Ok(chunk)
+        } else {
+            Err(FinalError::Damaged)
+        }
+    }
+
+    /// Whether the high half of the hash of some id passes a test.
+    pub(crate) fn has_key(&self, test: impl Fn(u64) -> bool) -> Result<bool, FinalError> {
+        Ok(self.keys()?.as_chunks().0.iter().any(|key| test(u64::from_le_bytes(*key))))
+    }
+
+    fn keys(&self) -> Result<Bytes, FinalError> {
+        self.section(self.start_of(usize::MAX), self.head.keys)
+    }
+
+    /// Its events, which are read like those of a batch.
+    pub(crate) fn events(&self) -> Result<Delta<'static>, FinalError> {
+        let (keys, start) = (self.keys()?, self.start_of(usize::MAX) + self.head.keys.0 as usize);
+        let bytes = self.section(start, self.head.events)?;
+        let open = || {
+            let (packed, rest): (Packed, Compressed) = frame::from_postcard(&bytes).ok()?;
+            let (unpacked, (terms, columns)) = (packed.unpack()?, rest.value().ok()?);
+            Some(Delta(Form::Packed(Box::new((
+                packed,
+                unpacked,
+                terms,
+                Some(Origins { columns, keys }),
+            )))))
+        };
+        open().ok_or(FinalError::Damaged)
+    }
+}

@@ -1,0 +1,224 @@
+//! Writes the values of an `INSERT` or an `UPDATE` into the JSON of an event, so that its columns read them back.
+
+use cortado_engine::Type;
+use cortado_engine::view::{Value, ValueReader};
+use cortado_json::{Document, Node};
+use cortado_protocol::Rules;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
+use super::{Column, Columns};
+
+/// Puts values into some columns of events.
+pub struct Assigner<'c> {
+    /// Each column, the type of the values that it gets, and how it reads the texts of these.
+    columns: Vec<(&'c Column, Type, ValueReader)>,
+}
+
+/// A path, and the JSON that belongs there.
+type Member<'m> = (&'m [String], &'m str);
+
+impl<'c> Assigner<'c> {
+    /// An assigner for the columns with these names, whose values have these types.
+    ///
+    /// # Errors
+    /// If the stream lacks one of them, or one is named twice.
+    pub fn new(columns: &'c Columns, wanted: &[(&str, Type)]) -> Result<Self, String> {
+        let mut all: Vec<(&Column, _, _)> = Vec::new();
+        for (name, ty) in wanted {
+            let column = columns.find(name)?;
+            if all.iter().any(|(other, ..)| other.name() == column.name()) {
+                return Err(format!("the column '{name}' is named twice"));
+            }
+            // A result has its instants in UTC.
+            let zone = column.table.zone.as_deref().filter(|_| *ty != Type::Timestamp);
+            all.push((column, *ty, ValueReader::new(&column.table.ty, None, zone)?));
+        }
+        Ok(Self { columns: all })
+    }
+
+    /// The event that has these values, and otherwise is the `old` one. Values are texts, as a result has them.
+    ///
+    /// # Errors
+    /// If a value does not fit its column.
+    pub fn event<'v>(
+        &self,
+        old: &[u8],
+        values: impl Iterator<Item = Option<&'v [u8]>>,
+    ) -> Result<Vec<u8>, String> {
+        let (mut document, mut event) = (Document::exact(), Vec::new());
+        let old = document.read(old).map_err(|error| error.to_string())?;
+        let mut assigned = Vec::new();
+        for ((column, ty, reader), text) in self.columns.iter().zip(values) {
+            let misfit = || {
+                let (shown, name, ty) = (
+                    String::from_utf8_lossy(text.unwrap_or_default()),
+                    column.name(),
+                    column.spelling(),
+                );
+                format!(
+                    "the value '{shown:.80}' does not fit the column '{name}' of type {ty}; round it or cast it"
+                )
+            };
+            let read = |text| {
+                reader.read(text).or_else(|| column.reader.read(text).filter(|_| *ty == Type::Text))
+            };
+            let value = text.map_or(Some(Value::Null), read).ok_or_else(misfit)?;
+            if value == Value::Null && column.table.required {
+                return Err(format!("the column '{}' requires a value", column.name()));
+            }
+            // A key with dots is read before a path.
+            let path = match old.get(column.field.name()) {
+                Some(_) => vec![column.field.name().to_owned()],
+                None => column.field.path().to_vec(),
+            };
+            assigned.push((column, value, path, column.json_of(value).ok_or_else(misfit)?));
+        }
+        let members = assigned.iter().filter(|(column, value, ..)| {
+            *value != Value::Null || column.field.find(old, Rules::V2).is_some()
+        });
+        write_object(
+            Some(old),
+            &Vec::from_iter(members.map(|(_, _, path, json)| (&path[..], &**json))),
+            &mut event,
+        );
+        let (mut document, mut buffer) = (Document::exact(), Vec::new());
+        let new = document.read(&event).map_err(|error| error.to_string())?;
+        match assigned
+            .iter()
+            .find(|(column, value, ..)| column.read(new, &mut buffer) != Some(*value))
+        {
+            None => Ok(event.clone()),
+            Some((column, ..)) => Err(format!(
+                "the column '{}' would not read its value back, because of its format or of another column with its path",
+                column.name()
+            )),
+        }
+    }
+}
+
+impl Columns {
+    /// Whether other columns read the same values from each event, in the same order.
+    #[must_use]
+    pub fn reads_like(&self, other: &Self) -> bool {
+        let all = |of: &Self| {
+            serde_json::to_value(Vec::from_iter(of.iter().map(Column::definition))).ok()
+        };
+        all(self) == all(other) && self.time() == other.time()
+    }
+
+    /// The column with a name, in any case.
+    ///
+    /// # Errors
+    /// A sentence that lists the columns.
+    pub fn find(&self, name: &str) -> Result<&Column, String> {
+        self.iter().find(|column| column.name().eq_ignore_ascii_case(name)).ok_or_else(|| {
+            format!(
+                "the stream has no column '{name}': it has {}",
+                Vec::from_iter(self.iter().map(Column::name)).join(", ")
+            )
+        })
+    }
+}
+
+impl Column {
+    /// Whether the id or the time of an event may depend on its value.
+    #[must_use]
+    pub fn identifies(&self, plan: &super::StreamPlan) -> bool {
+        let mut fields = plan.id_fields().iter().chain(plan.event_time().field());
+        plan.columns().time() == Some(self.name())
+            || fields.any(|field| field.path().iter().zip(self.field.path()).all(|(a, b)| a == b))
+    }
+
+    fn json_of(&self, value: Value<'_>) -> Option<String> {
+        let quoted = |text: &str| serde_json::Value::from(text).to_string();
+        let mut text = Vec::new();
+        match value {
+            Value::Null => return Some("null".to_owned()),
+            Value::Text(given) | Value::Numeric(given) => text.extend_from_slice(given),
+            Value::Number(number) => self.ty().write(number, &mut text),
+        }
+        let text = String::from_utf8(text).ok()?;
+        Some(match self.ty() {
+            Type::Date | Type::Timestamp => {
+                let rest = if self.ty() == Type::Date { "T00:00:00Z" } else { "Z" };
+                let iso = text.replacen(' ', "T", 1) + rest;
+                let seconds = |scale| {
+                    iso.parse().ok().map(|at: Timestamp| decimal(at.as_nanosecond(), scale))
+                };
+                match self.table.format.as_deref() {
+                    None => quoted(if self.ty() == Type::Date { &text } else { &iso }),
+                    Some("unix") => seconds(9)?,
+                    Some("unix_ms") => seconds(6)?,
+                    Some(pattern) => {
+                        let zone = self
+                            .table
+                            .zone
+                            .as_deref()
+                            .map_or(Ok(TimeZone::UTC), TimeZone::get)
+                            .ok()?;
+                        quoted(
+                            &jiff::fmt::strtime::format(
+                                pattern,
+                                &iso.parse::<Timestamp>().ok()?.to_zoned(zone),
+                            )
+                            .ok()?,
+                        )
+                    }
+                }
+            }
+            Type::Text | Type::Uuid => quoted(&text),
+            _ if Document::exact().read(text.as_bytes()).is_ok() => text,
+            _ => quoted(&text),
+        })
+    }
+}
+
+/// A number with so many digits behind the point, without its trailing zeros.
+fn decimal(mantissa: i128, scale: usize) -> String {
+    let digits = format!("{:0width$}", mantissa.unsigned_abs(), width = scale + 1);
+    let (whole, fraction) = digits.split_at(digits.len() - scale);
+    let sign = if mantissa < 0 { "-" } else { "" };
+    format!("{sign}{whole}.{}", fraction.trim_end_matches('0')).trim_end_matches('.').to_owned()
+}
+
+/// Writes an object with the members of `old`, if that is one, and with these in the place of their namesakes.
+fn write_object(old: Option<Node<'_>>, members: &[Member<'_>], out: &mut Vec<u8>) {
+    let mut keys = Vec::new();
+    for key in members.iter().filter_map(|(path, _)| path.first()) {
+        if !keys.contains(&key) {
+            keys.push(key);
+        }
+    }
+
+    let begin = |key: &str, out: &mut Vec<u8>| {
+        out.extend(out.last().is_some_and(|last| *last != b'{').then_some(b','));
+        out.extend(format!("{}:", serde_json::Value::from(key)).into_bytes());
+    };
+    out.push(b'{');
+    for (key, value) in old.into_iter().flat_map(Node::members) {
+        if keys.iter().all(|changed| *changed != key) {
+            begin(key, out);
+            value.write(out);
+        }
+    }
+    for key in keys {
+        begin(key, out);
+        let below = Vec::from_iter(
+            members
+                .iter()
+                .filter(|(path, _)| path.first() == Some(key))
+                .map(|(path, json)| (&path[1..], *json)),
+        );
+        let Some((_, json)) = below.iter().find(|(path, _)| path.is_empty()) else {
+            write_object(old.and_then(|old| old.get(key)), &below, out);
+            continue;
+        };
+        // A text column with other columns below it has the JSON of an object.
+        let object = serde_json::from_str::<String>(json).ok().filter(|text| {
+            below.len() > 1 && text.starts_with('{') && !text.contains(['\n', '\r'])
+        });
+        out.extend(object.as_deref().unwrap_or(json).bytes());
+    }
+    out.push(b'}');
+}

@@ -1,0 +1,78 @@
+//! A view that replaces another one takes what that one keeps of retired events. A compaction does this work: it reads
+//! the runs of the old view, and writes a run of the new one.
+
+use std::sync::Arc;
+
+use cortado_engine::view::{Heir, View};
+use cortado_protocol::view::ViewId;
+
+use super::block::Record;
+use super::compaction::{Compaction, Merged, RETIRED};
+use super::error::TreeError;
+use super::run::Reading;
+use super::scan::{Group, Scan};
+use super::segment::SegmentWriter;
+
+/// See the module's description.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Heritage {
+    /// The old view.
+    pub of: ViewId,
+    /// Whether both views have one definition. Then the new one takes all states as they are, and needs no fill.
+    pub is_whole: bool,
+    /// The hashes of the keys whose retired events it leaves out, in order.
+    pub forgotten: Arc<[u128]>,
+}
+
+impl Compaction {
+    /// Computes the next step of a [`Heritage`]. `reading` is for the old view.
+    ///
+    /// # Errors
+    /// If a run can't be read, or the views have different keys.
+    pub fn inherit(&self, reading: Reading<'_>, new: &View) -> Result<Merged, TreeError> {
+        let (old, retired_ms) = (reading.view, self.aging.retired_ms);
+        let (heritage, heir) =
+            self.heritage.as_ref().zip(Heir::new(old, new)?).ok_or(TreeError::Malformed)?;
+        let (kept, first_open) = (
+            self.aging.expired_ms.map_or(i64::MIN, |at| old.first_open(at)),
+            (retired_ms > i64::MIN).then(|| old.first_open(retired_ms)),
+        );
+        let mut scan = Scan::new(&self.inputs, self.from.as_deref().unwrap_or_default(), reading)?;
+        let (mut group, mut merger, mut retired) = (Group::default(), old.merger(), Vec::new());
+        let (mut writer, mut bounds, mut read) =
+            (SegmentWriter::new(reading.step_bytes), self.output.bounds, 0);
+        let mut write = |record: &Record<'_>| {
+            bounds.add(record);
+            writer.push(record)
+        };
+        while read < 2 * reading.step_bytes && scan.next(&mut group)? {
+            read += group.bytes();
+            let window = View::window_of(&group.key);
+            if window < kept {
+                continue;
+            }
+            // The key is looked at again, even if nothing of it is inherited.
+            write(&Record { key: &group.key, pane: RETIRED, stamp: 0, state: &[] })?;
+            let is_forgotten = !heritage.forgotten.is_empty()
+                && heritage.forgotten.binary_search(&old.hash_of_key(&group.key)?).is_ok();
+            group.parts.retain(|part| {
+                if part.pane < retired_ms { !is_forgotten } else { heritage.is_whole }
+            });
+            if heritage.is_whole {
+                group.by_pane(&mut merger, &mut write)?;
+                continue;
+            }
+            retired.clear();
+            group.merge(&mut merger, &mut retired)?;
+            if !retired.is_empty() {
+                let state = if Some(window) < first_open {
+                    heir.retired_row(&group.key, &retired)?
+                } else {
+                    heir.open_row(&retired)?
+                };
+                write(&Record { key: &group.key, pane: RETIRED, stamp: 0, state: &state })?;
+            }
+        }
+        Ok(Merged { segments: writer.finish()?, bounds, next: scan.peek().map(<[u8]>::to_vec) })
+    }
+}

@@ -1,0 +1,97 @@
+//! Checks a new view, and new options of one.
+
+use cortado_engine::view::{EventColumn, View};
+use cortado_engine::{Budget, mebi};
+use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::limits::NAME_BYTES;
+use cortado_protocol::rights::Caller;
+use cortado_protocol::view::{DEFINITION_BYTES, ViewSpec};
+use cortado_protocol::{JobId, Rules};
+use cortado_stream::{Columns, Webhook};
+
+use crate::facts::Facts;
+use crate::jobs::log::JobLog;
+use crate::jobs::plan_cache::NotReady;
+use crate::outbox::Outbox;
+use crate::streams::coordinator::stream::Stream;
+
+/// Routes of a stream have these names beside those of its outputs.
+const RESERVED: [&str; 3] = ["events", "metrics", "status"];
+/// Most bytes of a webhook's options, which the state machine reads itself. A statement has no more.
+const WEBHOOK_BYTES: usize = 128 << 10;
+
+pub(super) fn check_definition(
+    facts: &Facts,
+    out: &mut Outbox,
+    job: JobId,
+    stream: &Stream,
+    spec: &ViewSpec,
+) -> Result<(), NotReady> {
+    let log = &facts.jobs[job];
+    check(facts, log, spec).map_err(bad_input)?;
+    let rules = if facts.has_protocol_24() { Rules::V3 } else { Rules::V2 };
+    View::check_rules(&spec.definition, rules).map_err(bad_input)?;
+    let inputs = facts.plans.view_inputs(out, job, &spec.definition, Budget::NEW)?;
+    let columns = log.stream().columns(&stream.plan);
+    columns.and_then(|columns| check_inputs(&inputs, &spec.name, columns)).map_err(bad_input)?;
+    Ok(check_webhook(facts, log, spec)?)
+}
+
+fn check(
+    facts: &Facts,
+    log: &JobLog,
+    ViewSpec { name, definition, .. }: &ViewSpec,
+) -> Result<(), String> {
+    let is_plain = (1..=NAME_BYTES).contains(&name.len())
+        && name.chars().all(|c| c.is_alphanumeric() || c == '_');
+    if !is_plain || RESERVED.contains(&name.as_str()) {
+        return Err(format!(
+            "the name of a view has 1 to {NAME_BYTES} letters, digits and '_', and is none of {}",
+            RESERVED.join(", ")
+        ));
+    }
+    let room = (facts.config.memory.jobs / 4)
+        .saturating_sub(log.stream().views.bytes())
+        .min(DEFINITION_BYTES);
+    if definition.len() > room {
+        return Err(format!(
+            "the view and its tables take {}, and {} are left for it: join fewer rows, or drop a view",
+            mebi(definition.len()),
+            mebi(room)
+        ));
+    }
+    Ok(())
+}
+
+pub(super) fn bad_input(why: String) -> ClientError {
+    ClientError::new(ErrorKind::BadInput, why)
+}
+
+pub(super) fn check_inputs(
+    inputs: &[EventColumn],
+    name: &str,
+    columns: &Columns,
+) -> Result<(), String> {
+    let columns = columns.typed();
+    inputs.iter().find(|input| !columns.contains(input)).map_or(Ok(()), |input| {
+        Err(format!("the view '{name}' needs the column '{}' of the type {}", input.name, input.ty))
+    })
+}
+
+pub(super) fn check_webhook(
+    facts: &Facts,
+    log: &JobLog,
+    spec: &ViewSpec,
+) -> Result<(), ClientError> {
+    let Some(keys) = &spec.webhook else { return Ok(()) };
+    if keys.len() > WEBHOOK_BYTES {
+        return Err(bad_input(format!(
+            "the options of a webhook have at most {WEBHOOK_BYTES} bytes"
+        )));
+    }
+    let webhook = Webhook::of_view(&spec.name, keys)
+        .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
+    let is_admins =
+        log.brief.as_ref().is_some_and(|of| Caller::is_admins_stream(of.owner(), of.plan_name()));
+    facts.config.streams.check_webhook(&webhook, is_admins)
+}

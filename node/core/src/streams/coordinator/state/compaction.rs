@@ -1,0 +1,203 @@
+//! A compaction of the stream in progress, and what its checkpoint changes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, LazyLock};
+
+use cortado_protocol::stream::{Floors, LetterFilter, Place};
+use cortado_protocol::view::{BatchSet, ViewId};
+use cortado_protocol::{Coverage, Edge};
+use cortado_stream::compaction::{Compacted, Holds, PartInfo, RowFilter, Sent};
+use cortado_stream::{Checkpoint, Cut, StreamPlan};
+
+use super::State;
+use crate::streams::coordinator::age::Age;
+use crate::streams::log::StreamLog;
+
+/// It belongs to the views' state, and so is given up with that. Its parts are then garbage of an old generation.
+#[derive(Debug, Default)]
+pub(crate) struct Compacting {
+    /// The checkpoint that it follows from. Any other one makes it void.
+    pub(crate) checkpoint_ms: Option<i64>,
+    /// Events are judged as of this cut.
+    pub(crate) cut: Cut,
+    /// The batches below these numbers go into parts, and those of them and of the old parts that are left.
+    pub(crate) floors: BTreeMap<Edge, u64>,
+    pub(crate) todo: BatchSet,
+    /// The old parts that it writes again.
+    pub(crate) replaced: BTreeSet<Edge>,
+    /// The new parts: those that are durable, and those of the present step.
+    pub(crate) made: Vec<(Edge, PartInfo)>,
+    pub(crate) writing: Vec<(Edge, PartInfo)>,
+    pub(crate) sent: BTreeMap<Edge, Sent>,
+    pub(crate) valid: BTreeMap<i64, u64>,
+    /// The entries of outputs below these numbers go into parts, and those that are left.
+    pub(crate) output_floors: BTreeMap<Edge, u64>,
+    pub(crate) outputs: BatchSet,
+    /// The views whose runs still have to leave those entries.
+    pub(crate) views: BTreeSet<ViewId>,
+    /// The id of the vacuum that it serves.
+    pub(crate) vacuum: Option<u64>,
+    pub(crate) letters: LetterFilter,
+    pub(crate) rows: Arc<RowFilter>,
+    /// If it erases the rows of views: the number of deletions when it began.
+    pub(crate) deletions: Option<u64>,
+    pub(crate) deleted_letters: BTreeSet<Place>,
+    /// The steps in a row that have failed.
+    pub(crate) failures: u8,
+    /// Whether only its checkpoint is missing, and the time of that checkpoint once it is being written.
+    pub(crate) is_complete: bool,
+    pub(crate) committed_ms: Option<i64>,
+}
+
+impl State {
+    /// The parts.
+    pub(crate) fn compacted(&self) -> &Compacted {
+        static NONE: LazyLock<Compacted> = LazyLock::new(Compacted::default);
+        self.gone.as_ref().map_or(&NONE, |gone| &gone.compacted)
+    }
+
+    /// The compaction that follows from the checkpoint in force.
+    pub(crate) fn compacting(&self) -> Option<&Compacting> {
+        self.views
+            .live
+            .as_ref()?
+            .compacting
+            .as_deref()
+            .filter(|of| of.checkpoint_ms == self.gone_before())
+    }
+
+    /// The same, if the next checkpoint commits it.
+    pub(crate) fn complete_compaction(&self) -> Option<&Compacting> {
+        self.compacting().filter(|of| of.is_complete)
+    }
+
+    pub(super) fn has_corrections(&self) -> bool {
+        self.compacted().has_corrections || self.sources.keys().any(|edge| edge.is_correction())
+    }
+
+    /// The newest schema set that a batch has named. It may have the longest horizon.
+    pub(crate) fn newest_set(&self) -> u32 {
+        self.sources
+            .values()
+            .filter_map(|source| source.sets.keys().next_back().copied())
+            .fold(self.compacted().schema_set, u32::max)
+    }
+
+    /// The first batch of a publisher, or the first entry of an edge of outputs, that is neither retired nor in a part.
+    pub(crate) fn floor(&self, edge: Edge) -> u64 {
+        let kept = self
+            .sources
+            .get(&edge)
+            .map(|source| &source.age)
+            .or(self.ages.get(&edge))
+            .map_or(0, |age| age.floor);
+        kept.max(self.compacted().archived.get(&edge).copied().unwrap_or(0))
+    }
+
+    /// Bytes of the batches that are in no part.
+    pub(crate) fn tail_bytes(&self) -> u64 {
+        self.sources.values().map(|source| source.age.bytes()).sum()
+    }
+
+    /// Whether the rows that views have published are all there, in the log or in parts.
+    pub(crate) fn has_all_rows(&self) -> bool {
+        self.gone_before().is_some_and(|at| Floors::NOTHING_RETIRED.contains(&at))
+            && self.compacted().erased.is_empty()
+    }
+
+    /// The ages of a publisher's batches after the next checkpoint has committed its compaction, and what they lose by that.
+    pub(super) fn compacted_age(&self, edge: Edge, age: &Age) -> (Age, Sent) {
+        let (mut age, done) = (age.clone(), self.complete_compaction());
+        let sent = done.and_then(|done| done.sent.get(&edge)).copied().unwrap_or_default();
+        done.and_then(|done| done.floors.get(&edge))
+            .into_iter()
+            .for_each(|floor| age.compact(*floor, sent));
+        (age, sent)
+    }
+
+    /// The parts as of the next checkpoint. It retires the windows that end by a time, and knows all parts of the
+    /// generations below a number.
+    pub(super) fn next_parts(
+        &self,
+        (log, plan): (&StreamLog, &StreamPlan),
+        before_ms: i64,
+        known_below: u32,
+    ) -> Compacted {
+        let mut next = self.compacted().clone();
+        if let Some(done) = self.complete_compaction() {
+            next.remove(|part, _| done.replaced.contains(&part));
+            next.parts.extend(done.made.iter().cloned());
+            done.valid
+                .iter()
+                .for_each(|(pane, events)| *next.valid.entry(*pane).or_default() += events);
+            next.archived.extend(&done.output_floors);
+            next.erased.extend(done.output_floors.iter().filter(|_| done.deletions.is_some()));
+            // Rows that wait for a webhook are left to the next vacuum.
+            let has_rows = done
+                .made
+                .iter()
+                .any(|(_, part)| matches!(part.holds, Holds::Rows { has_views: true, .. }));
+            next.vacuumed = done.deletions.filter(|_| !has_rows).unwrap_or(next.vacuumed);
+            (next.has_corrections, next.schema_set) = (self.has_corrections(), self.newest_set());
+        }
+        let hooks = Vec::from_iter(self.delivered_to_webhooks(log, plan));
+        next.remove(|_, part| match &part.holds {
+            Holds::Rows { edge, numbers, .. } => {
+                part.until_ms <= before_ms
+                    && hooks.iter().all(|done| done.of(*edge).0 >= numbers.end)
+            }
+            _ => part.until_ms <= before_ms.saturating_sub(plan.reach_ms()),
+        });
+        next.dropped.retain(|part| part.generation() >= Some(known_below));
+        next.valid.retain(|pane, _| plan.end_of((0, *pane)) > before_ms);
+        if next != Compacted::default() {
+            next.reached_ms = [false, true].map(|backfill| self.reached_ms(log, backfill));
+        }
+        next
+    }
+
+    /// Lets the batches go that a checkpoint has in parts. Returns `false` if this coordinator does not know what they had.
+    pub(super) fn take_parts(&mut self, plan: &StreamPlan, left: &Checkpoint) -> bool {
+        if left.compacted == Compacted::default() {
+            return true;
+        }
+        let is_own = self
+            .complete_compaction()
+            .is_some_and(|done| done.committed_ms == Some(left.before_ms));
+        let kept_ms = left.before_ms.saturating_sub(plan.reach_ms());
+        let ages = self.sources.iter().map(|(edge, source)| {
+            (
+                *edge,
+                if is_own { self.compacted_age(*edge, &source.age).0 } else { source.age.clone() },
+            )
+        });
+        let ages = BTreeMap::from_iter(ages);
+        // A publisher that leaves has nothing left.
+        let floors = BTreeMap::from_iter(left.sources.iter().map(|of| (of.edge, of.floor)));
+        let floor_of =
+            |edge: &Edge| floors.get(edge).copied().unwrap_or_else(|| self.read_of(*edge));
+        if ages.iter().any(|(edge, age)| age.after(kept_ms).0 != floor_of(edge)) {
+            return false;
+        }
+        let trim = |edge: &Edge, numbers: &mut Coverage| {
+            *numbers =
+                numbers.minus(&Coverage::range(0, ages.get(edge).map_or(0, |age| age.floor)));
+            !numbers.is_empty()
+        };
+        let cut = Arc::new(left.cut.clone());
+        for (key, window) in &mut self.windows {
+            window.batches.retain(trim);
+            window
+                .published
+                .iter_mut()
+                .filter(|_| !self.dirty.contains(key))
+                .for_each(|of| of.cut = Arc::clone(&cut));
+        }
+        self.behind.values_mut().for_each(|batches| batches.retain(trim));
+        for (edge, source) in &mut self.sources {
+            source.sets.retain(|_, numbers| trim(edge, numbers));
+            source.age.clone_from(&ages[edge]);
+        }
+        true
+    }
+}

@@ -1,0 +1,110 @@
+//! The coordinator's tasks in a compaction of its stream.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cortado_protocol::stream::LetterFilter;
+use cortado_protocol::{Edge, PartOf, Slot};
+use cortado_stream::compaction::{
+    Archive, Assembled, Assembly, Contents, Letters, PartTerms, RowFilter,
+};
+use cortado_stream::{Fence, OutputEntry, StreamPlan};
+
+use super::parts::{meta_of, unreadable};
+use super::summary::{explained, summary_of};
+use crate::storage::reading::{Records, Stop};
+use crate::storage::record::Located;
+use crate::streams::log::StoredSets;
+
+/// Bytes of entries after which a task ends its part.
+const READ_BYTES: u64 = 32 << 20;
+
+/// Makes the parts for some batches and older parts.
+#[derive(Debug)]
+pub struct Packing {
+    pub(crate) plan: Arc<StreamPlan>,
+    pub(crate) terms: PartTerms,
+    pub(crate) layout: u64,
+    /// Their meta slots, and the answers of their other slots.
+    pub(crate) sources: Vec<Located>,
+    pub(crate) answers: Vec<(Slot, Bytes)>,
+    pub(crate) sets: StoredSets,
+    /// The time of the newest event, from which dead letters age.
+    pub(crate) until_ms: i64,
+    pub(crate) filter: LetterFilter,
+}
+
+impl Packing {
+    pub(super) fn run(self, records: &dyn Records) -> Result<Assembled, Stop> {
+        let mut assembly = Assembly::default();
+        for located @ (key, ..) in &self.sources {
+            let delta = meta_of(Some(located), records)?;
+            match key.edge.holds() {
+                Some(PartOf::Events) => {
+                    assembly.add_events(Contents::decode(&delta).map_err(unreadable)?)
+                }
+                Some(PartOf::Letters | PartOf::Rows) => {
+                    assembly.add_letters(Letters::decode(&delta).map_err(unreadable)?)
+                }
+                None => {
+                    let summary = summary_of(&delta)?;
+                    let letters =
+                        explained(summary.dead.clone(), self.sets.get(&summary.header.schema_set))?;
+                    let is_by_arrival = self.plan.has_arrival_times() || self.until_ms <= 0;
+                    let until_ms =
+                        if is_by_arrival { summary.header.sent_at_ms } else { self.until_ms };
+                    assembly.add_batch((key.edge, key.number), &summary, letters, until_ms);
+                }
+            }
+        }
+        assembly
+            .finish((&self.plan, &self.terms, self.layout), &self.answers, &self.filter)
+            .map_err(|mismatch| Stop::Mismatch(mismatch.to_string()))
+    }
+}
+
+/// Makes a part for some entries of an edge of outputs.
+#[derive(Debug)]
+pub struct Archiving {
+    pub(crate) edge: Edge,
+    pub(crate) numbers: std::ops::Range<u64>,
+    /// These entries, of which the part may take only the first ones. Or one older part, which has them all.
+    pub(crate) sources: Vec<Located>,
+    pub(crate) filter: Arc<RowFilter>,
+    pub(crate) fence: Option<Arc<Fence>>,
+    pub(crate) until_ms: i64,
+    /// About the bytes of a part.
+    pub(crate) bytes: usize,
+}
+
+impl Archiving {
+    pub(super) fn run(self, records: &dyn Records) -> Result<Assembled, Stop> {
+        let (edge, mut numbers, mut archive, mut read) =
+            (self.edge, self.numbers, Archive::default(), 0);
+        for located @ (key, record, _) in &self.sources {
+            if archive.bytes > self.bytes || read > READ_BYTES {
+                numbers.end = key.number;
+                break;
+            }
+            let delta = meta_of(Some(located), records)?;
+            let entries = if key.edge.is_part() {
+                Archive::decode(&delta).map_err(unreadable)?
+            } else {
+                vec![(key.number, delta)]
+            };
+            for (number, entry) in entries {
+                let entry = OutputEntry::decode(&entry).map_err(unreadable)?;
+                if !self
+                    .fence
+                    .as_ref()
+                    .is_some_and(|fence| fence.bars(edge, number, entry.batch.oldest_ms))
+                {
+                    archive.add((edge, number), entry, &self.filter);
+                }
+            }
+            read += u64::from(record.len);
+        }
+        let parts = vec![archive.finish(edge, numbers, self.until_ms)];
+        Ok(Assembled { parts, deleted: archive.deleted, ..Assembled::default() })
+    }
+}

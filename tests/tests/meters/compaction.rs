@@ -1,0 +1,29 @@
+//! Small posts become parts, so their number fills no index.
+
+use serde_json::json;
+use tests::cluster::Cluster;
+
+use super::meter::{Meter, TOTALS, prompt, usage};
+
+#[test]
+fn single_posts_become_parts_and_everything_still_reads_them() {
+    let meter =
+        Meter::on(Cluster::up_with(3, "memory_mib = 32"), &[&usage("horizon = '1d'"), TOTALS]);
+    let post =
+        |id: u32| meter.post(&[prompt(id, &format!("11-{:02}T10:00", 1 + id % 30), "acme", id)]);
+    meter.post(&[prompt(9_000, "11-01T10:00", "acme", "many")]);
+    (0..2_000).for_each(|id| drop(post(id)));
+    assert_eq!(meter.rows("SELECT count(*), sum(tokens) FROM usage"), json!([[2_000, 1_999_000]]));
+    meter.csv("VACUUM usage");
+    (0..2_000).step_by(100).for_each(|id| drop(post(id)));
+    meter.cluster.kill_all();
+    meter.cluster.local("up").run().ok();
+    assert_eq!(meter.csv("SELECT * FROM totals"), ["acme,1999000"]);
+    assert_eq!(
+        meter.csv("SELECT count(*), sum(tokens) FROM usage WHERE time < '2024-11-02'"),
+        ["67,66330"]
+    );
+    let checked = meter.events(&["check", "--json"]).json();
+    assert_eq!([&checked["recounted"], &checked["duplicates"], &checked["dead"]], [2_000, 20, 1]);
+    assert_eq!(meter.events(&["dead", "--json"]).json_lines().len(), 1);
+}
