@@ -18,12 +18,13 @@ from typing import NamedTuple
 
 from cluster import Cluster
 from events import Events, percentile
+from meter.age import CUSTOMER, GROUPING, TOTALS, in_turns, parquet, post_singly, resident
 from meter.clickhouse import start_clickhouse
 from meter.nodes import MEMORY_MIB, NODES, Meter, start_meter
 from meter.soak import soak
 from meter.usage import CUSTOMERS, OCTOBER, Rows, Usage, check, event
 
-MEASURES = ["throughput", "month", "late", "ids"]
+MEASURES = ["throughput", "month", "late", "ids", "scans", "posts", "publishers"]
 VIEWS = ["hourly", "monthly"]
 # The load under which queries are timed: events a second, events in a request, and requests in a turn.
 LOAD_RATE = 10_000
@@ -182,22 +183,66 @@ class Bench:
     def ids(self) -> Iterator[Figure]:
         usage, steps = Usage(self.scaled(20_200_000), span=timedelta(hours=20)), 20
         ids = usage.events - usage.events // 100
-        files, resident = usage.files(self.work, steps), []
+        files, memory = usage.files(self.work, steps), []
         with self.meter() as meter:
             for file in files:
                 meter.publish(file)
                 meter.catch_up()
-                resident.append(sum(node.resident for node in meter.footprints()))
+                memory.append(sum(node.resident for node in meter.footprints()))
             # The oldest ids must still be known.
             meter.publish(usage.file(self.work, range(usage.events // 1000)))
             check("the totals", meter.totals("monthly"), usage.totals())
             # Buffers and caches of a fixed size fill during the first steps.
             warm = steps // 4
-            slope = linear_regression(range(warm, steps), resident[warm:]).slope * steps / ids
+            slope = linear_regression(range(warm, steps), memory[warm:]).slope * steps / ids
             yield Figure(f"{ids:,} ids in the horizon: growth of all nodes' memory, bytes an id", slope)
-            yield Figure("all nodes' whole memory, bytes an id", resident[-1] / ids)
+            yield Figure("all nodes' whole memory, bytes an id", memory[-1] / ids)
             yield Figure("all nodes' scratch files, bytes an id", sum(of.scratch for of in meter.footprints()) / ids)
             yield peak_memory(meter)
+
+    def scans(self) -> Iterator[Figure]:
+        usage = Usage(self.scaled(10_000_000))
+        [file], peer = usage.files(self.work), parquet(usage, self.work)
+        prompts = TOTALS.format("usage WHERE type = 'prompt'")
+        with self.meter() as meter:
+            began = time.perf_counter()
+            meter.publish(file)
+            meter.catch_up()
+            yield Figure(f"{usage.events:,} events, per s: in the views", usage.events / (time.perf_counter() - began))
+            meter.settle()
+            disk = mean(node.disk for node in meter.footprints())
+            yield Figure("disk, MB: a node's data folder ÷ sent", disk / 1e6, file.stat().st_size / 1e6)
+            for what, own, other in [
+                ("a grouping of all events", GROUPING, GROUPING),
+                ("one customer's events", CUSTOMER, CUSTOMER),
+                ("all customers' totals from `hourly`", TOTALS.format("hourly"), prompts),
+            ]:
+                millis = in_turns(what, self.runs, partial(meter.fresh, own), partial(peer, other))
+                yield Figure(f"{what}, ms ÷ DuckDB", *millis)
+
+    def posts(self) -> Iterator[Figure]:
+        usage = Usage(self.scaled(2_000_000))
+        files, memory = usage.files(self.work, 4), []
+        with self.meter("single") as single, self.meter("bulk") as bulk:
+            for file in files:
+                post_singly(single, file)
+                memory.append(resident(single))
+                bulk.publish(file)
+            bulk.settle()
+            millis = in_turns("the scans", self.runs, partial(single.fresh, GROUPING), partial(bulk.fresh, GROUPING))
+        yield Figure(f"a scan of {usage.events:,} single posts, ms ÷ of the same events in bulk", *millis)
+        yield Figure("growth of a node's memory, bytes a post", (memory[-1] - memory[1]) / (usage.events / 2))
+
+    def publishers(self) -> Iterator[Figure]:
+        runs, file, memory = self.scaled(30_000), self.work / "one.ndjson", []
+        with self.meter() as meter:
+            for run in range(1, runs + 1):
+                file.write_text(event(run, OCTOBER + timedelta(minutes=run), "customer-1", 1))
+                meter.publish(file)
+                if run in (runs // 3, runs):
+                    memory.append(resident(meter) / 1e6)
+            check("the totals", meter.totals("monthly"), [[runs, runs]])
+        yield Figure(f"a node's memory, MB: after {runs:,} runs of a publisher ÷ after a third", memory[1], memory[0])
 
 
 def peak_memory(meter: Meter) -> Figure:

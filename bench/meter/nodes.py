@@ -78,6 +78,10 @@ class Meter:
     def query(self, sql: str, *parameters: str) -> Rows:
         return list(self.request("sql", json.dumps({"sql": sql, "parameters": parameters}).encode())["rows"])
 
+    def fresh(self, sql: str) -> Rows:
+        """The rows of a query that leaves no result behind."""
+        return list(self.request("sql?keep=false", sql.encode())["rows"])
+
     def post(self, events: str) -> None:
         check("dead letters", self.request("streams/usage/events", events.encode())["dead"][:1], [])
 

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::stream::Place;
 use cortado_protocol::stream::{
     Publisher, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
 };
@@ -10,9 +11,9 @@ use cortado_session::Requests;
 use cortado_stream::compaction::Contents;
 use cortado_stream::{Cut, events_of_part};
 
-use crate::Error;
 use crate::cluster::{Cluster, unexpected};
 use crate::requests::Through;
+use crate::{Error, stream};
 
 /// The parts of a stream at one moment.
 #[derive(Default)]
@@ -21,6 +22,8 @@ pub(crate) struct Parts {
     /// The batches of the listed publishers that are in these parts, or are retired.
     pub(crate) floors: Cut,
     slots: u8,
+    /// Publishers of earlier generations are listed, or are wholly in parts.
+    generation: u32,
 }
 
 impl Parts {
@@ -42,7 +45,12 @@ impl Parts {
                     .into_iter()
                     .flat_map(|floors| floors.floors)
                     .filter(|(edge, _)| edge.is_publisher() && !edges.is_empty());
-                Ok(Self { floors: floors.collect(), edges, slots })
+                Ok(Self {
+                    floors: floors.collect(),
+                    edges,
+                    slots,
+                    generation: status.retired.map_or(0, |retired| retired.known_below),
+                })
             }
             other => Err(unexpected(&other)),
         }
@@ -94,6 +102,37 @@ impl Parts {
         }
         Ok(all.into_values().collect())
     }
+}
+
+/// The events of a publisher among which a place is, if it is kept.
+pub(crate) async fn events_near(
+    cluster: &Cluster,
+    job: JobId,
+    Place { edge, batch, .. }: Place,
+) -> Result<Vec<StoredEvent>, Error> {
+    let parts = Parts::of(cluster, job, &stream::status(cluster, job).await?).await?;
+    let (mut found, known) = (Vec::new(), parts.floors.edges().find(|(of, _)| *of == edge));
+    if !parts.edges.is_empty() && known.is_none_or(|(_, floor)| batch < floor) {
+        let add = |publisher: &Publisher, events: Vec<StoredEvent>| {
+            found.extend(
+                events.into_iter().filter(|event| publisher.edge() == edge && event.batch == batch),
+            );
+            Ok(())
+        };
+        parts
+            .visit(
+                (cluster, job),
+                (&Cut::default(), |name: &str| {
+                    Edge::publisher(name, edge.generation().unwrap_or_default()) == edge
+                }),
+                add,
+            )
+            .await?;
+        if known.is_some() || !found.is_empty() || edge.generation() < Some(parts.generation) {
+            return Ok(found);
+        }
+    }
+    Ok(stream::events(cluster, job, (edge, batch, 1)).await?.events)
 }
 
 async fn slot_of(cluster: &Cluster, job: JobId, part: Edge, slot: Slot) -> Result<Bytes, Error> {

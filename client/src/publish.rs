@@ -105,6 +105,23 @@ impl Publishing<'_> {
             let edge = publisher.edge();
             let (sent, _) = stream::known(cluster, job, (edge, false)).await?;
             let (known, floor) = stream::known(cluster, job, (edge, true)).await?;
+            if floor > 0 && known.is_empty() && self.plan.has_columns() {
+                let why = format!(
+                    "the batches that publisher '{}' has sent are vacuumed or retired, so this input can't be compared with them",
+                    publisher.name
+                );
+                if !self.plan.id_fields().is_empty()
+                    && stream::status(cluster, job).await?.retired_ms().is_none()
+                {
+                    return Err(Error::BadInput(format!(
+                        "{why}: use another name; events with one key count once"
+                    )));
+                }
+                cortado_publisher::Port::waits(
+                    &self.port,
+                    &format!("{why}; its first {floor} batches are skipped"),
+                );
+            }
             let newest = known.keys().max().copied().or(floor.checked_sub(1));
             let (sender, mut reads) = mpsc::channel(AHEAD);
             // The process before may have sent some more, which are on no disk that can be reached now.

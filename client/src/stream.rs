@@ -361,9 +361,10 @@ pub async fn dead(
         }
         Ok((other, _)) => Err(unexpected(&other)),
         Err(Error::NotFound(message)) if place.edge.is_publisher() => {
-            let events = events(cluster, job, (place.edge, place.batch, 1)).await?.events;
+            let events = crate::parts::events_near(cluster, job, place).await?;
             let of = |event: &StoredEvent| {
                 (event.batch, event.position) == (place.batch, place.position)
+                    && !event.raw.is_empty()
             };
             let event = events.into_iter().find(of).ok_or(Error::NotFound(message))?;
             let reason =

@@ -244,7 +244,7 @@ async fn tail(
         if answer.gone > 0 && cursor != Cursor::default() {
             let gone = grouped(answer.gone);
             output::note(&format!(
-                "rows of {gone} batches are gone: their time of retention was over before they were read"
+                "rows of {gone} batches are gone: retention or a VACUUM has removed them before they were read"
             ));
         }
         for line in news.take(answer.rows, &answer.cursor) {

@@ -62,15 +62,18 @@ impl<P: Port> Lane<P> {
     }
 
     async fn try_open(&mut self) -> Result<bool, ClientError> {
-        match self.port.ask(StreamRequest::Open(self.publisher.clone())).await {
-            Err(error) if !matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Conflict) => {
-                return Err(error);
-            }
-            // The status says whether a request without an answer has arrived.
-            _ => self.status = status(&self.port).await?,
-        }
+        let refusal = self.port.ask(StreamRequest::Open(self.publisher.clone())).await.err();
+        // The status says whether a request without an answer has arrived.
+        self.status = status(&self.port).await?;
         if self.status.publishers.iter().all(|of| of.publisher != self.publisher) {
-            return Ok(false);
+            let is_overtaken =
+                self.status.next_generation(&self.publisher.name) != self.publisher.generation;
+            let is_lasting = |error: &ClientError| {
+                !is_overtaken
+                    && !matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Conflict)
+                    && !error.message.contains(&self.publisher.name)
+            };
+            return refusal.filter(is_lasting).map_or(Ok(false), Err);
         }
         // Two coordinators may each have opened one.
         let is_alone =
@@ -79,6 +82,11 @@ impl<P: Port> Lane<P> {
             self.end(Bytes::new(), i64::MIN).await?;
         }
         Ok(is_alone)
+    }
+
+    /// Its edge.
+    pub fn edge(&self) -> Edge {
+        self.publisher.edge()
     }
 
     /// The schema set that its events are checked with.
@@ -130,7 +138,14 @@ impl<P: Port> Lane<P> {
         if self.batch(0, false, record, newest_ms).await? {
             return Ok(true);
         }
-        Ok(await_seal(&self.port, &self.publisher, 0).await?.0.is_none_or(|seal| seal.end > 0))
+        let (seal, status) = await_seal(&self.port, &self.publisher, 0).await?;
+        match seal.filter(|_| status.publishers.iter().any(|of| of.publisher == self.publisher)) {
+            Some(seal) => Ok(seal.end > 0),
+            None => Err(ClientError::new(
+                ErrorKind::Unavailable,
+                "the stream no longer knows the statement; see its output audit.statements",
+            )),
+        }
     }
 
     async fn batch(

@@ -149,6 +149,7 @@ pub fn alter(
     files: &[SchemaFile],
     change: &StreamChange,
     views: &[(&str, &[EventColumn])],
+    horizon_from_ms: i64,
 ) -> Result<Vec<SchemaFile>, String> {
     if !plan.has_columns() {
         return Err("the stream has no columns: its plan counts in [[windows]]".to_owned());
@@ -192,7 +193,16 @@ pub fn alter(
                         ));
                     }
                 };
-                file.options.get_or_insert_default().changed.insert(key.clone(), value);
+                let changed = file.options.get_or_insert_default();
+                if let Some(span) = value.as_str().filter(|_| key == "horizon") {
+                    let from_ms = changed
+                        .horizons
+                        .iter()
+                        .map(|(from_ms, _)| *from_ms)
+                        .fold(horizon_from_ms, i64::max);
+                    changed.horizons.push((from_ms, crate::parse_span(span)?));
+                }
+                changed.changed.insert(key.clone(), value);
             }
         }
         StreamChange::Rename(_) => {}

@@ -348,7 +348,7 @@ impl<'b> Reader<'b> {
             at_ms,
             content,
             counted,
-            horizon_ms: columns.horizon_ms(),
+            horizon_ms: columns.horizon_ms(at_ms),
         })
     }
 }

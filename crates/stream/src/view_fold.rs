@@ -46,7 +46,7 @@ pub fn fold_views(
             _ => Role::Ignored,
         }
     };
-    let has_one_horizon = columns.horizon_ms().is_none();
+    let has_one_horizon = columns.horizon_ms(i64::MAX).is_none();
     let input =
         Input { batches, near, role: &role, horizon_ms: plan.horizon_ms(), has_one_horizon };
     if let Scope::Compact(terms) = scope {

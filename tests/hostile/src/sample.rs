@@ -2,6 +2,7 @@
 //!
 //! The golden files (`tests/golden`) hold the bytes of these messages: add samples, and change none.
 
+mod changes;
 mod tables;
 mod variants;
 mod views;
@@ -185,7 +186,7 @@ fn log_entries() -> Vec<Entry> {
         },
     ];
     let last = [JobEntry::Crash(crash()), JobEntry::Cancel, JobEntry::Manifest(failed)];
-    of_stream.into_iter().chain(last).map(meta).collect()
+    of_stream.into_iter().chain(changes::entries()).chain(last).map(meta).collect()
 }
 
 fn crash() -> Crash {
@@ -451,7 +452,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
             retired_ms: Some(-4),
         }),
     ]);
-    all.extend(variants::messages(job).into_iter().map(empty));
+    all.extend(variants::messages(job).into_iter().chain(changes::messages(job)).map(empty));
     let ask = |(id, request)| {
         empty(PeerMessage::Ask { id, caller: caller(), request: Box::new(request) })
     };
@@ -517,6 +518,7 @@ pub fn requests() -> Vec<ClientRequest> {
     .into_iter()
     .chain(stream_requests())
     .chain(tables::requests())
+    .chain(changes::requests())
     .chain(variants::orders().map(ClientRequest::Chaos))
     .collect()
 }
@@ -645,6 +647,7 @@ pub fn responses() -> Vec<ClientResponse> {
     .into_iter()
     .chain(variants::responses(JOB))
     .chain(tables::responses())
+    .chain(changes::responses())
     .chain(views::responses().map(|of| ClientResponse::Stream(StreamResponse::View(of))))
     .collect()
 }

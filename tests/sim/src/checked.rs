@@ -17,6 +17,10 @@ pub struct Checked {
     pub scans: usize,
     /// Events that came too late.
     pub too_late: u64,
+    /// Events that corrections have replaced.
+    pub corrected: u64,
+    /// Parts that streams had in the end.
+    pub parts: usize,
 }
 
 impl AddAssign for Checked {
@@ -27,5 +31,7 @@ impl AddAssign for Checked {
         self.queries += other.queries;
         self.scans += other.scans;
         self.too_late += other.too_late;
+        self.corrected += other.corrected;
+        self.parts += other.parts;
     }
 }

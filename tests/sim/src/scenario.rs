@@ -182,6 +182,10 @@ pub struct Scenario {
     pub publishers: usize,
     /// Whether the stream has columns and views instead of windows.
     pub views: Option<Views>,
+    /// When a statement corrects events of that stream.
+    pub correction: Option<Duration>,
+    /// Whether its views may be replaced, and it may be vacuumed.
+    pub changes: bool,
     /// Whether the publishers come one after the other, with few batches each.
     pub short: bool,
     /// How it forgets.
@@ -273,6 +277,8 @@ impl Scenario {
             quick: false,
             publishers: 0,
             views: None,
+            correction: None,
+            changes: false,
             short: false,
             retention: Retention::None,
             leaving: (0, 0),
@@ -412,7 +418,14 @@ impl Scenario {
             (strike.stage, strike.after) =
                 (["fold_views", "publish"][rng.random_range(0..2)], rng.random_range(0..30));
         }
-        Self { views: Some(Views { round_part, head_start, pace }), ..drawn }
+        let correction = (drawn.schemas.is_empty() && rng.random_bool(0.4))
+            .then(|| Duration::from_millis(rng.random_range(0..8_000)));
+        Self {
+            views: Some(Views { round_part, head_start, pace }),
+            correction,
+            changes: rng.random(),
+            ..drawn
+        }
     }
 
     fn without_views(seed: u64) -> Self {

@@ -137,6 +137,11 @@ fn of_stream(seed: u64, scenario: &Scenario, job: JobId) -> Vec<Actor> {
         publishers.push(SimPublisher::replaying(job, feed.clone(), *begins));
         feeds.push(feed);
     }
+    if let Some(begins) = scenario.correction {
+        let feed = Feed::correcting(seed, &feeds);
+        publishers.push(SimPublisher::new(job, feed.clone(), None, begins));
+        feeds.push(feed);
+    }
     let progress = scenario.lasting.map(|load| Progress::new(load, scenario.retention));
     if let Some(feed) = progress.clone().map(Feed::lasting) {
         publishers.push(SimPublisher::new(job, feed.clone(), None, Duration::ZERO));

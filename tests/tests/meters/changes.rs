@@ -29,6 +29,37 @@ fn a_replaced_view_keeps_retired_rows_and_no_value_is_too_small() {
 }
 
 #[test]
+fn retired_rows_survive_a_new_name_of_their_column_and_a_new_threshold() {
+    let view = |column: &str, least: u32| {
+        format!(
+            "CREATE OR REPLACE MATERIALIZED VIEW daily WITH (retention = '400d') AS SELECT subject, time::date AS day, sum(tokens) AS {column} FROM usage GROUP BY ALL HAVING sum(tokens) > {least}"
+        )
+    };
+    let meter = Meter::up(1, &[&usage("retention = '2d', horizon = '1h'"), &view("tokens", 5)]);
+    meter.post(&[prompt(1, "11-01T10:00", "acme", 1), prompt(2, "11-01T10:00", "birch", 10)]);
+    meter.post(&[prompt(3, "11-20T10:00", "cedar", 100)]);
+    meter.await_retirement(1);
+    for (column, least, sum) in [("total", 0, "111"), ("amount", 50, "100"), ("tokens", 5, "110")] {
+        assert_eq!(
+            meter.csv(&format!("{}; SELECT sum({column}) FROM daily", view(column, least))),
+            [sum]
+        );
+    }
+}
+
+#[test]
+fn a_retry_changes_nothing_after_a_change_of_the_horizon() {
+    let meter = Meter::up(1, &[&usage("horizon = '1h'"), TOTALS]);
+    let events = [prompt(1, "11-01T00:00", "acme", 1), prompt(1, "11-01T05:00", "acme", 10)];
+    meter.publish(&events, &["--publisher", "m"]);
+    meter.csv("ALTER STREAM usage SET (horizon = '24h')");
+    for name in ["a", "b", "z"] {
+        meter.publish(&events[1..], &["--publisher", name]);
+    }
+    assert_eq!(meter.csv("SELECT * FROM totals"), ["acme,11"]);
+}
+
+#[test]
 fn names_options_and_joined_tables_change() {
     let spent = "CREATE MATERIALIZED VIEW spent AS SELECT subject, sum(tokens * cents) AS cents FROM usage JOIN prices USING (model) GROUP BY ALL";
     let meter = Meter::up(

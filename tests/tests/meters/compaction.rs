@@ -27,3 +27,29 @@ fn single_posts_become_parts_and_everything_still_reads_them() {
     assert_eq!([&checked["recounted"], &checked["duplicates"], &checked["dead"]], [2_000, 20, 1]);
     assert_eq!(meter.events(&["dead", "--json"]).json_lines().len(), 1);
 }
+
+#[test]
+fn a_pane_takes_more_events_after_each_compaction() {
+    let meter = Meter::up(1, &[&usage("horizon = '1d'"), TOTALS]);
+    let checkpoints = || meter.cluster.log("node-1").matches("a checkpoint is written").count();
+    meter.post(&[
+        prompt(1, "11-01T10:00", "acme", 1),
+        prompt(2, "11-01T10:00", "acme", 10),
+        prompt(1, "11-01T10:00", "acme", 7),
+    ]);
+    meter.csv("VACUUM usage");
+    let before = checkpoints();
+    meter.csv("ALTER STREAM usage ADD COLUMN region text");
+    tests::cluster::wait_for("the part to get the column", 60, || {
+        (checkpoints() > before).then_some(())
+    });
+    meter.post(&[prompt(3, "11-01T10:00", "acme", 100)]);
+    assert_eq!(meter.csv("SELECT * FROM totals"), ["acme,111"]);
+    let conflict = meter.events(&["dead", "--json"]).json_lines().remove(0);
+    assert!(
+        meter
+            .events(&["dead", "show", conflict["dead_id"].as_str().unwrap()])
+            .stdout
+            .contains(r#""tokens":7"#)
+    );
+}

@@ -95,7 +95,7 @@ fn statements_say_that_retired_windows_are_beyond_their_reach() {
         .sql(old)
         .run()
         .exits(2, &["has retired its events before 2024-11-1", "Leave the older rows out"]);
-    meter.sql("DELETE FROM usage").run().exits(0, &["beyond this statement's reach"]);
+    meter.sql("DELETE FROM usage").run().exits(0, &["lacks the events before 2024-11-1"]);
     assert_eq!(meter.csv("SELECT * FROM totals"), ["acme,1"]);
     meter.csv("DELETE FROM totals WHERE subject = 'acme'");
     assert_eq!(meter.csv("SELECT count(*) FROM totals"), ["0"]);

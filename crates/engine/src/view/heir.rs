@@ -1,16 +1,16 @@
 //! What a view inherits of retired events from the view that it replaces.
 //!
-//! A row whose events are all retired keeps its values, by the names of the columns. In any other row, an aggregate
-//! that means the same in both views keeps its state, and the others are unknown.
+//! An aggregate that means the same in both views keeps its state, and the others are unknown. A row whose events are all
+//! retired also keeps its values, by the names of the columns.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use cortado_exec::chunk::{Builder, Chunk};
 use cortado_protocol::wide_hash;
 use cortado_types::{Field, Type, Value, ValueReader};
 
 use super::meaning::Meaning;
-use super::merger::Inherited;
+
 use super::{View, key};
 use crate::{DeltaError, FinalError};
 
@@ -94,29 +94,38 @@ impl<'v> Heir<'v> {
         })
     }
 
-    /// The new state of a key whose events are all retired. It is empty if the key had no row.
+    /// The new state of a key whose events are all retired. A column keeps its value if its name stays. If the new query
+    /// gives the same values anyway, or either `HAVING` hides the row, only the aggregates are kept.
     ///
     /// # Errors
     /// If the bytes are not of the old view.
     pub fn retired_row(&self, key: &[u8], state: &[u8]) -> Result<Vec<u8>, FinalError> {
-        let row = match self.old.shown(&[(key, state)]).and_then(|shown| self.old.chunks(&shown)) {
-            // Such a row has never had values.
-            Err(FinalError::Query(_)) => return self.open_row(state),
-            chunks => chunks?.into_iter().find(|chunk| chunk.rows > 0),
-        };
-        let Some(row) = row else { return Ok(Vec::new()) };
-        let (mut values, mut merger, mut state) = (Vec::new(), self.new.merger(), Vec::new());
-        for (from, to) in self.columns.iter().zip(self.new.columns()) {
+        let (open, mut merger) = (self.open_row(state)?, self.new.merger());
+        let Some(old) = self.old.row_of(key, state)? else { return Ok(open) };
+        merger.add(&open)?;
+        let (new, having) = (self.new.row_of(key, &open)?, &self.new.plan.having);
+        if new.is_none()
+            && self.new.has_having()
+            && merger
+                .inherited
+                .unknown
+                .is_disjoint(&self.new.plan.aggregates_of(having, &having.roots))
+        {
+            return Ok(open);
+        }
+        let (mut values, mut computed, mut state) = (Vec::new(), Vec::new(), Vec::new());
+        for (at, (from, to)) in self.columns.iter().zip(self.new.columns()).enumerate() {
+            let own = new.as_ref().and_then(|new| new.vectors[at].cell(0));
+            key::put_value(&mut computed, own);
             match *from {
                 Some(from) if self.old.columns()[from].ty != to.ty => {
-                    key::put_value(&mut values, self.converted(&row, from, to).vectors[0].cell(0))
+                    key::put_value(&mut values, self.converted(&old, from, to).vectors[0].cell(0))
                 }
-                from => {
-                    key::put_value(&mut values, from.and_then(|from| row.vectors[from].cell(0)))
-                }
+                Some(from) => key::put_value(&mut values, old.vectors[from].cell(0)),
+                None => key::put_value(&mut values, own),
             }
         }
-        merger.inherited = Inherited { unknown: BTreeSet::new(), row: Some(values) };
+        merger.inherited.row = (new.is_none() || values != computed).then_some(values);
         merger.take(&mut state);
         Ok(state)
     }
@@ -154,6 +163,14 @@ impl<'v> Heir<'v> {
 }
 
 impl View {
+    /// The row of a key, unless `HAVING` hides it or an expression fails.
+    fn row_of(&self, key: &[u8], state: &[u8]) -> Result<Option<Chunk>, FinalError> {
+        match self.shown(&[(key, state)]).and_then(|shown| self.chunks(&shown)) {
+            Err(FinalError::Query(_)) => Ok(None),
+            chunks => Ok(chunks?.into_iter().find(|chunk| chunk.rows > 0)),
+        }
+    }
+
     /// For each table that something depends on, an order-free hash of the values that it reads there.
     fn copied_values(&self, meaning: &Meaning) -> Result<BTreeMap<String, u128>, FinalError> {
         let mut all = BTreeMap::new();

@@ -157,10 +157,11 @@ impl Session {
             let old = self.changed_view(name).await?.ok_or_else(Error::stale)?;
             self.succeed(turn, &old, ViewOptions::default(), Bytes::new(), some.to_vec()).await?;
         }
-        let left = if keys.is_empty() { 0 } else { self.rows_aside(turn, query).await?.count };
+        let left =
+            if keys.is_empty() { 0 } else { self.rows_aside(turn.aside(), query).await?.count };
         if left > 0 {
             let warning = format!(
-                "the stream '{}' still has events of {left} of these rows, which stay until DELETE removes the events",
+                "{left} of these rows have lost only their retired events; DELETE FROM {} removes the others",
                 old.0.stream.name
             );
             turn.listener.tell(Event::Warning(&warning));
@@ -199,6 +200,12 @@ impl Session {
                 ));
             }
             let columns = heir.as_ref().map(Heir::columns).unwrap_or_default();
+            let changed = Vec::from_iter(
+                columns.iter().filter(|(_, is_same)| !is_same).map(|(name, _)| &**name),
+            );
+            if has_retired && !changed.is_empty() {
+                turn.listener.tell(Event::Warning(&format!("retired events can't be folded again, so {} may be null from now on in rows that have such events", changed.join(", "))));
+            }
             Succession {
                 statement: terms::random(),
                 of: named.id,

@@ -1,6 +1,7 @@
 //! `INSERT`, `UPDATE` and `DELETE` on a stream. A query computes the rows, and a [`Lane`] sends them as events.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use cortado_engine::sql::{Assignment, Change, Insert, Query, SqlState, quoted};
 use cortado_protocol::rights::Right;
@@ -19,6 +20,7 @@ use crate::sources::EVENTS_OF;
 use crate::streams::lines::{Form, Lines};
 use crate::streams::port::StreamPort;
 use crate::views::named::{NamedStream, StreamSchema};
+use crate::views::snapshots;
 use crate::{Error, streams, terms};
 
 /// A stream that a statement may change.
@@ -119,9 +121,23 @@ impl Session {
                 ),
             ));
         }
-        let newest_ms = *lines.times.end();
+        let (newest_ms, edge) = (*lines.times.end(), lane.edge());
         let rows = self.publish(lane, lines, "INSERT", newest_ms).await?;
+        // The statement has taken effect, whether or not the coordinator can say this now.
+        if let Ok(Some(repeats @ 1..)) = self.repeats(&stream, edge).await {
+            turn.listener.tell(Event::Note(&format!("{repeats} of these rows do not count, because the stream has or had events with their keys")));
+        }
         Ok(Answer::Inserted { table: stream.name, rows })
+    }
+
+    /// How many events of a statement do not count, once they are all folded.
+    async fn repeats(&mut self, stream: &NamedStream, edge: Edge) -> Result<Option<u64>, Error> {
+        let port = Arc::clone(&self.backend.remote()?.port);
+        snapshots::take((&*port, &self.shared), stream, &[], &(0..0), &()).await?;
+        Ok(streams::status(&*port, stream.job())
+            .await?
+            .lateness
+            .and_then(|of| of.repeats.get(&edge).copied()))
     }
 
     /// The query for the whole events, if a query is `SELECT * FROM` a stream with the same columns.
@@ -172,9 +188,6 @@ impl Session {
         let form =
             Form::Corrections(change.assignments.iter().map(|of| of.column.clone()).collect());
         let mut lane = open(port, 0..1, schema.set).await?;
-        if let Some(retired) = lane.status.retired.filter(|retired| retired.counted > 0) {
-            turn.listener.tell(Event::Warning(&format!("the events before {} are retired, and beyond this statement's reach; DELETE FROM a view removes what that keeps of them", time_text(retired.before_ms))));
-        }
         let lines = lane.during(async {
             let (rows, folder) =
                 (self.rows_aside(turn, query).await?, self.options.temporary.clone());

@@ -95,6 +95,13 @@ impl Session {
                 "the webhook's secret, its headers and the path of its URL are left out; add them";
             turn.listener.tell(Event::Warning(warning));
         }
+        if directory.stream(open.view.stream()).is_none_or(|of| of.job() != named.stream.job()) {
+            turn.listener.tell(Event::Warning(&format!(
+                "the query says {}; write {} there, which is the stream's name now",
+                open.view.stream(),
+                named.stream.name
+            )));
+        }
         let options = with_options(&options::of_spec(&spec));
         Ok(Some(format!(
             "CREATE MATERIALIZED VIEW {}{options} AS {}",

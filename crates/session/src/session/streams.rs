@@ -12,12 +12,16 @@ use crate::answer::Answer;
 use crate::kind::Kind;
 use crate::listener::Event;
 use crate::rows::Rows;
+use crate::sources::EVENTS_OF;
 use crate::streams::{self, NewStream, Started};
 use crate::views::named::NamedStream;
 use crate::{Error, requests};
 
-/// Running publishers learn of a new schema set within this time.
+/// Running publishers learn of a new schema set, and nodes of a new name, within this time.
 const PUBLISHERS_LOOK: std::time::Duration = std::time::Duration::from_millis(1_100);
+
+/// A stream with an event that is younger gets more such events.
+const LIVE_MS: i64 = 60_000;
 
 impl Session {
     pub(super) async fn create_stream(
@@ -86,6 +90,7 @@ impl Session {
             turn.listener.tell(Event::Note(
                 "publishers, and tokens that name the stream, have to use the new name",
             ));
+            tokio::time::sleep(PUBLISHERS_LOOK).await;
             return Ok(Answer::Altered(stream.name_of(new)));
         }
         let (schema, set) = stream.typed_schema(&*port).await?;
@@ -95,18 +100,43 @@ impl Session {
         }
         let readers: Vec<_> =
             views.iter().map(|(name, open)| (&**name, open.view.inputs())).collect();
-        let files = cortado_stream::alter(&schema.plan, &schema.files, change, &readers)
+        let has_horizon = matches!(change, StreamChange::Set(options) if options.iter().any(|of| of.key == "horizon"));
+        let from_ms = if has_horizon { self.time_after_all(turn, name).await? } else { i64::MIN };
+        let files = cortado_stream::alter(&schema.plan, &schema.files, change, &readers, from_ms)
             .map_err(Error::BadInput)?;
         streams::put_schemas(&*port, stream.job(), set.saturating_add(1), files).await?;
-        if streams::schemas(&*port, stream.job()).await.is_ok_and(|(_, files)| {
-            schema
-                .plan
-                .columns_in(&files)
-                .is_ok_and(|now| now.horizon_ms() != schema.columns.horizon_ms())
-        }) {
+        if from_ms > i64::MIN {
+            turn.listener.tell(Event::Note(&format!(
+                "the new horizon applies to events from {} on",
+                cortado_stream::time_text(from_ms)
+            )));
+        }
+        if has_horizon {
             tokio::time::sleep(PUBLISHERS_LOOK).await;
         }
         Ok(Answer::Altered(name.to_owned()))
+    }
+
+    /// A time after that of every event that a stream has, or that its live publishers send before they learn of a change.
+    async fn time_after_all(&mut self, turn: Turn<'_>, name: &str) -> Result<i64, Error> {
+        let [_, time, ..] = cortado_stream::hidden_columns();
+        let query = format!(
+            "SELECT max({}) FROM {}",
+            sql::quoted(&time.name),
+            sql::quoted(&format!("{EVENTS_OF}{name}"))
+        );
+        let rows = self.rows_aside(turn.aside(), sql::Query::generated(query)).await?.values(1)?;
+        let Some(newest_ms) =
+            rows.into_iter().flatten().flatten().find_map(|ms| ms.parse::<i64>().ok())
+        else {
+            return Ok(i64::MIN);
+        };
+        let now_ms = cortado_publisher::now_ms();
+        Ok(if now_ms - newest_ms < LIVE_MS {
+            newest_ms.max(now_ms) + LIVE_MS
+        } else {
+            newest_ms + 1
+        })
     }
 
     /// Checks that a stream can be dropped without `CASCADE`.

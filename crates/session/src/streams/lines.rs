@@ -165,7 +165,9 @@ impl<'s> Writer<'s> {
                     .map(|(_, value)| *value);
                 let arrived = self.arrival.and_then(|at| values[at]).map(String::from_utf8_lossy);
                 let at_ms = arrived.map_or(Ok(now_ms()), |text| {
-                    parse_time(&text).ok_or(format!("'{text:.80}' is no time"))
+                    parse_time(&text)
+                        .or_else(|| parse_time(&(text.replacen(' ', "T", 1) + "Z")))
+                        .ok_or(format!("'{text:.80}' is no time"))
                 })?;
                 (Target { at_ms, ..Target::default() }, self.assigner.event(b"{}", own)?)
             }

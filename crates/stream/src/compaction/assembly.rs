@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use cortado_protocol::frame::{self, FrameError};
-use cortado_protocol::stream::{LetterFilter, Place};
+use cortado_protocol::stream::Place;
 use cortado_protocol::{Edge, META_SLOT, Slot};
 use serde::{Deserialize, Serialize};
 
@@ -138,7 +138,7 @@ impl Assembly {
         self.letters.extend(letters.0);
     }
 
-    /// Makes the parts from the answers of the slots, without the dead letters that a filter names.
+    /// Makes the parts from the answers of the slots, without the dead letters that the terms name.
     ///
     /// # Errors
     /// If the slots have not read exactly the events that were added.
@@ -146,13 +146,12 @@ impl Assembly {
         mut self,
         (plan, terms, layout): (&StreamPlan, &PartTerms, u64),
         answers: &[(Slot, Bytes)],
-        filter: &LetterFilter,
     ) -> Result<Assembled, Mismatch> {
         let (mut all, mut found) = (Assembled::default(), 0);
         // The n-th blocks of a step of retention make one part.
         let mut parts = BTreeMap::<_, Vec<_>>::new();
         for (slot, answer) in answers {
-            let Packed { blocks, read, valid, mut outdated } =
+            let Packed { blocks, read, valid, mut outdated, mut deleted } =
                 frame::from_postcard(answer).map_err(|_| Mismatch::Part)?;
             let mut numbers = BTreeMap::<i64, usize>::new();
             for block in blocks {
@@ -164,6 +163,7 @@ impl Assembly {
                 .into_iter()
                 .for_each(|(pane, events)| *all.valid.entry(pane).or_default() += events);
             all.outdated.append(&mut outdated);
+            all.deleted.append(&mut deleted);
             found += read;
         }
         if found != self.events {
@@ -171,11 +171,10 @@ impl Assembly {
         }
         all.parts =
             parts.into_values().map(|blocks| self.part_of((plan, terms, layout), blocks)).collect();
-        all.deleted = self
-            .letters
-            .extract_if(.., |letter| letter.is_in(filter))
-            .map(|letter| letter.place)
-            .collect();
+        let named = self.letters.extract_if(.., |letter| {
+            super::letters::names(&terms.letters, letter.place, &letter.raw)
+        });
+        all.deleted.extend(named.map(|letter| letter.place));
         self.letters.retain(|letter| letter.until_ms > terms.kept_ms);
         all.parts.extend(Letters::parts_of(self.letters));
         Ok(Assembled { sent: self.sent, ..all })
@@ -188,6 +187,7 @@ impl Assembly {
     ) -> NewPart {
         let (mut contents, mut deltas, mut bytes, mut times) =
             (Contents::default(), Vec::new(), 0, (i64::MAX, i64::MIN));
+        let conflicts = blocks.iter().map(|(_, block)| block.conflicts).sum();
         for (slot, block) in blocks {
             for (edge, end) in block.ends {
                 let known = contents
@@ -202,8 +202,13 @@ impl Assembly {
         }
         deltas.push((META_SLOT, frame::to_postcard(&Compressed::of(&contents))));
         let panes = plan.window_start(times.0)..=plan.window_start(times.1);
-        let holds =
-            Holds::Events { panes, events: contents.events, retired_ms: terms.retired_ms, layout };
+        let holds = Holds::Events {
+            panes,
+            events: contents.events,
+            conflicts,
+            retired_ms: terms.retired_ms,
+            layout,
+        };
         NewPart {
             info: PartInfo { until_ms: plan.span_of(times.0, times.1).end, bytes, holds },
             deltas,

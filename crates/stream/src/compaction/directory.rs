@@ -53,6 +53,8 @@ pub enum Holds {
         panes: RangeInclusive<i64>,
         /// Their number, without tombstones.
         events: u64,
+        /// The number of the conflicts among them that keep their values.
+        conflicts: u64,
         /// Earlier events were retired when it was written, and are erased.
         retired_ms: i64,
         /// See [`crate::layout_of`].
@@ -131,7 +133,12 @@ impl Compacted {
     pub fn letters(&self) -> u64 {
         self.parts
             .values()
-            .map(|part| if let Holds::Letters { letters, .. } = part.holds { letters } else { 0 })
+            .map(|part| match part.holds {
+                Holds::Letters { letters, .. } | Holds::Events { conflicts: letters, .. } => {
+                    letters
+                }
+                Holds::Rows { .. } => 0,
+            })
             .sum()
     }
 

@@ -28,11 +28,9 @@ pub struct KeptLetter {
     pub raw: Bytes,
 }
 
-impl KeptLetter {
-    pub(super) fn is_in(&self, filter: &LetterFilter) -> bool {
-        filter.ids.contains(&self.place)
-            || filter.text.as_deref().is_some_and(|text| contains(&self.raw, text))
-    }
+/// Whether a filter names the letter with this place and line.
+pub(super) fn names(filter: &LetterFilter, place: Place, line: &[u8]) -> bool {
+    filter.ids.contains(&place) || filter.text.as_deref().is_some_and(|text| contains(line, text))
 }
 
 /// Whether some bytes have a text, as it is or within a string of their JSON.

@@ -6,10 +6,12 @@ use bytes::Bytes;
 use cortado_engine::FinalError;
 use cortado_engine::view::EventColumn;
 use cortado_protocol::limits::ENTRY_BYTES;
+use cortado_protocol::stream::LetterFilter;
 use cortado_protocol::stream::Place;
 use cortado_protocol::{Edge, frame};
 use serde::{Deserialize, Serialize};
 
+use super::letters;
 use crate::decoder::stored_columns;
 use crate::dedup::{Dedup, Outcome, Role, Sighting};
 use crate::delta::{Delta, block};
@@ -29,6 +31,8 @@ pub struct PartTerms {
     pub step_ms: Option<i64>,
     /// Most bytes of a block.
     pub block_bytes: usize,
+    /// The conflicts that are erased, like other dead letters.
+    pub letters: LetterFilter,
 }
 
 /// The answer of a slot.
@@ -41,6 +45,8 @@ pub(super) struct Packed {
     pub(super) valid: BTreeMap<i64, u64>,
     /// Other parts with an event whose standing is outdated.
     pub(super) outdated: BTreeSet<Edge>,
+    /// The conflicts that it has erased.
+    pub(super) deleted: BTreeSet<Place>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -51,6 +57,7 @@ pub(super) struct NewBlock {
     pub(super) times: (i64, i64),
     pub(super) events: u64,
     pub(super) sent_bytes: u64,
+    pub(super) conflicts: u64,
     /// For each publisher of its events, the number behind the last batch.
     pub(super) ends: BTreeMap<Edge, u64>,
 }
@@ -68,6 +75,8 @@ pub(crate) struct SlotState {
     group: Vec<Vec<u8>>,
     events: usize,
     rows: Vec<block::Row>,
+    /// The conflicts among them that keep their values.
+    conflicts: BTreeSet<Place>,
     packed: Packed,
 }
 
@@ -91,15 +100,19 @@ impl Sink for Packing<'_> {
             for seen in
                 history.all().filter(|seen| seen.subject().is_some() || seen.role == Role::Context)
             {
-                let now = match history.judge(&seen.event).0 {
+                let outcome = history.judge(&seen.event).0;
+                let now = match outcome {
                     Outcome::Counted => Standing::Counts,
                     Outcome::Duplicate | Outcome::Conflict => Standing::Repeats,
                     Outcome::Deleted => Standing::Erased,
                 };
                 match (seen.subject(), seen.event.kept) {
                     (Some(number), kept) => {
-                        judged[number] =
-                            Some((seen.event, kept.map_or(now, |(.., before)| now.max(before))))
+                        judged[number] = Some((
+                            seen.event,
+                            kept.map_or(now, |(.., before)| now.max(before)),
+                            outcome == Outcome::Conflict,
+                        ))
                     }
                     (None, Some((part, _, before))) if now > before => {
                         _ = state.packed.outdated.insert(part)
@@ -111,18 +124,24 @@ impl Sink for Packing<'_> {
         let mut judged = judged.into_iter();
         for delta in std::mem::take(&mut state.group) {
             Delta::open(&delta)?.for_each(|fact, line| {
-                let (event, standing) = judged.next().flatten().ok_or(FinalError::Damaged)?;
+                let (event, mut standing, is_conflict) =
+                    judged.next().flatten().ok_or(FinalError::Damaged)?;
                 state.packed.read += u64::from(!event.is_tombstone());
                 if event.kept.is_none() && !event.is_tombstone() {
                     *state.packed.valid.entry(self.plan.window_start(event.at_ms)).or_default() +=
                         1;
                 }
                 if event.at_ms >= self.terms.kept_ms {
-                    let standing = if event.at_ms < self.terms.retired_ms {
-                        Standing::Erased
-                    } else {
-                        standing
-                    };
+                    if event.at_ms < self.terms.retired_ms {
+                        standing = Standing::Erased;
+                    } else if is_conflict && standing == Standing::Repeats {
+                        if letters::names(&self.terms.letters, event.place, line) {
+                            standing = Standing::Erased;
+                            state.packed.deleted.insert(event.place);
+                        } else {
+                            state.conflicts.insert(event.place);
+                        }
+                    }
                     state.rows.push(block::Row::new(
                         fact,
                         Kept { id: event.id.into(), place: event.place, standing },
@@ -137,7 +156,7 @@ impl Sink for Packing<'_> {
 
     fn finish(
         &self,
-        SlotState { mut rows, mut packed, .. }: SlotState,
+        SlotState { mut rows, mut packed, conflicts, .. }: SlotState,
     ) -> Result<Bytes, FinalError> {
         rows.sort_by_key(|row| (row.fact.at_ms, row.kept.place));
         let typed = stored_columns(self.plan, self.columns);
@@ -145,7 +164,7 @@ impl Sink for Packing<'_> {
             .chunk_by(|a, b| self.step_of(a) == self.step_of(b))
             .flat_map(|rows| rows.chunks(block::ROWS))
         {
-            self.write(of_step, &typed, &mut packed.blocks)?;
+            self.write(of_step, (&typed, &conflicts), &mut packed.blocks)?;
         }
         Ok(frame::to_postcard(&packed))
     }
@@ -160,7 +179,7 @@ impl Packing<'_> {
     fn write(
         &self,
         rows: &[block::Row],
-        typed: &[EventColumn],
+        (typed, conflicts): (&[EventColumn], &BTreeSet<Place>),
         blocks: &mut Vec<NewBlock>,
     ) -> Result<(), FinalError> {
         let (Some(first), Some(last)) = (rows.first(), rows.last()) else { return Ok(()) };
@@ -175,7 +194,7 @@ impl Packing<'_> {
             None => {
                 return rows
                     .chunks(rows.len().div_ceil(2))
-                    .try_for_each(|half| self.write(half, typed, blocks));
+                    .try_for_each(|half| self.write(half, (typed, conflicts), blocks));
             }
         };
         let mut ends = BTreeMap::new();
@@ -194,6 +213,7 @@ impl Packing<'_> {
             times,
             events,
             sent_bytes: sent_bytes as u64,
+            conflicts: rows.iter().filter(|row| conflicts.contains(&row.kept.place)).count() as u64,
             ends,
         });
         Ok(())

@@ -247,10 +247,10 @@ impl Columns {
         self.options.as_deref()
     }
 
-    /// The horizon of new events in milliseconds, if it has ever changed.
+    /// The horizon of an event with this time in milliseconds, unless it is the one with which the stream began.
     #[must_use]
-    pub fn horizon_ms(&self) -> Option<i64> {
-        self.options()?.horizon_ms
+    pub fn horizon_ms(&self, at_ms: i64) -> Option<i64> {
+        self.options()?.horizons.iter().rfind(|(from_ms, _)| *from_ms <= at_ms).map(|(_, ms)| *ms)
     }
 
     pub(crate) fn future_ms(&self) -> Option<i64> {
@@ -275,9 +275,9 @@ impl Columns {
         if self.time() != new.time() {
             return Err("the time of events can't move to another column".to_owned());
         }
-        let longest = |of: &Self| of.options().and_then(|options| options.longest_horizon_ms);
-        if longest(new) < longest(self) || new.horizon_ms().is_none() && self.horizon_ms().is_some()
-        {
+        let horizons =
+            |of: &Self| of.options().map(|options| options.horizons.clone()).unwrap_or_default();
+        if !horizons(new).starts_with(&horizons(self)) {
             return Err(
                 "the columns lack the horizon that the stream has now: use ALTER STREAM".to_owned()
             );

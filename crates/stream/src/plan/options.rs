@@ -17,11 +17,12 @@ pub(crate) const UNLIMITED: &str = "forever";
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Options {
-    /// The longest horizon that any event has, if the horizon has ever changed.
-    pub(crate) longest_horizon_ms: Option<i64>,
+    /// Each horizon that it was given, with the time of the first event that has it. So all copies of an event have the
+    /// same one, whenever they arrive.
+    #[serde(default)]
+    pub(crate) horizons: Vec<(i64, i64)>,
     pub(crate) changed: Table,
-    #[serde(skip)]
-    pub(super) horizon_ms: Option<i64>,
+
     #[serde(skip)]
     pub(super) future_ms: Option<i64>,
 }
@@ -36,8 +37,10 @@ impl Options {
             ));
         }
         let span = |key| self.changed.get(key).and_then(Value::as_str).map(parse_span).transpose();
-        (self.horizon_ms, self.future_ms) = (span("horizon")?, span("future")?);
-        self.longest_horizon_ms = self.longest_horizon_ms.max(self.horizon_ms);
+        self.future_ms = span("future")?;
+        if self.horizons.iter().any(|(_, ms)| !(0..1 << 44).contains(ms)) {
+            return Err("'horizon' is too long".to_owned());
+        }
         Ok(self)
     }
 
@@ -68,8 +71,9 @@ impl StreamPlan {
             Self::parse_under(&plan.to_string(), *rules).map_err(|error| error.message)?;
         if let Some(checked) = Arc::get_mut(&mut changed.0) {
             checked.coarse_ms = Some(self.coarse_pane_ms());
-            checked.longest_horizon_ms =
-                self.horizon_ms().max(options.longest_horizon_ms.unwrap_or(0));
+            checked.longest_horizon_ms = self
+                .horizon_ms()
+                .max(options.horizons.iter().map(|(_, ms)| *ms).max().unwrap_or(0));
         }
         Ok(changed)
     }

@@ -30,9 +30,7 @@ impl<'c> Assigner<'c> {
             if all.iter().any(|(other, ..)| other.name() == column.name()) {
                 return Err(format!("the column '{name}' is named twice"));
             }
-            // A result has its instants in UTC.
-            let zone = column.table.zone.as_deref().filter(|_| *ty != Type::Timestamp);
-            all.push((column, *ty, ValueReader::new(&column.table.ty, None, zone)?));
+            all.push((column, *ty, ValueReader::new(&column.table.ty, None, None)?));
         }
         Ok(Self { columns: all })
     }

@@ -10,7 +10,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::*;
-use crate::{Compressed, Cut, StreamPlan};
+use crate::{Cut, StreamPlan};
 
 const HOUR: i64 = 3_600_000;
 const VIEW: ViewId = ViewId(1);
@@ -138,7 +138,7 @@ impl Bench {
         while self.manifest.resident_bytes() > 0 {
             self.compact(true);
         }
-        self.manifest = Compressed::of(&self.manifest).value().unwrap();
+        self.manifest = Manifest::unpack(&self.manifest.pack()).unwrap();
     }
 
     /// Publishes what has changed, and compares all totals with those of the events. Returns the number of rows.

@@ -203,6 +203,8 @@ impl Tree {
 
     /// Takes the place of another view. The next sweep publishes the rows that differ from those of that view.
     pub(super) fn succeed(&mut self, old: Self) {
+        // It lacks the windows that the old view has purged, and must not publish them as deleted.
+        self.published.final_ms = self.published.final_ms.max(old.purged_ms().unwrap_or(i64::MIN));
         let has_its_readers =
             self.history.succession.take().is_some_and(|(of, _)| {
                 self.history.rows_of == Some(old.history.rows_of.unwrap_or(of))

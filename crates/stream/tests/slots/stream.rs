@@ -59,7 +59,7 @@ impl Stream {
             unreachable!()
         };
         let views: Vec<_> = views.iter().map(|view| ("v", view.inputs())).collect();
-        self.files = alter(&self.plan, &self.files, &change, &views)?;
+        self.files = alter(&self.plan, &self.files, &change, &views, i64::MIN)?;
         Ok(())
     }
 

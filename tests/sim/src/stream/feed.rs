@@ -1,5 +1,6 @@
 //! The events of a publisher, drawn from a seed.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64};
@@ -10,6 +11,7 @@ use bytes::Bytes;
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::stream::{Place, Publisher, Seal, StreamHeader};
 use cortado_protocol::{Edge, content_hash};
+use cortado_stream::statement::{Record, Target};
 use cortado_stream::{parse_time, time_text};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -63,6 +65,8 @@ pub(super) struct Learned {
 pub(super) enum Line {
     /// An event.
     Event { id: u64, content: u64, at_ms: i64 },
+    /// The new content of the event with this id and time. `None` deletes the event.
+    Correction { id: u64, content: Option<u64>, at_ms: i64 },
     /// It can't be read.
     Bad,
     /// It has a value that does not fit its column.
@@ -104,6 +108,14 @@ impl Line {
             Self::Event { id, content, at_ms } => {
                 let (at, key) = (time_text(*at_ms), key_of(*content));
                 format!("{{\"id\":\"e{id}\",\"at\":\"{at}\",\"key\":\"{key}\",\"n\":{content}}}")
+            }
+            &Self::Correction { id, content, at_ms } => {
+                let mut line = Vec::new();
+                Target { at_ms, id: format!("e{id}"), horizon_ms: None }.write(&mut line);
+                String::from_utf8_lossy(&line).into_owned()
+                    + &content
+                        .map(|content| Self::Event { id, content, at_ms }.text())
+                        .unwrap_or_default()
             }
             Self::Bad => "{\"id\":".to_owned(),
             Self::Misfit => MISFIT.to_owned(),
@@ -166,6 +178,42 @@ impl Feed {
         let (name, backfill) = (format!("p{number}"), rng.random_range(0..5) == 0);
         let publisher = Publisher { name, opened_ms: START_MS, backfill, ..Publisher::default() };
         Self::new(publisher, batches)
+    }
+
+    /// A statement that corrects some events of other feeds. Its first batch has only its record.
+    pub(crate) fn correcting(seed: u64, others: &[Self]) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0xc0_44ec);
+        let mut events = BTreeMap::new();
+        for (_, line) in others.iter().flat_map(Self::lines) {
+            if let &Line::Event { id, at_ms, .. } = line
+                && rng.random_bool(0.2)
+                && at_ms < START_MS + SENT_AFTER_MS
+            {
+                events.insert(
+                    id,
+                    Line::Correction {
+                        id,
+                        content: rng.random_bool(0.5).then(|| rng.random_range(0..9)),
+                        at_ms,
+                    },
+                );
+            }
+        }
+        let lines = Vec::from_iter(events.into_values());
+        let batches = [&[][..]]
+            .into_iter()
+            .chain(lines.chunks(LETTERS))
+            .map(|lines| (lines.to_vec(), i64::MIN))
+            .collect();
+        Self::new(
+            Publisher {
+                name: Edge::name_of_lane(0),
+                opened_ms: START_MS,
+                backfill: true,
+                ..Publisher::default()
+            },
+            batches,
+        )
     }
 
     fn new(publisher: Publisher, batches: Vec<(Vec<Line>, i64)>) -> Self {
@@ -342,7 +390,17 @@ impl Feed {
             low_watermark_ms = *low;
             lines.iter().for_each(|line| writeln!(text, "{}", line.text()).expect("a text"));
         }
-        let payload = Bytes::from(text);
+        let record = Record {
+            statement: "UPDATE".to_owned(),
+            by: "sim".to_owned(),
+            at: time_text(START_MS),
+            events: 0,
+        };
+        let payload = if self.edge().is_statement() && number == 0 {
+            record.encode().into()
+        } else {
+            Bytes::from(text)
+        };
         let Publisher { name, generation, schema_set, .. } = self.publisher();
         let stream = StreamHeader {
             publisher: name,

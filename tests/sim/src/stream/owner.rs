@@ -97,6 +97,8 @@ pub(crate) struct StreamOwner {
     pub(crate) failed: Option<String>,
 }
 
+/// More batches than any feed has.
+const NUMBERS: u64 = 1 << 20;
 const OUTPUTS: [&str; 3] = ["rows", "deadletter.validation", "sums"];
 
 impl StreamOwner {
@@ -242,11 +244,25 @@ impl StreamOwner {
                 self.asking.rest_until = now + Duration::from_millis(500);
                 return;
             }
+            // Scans and the rows of views show what the parts have.
+            Err(message)
+                if self.has_columns()
+                    && matches!(self.step, Owning::Events)
+                    && message.contains("compacted") =>
+            {
+                let gone =
+                    StreamResponse::Events { next: NUMBERS, prefix: NUMBERS, lost: 0, gone: 1 };
+                return self.on_answer(now, ClientResponse::Stream(gone), &Bytes::new());
+            }
             Err(message) => {
                 self.failed = Some(message);
                 return;
             }
         }
+        self.on_answer(now, response, tail);
+    }
+
+    fn on_answer(&mut self, now: Duration, response: ClientResponse, tail: &Bytes) {
         if let ClientResponse::Stream(StreamResponse::Status(status)) = &response {
             let sealed = status.publishers.iter();
             let sealed = sealed.filter_map(|of| Some((of.publisher.edge(), of.sealed.clone()?)));
@@ -364,8 +380,8 @@ impl StreamOwner {
             frame::from_postcard::<Vec<Bytes>>(tail).map_err(|error| error.to_string())?
         };
         for part in parts {
-            let events: Vec<StoredEvent> =
-                frame::from_postcard(&part).map_err(|error| error.to_string())?;
+            let mut events = StoredEvent::decode_all(&part).map_err(|error| error.to_string())?;
+            events.retain(|_| !edge.is_correction());
             for StoredEvent { batch, position, id, raw, .. } in events {
                 let place = Place { edge, batch, position };
                 let event = (id, String::from_utf8_lossy(&raw).into_owned());

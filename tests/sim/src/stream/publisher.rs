@@ -273,7 +273,9 @@ impl SimPublisher {
             self.rests = None;
             self.asking.rest_until = now + time;
         }
-        let missing = self.rests.map(|(after, _)| after as u64 / 2);
+        // The first batch of a statement commits the others.
+        let waits = self.edge().is_statement() && self.todo.len() + self.in_flight.len() > 1;
+        let missing = if waits { Some(0) } else { self.rests.map(|(after, _)| after as u64 / 2) };
         let end = self.leaves_behind().unwrap_or(u64::MAX);
         if self.in_flight.is_empty() && self.todo.first().is_some_and(|first| *first >= end) {
             self.step = Publishing::Follow(None);
@@ -344,6 +346,9 @@ impl SimPublisher {
         let own = (self.edge(), self.acknowledged.clone());
         for (edge, acknowledged) in self.before.iter().chain([&own]) {
             let Some(seal) = seal_of(*edge) else { continue };
+            if edge.is_statement() && seal.end == 0 && !acknowledged.contains(&0) {
+                continue;
+            }
             if let Some(lost) = acknowledged.iter().find(|number| !seal.counts(**number)) {
                 let message =
                     format!("batch {lost} of {edge:?} was acknowledged and does not count");

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_protocol::stream::LetterFilter;
+
 use cortado_protocol::{Edge, PartOf, Slot};
 use cortado_stream::compaction::{
     Archive, Assembled, Assembly, Contents, Letters, PartTerms, RowFilter,
@@ -31,7 +31,6 @@ pub struct Packing {
     pub(crate) sets: StoredSets,
     /// The time of the newest event, from which dead letters age.
     pub(crate) until_ms: i64,
-    pub(crate) filter: LetterFilter,
 }
 
 impl Packing {
@@ -58,7 +57,7 @@ impl Packing {
             }
         }
         assembly
-            .finish((&self.plan, &self.terms, self.layout), &self.answers, &self.filter)
+            .finish((&self.plan, &self.terms, self.layout), &self.answers)
             .map_err(|mismatch| Stop::Mismatch(mismatch.to_string()))
     }
 }

@@ -193,7 +193,7 @@ fn baseline_in(checkpoint: OutputBatch, view: ViewId) -> Result<StreamOutput, St
     else {
         return Err(TreeError::Malformed.into());
     };
-    let manifest = manifest.value().map_err(TreeError::from)?;
+    let manifest = cortado_stream::views::Manifest::unpack(&manifest).map_err(TreeError::from)?;
     Ok(StreamOutput::Baseline(Baseline::of(&manifest, view, checkpoint.cut, at_ms).map(Box::new)))
 }
 

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use cortado_engine::Plan;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::Manifest;
+use cortado_protocol::stream::Vacuum;
 use cortado_protocol::stream::{Cursor, Row, RowPages, StreamRequest, StreamResponse};
 use cortado_protocol::view::{
     PageRequest, Snapshot, ViewId, ViewRequest, ViewResponse, ViewSpec, ViewStatus,
@@ -36,6 +37,10 @@ pub(super) struct Followed {
     /// When it is to be created and dropped, until that is planned.
     create_at: Option<Duration>,
     drop_at: Option<Duration>,
+    /// When a successor with the same query is to take its place.
+    replace_at: Option<Duration>,
+    /// The id that it had before.
+    replaced: Option<ViewId>,
     /// Whether it was created and not dropped.
     pub(super) exists: bool,
     /// What was last said of it.
@@ -86,6 +91,9 @@ enum Step {
     /// Asks for the id of a view.
     Identify(usize),
     Drop(usize),
+    /// The flag says whether the successor is recorded.
+    Replace(usize, bool),
+    Vacuum,
     Rows(usize),
     Snapshot,
     Pages(Paging),
@@ -127,6 +135,8 @@ pub(crate) struct Analyst {
     /// Jobs that it may still run.
     scans: u32,
     has_bad_scratch: bool,
+    /// When it vacuums the stream, until that is planned.
+    vacuum_at: Option<Duration>,
     pub(crate) failed: Option<String>,
 }
 
@@ -141,6 +151,8 @@ impl Followed {
                 Duration::ZERO
             }),
             drop_at: (definition.life == Life::Dropped).then_some(later),
+            replace_at: None,
+            replaced: None,
             definition,
             exists: false,
             status: None,
@@ -174,10 +186,22 @@ impl Analyst {
         let mut all = definitions::ALL;
         all.shuffle(&mut rng);
         let chosen = &all[..rng.random_range(1..=5)];
+        let mut views =
+            Vec::from_iter(chosen.iter().map(|view| Followed::drawn(&mut rng, job, *view)));
+        let changes = &mut StdRng::seed_from_u64(seed ^ 0xc4a2_9e5);
+        let mut sometimes = || {
+            (scenario.changes && changes.random_bool(0.3))
+                .then(|| Duration::from_millis(changes.random_range(3_000..12_000)))
+        };
+        views
+            .iter_mut()
+            .filter(|view| view.definition.life == Life::Always)
+            .for_each(|view| view.replace_at = sometimes());
         Self {
             job,
             journal: Journal::default(),
-            views: chosen.iter().map(|view| Followed::drawn(&mut rng, job, *view)).collect(),
+            views,
+            vacuum_at: sometimes(),
             readings: Vec::new(),
             ending,
             phase: Phase::Running,
@@ -203,6 +227,8 @@ impl Analyst {
             None => "resting".to_owned(),
             Some(Step::Create(view) | Step::Identify(view)) => format!("creating {}", name(view)),
             Some(Step::Drop(view)) => format!("dropping {}", name(view)),
+            Some(Step::Replace(view, _)) => format!("replacing {}", name(view)),
+            Some(Step::Vacuum) => "vacuuming".to_owned(),
             Some(Step::Rows(view)) => format!("reading the rows of {}", name(view)),
             Some(Step::Snapshot) => "asking for a snapshot".to_owned(),
             Some(Step::Pages(paging)) => format!("reading the pages of {}", name(&paging.view)),
@@ -216,7 +242,9 @@ impl Analyst {
     }
 
     fn next_phase(&self) -> Phase {
-        let is_planned = |view: &Followed| view.create_at.or(view.drop_at).is_none();
+        let is_planned = |view: &Followed| {
+            view.create_at.or(view.drop_at).or(view.replace_at).or(self.vacuum_at).is_none()
+        };
         let is_published = |reading: &Reading| {
             let is_later =
                 |row: &Row| self.journal.cut_of(row).is_some_and(|cut| !reading.cut.reaches(cut));
@@ -257,8 +285,11 @@ impl Analyst {
                 self.steps.extend([Step::Create(at), Step::Identify(at)]);
             } else if view.drop_at.take_if(|due| *due <= now).is_some() {
                 self.steps.push_back(Step::Drop(at));
+            } else if view.replace_at.take_if(|due| *due <= now).is_some() {
+                self.steps.push_back(Step::Replace(at, false));
             }
         }
+        self.steps.extend(self.vacuum_at.take_if(|due| *due <= now).map(|_| Step::Vacuum));
         if self.is_thorough()
             || self.phase != Phase::Awaiting && self.rng.random_bool(self.curiosity)
         {
@@ -285,6 +316,11 @@ impl Analyst {
             Some(Step::Create(view)) => {
                 StreamRequest::View(ViewRequest::Create(self.views[*view].spec.clone()))
             }
+            Some(Step::Replace(view, _)) => StreamRequest::View(queries::refresh(
+                &self.views[*view].spec,
+                self.views[*view].id(),
+            )),
+            Some(Step::Vacuum) => StreamRequest::Vacuum(Vacuum { id: 1, ..Vacuum::default() }),
             Some(Step::Identify(_)) => StreamRequest::View(ViewRequest::List),
             Some(Step::Drop(view)) => {
                 StreamRequest::View(ViewRequest::Drop(self.views[*view].id()))
@@ -329,6 +365,19 @@ impl Analyst {
     ) -> Result<(), String> {
         match (self.steps.pop_front(), response) {
             (Some(Step::Create(view)), ClientResponse::Status(_)) => self.views[view].exists = true,
+            (Some(Step::Replace(view, false)), ClientResponse::Status(_)) => {
+                self.steps.push_front(Step::Replace(view, true))
+            }
+            (Some(Step::Replace(view, true)), ClientResponse::Status(_)) => {
+                self.views[view].replaced = self.views[view].status.take().map(|status| status.id);
+                self.steps.push_front(Step::Identify(view));
+            }
+            (Some(Step::Vacuum), ClientResponse::Stream(StreamResponse::Vacuumed(outcome))) => {
+                if outcome.is_none() {
+                    self.steps.push_front(Step::Vacuum);
+                    self.asking.rest_until = now + Duration::from_millis(200);
+                }
+            }
             (Some(Step::Drop(view)), ClientResponse::Status(_)) => self.views[view].exists = false,
             (
                 Some(Step::Rows(at)),
@@ -367,6 +416,9 @@ impl Analyst {
             (Step::Identify(view), ViewResponse::Views(all)) => {
                 self.take_statuses(&all);
                 Ok(self.views[view].status.is_none().then_some(Step::Identify(view)))
+            }
+            (Step::Replace(view, _), ViewResponse::Filling(_)) => {
+                Ok(Some(Step::Replace(view, true)))
             }
             (Step::Snapshot, ViewResponse::Snapshot(snapshot)) => {
                 let times = queries::times_of(self.query.take().ok_or("no query waits")?);
@@ -415,8 +467,11 @@ impl Analyst {
 
     fn take_statuses(&mut self, all: &[ViewStatus]) {
         for view in &mut self.views {
-            view.status =
-                all.iter().find(|of| of.name == view.spec.name).cloned().or(view.status.take());
+            view.status = all
+                .iter()
+                .find(|of| of.name == view.spec.name && Some(of.id) != view.replaced)
+                .cloned()
+                .or(view.status.take());
         }
     }
 

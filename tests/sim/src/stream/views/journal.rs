@@ -108,6 +108,11 @@ impl Journal {
 }
 
 impl Checkpoints {
+    /// The number of parts in the end.
+    pub(super) fn parts(&self) -> usize {
+        self.0.first().map_or(0, |(newest, _)| newest.compacted.parts.len())
+    }
+
     /// When panes of this length were retired. Of several checkpoints within a pane, the first one has done that.
     pub(super) fn retirements(&self, pane_ms: i64) -> Retirements {
         let mut retirements = Retirements::new();

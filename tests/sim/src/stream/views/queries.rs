@@ -4,10 +4,12 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_engine::sql::{Catalog, Prepared, Query, StreamCut, StreamTable, Work, prepare};
+use cortado_engine::view::Heir;
 use cortado_engine::view::{Draft, View};
 use cortado_engine::{Durability, Plan, Recompute};
 use cortado_protocol::JobId;
 use cortado_protocol::view::{ALL_TIMES, KeyRange, Snapshot, ViewSpec};
+use cortado_protocol::view::{Succession, ViewId, ViewOptions, ViewRequest};
 use cortado_stream::{StreamPlan, time_text};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -77,6 +79,20 @@ pub(super) fn spec(stream: JobId, view: &Definition, refresh_ms: u64) -> ViewSpe
         refresh_ms,
         webhook: view.has_webhook.then(|| WEBHOOK.to_owned()),
     }
+}
+
+/// What replaces a view by one with the same query.
+pub(super) fn refresh(spec: &ViewSpec, of: ViewId) -> ViewRequest {
+    let view = View::open(&spec.definition).expect("the view is valid");
+    let columns = Heir::new(&view, &view).ok().flatten().expect("it has its own keys").columns();
+    let succession = Succession {
+        statement: of.0.into(),
+        of,
+        has_same_keys: true,
+        columns,
+        forgotten: Vec::new(),
+    };
+    ViewRequest::Replace(succession, ViewOptions::default(), Bytes::new())
 }
 
 /// The plan of a query over a view, and the rows that it needs.

@@ -107,7 +107,7 @@ impl Source {
         // Dead letters are as old as the valid events before them. Without any, they age from their arrival,
         // or from the first valid events if those are older: no later batch could go before them.
         let arrival_ms = (dead > 0 && self.newest_ms.is_none()).then_some(sent_at_ms);
-        let until_ms = arrival_ms.unwrap_or(i64::MIN).max(until_ms);
+        let until_ms = arrival_ms.or(self.newest_ms).unwrap_or(i64::MIN).max(until_ms);
         let held = Sent { rows: received, dead, bytes: brief.bytes };
         let step_ms = plan.retention_step_ms().unwrap_or(i64::MAX);
         if !had_valid_event && self.newest_ms.is_some() {

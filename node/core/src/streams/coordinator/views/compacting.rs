@@ -177,7 +177,7 @@ matches!(&part.holds, Holds::Events { panes, retired_ms, layout, .. } if *layout
         let deletions = Some(self.live.manifest.deletions())
             .filter(|all| vacuum.is_some() && *all != compacted.vacuumed);
         let is_filtered = |holds: &Holds| match *holds {
-            Holds::Events { .. } => false,
+            Holds::Events { conflicts, .. } => conflicts > 0 && !letters.is_empty(),
             Holds::Letters { .. } => !letters.is_empty(),
             Holds::Rows { has_views, has_others, .. } => {
                 has_views && deletions.is_some() || has_others && !letters.is_empty()
@@ -280,6 +280,7 @@ matches!(&part.holds, Holds::Events { panes, retired_ms, layout, .. } if *layout
             kept_ms: retired_ms.saturating_sub(plan.reach_ms()),
             step_ms: plan.retention_step_ms(),
             block_bytes,
+            letters: self.live.compacting.as_ref().map(|of| of.letters.clone()).unwrap_or_default(),
         }
     }
 
@@ -330,7 +331,7 @@ matches!(&part.holds, Holds::Events { panes, retired_ms, layout, .. } if *layout
         batches: BatchSet,
         answers: Vec<(Slot, Bytes)>,
     ) -> bool {
-        let Some((compacting, sources)) = self.live.compacting.as_ref().zip(self.sources(&batches))
+        let Some(sources) = self.sources(&batches).filter(|_| self.live.compacting.is_some())
         else {
             return false;
         };
@@ -342,7 +343,6 @@ matches!(&part.holds, Holds::Events { panes, retired_ms, layout, .. } if *layout
             answers,
             sets: self.log.schemas.clone(),
             until_ms: self.stream.state.until_ms(),
-            filter: compacting.letters.clone(),
         };
         self.run(out, Doing::Pack(batches), ViewTask::Pack(packing));
         true

@@ -74,7 +74,8 @@ impl Maintenance<'_> {
         let mut batches = self.stream.state.batches_of(panes, &self.live.target);
         batches.retain(|edge, numbers| {
             *numbers = numbers.minus(&Coverage::range(0, self.live.manifest.cut.of(*edge)));
-            !numbers.is_empty()
+            // Every manifest has the events of the parts.
+            !numbers.is_empty() && !edge.is_part()
         });
         batches
     }
