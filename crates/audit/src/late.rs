@@ -41,6 +41,7 @@ impl AuditFile {
     /// # Errors
     /// If SQLite can't write the file: then nothing was changed.
     pub fn add_late(&mut self, late: &LateLetters) -> Result<(), AuditError> {
+        self.apply_corrections()?;
         let transaction = self.sql(self.db.unchecked_transaction())?;
         self.sql(label(&transaction, &late.places))?;
         self.sql(put_cursor(&transaction, LateLetters::OUTPUT, &late.cursor))?;

@@ -33,7 +33,7 @@ fn names() -> Vec<Name> {
         full: "ci:s".into(),
         owner: "ci".into(),
         state,
-        version: 0,
+        version: 7,
     };
     let mut names = Vec::from_iter((1..).zip([Live, Cancelled, Ended, Dropped]).map(stream));
     names.push(names[0].of_view(ViewId(2), "v", Live));

@@ -35,7 +35,9 @@ pub mod sql;
 pub mod views;
 
 pub use pieces::Pieces;
-pub use sample::{messages, only_batch, replies, requests, responses, snapshot, view_spec};
+pub use sample::{
+    changing_entries, messages, only_batch, replies, requests, responses, snapshot, view_spec,
+};
 
 /// A check and its samples.
 pub struct Check {

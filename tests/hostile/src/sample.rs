@@ -44,6 +44,7 @@ use cortado_protocol::{
 };
 use cortado_stream::{IdSpan, Wanted, WantedWindow};
 
+pub use self::changes::changing_entries;
 pub use self::views::{snapshot, view_spec};
 
 pub(crate) const JOB: JobId = JobId((7 << 76) | (2 << 62) | 7);
@@ -186,7 +187,7 @@ fn log_entries() -> Vec<Entry> {
         },
     ];
     let last = [JobEntry::Crash(crash()), JobEntry::Cancel, JobEntry::Manifest(failed)];
-    of_stream.into_iter().chain(changes::entries()).chain(last).map(meta).collect()
+    of_stream.into_iter().chain(changing_entries()).chain(last).map(meta).collect()
 }
 
 fn crash() -> Crash {

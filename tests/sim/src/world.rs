@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
+use cortado_core::Core;
 use cortado_core::task::execute;
 use cortado_core::{Budget, Config, Effect, Input};
 use cortado_protocol::client::{BatchOutcome, BatchReply};
@@ -247,11 +248,7 @@ impl World {
         }
     }
 
-    /// Runs until every client has its result, and compares each with the reference model.
-    ///
-    /// # Errors
-    /// What is wrong, in a sentence.
-    pub fn run(mut self, limit: Duration) -> Result<Outcome, String> {
+    fn begin_run(&mut self) {
         for node in 0..self.nodes.len() {
             let delay = self.delay(0, 50_000);
             self.plan(delay, Event::Start(node));
@@ -266,6 +263,27 @@ impl World {
         if let Some((at, pause)) = self.scenario.upgrade {
             self.plan(at, Event::Upgrade(pause));
         }
+    }
+
+    /// Runs until a time, and gives up the cores of the nodes that run then.
+    ///
+    /// # Errors
+    /// If a check fails.
+    pub fn cores_at(mut self, time: Duration) -> Result<Vec<Core>, String> {
+        self.begin_run();
+        while self.now < time {
+            self.step()?;
+        }
+        self.clients.iter().find_map(Actor::failure).map_or(Ok(()), Err)?;
+        Ok(self.nodes.iter_mut().filter_map(|node| Some(node.process.take()?.core)).collect())
+    }
+
+    /// Runs until every client has its result, and compares each with the reference model.
+    ///
+    /// # Errors
+    /// What is wrong, in a sentence.
+    pub fn run(mut self, limit: Duration) -> Result<Outcome, String> {
+        self.begin_run();
         // With the smallest budgets, a view takes a round trip for every few rows, and it is followed twice.
         let limit = if self.scenario.views.is_some() { 5 * limit } else { limit };
         let limit = limit + loss::duration(&self.scenario.steps);

@@ -139,5 +139,8 @@ fn check_and_trace_say_which_rows_have_retired_events() {
     let views = checked(&cluster, &["events", "check"]);
     assert_eq!((&views["hourly"][0], &views["rests"]), (&json!(2), &json!([0, 1])));
     let trace = cluster.json(&["events", "trace", "rests/a"]);
-    assert_eq!(trace, json!({ "key": "rests/a", "complete": false, "event_ids": times[1..] }));
+    assert_eq!(
+        trace,
+        json!({ "key": "rests/a", "complete": false, "corrections": [], "event_ids": times[1..] })
+    );
 }

@@ -24,7 +24,7 @@ fn the_object_of_another_owner_never_answers_for_the_callers_own() {
     {
         assert_eq!(meter.csv(&total(from)), [tokens], "{from}");
     }
-    meter.sql("INSERT INTO usage VALUES (2)").run().exits(2, &["is a stream"]);
+    meter.sql("INSERT INTO usage VALUES (2)").run().exits(2, &["the id is no text"]);
     meter.sql("DROP TABLE IF EXISTS totals").run().exits(2, &["is a view"]);
     meter.sql("CREATE TABLE IF NOT EXISTS prices (n bigint)").run().exits(0, &["belongs to 'eve'"]);
     meter

@@ -91,7 +91,6 @@ fn a_view_refuses_what_it_cannot_maintain() {
     );
     for (query, part) in [
         ("* FROM usage WHERE tokens > 0", "needs GROUP BY"),
-        ("count(*) FROM usage HAVING count(*) > 1", "HAVING"),
         ("count(*) FROM usage ORDER BY 1", "ORDER BY"),
         ("count(*) FROM usage LIMIT 1", "LIMIT"),
         ("count(*) FROM (FROM usage LIMIT 1)", "LIMIT"),

@@ -1,5 +1,7 @@
 //! `CREATE STREAM`, `ALTER STREAM`, `DROP STREAM` and `SHOW STREAMS`.
 
+use std::time::Duration;
+
 use cortado_engine::Type;
 use cortado_engine::sql::{self, SqlState, StreamChange};
 use cortado_protocol::catalog::NameState;
@@ -17,8 +19,10 @@ use crate::streams::{self, NewStream, Started};
 use crate::views::named::NamedStream;
 use crate::{Error, requests};
 
-/// Running publishers learn of a new schema set, and nodes of a new name, within this time.
-const PUBLISHERS_LOOK: std::time::Duration = std::time::Duration::from_millis(1_100);
+/// Nodes remember for so long which stream has a name.
+const NAMES_KEPT: Duration = Duration::from_millis(2_600);
+/// Running publishers learn of a new schema set within this time.
+const PUBLISHERS_LOOK: Duration = Duration::from_millis(1_100);
 
 /// A stream with an event that is younger gets more such events.
 const LIVE_MS: i64 = 60_000;
@@ -90,7 +94,7 @@ impl Session {
             turn.listener.tell(Event::Note(
                 "publishers, and tokens that name the stream, have to use the new name",
             ));
-            tokio::time::sleep(PUBLISHERS_LOOK).await;
+            tokio::time::sleep(NAMES_KEPT).await;
             return Ok(Answer::Altered(stream.name_of(new)));
         }
         let (schema, set) = stream.typed_schema(&*port).await?;

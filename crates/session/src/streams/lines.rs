@@ -191,7 +191,11 @@ impl<'s> Writer<'s> {
         if !is_correction {
             target.at_ms = check_inserted(&self.schema.plan, self.schemas, now_ms(), &line)
                 .map_err(|letter| {
-                    format!("{} {}", letter.reason, letter.path).trim_end().to_owned()
+                    if letter.path.is_empty() {
+                        letter.reason
+                    } else {
+                        format!("{} (at {})", letter.reason, letter.path)
+                    }
                 })?;
         }
         line.push(b'\n');

@@ -13,7 +13,7 @@ use crate::{Cut, Difference, StreamPlan};
 const PLAN: &str = r#"
 name = "s"
 columns = [{ name = "id", type = "text" }, { name = "ts", type = "timestamp" }, { name = "who", type = "text" }]
-stream = { id = "id", time = "ts" }
+stream = { id = "id", time = "ts", horizon = "10ms" }
 "#;
 
 /// The id, the time and the key of the only event of each batch.

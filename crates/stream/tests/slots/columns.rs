@@ -103,7 +103,8 @@ fn a_change_that_would_lose_values_or_break_a_view_is_refused() {
         ("DROP COLUMN i", "primary key"),
         ("DROP COLUMN x", "it has t, i, v, p"),
         ("ADD COLUMN v text", "there already"),
-        ("SET (retention = '9d')", "only quota_bytes"),
+        ("SET (pane = '9d')", "can't change"),
+        ("SET (retention = '1h')", "longer than 'retention'"),
         ("SET (quota_bytes = 0)", "number of bytes"),
     ] {
         let error = stream.alter(change, &[&view]).unwrap_err();
@@ -125,7 +126,10 @@ fn panes_and_the_horizon_follow_the_retention() {
         let step_ms = plan.retention_step_ms().unwrap();
         let found = [plan.pane_ms(), plan.coarse_pane_ms(), step_ms, plan.horizon_ms()];
         assert_eq!(found, expected.map(|span| parse_span(span).unwrap()), "{options}");
-        assert!(plan.outputs().all(|output| output.starts_with("deadletter.")));
+        assert!(
+            plan.outputs()
+                .all(|output| output.starts_with("deadletter.") || output == "audit.statements")
+        );
     }
 }
 

@@ -37,7 +37,7 @@ fn entries_have_their_released_bytes() {
         golden.bytes(name, &entry.encode());
         assert_eq!(Entry::decode(&entry.encode()), Ok(entry), "{name}");
     }
-    for entry in job_entries() {
+    for entry in job_entries().into_iter().chain(hostile::changing_entries()) {
         golden.value("JobEntry", &entry);
         let name = golden.examine("number of JobEntry", &entry);
         golden.text(&name, entry.number());

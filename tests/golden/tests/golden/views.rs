@@ -3,7 +3,9 @@
 use bytes::Bytes;
 use cortado_protocol::Coverage;
 use cortado_protocol::frame::from_postcard;
+use cortado_protocol::stream::{LetterFilter, Place};
 use cortado_protocol::view::{BatchSet, ViewId};
+use cortado_stream::compaction::PartTerms;
 use cortado_stream::views::{FoldRequest, Folded, Manifest, Pinned, Scope};
 use cortado_stream::{
     Attachment, Compressed, EncodedRound, OutputBatch, OutputEntry, delta_identity,
@@ -47,7 +49,12 @@ fn a_view_makes_its_released_bytes_of_a_batch() {
 #[test]
 fn folds_have_their_released_bytes() {
     let mut golden = Golden::new(Format::Protocol, "views");
-    for scope in [Scope::New { from_ms: -2 }, Scope::Panes([3].into())] {
+    let letters = LetterFilter {
+        ids: vec![Place { edge: publisher(), batch: 2, position: 3 }],
+        text: Some("acme".into()),
+    };
+    let terms = PartTerms { retired_ms: 4, kept_ms: 5, step_ms: Some(6), block_bytes: 7, letters };
+    for scope in [Scope::New { from_ms: -2 }, Scope::Panes([3].into()), Scope::Compact(terms)] {
         let request = FoldRequest {
             cut: cut(),
             batches: batches(4),

@@ -27,15 +27,17 @@ fn floors() -> Floors {
 
 fn succession() -> Succession {
     Succession {
-        statement: 1,
+        statement: 7,
         of: ViewId(2),
         has_same_keys: true,
-        columns: vec![("n".into(), false)],
+        columns: vec![("n".into(), false), ("m".into(), true)],
         forgotten: vec![3],
     }
 }
 
-pub(super) fn entries() -> [JobEntry; 4] {
+/// The entries of a job log that change a stream or a view.
+#[must_use]
+pub fn changing_entries() -> [JobEntry; 4] {
     [
         JobEntry::Successor {
             view: ViewId(4),
@@ -57,7 +59,7 @@ pub(super) fn requests() -> [ClientRequest; 6] {
     let options = ViewOptions {
         name: Some("v".into()),
         retention_ms: Some(1),
-        refresh_ms: Some(2),
+        refresh_ms: Some(9),
         webhook: Some("attempts = 3".into()),
     };
     let letters = LetterFilter {

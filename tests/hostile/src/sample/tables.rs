@@ -91,7 +91,7 @@ fn names() -> Vec<Name> {
     use NameState::{Cancelled, Dropped, Ended, Live, Reserved};
     let id = NameId { stream: JobId(1), view: Some(ViewId(2)) };
     [Reserved, Live, Cancelled, Ended, Dropped]
-        .map(|state| Name { id, full: "ci:v".into(), owner: "ci".into(), state, version: 0 })
+        .map(|state| Name { id, full: "ci:v".into(), owner: "ci".into(), state, version: 7 })
         .into()
 }
 

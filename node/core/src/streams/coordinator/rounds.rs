@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::stream::Floors;
 use cortado_protocol::{EntryKey, JobId, Slot, SlotSet, frame};
 use cortado_stream::{EncodedRound, Known, OutputBatch, Touch};
 
@@ -205,7 +206,12 @@ impl Stream {
         }
         self.close_latency.published(now, batch.windows.iter().map(|window| window.key));
         if let Some(left) = &batch.retired {
-            tracing::info!(job = %key.job, before_ms = left.before_ms, parts = left.compacted.parts.len(), "a checkpoint is written");
+            let retires = !Floors::NOTHING_RETIRED.contains(&left.before_ms)
+                && self.state.gone_before().is_none_or(|at| {
+                    self.plan.last_end_by(at) < self.plan.last_end_by(left.before_ms)
+                });
+            let what = if retires { "windows are retired" } else { "a checkpoint is written" };
+            tracing::info!(job = %key.job, before_ms = left.before_ms, parts = left.compacted.parts.len(), "{what}");
             self.advance_vacuum(facts.jobs[key.job].stream(), left.before_ms);
             let retired =
                 PeerMessage::Retired { job: key.job, floors: left.floors((key.edge, first)) };

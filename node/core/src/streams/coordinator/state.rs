@@ -198,7 +198,7 @@ impl State {
                     self.dirty.insert(count.key);
                 }
             }
-            if brief.letters_bytes > 0 && !self.lettered.has(edge, number) {
+            if (brief.dead > 0 || brief.letters_bytes > 0) && !self.lettered.has(edge, number) {
                 self.dead.insert((edge, number), brief.letters_bytes);
             }
         }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cortado_protocol::Edge;
 use cortado_protocol::stream::{EventCounts, Place, StreamStatus};
 use cortado_stream::key_of_view;
 use cortado_stream::views::Baseline;
@@ -92,7 +93,10 @@ impl Checker<'_> {
     fn reading(&mut self, reading: &Reading) -> Result<(), String> {
         let Reading { snapshot, cut, .. } = reading;
         let acknowledged = &self.analyst.journal.acknowledged[..reading.acknowledged];
-        if let Some(batch) = acknowledged.iter().find(|(edge, number)| !cut.has(*edge, *number)) {
+        let counts = |edge: &Edge| !edge.is_statement() || acknowledged.contains(&(*edge, 0));
+        if let Some(batch) =
+            acknowledged.iter().find(|(edge, number)| counts(edge) && !cut.has(*edge, *number))
+        {
             return Err(format!("it lacks the acknowledged batch {batch:?}"));
         }
         if (cut.hash_text(), cut.batches()) != (snapshot.cut.clone(), snapshot.batches) {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cortado_protocol::Edge;
 use cortado_protocol::stream::Cursor;
+use cortado_protocol::stream::Floors;
 use cortado_protocol::stream::{LateSpan, LateTimes, Publisher, Retirement};
 use cortado_stream::compaction::Compacted;
 use cortado_stream::compaction::Sent;
@@ -101,7 +102,10 @@ impl State {
         let watermark = self.watermark(log, plan, now)?;
         let reached = self.reached_ms(log, false).or_else(|| self.reached_ms(log, true))?;
         let at = watermark.min(reached);
-        plan.retires_before(at).max(self.retires_for_size(plan, at))
+        // A publisher that promises nothing has the least watermark.
+        plan.retires_before(at)
+            .max(self.retires_for_size(plan, at))
+            .filter(|at| *at >= Floors::NOTHING_RETIRED.end)
     }
 
     /// How far the watermark of any live publisher has come; with `backfill`, of any publisher.
