@@ -43,7 +43,7 @@ fn corrections_show_in_every_view_and_retries_do_not_undo_them() {
         "{traced}"
     );
     meter.sql("UPDATE usage SET id = '9'").run().exits(2, &["belongs to the key or the time"]);
-    meter.sql("BEGIN; DELETE FROM usage").run().exits(2, &["outside of the transaction"]);
+    meter.sql("BEGIN; DELETE FROM usage; COMMIT").run().exits(2, &["outside of the transaction"]);
 }
 
 #[test]

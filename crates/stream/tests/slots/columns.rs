@@ -104,7 +104,7 @@ fn a_change_that_would_lose_values_or_break_a_view_is_refused() {
         ("DROP COLUMN x", "it has t, i, v, p"),
         ("ADD COLUMN v text", "there already"),
         ("SET (pane = '9d')", "can't change"),
-        ("SET (retention = '1h')", "longer than 'retention'"),
+        ("SET (retention = '3h')", "longer than 'retention'"),
         ("SET (quota_bytes = 0)", "number of bytes"),
     ] {
         let error = stream.alter(change, &[&view]).unwrap_err();

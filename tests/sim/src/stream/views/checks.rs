@@ -230,7 +230,7 @@ impl Checker<'_> {
             return Err(format!("expected {expected:?} in the end, got {:?}", end.events));
         }
         self.checked.too_late = expected.retired;
-        self.checked.corrected = end.deleted();
+        self.checked.corrected = with(Fate::Deleted).count() as u64;
         self.checked.parts = self.checkpoints.parts();
         let dropped = self.analyst.journal.dropped_rows("deadletter.validation", &self.checkpoints);
         let dropped: Vec<Value> =
