@@ -158,7 +158,7 @@ impl Feed {
                     let content = match kind {
                         1 => rng.random_range(0..9),
                         2 | 3 => MOVED + rng.random_range(0..12),
-                        _ => id,
+                        _ => id % MOVED,
                     };
                     Line::Event { id, content, at_ms: time_of(id, content) }
                 }

@@ -182,8 +182,10 @@ impl Stream {
     /// retirement is unfinished. So no row of an unseen coordinator can supersede a final one.
     pub(super) fn row_ballot(&self, facts: &Facts, job: JobId) -> Option<i64> {
         let gone = self.state.gone_before();
-        let is_settled =
-            facts.retention.promised(job) <= gone && !self.doubts_checkpoint(facts, job);
+        // Rows that its own promise bars would cost a new edge, which the stream keeps for good.
+        let promised =
+            facts.retention.promised(job).max(self.retiring.as_ref().map(|of| of.before_ms));
+        let is_settled = promised <= gone && !self.doubts_checkpoint(facts, job);
         is_settled.then(|| gone.unwrap_or(i64::MIN).saturating_add(1))
     }
 }
