@@ -11,9 +11,9 @@ use cortado_session::Requests;
 use cortado_stream::compaction::Contents;
 use cortado_stream::{Cut, events_of_part};
 
+use crate::Error;
 use crate::cluster::{Cluster, unexpected};
 use crate::requests::Through;
-use crate::{Error, stream};
 
 /// The parts of a stream at one moment.
 #[derive(Default)]
@@ -104,13 +104,13 @@ impl Parts {
     }
 }
 
-/// The events of a publisher among which a place is, if it is kept.
+/// The kept events of the batch of a place; `None` unless it is compacted.
 pub(crate) async fn events_near(
     cluster: &Cluster,
-    job: JobId,
+    (job, status): (JobId, &StreamStatus),
     Place { edge, batch, .. }: Place,
-) -> Result<Vec<StoredEvent>, Error> {
-    let parts = Parts::of(cluster, job, &stream::status(cluster, job).await?).await?;
+) -> Result<Option<Vec<StoredEvent>>, Error> {
+    let parts = Parts::of(cluster, job, status).await?;
     let (mut found, known) = (Vec::new(), parts.floors.edges().find(|(of, _)| *of == edge));
     if !parts.edges.is_empty() && known.is_none_or(|(_, floor)| batch < floor) {
         let add = |publisher: &Publisher, events: Vec<StoredEvent>| {
@@ -129,10 +129,10 @@ pub(crate) async fn events_near(
             )
             .await?;
         if known.is_some() || !found.is_empty() || edge.generation() < Some(parts.generation) {
-            return Ok(found);
+            return Ok(Some(found));
         }
     }
-    Ok(stream::events(cluster, job, (edge, batch, 1)).await?.events)
+    Ok(None)
 }
 
 async fn slot_of(cluster: &Cluster, job: JobId, part: Edge, slot: Slot) -> Result<Bytes, Error> {

@@ -361,7 +361,16 @@ pub async fn dead(
         }
         Ok((other, _)) => Err(unexpected(&other)),
         Err(Error::NotFound(message)) if place.edge.is_publisher() => {
-            let events = crate::parts::events_near(cluster, job, place).await?;
+            let events = match crate::parts::events_near(
+                cluster,
+                (job, &status(cluster, job).await?),
+                place,
+            )
+            .await?
+            {
+                Some(events) => events,
+                None => events(cluster, job, (place.edge, place.batch, 1)).await?.events,
+            };
             let of = |event: &StoredEvent| {
                 (event.batch, event.position) == (place.batch, place.position)
                     && !event.raw.is_empty()

@@ -14,8 +14,8 @@ mod letters;
 mod packing;
 
 pub use archive::{Archive, RowFilter};
-pub use assembly::{Assembled, Assembly, Contents, NewPart, Sent};
-pub use directory::{Compacted, Holds, PartInfo};
+pub use assembly::{Assembled, Assembly, Contents, Sent};
+pub use directory::{Compacted, Holds, NewPart, PartInfo};
 pub use letters::{KeptLetter, Letters};
 pub(crate) use packing::Packing;
 pub use packing::PartTerms;

@@ -3,6 +3,7 @@
 pub(crate) mod block;
 mod packed;
 mod plain;
+mod terms;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -12,11 +13,11 @@ use cortado_engine::DeltaError;
 use cortado_protocol::limits::EVENTS_PER_BATCH;
 use cortado_protocol::stream::{EventTerms, StoredEvent};
 use cortado_protocol::{Edge, Rules, content_hash, frame};
-use serde::{Deserialize, Serialize};
 
 use crate::event::{Fact, Facts, Kept, Spelling, Standing};
-use block::{Block, Origins};
-use packed::{MARK, Packed, Unpacked};
+use block::Block;
+use packed::{MARK, Packed};
+use terms::Terms;
 
 pub(crate) const BAD_FACTS: DeltaError = DeltaError::Malformed("facts of events");
 const BAD_LINES: DeltaError = DeltaError::Malformed("lines of events");
@@ -60,45 +61,6 @@ pub(crate) fn encode_rekeyed<'l>(
         .into()
 }
 
-/// What follows the compressed events, unless all have the usual terms. A list of one value stands for all events.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-struct Terms {
-    spellings: Vec<Spelling>,
-    horizons: Vec<Option<i64>>,
-}
-
-impl Terms {
-    fn of(all: &Facts<'_>) -> Self {
-        fn list<T: Copy + PartialEq>(values: impl Iterator<Item = T>, usual: T) -> Vec<T> {
-            let mut values = Vec::from_iter(values);
-            if values.iter().all(|value| *value == values[0]) {
-                values.truncate(usize::from(values.first() != Some(&usual)));
-            }
-            values
-        }
-        let facts = || all.facts.iter();
-        Self {
-            spellings: list(facts().map(|of| of.spelling), Spelling::ANY),
-            horizons: list(facts().map(|of| of.horizon_ms), None),
-        }
-    }
-
-    fn encode(&self) -> Bytes {
-        if *self == Self::default() { Bytes::new() } else { frame::to_postcard(self) }
-    }
-
-    fn apply(&self, facts: &mut [Fact<'_>]) {
-        facts
-            .iter_mut()
-            .zip(self.spellings.iter().cycle())
-            .for_each(|(fact, of)| fact.spelling = *of);
-        facts
-            .iter_mut()
-            .zip(self.horizons.iter().cycle())
-            .for_each(|(fact, of)| fact.horizon_ms = *of);
-    }
-}
-
 fn with_terms(identity: u64, terms: &[u8]) -> u64 {
     if terms.is_empty() { identity } else { identity ^ content_hash(terms) }
 }
@@ -117,8 +79,14 @@ pub(crate) struct Delta<'d>(Form<'d>);
 enum Form<'d> {
     Empty,
     Plain(&'d [u8]),
-    /// The last field is that of a block.
-    Packed(Box<(Packed, Unpacked, Terms, Option<Origins>)>),
+    Packed(block::Opened),
+}
+
+impl Block<'_> {
+    /// Its events, with their lines.
+    pub(crate) fn events(&self) -> Result<Delta<'static>, cortado_engine::FinalError> {
+        self.opened().map(|opened| Delta(Form::Packed(opened)))
+    }
 }
 
 impl<'d> Delta<'d> {

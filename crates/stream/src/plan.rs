@@ -1,6 +1,7 @@
 //! The plan of a stream: the meaning of an event's fields, the validation of events, and the
 //! windows or columns. A plan is data (TOML); no code here or below knows any particular events.
 
+mod altered;
 mod check;
 mod columns;
 mod document;

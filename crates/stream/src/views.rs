@@ -29,10 +29,10 @@ mod tree;
 
 pub use absorb::{Absorbed, absorb};
 pub use baseline::Baseline;
+pub use compaction::Heritage;
 pub use compaction::{Compaction, Merged};
 pub use error::TreeError;
 pub use folded::{Counts, FoldRequest, Folded, FoldedView, Partial, Scope, StatementCounts};
-pub use heritage::Heritage;
 pub use manifest::{Manifest, Refold};
 pub use page::{Page, Pinned, Readable};
 pub use revisions::{Label, next_view_id, revision_base, row_key};

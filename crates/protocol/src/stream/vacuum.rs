@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Place;
+use super::place::Place;
 use crate::NodeId;
 
 /// The request for a vacuum. A client repeats it until it gets the outcome.

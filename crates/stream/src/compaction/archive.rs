@@ -9,8 +9,7 @@ use cortado_protocol::stream::{Cursor, Place};
 use cortado_protocol::view::ViewId;
 use cortado_protocol::{Edge, META_SLOT};
 
-use super::assembly::NewPart;
-use super::directory::{Holds, PartInfo};
+use super::directory::{Holds, NewPart, PartInfo};
 use super::letters::contains;
 use crate::compressed::Compressed;
 use crate::outputs::{OutputBatch, OutputRow};

@@ -9,7 +9,7 @@ use cortado_protocol::stream::Place;
 use cortado_protocol::{Edge, META_SLOT, Slot};
 use serde::{Deserialize, Serialize};
 
-use super::directory::{Holds, PartInfo};
+use super::directory::{Holds, NewPart, PartInfo};
 use super::letters::{KeptLetter, Letters};
 use super::packing::{NewBlock, Packed, PartTerms};
 use crate::compressed::Compressed;
@@ -35,15 +35,6 @@ impl Contents {
     pub fn decode(delta: &[u8]) -> Result<Self, FrameError> {
         frame::from_postcard::<Compressed>(delta)?.value()
     }
-}
-
-/// A part that is ready to be written.
-#[derive(Clone, Debug)]
-pub struct NewPart {
-    /// What the directory says of it.
-    pub info: PartInfo,
-    /// Its deltas, in the order of their slots.
-    pub deltas: Vec<(Slot, Bytes)>,
 }
 
 /// What some batches of a publisher have had.

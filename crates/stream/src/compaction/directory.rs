@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
 
+use bytes::Bytes;
+use cortado_protocol::Slot;
 use cortado_protocol::stream::Place;
 use cortado_protocol::{Edge, PartOf};
 use serde::{Deserialize, Serialize};
@@ -165,4 +167,13 @@ impl Compacted {
             self.parts.extract_if(.., |edge, part| which(*edge, part)).map(|(edge, _)| edge),
         );
     }
+}
+
+/// A part that is ready to be written.
+#[derive(Clone, Debug)]
+pub struct NewPart {
+    /// What the directory says of it.
+    pub info: PartInfo,
+    /// Its deltas, in the order of their slots.
+    pub deltas: Vec<(Slot, Bytes)>,
 }

@@ -6,8 +6,7 @@ use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::stream::{LetterFilter, Place};
 use serde::{Deserialize, Serialize};
 
-use super::assembly::NewPart;
-use super::directory::{Holds, PartInfo};
+use super::directory::{Holds, NewPart, PartInfo};
 use crate::compressed::Compressed;
 
 /// Bytes of letters after which a part ends. A reader of one letter decompresses them all.

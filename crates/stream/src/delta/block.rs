@@ -16,8 +16,8 @@ use cortado_protocol::stream::Place;
 use cortado_protocol::{Edge, content_hash, frame, wide_hash};
 use serde::{Deserialize, Serialize};
 
-use super::packed::Packed;
-use super::{Delta, Form, Terms};
+use super::packed::{Packed, Unpacked};
+use super::terms::Terms;
 use crate::compressed::Compressed;
 use crate::decoder::{Decoder, signature};
 use crate::event::{Fact, Facts, Kept, Standing};
@@ -262,19 +262,17 @@ impl<'r> Block<'r> {
     }
 
     /// Its events, which are read like those of a batch.
-    pub(crate) fn events(&self) -> Result<Delta<'static>, FinalError> {
+    pub(super) fn opened(&self) -> Result<Opened, FinalError> {
         let (keys, start) = (self.keys()?, self.start_of(usize::MAX) + self.head.keys.0 as usize);
         let bytes = self.section(start, self.head.events)?;
         let open = || {
             let (packed, rest): (Packed, Compressed) = frame::from_postcard(&bytes).ok()?;
             let (unpacked, (terms, columns)) = (packed.unpack()?, rest.value().ok()?);
-            Some(Delta(Form::Packed(Box::new((
-                packed,
-                unpacked,
-                terms,
-                Some(Origins { columns, keys }),
-            )))))
+            Some(Box::new((packed, unpacked, terms, Some(Origins { columns, keys }))))
         };
         open().ok_or(FinalError::Damaged)
     }
 }
+
+/// Compressed events whose facts are decompressed. The last field is that of a block.
+pub(super) type Opened = Box<(Packed, Unpacked, Terms, Option<Origins>)>;

@@ -1,11 +1,9 @@
 //! The options of `[stream]` that `ALTER STREAM` has changed. A schema set has them, beside its columns.
 
-use std::sync::Arc;
-
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
-use super::{Columns, StreamPlan, parse_span, span_text};
+use super::span::parse_span;
 
 /// The options that can change, beside the quota.
 pub(crate) const CHANGING: [&str; 7] =
@@ -50,31 +48,5 @@ impl Options {
         stream.retain(|key, value| {
             !key.starts_with("retention") || value.as_str() != Some(UNLIMITED)
         });
-    }
-}
-
-impl StreamPlan {
-    /// The plan with the options that are in force with some columns. Its panes stay, since views are stored by them.
-    ///
-    /// # Errors
-    /// A sentence that says why the options do not fit together.
-    pub fn with_options(&self, columns: &Columns) -> Result<Self, String> {
-        let Some(options) = columns.options() else { return Ok(self.clone()) };
-        let (text, rules) = &self.0.source;
-        let mut plan: Table = text.parse().map_err(|_| "the plan is no TOML")?;
-        if let Some(Value::Table(stream)) = plan.get_mut("stream") {
-            stream.insert("pane".to_owned(), span_text(self.pane_ms()).into());
-            stream.insert("horizon".to_owned(), span_text(self.horizon_ms()).into());
-            options.apply(stream);
-        }
-        let mut changed =
-            Self::parse_under(&plan.to_string(), *rules).map_err(|error| error.message)?;
-        if let Some(checked) = Arc::get_mut(&mut changed.0) {
-            checked.coarse_ms = Some(self.coarse_pane_ms());
-            checked.longest_horizon_ms = self
-                .horizon_ms()
-                .max(options.horizons.iter().map(|(_, ms)| *ms).max().unwrap_or(0));
-        }
-        Ok(changed)
     }
 }

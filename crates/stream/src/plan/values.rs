@@ -7,7 +7,7 @@ use cortado_protocol::Rules;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::{Column, Columns};
+use super::columns::{Column, Columns};
 
 /// Puts values into some columns of events.
 pub struct Assigner<'c> {
@@ -120,14 +120,6 @@ impl Columns {
 }
 
 impl Column {
-    /// Whether the id or the time of an event may depend on its value.
-    #[must_use]
-    pub fn identifies(&self, plan: &super::StreamPlan) -> bool {
-        let mut fields = plan.id_fields().iter().chain(plan.event_time().field());
-        plan.columns().time() == Some(self.name())
-            || fields.any(|field| field.path().iter().zip(self.field.path()).all(|(a, b)| a == b))
-    }
-
     fn json_of(&self, value: Value<'_>) -> Option<String> {
         let quoted = |text: &str| serde_json::Value::from(text).to_string();
         let mut text = Vec::new();

@@ -1,12 +1,15 @@
 //! Compaction: merges some runs into one, in steps of limited size.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use cortado_engine::view::View;
 use cortado_protocol::Edge;
+use cortado_protocol::view::ViewId;
 
 use super::digests::DIGESTS;
 use super::error::TreeError;
-use super::heritage::Heritage;
+
 use super::run::{Bounds, Reading, Run};
 use super::scan::{Group, Scan};
 use super::segment::SegmentWriter;
@@ -64,6 +67,17 @@ impl Aging {
             _ => pane,
         }
     }
+}
+
+/// What a view inherits from the one that it replaces.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Heritage {
+    /// The old view.
+    pub of: ViewId,
+    /// Whether both views have one definition. Then the new one takes all states as they are, and needs no fill.
+    pub is_whole: bool,
+    /// The hashes of the keys whose retired events it leaves out, in order.
+    pub forgotten: Arc<[u128]>,
 }
 
 impl Compaction {

@@ -1,10 +1,7 @@
 //! A view that replaces another one takes what that one keeps of retired events. A compaction does this work: it reads
 //! the runs of the old view, and writes a run of the new one.
 
-use std::sync::Arc;
-
 use cortado_engine::view::{Heir, View};
-use cortado_protocol::view::ViewId;
 
 use super::block::Record;
 use super::compaction::{Compaction, Merged, RETIRED};
@@ -12,17 +9,6 @@ use super::error::TreeError;
 use super::run::Reading;
 use super::scan::{Group, Scan};
 use super::segment::SegmentWriter;
-
-/// See the module's description.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Heritage {
-    /// The old view.
-    pub of: ViewId,
-    /// Whether both views have one definition. Then the new one takes all states as they are, and needs no fill.
-    pub is_whole: bool,
-    /// The hashes of the keys whose retired events it leaves out, in order.
-    pub forgotten: Arc<[u128]>,
-}
 
 impl Compaction {
     /// Computes the next step of a [`Heritage`]. `reading` is for the old view.

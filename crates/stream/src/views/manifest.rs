@@ -12,11 +12,11 @@ use cortado_protocol::{Coverage, frame};
 use serde::{Deserialize, Serialize};
 
 use super::absorb::Absorbed;
+use super::compaction::Heritage;
 use super::compaction::{Aging, Compaction};
 use super::digests::Digests;
 use super::folded::Counts;
 use super::folded::StatementCounts;
-use super::heritage::Heritage;
 use super::run::{Run, Void};
 use super::sweep::Progress;
 use super::tree::Tree;

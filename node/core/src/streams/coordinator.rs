@@ -61,6 +61,7 @@ mod state;
 mod status;
 mod stream;
 mod vacuum;
+mod vacuuming;
 mod views;
 
 use events::Reads;

@@ -187,7 +187,7 @@ impl Retention {
             let due = if is_crowded(*job) {
                 waiting.pop_back()
             } else {
-                waiting.pop_front_if(|(at, _)| now >= *at)
+                waiting.front().is_some_and(|(at, _)| now >= *at).then(|| waiting.pop_front())?
             };
             Some((*job, due?.1))
         });

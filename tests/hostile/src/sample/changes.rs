@@ -7,19 +7,22 @@ use cortado_protocol::stream::{
     Floors, LetterFilter, Place, StreamRequest, StreamResponse, Vacuum, Vacuumed,
 };
 use cortado_protocol::view::{Succession, ViewId, ViewOptions, ViewRequest, ViewResponse};
-use cortado_protocol::{Edge, JobId, PartOf, Slot};
+use cortado_protocol::{Edge, JobId, NodeId, PartOf, Slot};
 
-use super::node;
 use super::views::view_spec;
 
+fn node() -> NodeId {
+    "a".parse().expect("a node's name")
+}
+
 fn part() -> Edge {
-    Edge::part(PartOf::Events, 1, (Edge::output(node("a"), 1), 2))
+    Edge::part(PartOf::Events, 1, (Edge::output(node(), 1), 2))
 }
 
 fn floors() -> Floors {
     Floors {
         before_ms: -1,
-        checkpoint: (Edge::output(node("a"), 1), 2),
+        checkpoint: (Edge::output(node(), 1), 2),
         generation: 3,
         floors: vec![(part(), 0)],
     }
@@ -79,7 +82,7 @@ pub(super) fn requests() -> [ClientRequest; 6] {
 
 pub(super) fn responses() -> [ClientResponse; 4] {
     let vacuumed = Vacuumed {
-        absent: vec![node("a")],
+        absent: vec![node()],
         undelivered: vec!["v".into()],
         letters: 1,
         deleted_letters: 2,

@@ -102,7 +102,9 @@ impl Age {
                 (self.floor + batches, self.bytes.saturating_sub(taken.bytes));
             (first.batches, first.held, sent) =
                 (first.batches - batches, first.held.without(taken), sent.without(taken));
-            self.runs.pop_front_if(|first| first.batches == 0);
+            if first.batches == 0 {
+                self.runs.pop_front();
+            }
         }
         self.floor = self.floor.max(floor);
     }

@@ -9,7 +9,7 @@ use cortado_stream::{Fence, OutputBatch};
 
 use super::promises::Retiring;
 use super::stream::{Step, Stream};
-use super::vacuum::Vacuuming;
+use super::vacuuming::Vacuuming;
 use super::{Streams, reading};
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;

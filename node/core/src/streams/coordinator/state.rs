@@ -19,7 +19,8 @@ use crate::streams::task::{Brief, LETTERS_BYTES, Reasons};
 
 use span::OutputsRead;
 
-pub(super) mod compaction;
+pub(super) mod compacting;
+mod compaction;
 mod hold;
 mod keys;
 mod late;

@@ -24,7 +24,7 @@ use super::promises::{Retiring, Sealing};
 use super::refusals::Refusals;
 use super::state::State;
 use super::state::rounds::Round;
-use super::vacuum::Vacuuming;
+use super::vacuuming::Vacuuming;
 use crate::jobs::slot_round::SlotRound;
 
 /// One stream.

@@ -7,12 +7,12 @@ use std::time::Duration;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::{Vacuum, Vacuumed};
 use cortado_protocol::{JobId, NodeId};
-use cortado_stream::Cut;
 use cortado_stream::compaction::Holds;
 
 use super::Streams;
 use super::promises::Asked;
 use super::stream::Stream;
+use super::vacuuming::{Phase, Vacuuming};
 use crate::facts::Facts;
 use crate::outbox::Outbox;
 use crate::streams::log::StreamLog;
@@ -21,33 +21,6 @@ use crate::streams::log::StreamLog;
 const PURGE_PATIENCE: Duration = Duration::from_secs(600);
 /// The outcomes that are kept for their clients.
 const OUTCOMES: usize = 64;
-
-/// The vacuum in progress.
-pub(super) struct Vacuuming {
-    /// The request, and the batches that were read when it came.
-    wanted: (Vacuum, Cut),
-    phase: Phase,
-    outcome: Vacuumed,
-}
-
-enum Phase {
-    Compacting,
-    /// One more checkpoint ends the generations of old publishers, and of parts that were written in vain.
-    Settling,
-    /// The members purge what is below the floors of this time.
-    Purging(i64, Asked),
-}
-
-impl Vacuuming {
-    /// What its compaction has to cover, unless that is done.
-    pub(super) fn waiting(&self) -> Option<&(Vacuum, Cut)> {
-        matches!(self.phase, Phase::Compacting).then_some(&self.wanted)
-    }
-
-    pub(super) fn wants_checkpoint(&self) -> bool {
-        matches!(self.phase, Phase::Settling)
-    }
-}
 
 impl Streams {
     /// A member has purged its log.

@@ -188,7 +188,7 @@ impl Analyst {
         let chosen = &all[..rng.random_range(1..=5)];
         let mut views =
             Vec::from_iter(chosen.iter().map(|view| Followed::drawn(&mut rng, job, *view)));
-        let changes = &mut StdRng::seed_from_u64(seed ^ 0xc4a2_9e5);
+        let changes = &mut StdRng::seed_from_u64(seed ^ 0x0c4a_29e5);
         let mut sometimes = || {
             (scenario.changes && changes.random_bool(0.3))
                 .then(|| Duration::from_millis(changes.random_range(3_000..12_000)))

@@ -85,13 +85,8 @@ pub(super) fn spec(stream: JobId, view: &Definition, refresh_ms: u64) -> ViewSpe
 pub(super) fn refresh(spec: &ViewSpec, of: ViewId) -> ViewRequest {
     let view = View::open(&spec.definition).expect("the view is valid");
     let columns = Heir::new(&view, &view).ok().flatten().expect("it has its own keys").columns();
-    let succession = Succession {
-        statement: of.0.into(),
-        of,
-        has_same_keys: true,
-        columns,
-        forgotten: Vec::new(),
-    };
+    let succession =
+        Succession { statement: of.0, of, has_same_keys: true, columns, forgotten: Vec::new() };
     ViewRequest::Replace(succession, ViewOptions::default(), Bytes::new())
 }
 

@@ -9,7 +9,7 @@ use cortado_protocol::view::{BatchSet, ViewId};
 use cortado_stream::views::{Manifest, Progress};
 use cortado_stream::{Attachment, Compressed, Cut, OutputBatch};
 
-use super::compaction::Compacting;
+use super::compacting::Compacting;
 use crate::streams::task::Change;
 
 /// Most cuts of published rows that are kept for one edge.

@@ -19,7 +19,7 @@ use super::Maintenance;
 use crate::facts::Facts;
 use crate::outbox::Outbox;
 use crate::storage::record::Located;
-use crate::streams::coordinator::state::compaction::Compacting;
+use crate::streams::coordinator::state::compacting::Compacting;
 use crate::streams::coordinator::state::views::Doing;
 use crate::streams::coordinator::stream::Stream;
 use crate::streams::task::compacting::{Archiving, Packing};

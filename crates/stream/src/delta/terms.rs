@@ -1,0 +1,46 @@
+//! The spellings and the horizons of the events of a delta.
+
+use bytes::Bytes;
+use cortado_protocol::frame;
+use serde::{Deserialize, Serialize};
+
+use crate::event::{Fact, Facts, Spelling};
+
+/// What follows the compressed events, unless all have the usual terms. A list of one value stands for all events.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Terms {
+    spellings: Vec<Spelling>,
+    horizons: Vec<Option<i64>>,
+}
+
+impl Terms {
+    pub(super) fn of(all: &Facts<'_>) -> Self {
+        fn list<T: Copy + PartialEq>(values: impl Iterator<Item = T>, usual: T) -> Vec<T> {
+            let mut values = Vec::from_iter(values);
+            if values.iter().all(|value| *value == values[0]) {
+                values.truncate(usize::from(values.first() != Some(&usual)));
+            }
+            values
+        }
+        let facts = || all.facts.iter();
+        Self {
+            spellings: list(facts().map(|of| of.spelling), Spelling::ANY),
+            horizons: list(facts().map(|of| of.horizon_ms), None),
+        }
+    }
+
+    pub(super) fn encode(&self) -> Bytes {
+        if *self == Self::default() { Bytes::new() } else { frame::to_postcard(self) }
+    }
+
+    pub(super) fn apply(&self, facts: &mut [Fact<'_>]) {
+        facts
+            .iter_mut()
+            .zip(self.spellings.iter().cycle())
+            .for_each(|(fact, of)| fact.spelling = *of);
+        facts
+            .iter_mut()
+            .zip(self.horizons.iter().cycle())
+            .for_each(|(fact, of)| fact.horizon_ms = *of);
+    }
+}
