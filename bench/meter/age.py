@@ -34,7 +34,8 @@ def in_turns(what: str, runs: int, *queries: Callable[[], Rows]) -> list[float]:
 def parquet(usage: Usage, work: Path) -> Callable[[str], Rows]:
     """Writes the events that count as Parquet. Returns a function that queries them as `usage`."""
     path, connection = work / "data-usage" / "usage.parquet", duckdb.connect()
-    events = f"SELECT * EXCLUDE (is_retry, customer, tier) FROM {usage.relation(range(usage.events))} WHERE NOT is_retry"
+    lines = usage.relation(range(usage.events))
+    events = f"SELECT * EXCLUDE (is_retry, customer, tier) FROM {lines} WHERE NOT is_retry"
     connection.execute(f"COPY ({events}) TO ?", [str(path)])
     connection.read_parquet(str(path)).create_view("usage")
     return lambda sql: [list(row) for row in connection.execute(sql).fetchall()]

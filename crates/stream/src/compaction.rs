@@ -1,6 +1,6 @@
 //! Compaction turns the batches of a stream with columns into *parts*.
 //!
-//! A part is one entry on an edge of its own. It holds events ([one block](crate::delta::block) for each slot), dead
+//! A part is one entry on an edge of its own. It holds events (one block for each slot), dead
 //! letters or published rows. A checkpoint [lists](Compacted) the parts and raises the floors in one step, so each event
 //! is in exactly one listed part or kept batch. Folds and scans take a part like a batch.
 //!

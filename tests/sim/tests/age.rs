@@ -24,7 +24,7 @@ fn bytes_at(seconds: u64) -> i64 {
 
 #[test]
 fn cores_do_not_grow_with_the_age_of_a_stream() {
-    let (young, old) = (bytes_at(150), bytes_at(450));
+    let (young, old) = (bytes_at(100), bytes_at(300));
     // Buffers and the cache of ids are still filling.
     assert!(
         young > 0 && old < young + young / 2,

@@ -11,7 +11,7 @@ use super::scan::{Group, Scan};
 use super::segment::SegmentWriter;
 
 impl Compaction {
-    /// Computes the next step of a [`Heritage`]. `reading` is for the old view.
+    /// Computes the next step of a [`Heritage`](super::compaction::Heritage). `reading` is for the old view.
     ///
     /// # Errors
     /// If a run can't be read, or the views have different keys.

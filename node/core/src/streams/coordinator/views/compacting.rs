@@ -90,9 +90,16 @@ impl Maintenance<'_> {
         ends.map(|(edge, end)| end.saturating_sub(self.stream.state.floor(edge))).sum()
     }
 
+    /// Whether enough entries of outputs could go. A compaction writes those of the views' runs again, so these do not
+    /// count, and at least as many others have to go.
     fn has_many_outputs(&self) -> bool {
-        self.above_floors(self.stream.state.outputs.iter().map(|(edge, end)| (*edge, *end)))
-            >= (self.facts.config.memory.stream_tail() / 4).max(64)
+        let all =
+            self.above_floors(self.stream.state.outputs.iter().map(|(edge, end)| (*edge, *end)));
+        let runs = self.live.manifest.trees.values().flat_map(|tree| tree.live_runs());
+        let of_runs: u64 =
+            runs.flat_map(|run| &run.logged).map(|(_, numbers)| numbers.count()).sum();
+        all.saturating_sub(of_runs)
+            >= (self.facts.config.memory.stream_tail() / 4).max(64).max(of_runs)
     }
 
     fn is_compaction_due(&self) -> bool {
