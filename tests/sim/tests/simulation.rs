@@ -92,6 +92,11 @@ fn views_are_the_models_under_mixed_faults() {
 }
 
 #[test]
+fn the_runs_of_large_views_cause_no_endless_compactions() {
+    run(418, Scenario::with_views(418));
+}
+
+#[test]
 fn views_close_although_the_clock_of_their_coordinator_is_behind() {
     assert!(run(162, Scenario::with_views(162)).views.rows > 0);
 }
