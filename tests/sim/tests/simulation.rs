@@ -97,6 +97,11 @@ fn the_runs_of_large_views_cause_no_endless_compactions() {
 }
 
 #[test]
+fn checkpoints_go_on_after_a_compaction_that_leaves_no_part() {
+    run(7_810_286, Scenario::with_views(7_810_286));
+}
+
+#[test]
 fn views_close_although_the_clock_of_their_coordinator_is_behind() {
     assert!(run(162, Scenario::with_views(162)).views.rows > 0);
 }

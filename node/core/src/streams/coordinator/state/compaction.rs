@@ -122,7 +122,8 @@ impl State {
 
     /// Lets the batches go that a checkpoint has in parts. Returns `false` if this coordinator does not know what they had.
     pub(super) fn take_parts(&mut self, plan: &StreamPlan, left: &Checkpoint) -> bool {
-        if left.compacted == Compacted::default() {
+        // A compaction of empty batches raises floors, and leaves no part.
+        if !plan.has_columns() {
             return true;
         }
         let is_own = self
