@@ -18,13 +18,24 @@ from typing import NamedTuple
 
 from cluster import Cluster
 from events import Events, percentile
-from meter.age import CUSTOMER, GROUPING, TOTALS, in_turns, parquet, post_singly, resident
+from meter.age import (
+    CUSTOMER,
+    GROUPING,
+    TOTALS,
+    after_restart,
+    failover_millis,
+    in_turns,
+    month_of,
+    parquet,
+    post_singly,
+    resident,
+)
 from meter.clickhouse import start_clickhouse
 from meter.nodes import MEMORY_MIB, NODES, Meter, start_meter
 from meter.soak import soak
 from meter.usage import CUSTOMERS, OCTOBER, Rows, Usage, check, event
 
-MEASURES = ["throughput", "month", "late", "ids", "scans", "posts", "publishers"]
+MEASURES = ["throughput", "month", "late", "ids", "scans", "posts", "publishers", "age"]
 VIEWS = ["hourly", "monthly"]
 # The load under which queries are timed: events a second, events in a request, and requests in a turn.
 LOAD_RATE = 10_000
@@ -140,7 +151,7 @@ class Bench:
             meter.publish(file)
             meter.catch_up()
             yield Figure(f"{usage.events:,} events, per s: in the views", usage.events / (time.perf_counter() - began))
-            meter.settle()
+            meter.await_free_space()
             clickhouse.insert(file)
             clickhouse.settle()
             nodes, sent = meter.footprints(), file.stat().st_size / 1e6
@@ -209,7 +220,7 @@ class Bench:
             meter.publish(file)
             meter.catch_up()
             yield Figure(f"{usage.events:,} events, per s: in the views", usage.events / (time.perf_counter() - began))
-            meter.settle()
+            meter.await_free_space()
             disk = mean(node.disk for node in meter.footprints())
             yield Figure("disk, MB: a node's data folder ÷ sent", disk / 1e6, file.stat().st_size / 1e6)
             for what, own, other in [
@@ -244,6 +255,36 @@ class Bench:
             check("the totals", meter.totals("monthly"), [[runs, runs]])
         yield Figure(f"a node's memory, MB: after {runs:,} runs of a publisher ÷ after a third", memory[1], memory[0])
 
+    def age(self) -> Iterator[Figure]:
+        sizes = [self.scaled(100_000_000), self.scaled(10_000_000)]
+        with self.meter("large") as large, self.meter("small") as small:
+            meters = [large, small]
+            for meter, size in zip(meters, sizes, strict=True):
+                meter.publish(*Usage(size).files(self.work))
+                meter.post(event("probe", OCTOBER, "customer-5-probe", 7))
+                meter.await_free_space()
+            what = f"ms at {sizes[0]:,} events ÷ at {sizes[1]:,}"
+            for name, runs, step in [("look-up", 30 * self.runs, month_of), ("restart", self.runs, after_restart)]:
+                yield Figure(f"a {name}, {what}", *in_turns(name, runs, *(partial(step, of) for of in meters)))
+            turns = [[failover_millis(meter) for meter in meters] for _ in range(self.runs)]
+            yield Figure(f"a failover, {what}", *(median(own) for own in zip(*turns, strict=True)))
+
+    def against(self) -> Iterator[Figure]:
+        """The rate of a meter, by turns with the programs in BENCH_AGAINST."""
+        usage = Usage(self.scaled(3_000_000))
+        [file], totals = usage.files(self.work), usage.totals()
+        programs = [self.cortado, Path(os.environ["BENCH_AGAINST"]).resolve() / "cortado"]
+        rates: list[list[float]] = [[], []]
+        for _ in range(self.runs):
+            for program, own in zip(programs, rates, strict=True):
+                with start_meter(program, self.work / "cluster-meter") as meter:
+                    began = time.perf_counter()
+                    meter.publish(file)
+                    meter.catch_up()
+                    own.append(usage.events / (time.perf_counter() - began))
+                    check("the totals", meter.totals("monthly"), totals)
+        yield Figure(f"{usage.events:,} events, per s: in the views ÷ with the other programs", *map(median, rates))
+
 
 def peak_memory(meter: Meter) -> Figure:
     peak = max(node.peak for node in meter.footprints())
@@ -261,9 +302,10 @@ def main() -> None:
     arguments = parser.parse_args()
     if min(arguments.scale, arguments.runs, arguments.minutes) <= 0:
         parser.error("--scale, --runs and --minutes must be above 0")
-    chosen = os.environ.get("BENCH_MEASURES", "").split() or MEASURES
-    if unknown := set(chosen) - {*MEASURES, "soak"}:
-        parser.error(f"BENCH_MEASURES has {', '.join(sorted(unknown))}; choose from {', '.join(MEASURES)} and soak")
+    known = [*MEASURES, "against"] if "BENCH_AGAINST" in os.environ else MEASURES
+    chosen = os.environ.get("BENCH_MEASURES", "").split() or known
+    if unknown := set(chosen) - {*known, "soak"}:
+        parser.error(f"BENCH_MEASURES has {', '.join(sorted(unknown))}; choose from {', '.join(known)} and soak")
     # Unwinds, so that the clusters stop.
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     bench = Bench(arguments.bin / "cortado", arguments.work, arguments.runs, arguments.scale)

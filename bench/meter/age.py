@@ -1,4 +1,4 @@
-"""What a stream costs once its batches are parts: scans beside DuckDB, single posts, and many runs of a publisher."""
+"""What a stream costs once its batches are parts: scans beside DuckDB, single posts, publishers and restarts."""
 
 import time
 from collections.abc import Callable
@@ -51,3 +51,27 @@ def resident(meter: Meter) -> float:
     meter.settle()
     nodes = meter.footprints()
     return sum(node.resident for node in nodes) / len(nodes)
+
+
+def month_of(meter: Meter) -> Rows:
+    """A look-up of a customer whose events both clusters have."""
+    return meter.month("hourly", "customer-5-probe")
+
+
+def after_restart(meter: Meter) -> Rows:
+    meter.cluster.local("down")
+    meter.cluster.up()
+    return month_of(meter)
+
+
+def failover_millis(meter: Meter) -> float:
+    """The time from the death of the stream's coordinator until a look-up is answered."""
+    expected, coordinator = month_of(meter), meter.status()["coordinator"]
+    meter.cluster.local("kill", coordinator)
+    began = time.perf_counter()
+    check("the look-up after a failover", month_of(meter), expected)
+    millis = 1000 * (time.perf_counter() - began)
+    meter.cluster.local("start", coordinator)
+    while meter.status()["coordinator"] != coordinator:
+        time.sleep(0.2)
+    return millis

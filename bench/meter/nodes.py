@@ -21,6 +21,8 @@ MEMORY_MIB = 1024
 PATIENCE_SECONDS = 300
 # More than the coordinator's longest pause between two publications.
 PAUSE_SECONDS = 65
+# Replaced batches stay for up to 30 s, and the log frees the last of their segments after 5 idle seconds.
+FREED_SECONDS = 40
 PLAN = Path(__file__).parents[2] / "plans/meter.sql"
 
 
@@ -116,6 +118,12 @@ class Meter:
             if is_published and self.cluster.cpu() - before < 0.1:
                 return
         raise SystemExit(f"the nodes have not finished their work {PATIENCE_SECONDS} s after the last event")
+
+    def await_free_space(self) -> None:
+        """Also waits until the nodes have freed the batches that parts replace."""
+        self.settle()
+        time.sleep(FREED_SECONDS)
+        self.settle()
 
     def footprints(self) -> list[Footprint]:
         check("the processes of the nodes", self.cluster.pids(), self.pids)

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -26,7 +26,8 @@ use cortado_protocol::limits::BATCH_TARGET_BYTES;
 use cortado_protocol::listing::{JobRow, Listing};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::version::Versions;
-use cortado_protocol::{NodeId, limits};
+use cortado_protocol::{Edge, JobId, NodeId, limits};
+use cortado_stream::compaction::Contents;
 use cortado_transport::{FrameReader, FrameWriter, Profile};
 use futures_util::StreamExt;
 use futures_util::future::join_all;
@@ -92,6 +93,8 @@ pub struct Cluster {
     witnesses: Vec<String>,
     witnessed: OnceCell<()>,
     known: Mutex<Known>,
+    /// What the parts of the stream that was read last have. Parts never change.
+    pub(crate) parts: tokio::sync::Mutex<BTreeMap<(JobId, Edge), Arc<Contents>>>,
 }
 
 /// The known members.
@@ -148,6 +151,7 @@ impl Cluster {
             witnessed: OnceCell::new(),
             connections: Connections::new(tls),
             known: Mutex::default(),
+            parts: Default::default(),
         })
     }
 

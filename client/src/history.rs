@@ -251,14 +251,28 @@ pub(crate) async fn events_of(
     loop {
         let status = stream::status(cluster, job).await?;
         let parts = Parts::of(cluster, job, &status).await?;
-        let reading = parts.visit((cluster, job), (&read, &is_wanted), |publisher, events| {
-            visit(publisher, events, read.of(publisher.edge()))
-        });
-        for (publisher, next) in reading.await? {
-            visit(&publisher, Vec::new(), next)?;
-            read.include(publisher.edge(), next);
+        let wanted =
+            |edge, name: &str| if is_wanted(name) { read.of(edge)..u64::MAX } else { 0..0 };
+        let add = |publisher: &Publisher, events| {
+            tokio::task::block_in_place(|| visit(publisher, events, read.of(publisher.edge())))
+        };
+        parts.visit(wanted, add).await?;
+        let (kept, floors) = (parts.publishers(), parts.floors());
+        if status.has_retired_events() {
+            let first_kept =
+                |edge, floor| kept.get(&edge).map_or(floor, |(_, batches)| batches.start);
+            gone += floors
+                .edges()
+                .map(|(edge, floor)| first_kept(edge, floor).saturating_sub(read.of(edge)))
+                .sum::<u64>();
         }
-        read.join(&parts.floors);
+        for (edge, (publisher, batches)) in &kept {
+            if is_wanted(&publisher.name) && read.of(*edge) < batches.end {
+                visit(publisher, Vec::new(), batches.end)?;
+                read.include(*edge, batches.end);
+            }
+        }
+        read.join(&floors);
         for of in status.publishers.iter().filter(|of| is_wanted(&of.publisher.name)) {
             let publisher = &of.publisher;
             let from = read.of(publisher.edge());
@@ -280,8 +294,12 @@ pub(crate) async fn events_of(
             read.join(&Cut::new(retired.known_below, retired.batches, read_of.collect::<Vec<_>>()));
         }
         if read.reaches(cut) {
-            if begins && status.retired_ms().is_some() {
-                gone += status.retired.map_or(0, |retired| retired.batches);
+            if begins && status.has_retired_events() {
+                // The batch that ends a publisher has no events.
+                let over = kept.iter().filter(|(edge, _)| floors.of(**edge) == 0);
+                let in_parts = over.map(|(_, (_, batches))| batches.end + 1 - batches.start).sum();
+                gone +=
+                    status.retired.map_or(0, |retired| retired.batches).saturating_sub(in_parts);
             }
             return Ok(Stood { status, lost, gone });
         }
@@ -299,7 +317,9 @@ pub(crate) async fn between_retirements<T>(
     job: JobId,
     attempt: impl AsyncFn(&StreamStatus) -> Result<T, Error>,
 ) -> Result<T, Error> {
-    let retired = |status: &StreamStatus| status.retired.map(|retired| retired.before_ms);
+    let retired = |status: &StreamStatus| {
+        status.retired.map(|retired| (retired.before_ms, retired.known_below))
+    };
     let mut before = stream::status(cluster, job).await?;
     for _ in 0..TRIES {
         // A retirement may also show as an error of the attempt.

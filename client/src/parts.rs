@@ -1,143 +1,154 @@
 //! Reads the events that compaction has moved from a stream's batches into parts.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
 use bytes::Bytes;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::stream::Place;
 use cortado_protocol::stream::{
-    Publisher, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
+    Floors, Publisher, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
 };
 use cortado_protocol::{Edge, JobId, META_SLOT, PartOf, Rules, Slot};
 use cortado_session::Requests;
 use cortado_stream::compaction::Contents;
 use cortado_stream::{Cut, events_of_part};
+use futures_util::future::try_join_all;
 
 use crate::Error;
 use crate::cluster::{Cluster, unexpected};
 use crate::requests::Through;
 
 /// The parts of a stream at one moment.
-#[derive(Default)]
-pub(crate) struct Parts {
-    pub(crate) edges: Vec<Edge>,
-    /// The batches of the listed publishers that are in these parts, or are retired.
-    pub(crate) floors: Cut,
+pub(crate) struct Parts<'c> {
+    cluster: &'c Cluster,
+    job: JobId,
+    /// The newest one comes first, because the next merge may replace it.
+    pub(crate) all: Vec<(Edge, Arc<Contents>)>,
+    /// `None` without parts.
+    floors: Option<Floors>,
     slots: u8,
-    /// Publishers of earlier generations are listed, or are wholly in parts.
-    generation: u32,
 }
 
-impl Parts {
+fn damaged(why: impl std::fmt::Display) -> Error {
+    Error::Incomplete(format!("a part of the stream can't be read: {why}"))
+}
+
+fn publisher_of(edge: Edge, name: &str) -> Publisher {
+    Publisher {
+        name: name.to_owned(),
+        generation: edge.generation().unwrap_or_default(),
+        ..Publisher::default()
+    }
+}
+
+impl<'c> Parts<'c> {
     /// The parts that a stream has now.
     pub(crate) async fn of(
-        cluster: &Cluster,
+        cluster: &'c Cluster,
         job: JobId,
         status: &StreamStatus,
     ) -> Result<Self, Error> {
+        let mut parts = Self { cluster, job, all: Vec::new(), floors: None, slots: 0 };
         // Only a checkpoint lists parts, and nodes of an earlier release do not know the request.
         if status.retired.is_none() || Through(cluster).terms().await?.1 < Rules::V3 {
-            return Ok(Self::default());
+            return Ok(parts);
         }
-        match cluster.request(&ClientRequest::Stream(job, StreamRequest::Parts)).await?.0 {
-            ClientResponse::Stream(StreamResponse::Parts { floors, slots }) => {
-                let edges =
-                    Vec::from_iter(floors.iter().flat_map(|floors| floors.parts(PartOf::Events)));
-                let floors = floors
-                    .into_iter()
-                    .flat_map(|floors| floors.floors)
-                    .filter(|(edge, _)| edge.is_publisher() && !edges.is_empty());
-                Ok(Self {
-                    floors: floors.collect(),
-                    edges,
-                    slots,
-                    generation: status.retired.map_or(0, |retired| retired.known_below),
-                })
-            }
-            other => Err(unexpected(&other)),
+        let (floors, slots) =
+            match cluster.request(&ClientRequest::Stream(job, StreamRequest::Parts)).await?.0 {
+                ClientResponse::Stream(StreamResponse::Parts { floors, slots }) => (floors, slots),
+                other => return Err(unexpected(&other)),
+            };
+        let edges = Vec::from_iter(floors.iter().flat_map(|floors| floors.parts(PartOf::Events)));
+        let mut known = cluster.parts.lock().await;
+        for part in edges.into_iter().rev() {
+            let contents = match known.get(&(job, part)) {
+                Some(contents) => Arc::clone(contents),
+                None => Arc::new(
+                    Contents::decode(&parts.slot(part, META_SLOT).await?).map_err(damaged)?,
+                ),
+            };
+            parts.all.push((part, contents));
         }
+        *known =
+            parts.all.iter().map(|(part, contents)| ((job, *part), Arc::clone(contents))).collect();
+        Ok(Self { floors: floors.filter(|_| !parts.all.is_empty()), slots, ..parts })
     }
 
-    /// Visits the events of some parts that a cut lacks, of the publishers whose names are wanted. Returns these publishers,
-    /// each with the number behind its last batch there.
+    /// The batches of the listed publishers that are in these parts, or are retired.
+    pub(crate) fn floors(&self) -> Cut {
+        self.floors
+            .iter()
+            .flat_map(|of| &of.floors)
+            .copied()
+            .filter(|(edge, _)| edge.is_publisher())
+            .collect()
+    }
+
+    /// The publishers of their events, each with the numbers from its first batch there up to its floor.
+    pub(crate) fn publishers(&self) -> BTreeMap<Edge, (Publisher, Range<u64>)> {
+        let (mut all, floors) = (BTreeMap::new(), self.floors());
+        for (edge, (name, batches)) in
+            self.all.iter().flat_map(|(_, contents)| &contents.publishers)
+        {
+            let (_, known) = all
+                .entry(*edge)
+                .or_insert_with(|| (publisher_of(*edge, name), batches.start..floors.of(*edge)));
+            *known = known.start.min(batches.start)..known.end.max(batches.end);
+        }
+        all
+    }
+
+    /// The numbers of the batches that a publisher has in parts; `None` if the one with this number is in the log.
+    pub(crate) fn batches_around(&self, edge: Edge, batch: u64) -> Option<Range<u64>> {
+        self.floors.as_ref().filter(|floors| floors.is_gone(edge, batch))?;
+        let floor = self.floors().of(edge);
+        Some(self.publishers().remove(&edge).map_or(floor..floor, |(_, batches)| batches))
+    }
+
+    /// Visits the events of the batches that are `wanted` of the publisher with an edge and a name.
     pub(crate) async fn visit(
         &self,
-        (cluster, job): (&Cluster, JobId),
-        (read, is_wanted): (&Cut, impl Fn(&str) -> bool),
+        wanted: impl Fn(Edge, &str) -> Range<u64>,
         mut visit: impl FnMut(&Publisher, Vec<StoredEvent>) -> Result<(), Error>,
-    ) -> Result<Vec<(Publisher, u64)>, Error> {
-        let damaged =
-            |why: String| Error::Incomplete(format!("a part of the stream can't be read: {why}"));
-        let mut all = std::collections::BTreeMap::<Edge, (Publisher, u64)>::new();
-        for &part in &self.edges {
-            let mut publishers = Contents::decode(&slot_of(cluster, job, part, META_SLOT).await?)
-                .map_err(|error| damaged(error.to_string()))?
-                .publishers;
-            publishers.retain(|edge, (name, end)| is_wanted(name) && read.of(*edge) < *end);
-            for (edge, (name, end)) in &publishers {
-                let new = || {
-                    (
-                        Publisher {
-                            name: name.clone(),
-                            generation: edge.generation().unwrap_or_default(),
-                            ..Publisher::default()
-                        },
-                        0,
-                    )
-                };
-                let (_, next) = all.entry(*edge).or_insert_with(new);
-                *next = self.floors.of(*edge).max(*end).max(*next);
+    ) -> Result<(), Error> {
+        for (part, contents) in &self.all {
+            let has_any = contents.publishers.iter().any(|(edge, (name, own))| {
+                let wanted = wanted(*edge, name);
+                own.start.max(wanted.start) < own.end.min(wanted.end)
+            });
+            if !has_any {
+                continue;
             }
-            for slot in (0..self.slots).filter(|_| !publishers.is_empty()) {
-                let block = slot_of(cluster, job, part, Slot(slot)).await?;
-                for (edge, mut events) in
-                    events_of_part(&block).map_err(|error| damaged(error.to_string()))?
-                {
-                    events.retain(|event| {
-                        publishers.contains_key(&edge) && !read.has(edge, event.batch)
-                    });
-                    if let Some((publisher, _)) = all.get(&edge).filter(|_| !events.is_empty()) {
-                        tokio::task::block_in_place(|| visit(publisher, events))?;
-                    }
+            let mut by_edge = BTreeMap::<_, Vec<_>>::new();
+            for block in
+                try_join_all((0..self.slots).map(|slot| self.slot(*part, Slot(slot)))).await?
+            {
+                for (edge, events) in events_of_part(&block).map_err(damaged)? {
+                    by_edge.entry(edge).or_default().extend(events);
+                }
+            }
+            for (edge, mut events) in by_edge {
+                let (name, _) =
+                    contents.publishers.get(&edge).ok_or_else(|| damaged("it lacks a name"))?;
+                let wanted = wanted(edge, name);
+                events.retain(|event| wanted.contains(&event.batch));
+                if !events.is_empty() {
+                    visit(&publisher_of(edge, name), events)?;
                 }
             }
         }
-        Ok(all.into_values().collect())
+        Ok(())
     }
-}
 
-/// The kept events of the batch of a place; `None` unless it is compacted.
-pub(crate) async fn events_near(
-    cluster: &Cluster,
-    (job, status): (JobId, &StreamStatus),
-    Place { edge, batch, .. }: Place,
-) -> Result<Option<Vec<StoredEvent>>, Error> {
-    let parts = Parts::of(cluster, job, status).await?;
-    let (mut found, known) = (Vec::new(), parts.floors.edges().find(|(of, _)| *of == edge));
-    if !parts.edges.is_empty() && known.is_none_or(|(_, floor)| batch < floor) {
-        let add = |publisher: &Publisher, events: Vec<StoredEvent>| {
-            found.extend(
-                events.into_iter().filter(|event| publisher.edge() == edge && event.batch == batch),
-            );
-            Ok(())
-        };
-        parts
-            .visit(
-                (cluster, job),
-                (&Cut::default(), |name: &str| {
-                    Edge::publisher(name, edge.generation().unwrap_or_default()) == edge
-                }),
-                add,
-            )
-            .await?;
-        if known.is_some() || !found.is_empty() || edge.generation() < Some(parts.generation) {
-            return Ok(Some(found));
+    async fn slot(&self, part: Edge, slot: Slot) -> Result<Bytes, Error> {
+        match self
+            .cluster
+            .request(&ClientRequest::Stream(self.job, StreamRequest::Part(part, slot)))
+            .await?
+        {
+            (ClientResponse::Stream(StreamResponse::Part), delta) => Ok(delta),
+            (other, _) => Err(unexpected(&other)),
         }
-    }
-    Ok(None)
-}
-
-async fn slot_of(cluster: &Cluster, job: JobId, part: Edge, slot: Slot) -> Result<Bytes, Error> {
-    match cluster.request(&ClientRequest::Stream(job, StreamRequest::Part(part, slot))).await? {
-        (ClientResponse::Stream(StreamResponse::Part), delta) => Ok(delta),
-        (other, _) => Err(unexpected(&other)),
     }
 }

@@ -105,13 +105,13 @@ impl Publishing<'_> {
             let edge = publisher.edge();
             let (sent, _) = stream::known(cluster, job, (edge, false)).await?;
             let (known, floor) = stream::known(cluster, job, (edge, true)).await?;
-            if floor > 0 && known.is_empty() && self.plan.has_columns() {
+            if floor > 0 && known.is_empty() {
                 let why = format!(
                     "the batches that publisher '{}' has sent are vacuumed or retired, so this input can't be compared with them",
                     publisher.name
                 );
                 if !self.plan.id_fields().is_empty()
-                    && stream::status(cluster, job).await?.retired_ms().is_none()
+                    && !stream::status(cluster, job).await?.has_retired_events()
                 {
                     return Err(Error::BadInput(format!(
                         "{why}: use another name; events with one key count once"

@@ -20,6 +20,7 @@ use serde_json::Value;
 
 use crate::cluster::unexpected;
 use crate::dataset::Known;
+use crate::parts::Parts;
 use crate::requests::Through;
 use crate::status::status_after;
 use crate::{Cluster, Error, job, rules};
@@ -361,16 +362,7 @@ pub async fn dead(
         }
         Ok((other, _)) => Err(unexpected(&other)),
         Err(Error::NotFound(message)) if place.edge.is_publisher() => {
-            let events = match crate::parts::events_near(
-                cluster,
-                (job, &status(cluster, job).await?),
-                place,
-            )
-            .await?
-            {
-                Some(events) => events,
-                None => events(cluster, job, (place.edge, place.batch, 1)).await?.events,
-            };
+            let events = events(cluster, job, (place.edge, place.batch, 1)).await?.events;
             let of = |event: &StoredEvent| {
                 (event.batch, event.position) == (place.batch, place.position)
                     && !event.raw.is_empty()
@@ -423,7 +415,13 @@ pub async fn events(
     (edge, from, batches): (Edge, u64, u16),
 ) -> Result<Events, Error> {
     let request = StreamRequest::Events { edge, from, batches };
-    match cluster.request(&ClientRequest::Stream(job, request)).await? {
+    let answer = cluster.request(&ClientRequest::Stream(job, request)).await;
+    if let Err(Error::BadInput(_)) = answer
+        && let Some(events) = compacted_events(cluster, job, edge, from, batches).await?
+    {
+        return Ok(events);
+    }
+    match answer? {
         (ClientResponse::Stream(StreamResponse::Events { next, prefix, lost, gone }), tail) => {
             let unreadable =
                 |error| Error::Unreachable(format!("a node's events can't be read: {error}"));
@@ -440,6 +438,32 @@ pub async fn events(
         }
         (other, _) => Err(unexpected(&other)),
     }
+}
+
+/// The same from parts; `None` unless the first batch has left the log.
+async fn compacted_events(
+    cluster: &Cluster,
+    job: JobId,
+    edge: Edge,
+    from: u64,
+    batches: u16,
+) -> Result<Option<Events>, Error> {
+    let status = status(cluster, job).await?;
+    let parts = Parts::of(cluster, job, &status).await?;
+    let Some(kept) = parts.batches_around(edge, from) else { return Ok(None) };
+    let first = kept.start.max(from);
+    let next = kept.end.clamp(first, first.saturating_add(batches.max(1).into()));
+    let mut events = Vec::new();
+    let add = |_: &_, more| {
+        events.extend(more);
+        Ok(())
+    };
+    parts.visit(|of, _| if of == edge { first..next } else { 0..0 }, add).await?;
+    let listed = status.publishers.iter().find(|of| of.publisher.edge() == edge);
+    let prefix = listed.map_or(0, |of| of.prefix).max(kept.end);
+    let gone = if status.has_retired_events() { first - from } else { 0 };
+    let bytes = events.iter().map(|event: &StoredEvent| event.raw.len()).sum();
+    Ok(Some(Events { events, next, prefix, lost: 0, gone, bytes }))
 }
 
 /// The batches that an output batch includes.

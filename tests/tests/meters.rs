@@ -17,3 +17,4 @@ mod replays;
 mod retention;
 mod values;
 mod warnings;
+mod windows;

@@ -73,8 +73,7 @@ pub(super) async fn check(
     let status = stream::status(cluster, job).await?;
     let mut wrong = wrong_counts(&status);
     let mut value = json!(status.events);
-    (value["duplicates"], value["deleted"]) =
-        (status.events.duplicates.saturating_sub(status.deleted()).into(), status.deleted().into());
+    (value["duplicates"], value["deleted"]) = (status.duplicates().into(), status.deleted().into());
     let mut text = counts_text(&status);
     if !only_counts {
         let plan = history::plan(cluster, job).await?;
@@ -148,7 +147,7 @@ fn counts_text(status: &StreamStatus) -> String {
         "received {} = counted {} + duplicates {}{deleted} + dead letters {} + too late {} + in open windows {}",
         grouped(events.received),
         grouped(events.counted),
-        grouped(events.duplicates.saturating_sub(status.deleted())),
+        grouped(status.duplicates()),
         grouped(events.dead),
         grouped(events.retired),
         grouped(events.open),

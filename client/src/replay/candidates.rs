@@ -7,8 +7,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cortado_protocol::stream::StoredEvent;
 use cortado_protocol::view::BatchSet;
-use cortado_protocol::{Coverage, JobId};
-use cortado_stream::Cut;
+use cortado_protocol::{Coverage, Edge, JobId};
+
 use cortado_stream::rekey::rekeyed;
 use cortado_stream::{StreamPlan, batch_set};
 
@@ -81,13 +81,22 @@ impl<'p> Candidates<'p> {
             }
             let status = stream::status(cluster, job).await?;
             let mut parts = Parts::of(cluster, job, &status).await?;
-            parts.edges = unread.keys().copied().filter(|edge| edge.holds().is_some()).collect();
+            // A merge may have replaced one of the wanted parts, and a compaction some of the batches.
+            let is_there = |edge: &Edge| {
+                parts.all.iter().any(|(part, _)| part == edge)
+                    || status.publishers.iter().any(|of| of.publisher.edge() == *edge)
+            };
+            if unread.keys().all(is_there) {
+                parts.all.retain(|(part, _)| unread.contains_key(part));
+            }
             let is_wanted = |name: &str| !(skips_replays && name.starts_with(REPLAY));
             let compare = |_: &_, events: Vec<_>| {
                 events.into_iter().for_each(|event| self.supersede(event));
                 Ok(())
             };
-            parts.visit((cluster, job), (&Cut::default(), is_wanted), compare).await?;
+            parts
+                .visit(|_, name| if is_wanted(name) { 0..u64::MAX } else { 0..0 }, compare)
+                .await?;
             let mut publishers = status.publishers;
             publishers.retain(|of| is_wanted(&of.publisher.name));
             for of in publishers {
@@ -134,9 +143,15 @@ impl<'p> Candidates<'p> {
     async fn batches_in_reach(&self, cluster: &Cluster, job: JobId) -> Result<BatchSet, Error> {
         // Only a stream with columns says which batches have events of some times.
         if !self.plan.has_columns() {
-            let publishers = stream::status(cluster, job).await?.publishers.into_iter();
-            return Ok(publishers
-                .map(|of| (of.publisher.edge(), Coverage::range(0, of.prefix)))
+            let status = stream::status(cluster, job).await?;
+            let parts = Parts::of(cluster, job, &status).await?;
+            let floors = parts.floors();
+            let tail = status.publishers.iter().map(|of| {
+                let edge = of.publisher.edge();
+                (edge, Coverage::range(floors.of(edge).min(of.prefix), of.prefix))
+            });
+            return Ok(tail
+                .chain(parts.all.iter().map(|(part, _)| (*part, Coverage::range(0, 1))))
                 .collect());
         }
         let mut spans: Vec<_> = self.by_key.values().flatten().map(|of| &of.reach).collect();

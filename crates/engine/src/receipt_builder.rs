@@ -79,8 +79,11 @@ impl SummaryFold {
     }
 
     fn cuts(&self) -> Vec<CutReceipt> {
-        let streams =
-            self.plan.streams().iter().map(|of| (&of.name, &of.cut, Some(of.cut.counted)));
+        let streams = self
+            .plan
+            .streams()
+            .iter()
+            .map(|of| (&of.name, &of.cut, (!of.has_windows).then_some(of.cut.counted)));
         let views = self.plan.views().iter().map(|of| (&of.name, &of.cut, None));
         streams
             .chain(views)

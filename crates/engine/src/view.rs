@@ -41,4 +41,5 @@ pub use self::json::{EmitRow, is_text_in_json};
 pub use self::merger::Merger;
 pub use self::page::pack_pages;
 pub use self::recount::Events;
+pub use self::rows::Having;
 pub use counter::Counter;

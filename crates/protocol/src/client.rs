@@ -175,7 +175,10 @@ impl ClientRequest {
             | Self::Stream(
                 _,
                 StreamRequest::View(
-                    ViewRequest::Options(_) | ViewRequest::Alter(..) | ViewRequest::Replace(..),
+                    ViewRequest::Options(_)
+                    | ViewRequest::Alter(..)
+                    | ViewRequest::Replace(..)
+                    | ViewRequest::UnfilteredPage(_),
                 )
                 | StreamRequest::Parts
                 | StreamRequest::Part(..)

@@ -26,6 +26,9 @@ const OUTPUT: u64 = 1 << 62;
 /// Bits of a publisher's edge that are a hash. Its generation stands above them.
 const NAME_BITS: u32 = 37;
 
+/// The same for the edge of a coordinator. The hash 1 marks [`Edge::past`].
+const TENURE_BITS: u32 = 36;
+
 /// Set in the edges of parts, in which no higher bit is. Below it stand a generation, a hash and a [`PartOf`].
 const PART: u64 = 1 << 61;
 const PART_BITS: u32 = 35;
@@ -145,6 +148,37 @@ impl Edge {
     #[must_use]
     pub fn output(node: NodeId, boot: u64) -> Self {
         Self(OUTPUT | hash_of(node.as_str(), boot))
+    }
+
+    /// This edge of outputs, moved into a generation. The edges of later generations follow it.
+    #[must_use]
+    pub fn in_generation(self, generation: u32) -> Self {
+        Self(Self::past(generation).0 - 1 + (self.0 % (1 << TENURE_BITS)).max(2))
+    }
+
+    /// The edge that stands for all edges of outputs before a generation, once nothing of them is kept. It has no
+    /// entries, and its floor is the number of theirs.
+    #[must_use]
+    pub fn past(generation: u32) -> Self {
+        Self(OUTPUT | u64::from(generation.min(Self::GENERATIONS - 1)) << TENURE_BITS | 1)
+    }
+
+    /// The last such edge that does not stand for this edge of outputs.
+    #[must_use]
+    pub fn past_before(self) -> Self {
+        Self::past(((self.0 % OUTPUT) >> TENURE_BITS) as u32)
+    }
+
+    /// Whether it is [`Edge::past`] of some generation.
+    #[must_use]
+    pub fn is_past(self) -> bool {
+        self == self.past_before()
+    }
+
+    /// Whether it is the [`Edge::past`] that has replaced another edge.
+    #[must_use]
+    pub fn replaces(self, other: Self) -> bool {
+        self.is_past() && OUTPUT < other.0 && other.0 < self.0
     }
 
     /// Whether it is the edge of a publisher.

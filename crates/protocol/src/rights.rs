@@ -175,7 +175,8 @@ impl ClientRequest {
                     ViewRequest::Create(_)
                     | ViewRequest::Drop(_)
                     | ViewRequest::Alter(..)
-                    | ViewRequest::Replace(..),
+                    | ViewRequest::Replace(..)
+                    | ViewRequest::UnfilteredPage(_),
                 )
                 | StreamRequest::Vacuum(_)
                 | StreamRequest::Rename(_)

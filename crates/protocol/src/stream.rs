@@ -336,7 +336,7 @@ impl Seal {
 /// The retired part of a stream: the batches below these numbers, of publishers and of outputs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Floors {
-    /// Windows that end by this time are retired, in milliseconds since the Unix epoch.
+    /// The ballot of the checkpoint. No window that ends after this time is retired.
     pub before_ms: i64,
     /// The output batch with the checkpoint: edge and number.
     pub checkpoint: (Edge, u64),
@@ -361,9 +361,19 @@ impl Floors {
             .map(|(edge, _)| *edge)
     }
 
-    /// Whether an edge of a publisher is over.
+    /// The [`Edge::past`] and its floor, if edges of outputs are over.
+    #[must_use]
+    pub fn past(&self) -> Option<(Edge, u64)> {
+        let first = self.floors.partition_point(|(edge, _)| *edge < Edge::past(0));
+        self.floors.get(first).copied().filter(|(edge, _)| edge.is_past())
+    }
+
+    /// Whether nothing of an edge is kept, or will ever be.
     #[must_use]
     pub fn is_over(&self, edge: Edge) -> bool {
+        if edge.is_output() {
+            return self.past().is_some_and(|(past, _)| past.replaces(edge));
+        }
         edge.generation().is_some_and(|of| of < self.generation)
             && self.floors.binary_search_by_key(&edge, |(edge, _)| *edge).is_err()
     }
@@ -524,11 +534,23 @@ impl StreamStatus {
             .filter(|at| *at >= Floors::NOTHING_RETIRED.end)
     }
 
+    /// Whether the retired windows had any events.
+    #[must_use]
+    pub fn has_retired_events(&self) -> bool {
+        self.retired.is_some_and(|retired| retired.counted > 0) || self.events.retired > 0
+    }
+
     /// The events that corrections have deleted or replaced, with their retries. [`EventCounts::duplicates`] includes
     /// them.
     #[must_use]
     pub fn deleted(&self) -> u64 {
         self.lateness.as_ref().map_or(0, |of| of.deleted)
+    }
+
+    /// The duplicates without the [deleted](Self::deleted) events, as users see them.
+    #[must_use]
+    pub fn duplicates(&self) -> u64 {
+        self.events.duplicates.saturating_sub(self.deleted())
     }
 
     /// The generation with which a publisher of this name is opened next.

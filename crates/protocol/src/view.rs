@@ -116,6 +116,8 @@ pub enum ViewRequest {
     /// Replaces a view by one with this definition, or with its own if that is empty. The first and the last answer are the
     /// job's status. In between they are [`ViewResponse::Filling`].
     Replace(Succession, ViewOptions, Bytes),
+    /// Like [`ViewRequest::Page`], with the rows that `HAVING` hides.
+    UnfilteredPage(PageRequest),
 }
 
 /// Asks for the next rows of a view.

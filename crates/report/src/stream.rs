@@ -242,7 +242,7 @@ impl Stream {
             ended: status.ended,
             watermark: time(status.watermark_ms),
             events: Events {
-                duplicates: status.events.duplicates.saturating_sub(status.deleted()),
+                duplicates: status.duplicates(),
                 deleted: status.deleted(),
                 ..status.events.into()
             },

@@ -88,8 +88,6 @@ pub struct Session {
     intake: Intake,
     /// The load of the present statement, if this process has computed it.
     own_load: Option<OwnLoad>,
-    /// A name in the query that is planned, and the name of the stream that it stands for.
-    alias: Option<(String, String)>,
 }
 
 /// The statements of a transaction.
@@ -177,6 +175,8 @@ struct Turn<'a> {
     rest: Option<&'a Rest>,
     /// Whether the user has not asked for this step.
     is_aside: bool,
+    /// A name in the query, and the name of the stream that it stands for.
+    alias: Option<(&'a str, &'a str)>,
 }
 
 impl<'a> Turn<'a> {
@@ -189,6 +189,7 @@ impl<'a> Turn<'a> {
             sources: None,
             rest: None,
             is_aside: false,
+            alias: None,
         }
     }
 
@@ -248,7 +249,6 @@ impl Session {
             idempotency_key,
             intake,
             own_load: None,
-            alias: None,
         }
     }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use cortado_engine::Plan;
 use cortado_engine::sql::Catalog;
 use cortado_protocol::JobId;
-use cortado_protocol::view::{PageRequest, Snapshot};
+use cortado_protocol::view::{PageRequest, Snapshot, ViewRequest};
 
 use crate::Error;
 use crate::listener::{Event, Listener};
@@ -20,6 +20,8 @@ use crate::views::{gaps, late, snapshots};
 
 /// Before the name of a stream, this names its events with their hidden columns.
 pub(crate) const EVENTS_OF: &str = "#events of ";
+/// Before the name of a view, this names its rows with those that `HAVING` hides.
+pub(crate) const KEYS_OF: &str = "#keys of ";
 
 /// The files, tables, streams and views of a statement, by the names that it gives them.
 #[derive(Default)]
@@ -91,7 +93,12 @@ impl Sources {
                 };
                 let first =
                     PageRequest { snapshot: snapshot.id, view: view.id, range, from: Vec::new() };
-                let Some(fetched) = Pages::fetch(port, job, first, folder).await? else {
+                let kind = if name.starts_with(KEYS_OF) {
+                    ViewRequest::UnfilteredPage
+                } else {
+                    ViewRequest::Page
+                };
+                let Some(fetched) = Pages::fetch(port, job, kind, first, folder).await? else {
                     return Ok(None);
                 };
                 pages.insert(name.clone(), fetched);
@@ -163,6 +170,7 @@ impl Sources {
                 plan.key_range(name)?,
                 snapshot.unknown.get(&open.id).map_or(&[][..], Vec::as_slice),
             );
+            let name = name.strip_prefix(KEYS_OF).unwrap_or(name);
             let unknown =
                 unknown.iter().filter_map(|of| gaps::of_columns(name, &open.view, of, &range));
             Some(Vec::from_iter(
@@ -173,7 +181,12 @@ impl Sources {
         let too_late = self
             .views_of(stream.job())
             .filter_map(|(name, open)| {
-                late::of_view(name, &open.view, &plan.key_range(name)?, &snapshot.late)
+                late::of_view(
+                    name.strip_prefix(KEYS_OF).unwrap_or(name),
+                    &open.view,
+                    &plan.key_range(name)?,
+                    &snapshot.late,
+                )
             })
             .chain(late::of_stream(
                 &stream.name,

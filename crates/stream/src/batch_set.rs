@@ -1,15 +1,10 @@
 //! Operations on sets of batches.
 
-use cortado_protocol::stream::Place;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge};
 
 /// The edge and the number of a batch.
 pub type Batch = (Edge, u64);
-
-pub(crate) fn batch_of(place: Place) -> Batch {
-    (place.edge, place.batch)
-}
 
 pub(crate) fn contains(set: &BatchSet, (edge, number): Batch) -> bool {
     set.get(&edge).is_some_and(|numbers| numbers.contains(number))

@@ -1,4 +1,4 @@
-//! Compaction turns the batches of a stream with columns into *parts*.
+//! Compaction turns the batches of a stream into *parts*.
 //!
 //! A part is one entry on an edge of its own. It holds events (one block for each slot), dead
 //! letters or published rows. A checkpoint [lists](Compacted) the parts and raises the floors in one step, so each event

@@ -26,8 +26,19 @@ pub fn hidden_columns() -> [EventColumn; 4] {
         .map(|(name, ty)| EventColumn { name: format!("#event {name}"), ty })
 }
 
+/// What SQL reads of a stream that declares no columns: the id, the time and the JSON of each event.
+#[must_use]
+pub fn implied_columns() -> [EventColumn; 3] {
+    [("id", Type::Text), ("time", Type::Timestamp), ("event", Type::Text)]
+        .map(|(name, ty)| EventColumn { name: name.to_owned(), ty })
+}
+
 /// The columns that parts store: all of a stream, and the markers of those that it did not begin with.
 pub(crate) fn stored_columns(plan: &StreamPlan, columns: &Columns) -> Vec<EventColumn> {
+    if !plan.has_columns() {
+        let [_, time, _] = implied_columns();
+        return vec![time];
+    }
     let is_added = |column: &&Column| {
         plan.columns().get(column.name()).is_none_or(|first| first.path() != column.path())
     };
@@ -64,7 +75,7 @@ pub(crate) struct Misfit<'c> {
 /// Collects some columns of events. A value that does not fit is null: its event is older than the column.
 pub struct Decoder<'c> {
     inputs: Vec<Input<'c>>,
-    /// The places of the wanted ones among the [`hidden_columns`], which follow the inputs.
+    /// The places of the wanted ones among the [`hidden_columns`] and the [`implied_columns`]. They follow the inputs.
     hidden: Vec<usize>,
     rows: EventRows,
     misfits: Vec<Misfit<'c>>,
@@ -96,7 +107,8 @@ impl<'c> Decoder<'c> {
             };
             Ok(Input { column, is_time, is_marker, buffer: Vec::new() })
         };
-        let all = hidden_columns();
+        let implied = implied_columns().into_iter().filter(|_| columns.iter().len() == 0);
+        let all = Vec::from_iter(hidden_columns().into_iter().chain(implied));
         let place = |column: &EventColumn| {
             all.iter().position(|of| of == column).filter(|_| columns.get(&column.name).is_none())
         };
@@ -128,12 +140,9 @@ impl<'c> Decoder<'c> {
     ) -> Result<(), DeltaError> {
         let (at_ms, horizon) =
             (fact.at_ms, fact.horizon_ms.map_or(Value::Null, |ms| Value::Number(ms.into())));
-        let hidden = [
-            Value::Text(fact.id.as_bytes()),
-            Value::Number(at_ms.into()),
-            horizon,
-            Value::Text(line),
-        ];
+        let (id, json) = (Value::Text(fact.id.as_bytes()), Value::Text(line));
+        let hidden =
+            [id, Value::Number(at_ms.into()), horizon, json, id, Value::of_unix_ms(at_ms), json];
         let hidden = self.hidden.iter().map(|at| hidden[*at]);
         if self.inputs.is_empty() {
             self.rows.push(pane, hidden);

@@ -132,6 +132,15 @@ impl<'d> Delta<'d> {
     /// Visits each event, with its line as it was sent.
     pub(crate) fn for_each<E: From<DeltaError>>(
         &self,
+        visit: impl FnMut(&Fact<'_>, &[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.for_each_of(&self.facts()?, visit)
+    }
+
+    /// The same, for a caller that has its [facts](Delta::facts).
+    pub(crate) fn for_each_of<E: From<DeltaError>>(
+        &self,
+        facts: &Facts<'_>,
         mut visit: impl FnMut(&Fact<'_>, &[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
         let unpacked;
@@ -144,7 +153,7 @@ impl<'d> Delta<'d> {
             }
         };
         let mut buffer = Vec::new();
-        for fact in &self.facts()?.facts {
+        for fact in &facts.facts {
             let line = match self.0 {
                 Form::Packed(_) => packed::next_line(&mut lines, fact.id, &mut buffer),
                 _ => plain::next_line(&mut lines),

@@ -1,11 +1,15 @@
 //! Events that came too late: their window was retired without them. They do not count, and each has a
 //! row among the dead letters.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use cortado_protocol::stream::{Place, StoredEvent};
 use cortado_protocol::{Edge, META_SLOT, Slot};
 
+use crate::compaction::Contents;
 use crate::cut::Cut;
+use crate::delta::events_of_part;
 use crate::outputs::OutputRow;
 use crate::plan::{DEAD_VALIDATION, StreamPlan};
 use crate::publish::{Mismatch, dead_row, shortened};
@@ -14,7 +18,7 @@ use crate::retirement::LateBatch;
 /// Why such an event is not counted.
 pub const TOO_LATE: &str = "retired: the event came after the time of retention of its window";
 
-/// Batches of a publisher with events that came too late.
+/// Batches of a publisher, or a part, with events that came too late.
 #[derive(Clone, Debug)]
 pub struct LateEvents {
     /// The publisher's edge.
@@ -25,6 +29,8 @@ pub struct LateEvents {
     pub batches: Vec<LateBatch>,
     /// How many such events they have, if that is known.
     pub events: Option<u64>,
+    /// For a part: the cuts of the last revisions of its windows, by their starts. Their events came in time.
+    pub included: BTreeMap<i64, Cut>,
 }
 
 /// Makes the rows of events that came too late, from the slots' parts of their batches.
@@ -37,26 +43,44 @@ pub fn late_rows(
     late: &LateEvents,
     parts: &[(Slot, Bytes)],
 ) -> Result<Vec<OutputRow>, Mismatch> {
-    let mut events: Vec<StoredEvent> = Vec::new();
-    for (_, bytes) in parts.iter().filter(|(slot, _)| *slot != META_SLOT) {
-        events.append(&mut StoredEvent::decode_all(bytes).map_err(|_| Mismatch::Part)?);
+    let (mut events, mut names) = (Vec::new(), Contents::default().publishers);
+    for (slot, bytes) in parts {
+        let by_edge = match (*slot == META_SLOT, late.edge.is_part()) {
+            (false, false) => {
+                [(late.edge, StoredEvent::decode_all(bytes).map_err(|_| Mismatch::Part)?)].into()
+            }
+            (false, true) => events_of_part(bytes).map_err(|_| Mismatch::Part)?,
+            (true, false) => continue,
+            (true, true) => {
+                names = Contents::decode(bytes).map_err(|_| Mismatch::Part)?.publishers;
+                continue;
+            }
+        };
+        events.extend(
+            by_edge
+                .into_iter()
+                .flat_map(|(edge, all)| all.into_iter().map(move |event| (edge, event))),
+        );
     }
-    events.retain(|event| {
-        let of = late.batches.iter().find(|batch| batch.number == event.batch);
+    events.retain(|(edge, event)| {
+        let window = plan.window_start(event.at_ms);
+        let of =
+            late.batches.iter().find(|batch| late.edge.is_part() || batch.number == event.batch);
         !event.raw.is_empty()
-            && of.is_some_and(|batch| batch.windows.contains(&plan.window_start(event.at_ms)))
+            && of.is_some_and(|batch| batch.windows.contains(&window))
+            && !late.included.get(&window).is_some_and(|cut| cut.has(*edge, event.batch))
     });
     let found = events.len() as u64;
     if let Some(valid) = late.events.filter(|events| *events != found) {
         return Err(Mismatch::Events { found, valid });
     }
-    events.sort_unstable_by_key(|event| (event.batch, event.position));
-    let edge = late.edge;
-    let row = |event: StoredEvent| {
+    events.sort_unstable_by_key(|(edge, event)| (*edge, event.batch, event.position));
+    let row = |(edge, event): (Edge, StoredEvent)| {
+        let publisher = names.get(&edge).map_or(&late.publisher, |(name, _)| name);
         let StoredEvent { batch, position, id, raw, .. } = event;
         let mut row = dead_row(cut, Place { edge, batch, position }, TOO_LATE);
         row.insert("path".into(), "".into());
-        row.insert("publisher".into(), late.publisher.as_str().into());
+        row.insert("publisher".into(), publisher.as_str().into());
         row.insert("generation".into(), edge.generation().into());
         row.insert("event_id".into(), id.into());
         row.insert("raw".into(), shortened(&raw).into());
@@ -100,7 +124,8 @@ mod tests {
         let batch = |number, start| LateBatch { number, windows: BTreeSet::from([start]) };
         let (edge, publisher) = (Edge::publisher("p", 2), "p".to_owned());
         let batches = vec![batch(3, 1_000), batch(4, 2_000)];
-        let late = LateEvents { edge, publisher, batches, events: Some(3) };
+        let late =
+            LateEvents { edge, publisher, batches, events: Some(3), included: BTreeMap::new() };
         let rows = late_rows(&plan, &Cut::default(), &late, &parts).unwrap();
         let rows = rows.iter().map(|row| serde_json::from_str::<Value>(&row.json).unwrap());
         let places: Vec<_> =

@@ -62,7 +62,7 @@ pub use compressed::Compressed;
 pub use counting::Counting;
 pub use cut::Cut;
 pub use ddl::{alter, plan_of, slots_of_stream, statement_of, with_options};
-pub use decoder::{Decoder, hidden_columns, layout_of, misfit_marker};
+pub use decoder::{Decoder, hidden_columns, implied_columns, layout_of, misfit_marker};
 pub use dedup::SlotIds;
 pub use defect::Defect;
 pub use delivery::{failed_row, for_readers, key_of, key_of_view};

@@ -8,6 +8,7 @@ use cortado_protocol::view::ViewId;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use crate::compaction::Compacted;
 use crate::compressed::Compressed;
 use crate::cut::Cut;
 use crate::packed_rows::PackedRows;
@@ -150,11 +151,28 @@ impl OutputBatch {
         frame::to_postcard(self)
     }
 
-    /// Reads what [`OutputBatch::encode`] wrote.
+    /// The parts that its checkpoint lists, if that knows of any.
+    pub(crate) fn directory(&self) -> Option<Compressed> {
+        let compacted = &self.retired.as_ref()?.compacted;
+        (*compacted != Compacted::default()).then(|| Compressed::of(compacted))
+    }
+
+    pub(crate) fn with_directory(
+        mut self,
+        directory: Option<Compressed>,
+    ) -> Result<Self, FrameError> {
+        if let Some((checkpoint, directory)) = self.retired.as_mut().zip(directory) {
+            checkpoint.compacted = directory.value()?;
+        }
+        Ok(self)
+    }
+
+    /// Reads what [`OutputBatch::encode`] wrote, or the state of a round of several entries.
     ///
     /// # Errors
     /// If the bytes are no output batch.
     pub fn decode(bytes: &[u8]) -> Result<Self, FrameError> {
-        frame::from_postcard(bytes)
+        let (batch, directory): (Self, _) = frame::with_optional_tail(bytes)?;
+        batch.with_directory(directory)
     }
 }

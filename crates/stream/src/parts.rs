@@ -13,8 +13,6 @@ use cortado_protocol::stream::GOES_ON;
 use cortado_protocol::view::ViewId;
 use serde::{Deserialize, Serialize};
 
-use crate::compaction::Compacted;
-use crate::compressed::Compressed;
 use crate::outputs::{Attachment, OutputBatch, OutputRow};
 
 /// About the bytes that a row takes beside its texts, in an entry or in an answer.
@@ -54,16 +52,22 @@ impl OutputEntry {
             let (attachment, rest) = postcard::take_from_bytes(attachment).map_err(malformed)?;
             batch.attachment = Some(attachment);
             if !rest.is_empty() {
-                let compacted: Option<Compressed>;
-                (batch.late_times, compacted) = frame::with_optional_tail(rest)?;
-                if let Some((checkpoint, compacted)) = batch.retired.as_mut().zip(compacted) {
-                    checkpoint.compacted = compacted.value()?;
-                }
+                let directory;
+                (batch.late_times, directory) = frame::with_optional_tail(rest)?;
+                batch = batch.with_directory(directory)?;
             }
             return Ok(Self { batch, part: None });
         }
         let part = (!rest.is_empty()).then(|| frame::from_postcard(rest)).transpose()?;
         Ok(Self { batch, part })
+    }
+
+    /// The bytes that [`OutputEntry::decode`] reads.
+    pub(crate) fn encode(self) -> Bytes {
+        match self.part {
+            Some(part) => frame::to_postcard(&(self.batch, part)),
+            None => EncodedRound::new(self.batch, usize::MAX).entries.swap_remove(0),
+        }
     }
 
     /// The view whose rows it has, if any.
@@ -121,18 +125,11 @@ impl EncodedRound {
     /// is one entry.
     #[must_use]
     pub fn new(mut batch: OutputBatch, limit: usize) -> Self {
+        let directory = batch.directory();
         if let Some(attachment) = &batch.attachment {
             let mut entry = [&batch.encode(), ATTACHED, &frame::to_postcard(attachment)].concat();
-            let compacted = batch
-                .retired
-                .as_ref()
-                .map(|of| &of.compacted)
-                .filter(|of| **of != Compacted::default());
-            if batch.late_times.events() > 0 || compacted.is_some() {
-                entry.extend(frame::to_postcard_with_tail(
-                    &batch.late_times,
-                    &compacted.map(Compressed::of),
-                ));
+            if batch.late_times.events() > 0 || directory.is_some() {
+                entry.extend(frame::to_postcard_with_tail(&batch.late_times, &directory));
             }
             return Self {
                 batch: OutputBatch { rows: Vec::new(), ..batch },
@@ -140,8 +137,8 @@ impl EncodedRound {
             };
         }
         let rows = std::mem::take(&mut batch.rows);
-        let state = batch.encode();
-        if state.len() + rows.iter().map(bytes_of).sum::<usize>() <= limit {
+        let state = frame::to_postcard_with_tail(&batch, &directory);
+        if directory.is_none() && state.len() + rows.iter().map(bytes_of).sum::<usize>() <= limit {
             batch.rows = rows;
             let entries = vec![batch.encode()];
             batch.rows = Vec::new();

@@ -91,22 +91,40 @@ impl<'p> Recount<'p> {
     pub fn add(&mut self, edge: Edge, event: &StoredEvent) -> Result<(), NotValid> {
         let place = Place { edge, batch: event.batch, position: event.position };
         let wrong = |why: String| NotValid { place: place.to_text(), why };
-        let json: Value = serde_json::from_slice(&event.raw).map_err(|e| wrong(e.to_string()))?;
-        let why = |defect| wrong(explain(&defect, &event.raw, &SchemaSet::default()).reason);
-        // The time of its arrival is not in the event.
-        let at_ms = self.plan.event_time().of(&json, Rules::NEWEST, event.at_ms).map_err(why)?;
-        let (keys, paths) = counted_by(self.plan, &json, Rules::NEWEST).map_err(why)?;
-        let id = wide_hash(event.id.as_bytes());
+        let (at_ms, id, content, (keys, paths)) = match event
+            .terms
+            .id_hash
+            .filter(|_| event.raw.is_empty())
+        {
+            // A conflict whose dead letter was deleted.
+            Some(id) => (event.at_ms, id, event.content, Default::default()),
+            None => {
+                let json: Value =
+                    serde_json::from_slice(&event.raw).map_err(|e| wrong(e.to_string()))?;
+                let why =
+                    |defect| wrong(explain(&defect, &event.raw, &SchemaSet::default()).reason);
+                // The time of its arrival is not in the event.
+                let at_ms =
+                    self.plan.event_time().of(&json, Rules::NEWEST, event.at_ms).map_err(why)?;
+                let texts = counted_by(self.plan, &json, Rules::NEWEST).map_err(why)?;
+                (
+                    at_ms,
+                    wide_hash(event.id.as_bytes()),
+                    content_hash(json.to_string().as_bytes()),
+                    texts,
+                )
+            }
+        };
         if let Some(metric) = &self.traced
             && metrics_of(self.plan, &paths, at_ms).any(|of| of == *metric)
         {
             self.names.insert(id, event.id.clone());
         }
         let (paths, none) = (self.paths.number(&paths), self.paths.number(&[]));
-        let content = content_hash(json.to_string().as_bytes());
+
         let mut keys = keys.as_slice();
         for (number, window) in self.plan.windows().iter().enumerate() {
-            let (group, rest) = keys.split_at(window.group_by.len());
+            let (group, rest) = keys.split_at_checked(window.group_by.len()).unwrap_or_default();
             let group = self.groups.number(group);
             keys = rest;
             let start = start_of(at_ms, window.every_ms);

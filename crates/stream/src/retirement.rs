@@ -15,7 +15,7 @@ use crate::plan::WindowKey;
 /// the checkpoint, knows the same as one that has read everything.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Checkpoint {
-    /// Windows that end by this time are retired, in milliseconds since the Unix epoch.
+    /// Its ballot: a time that is no earlier than [`Checkpoint::retired_ms`].
     pub before_ms: i64,
     /// The batches whose events in retired windows are decided for good: counted or not. Events of other
     /// batches in these windows came too late. Publishers that have ended and of which nothing is kept are
@@ -44,7 +44,7 @@ pub struct Checkpoint {
     pub spans: Vec<GoneSpan>,
     /// Positions of the deliveries to webhooks, by output.
     pub delivered: Vec<(String, Cursor)>,
-    /// The parts. They are encoded behind the attachment of the checkpoint's batch.
+    /// The parts. They are encoded behind the checkpoint's batch.
     #[serde(skip)]
     pub compacted: Compacted,
 }
@@ -93,7 +93,7 @@ pub struct GoneSource {
 pub struct GoneOutput {
     /// The edge of the coordinator that published them.
     pub edge: Edge,
-    /// The first batch that is kept.
+    /// The first batch that a new coordinator reads, from the log or from a part.
     pub floor: u64,
     /// Rows of windows in the retired batches.
     pub rows: u64,
@@ -110,12 +110,51 @@ pub struct LateBatch {
 }
 
 impl Checkpoint {
+    /// Windows that end by this time are retired, in milliseconds since the Unix epoch.
+    #[must_use]
+    pub fn retired_ms(&self) -> i64 {
+        self.compacted.retired_ms.unwrap_or(self.before_ms)
+    }
+
+    /// The [`Edge::past`] and its floor, if edges of outputs are over.
+    #[must_use]
+    pub fn past(&self) -> Option<(Edge, u64)> {
+        self.outputs.first().filter(|of| of.edge.is_past()).map(|of| (of.edge, of.floor))
+    }
+
+    /// Replaces the first edges of outputs by one, as far as nothing of them is kept. `end_of` gives the number of an
+    /// edge's entries. No coordinator may write an edge that `limit` replaces.
+    pub fn drop_outputs(&mut self, limit: Edge, end_of: impl Fn(Edge) -> u64) {
+        let is_kept = |of: &&GoneOutput| {
+            of.floor < end_of(of.edge) || !self.compacted.rows_from(of.edge, 0).is_empty()
+        };
+        let past =
+            self.outputs.iter().find(is_kept).map_or(limit, |of| of.edge.past_before().min(limit));
+        if !self
+            .outputs
+            .iter()
+            .any(|of| past.replaces(of.edge) && !of.edge.is_past() && of.floor > 0)
+        {
+            return;
+        }
+        let mut all = GoneOutput { edge: past, floor: 0, rows: 0 };
+        for of in self.outputs.extract_if(.., |of| past.replaces(of.edge)) {
+            (all.floor, all.rows) = (all.floor + of.floor, all.rows + of.rows);
+        }
+        self.delivered.iter_mut().for_each(|(_, cursor)| cursor.advance(past, all.floor, 0));
+        self.compacted.archived.retain(|edge, _| !past.replaces(*edge));
+        self.compacted.erased.retain(|edge, _| !past.replaces(*edge));
+        self.outputs.insert(0, all);
+    }
+
     /// The floors of the retired batches. `place` is the place of the checkpoint.
     #[must_use]
     pub fn floors(&self, place: (Edge, u64)) -> Floors {
         let generation = self.cut.generation();
         let sources = self.sources.iter().map(|source| (source.edge, source.floor));
-        let outputs = self.outputs.iter().map(|output| (output.edge, output.floor));
+        let outputs = self.outputs.iter().map(|output| {
+            (output.edge, output.floor.max(self.compacted.archived_end(output.edge)))
+        });
         let is_named = |(edge, floor): &(Edge, u64)| {
             *floor > 0 || edge.generation().is_some_and(|of| of < generation)
         };

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use cortado_engine::sql::{Catalog, Language, Query, StreamTable};
-use cortado_engine::view::{Draft, View};
+use cortado_engine::view::{Draft, Having, View};
 use cortado_engine::{Budget, MemoryScratch};
 use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::stream::Row;
@@ -174,7 +174,7 @@ fn manifest_of(view: &View, answer: &Bytes) -> Option<Manifest> {
 fn read(view: &View, manifest: &Manifest, segment: &Bytes) -> (Option<Bytes>, Option<Vec<String>>) {
     let reading = Reading { view, load: &|_, _| Ok(segment.clone()), step_bytes: STEP_BYTES };
     let mut tree = manifest.trees[&ID].clone();
-    let page = tree.readable().page(&KeyRange::all(), &[], reading).ok();
+    let page = tree.readable().page(&KeyRange::all(), &[], Having::Applies, reading).ok();
     tree.begin_sweep(cut(), Progress { final_ms: i64::MAX, ..manifest.progress });
     (
         page.map(|page| page.rows),

@@ -205,6 +205,8 @@ pub struct Scenario {
     /// Whether events have hundreds of keys and contradict each other in masses. The bytes of an entry of a round,
     /// and those of a fold, are so few then that rounds need many of both.
     pub crowded: Option<(usize, usize)>,
+    /// [`Views::round_part`] for a stream with windows. With few bytes, it is compacted often.
+    pub round_part: Option<usize>,
     /// The load of one more publisher.
     pub lasting: Option<Lasting>,
     /// Whether a node stays away while that load lasts.
@@ -288,6 +290,7 @@ impl Scenario {
             running_clocks: false,
             replays: Vec::new(),
             crowded: None,
+            round_part: None,
             lasting: None,
             absence: false,
             datagram_loss: 0.0,
@@ -429,7 +432,12 @@ impl Scenario {
     }
 
     fn without_views(seed: u64) -> Self {
-        Self::base(seed).under_load(seed).with_sessions(seed)
+        let drawn = Self::base(seed).under_load(seed).with_sessions(seed);
+        let is_light = drawn.publishers > 0 && drawn.crowded.is_none() && drawn.sync_ms <= 15;
+        let bytes =
+            [300, 600, 2 << 10, 2 << 20][StdRng::seed_from_u64(seed ^ 0x7a11).random_range(0..4)];
+        let bytes = if drawn.lasting.is_some() { bytes.max(4 << 10) } else { bytes };
+        Self { round_part: is_light.then_some(bytes), ..drawn }
     }
 
     /// What all drawn scenarios start from.

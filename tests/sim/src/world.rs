@@ -101,7 +101,11 @@ fn memory(scenario: &Scenario) -> Budget {
         output_part: usual.output_part,
     });
     Budget {
-        round_part: scenario.views.map_or(round_part, |views| views.round_part),
+        round_part: scenario
+            .views
+            .map(|views| views.round_part)
+            .or(scenario.round_part)
+            .unwrap_or(round_part),
         fold,
         ids: fold.min(operators) / 2,
         operators,
@@ -154,7 +158,7 @@ fn of_stream(seed: u64, scenario: &Scenario, job: JobId) -> Vec<Actor> {
     let mut analyst = None;
     if scenario.views.is_some() {
         let ending = Rc::default();
-        owner = owner.with_columns(Rc::clone(&ending));
+        owner = owner.with_columns(Rc::clone(&ending), scenario.changes);
         analyst = Some(Actor::Analyst(Box::new(Analyst::new(seed, job, scenario, ending))));
     }
     let owner = Actor::Owner(Box::new(owner.reloading(scenario.schemas.clone())));

@@ -53,3 +53,18 @@ fn a_pane_takes_more_events_after_each_compaction() {
             .contains(r#""tokens":7"#)
     );
 }
+
+#[test]
+fn checkpoints_go_on_and_retire_nothing_once_events_are_kept_for_ever() {
+    let meter = Meter::up(1, &[&usage("retention = '1h', horizon = '1m', pane = '10ms'"), TOTALS]);
+    meter.post(&[prompt(1, "11-01T08:00", "acme", 1)]);
+    meter.post(&[prompt(2, "11-01T10:00", "acme", 10)]);
+    meter.await_retirement(1);
+    meter.csv("ALTER STREAM usage SET (retention = 'forever')");
+    let warnings = || meter.ask("SELECT count(*) FROM usage").json()["warnings"].to_string();
+    let before = warnings();
+    assert!(before.contains("lacks the events before 2024-11-01T0"), "{before}");
+    // Each takes two ballots, and a pane has ten milliseconds.
+    meter.csv(&"VACUUM usage;".repeat(8));
+    assert_eq!((warnings(), meter.csv("SELECT * FROM totals")), (before, vec!["acme,11".to_owned()]));
+}

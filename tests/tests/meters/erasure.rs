@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use super::meter::{HOURLY, Meter, TOTALS, prompt, usage};
 
 /// These repeat no four bytes, so LZ4 stores them as they are.
-const ERASED: &str = "Zq7XkP2vLw9Jd4Rb";
+pub(super) const ERASED: &str = "Zq7XkP2vLw9Jd4Rb";
 const KEPT: &str = "Hn3Ty8Gc5Ms1Vf6U";
 const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
@@ -26,7 +26,7 @@ fn has(bytes: &[u8], text: &str) -> bool {
         })
 }
 
-fn files_with(path: &Path, text: &str) -> Vec<PathBuf> {
+pub(super) fn files_with(path: &Path, text: &str) -> Vec<PathBuf> {
     match std::fs::read_dir(path) {
         Ok(entries) => entries.flat_map(|entry| files_with(&entry.unwrap().path(), text)).collect(),
         Err(_) => Vec::from_iter(
@@ -37,7 +37,8 @@ fn files_with(path: &Path, text: &str) -> Vec<PathBuf> {
 
 #[test]
 fn no_file_has_an_erased_customer() {
-    let meter = Meter::up(3, &[&usage("retention = '2d', horizon = '1h'"), HOURLY, TOTALS]);
+    let hiding = TOTALS.replace("totals", "large") + " HAVING count(*) > 5";
+let meter = Meter::up(3, &[&usage("retention = '2d', horizon = '1h'"), HOURLY, TOTALS, &hiding]);
     meter.post(&[prompt(0, "11-01T10:00", ERASED, 1)]);
     let events = Vec::from_iter(
         (1..=200).map(|id| prompt(id, "11-20T10:00", [ERASED, KEPT][id as usize % 2], 1)),
@@ -50,7 +51,7 @@ fn no_file_has_an_erased_customer() {
     assert_eq!(meter.csv("SELECT count(*) FROM totals"), ["2"]);
     assert!(files_with(&meter.cluster.dir(), ERASED).len() >= 3);
 
-    let of_views = ["hourly", "totals"]
+    let of_views = ["hourly", "totals", "large"]
         .map(|view| format!("DELETE FROM {view} WHERE subject = '{ERASED}';"))
         .concat();
     meter.csv(&format!("DELETE FROM usage WHERE subject = '{ERASED}'; {of_views}"));

@@ -24,6 +24,10 @@ pub struct StreamTable {
     pub time: Option<String>,
     /// The state that a query reads.
     pub cut: StreamCut,
+    /// Whether it has windows instead of views. No fold has then counted its open windows, and [`StreamCut::counted`]
+    /// is an upper bound.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_windows: bool,
 }
 
 impl StreamTable {
@@ -38,6 +42,7 @@ impl StreamTable {
             columns,
             time,
             cut: StreamCut::default(),
+            has_windows: false,
         }
     }
 }

@@ -35,6 +35,8 @@ pub struct Insert {
     pub query: Option<Query>,
     /// The same rows as several short queries, if they are a long list of `VALUES`.
     pub pieces: Vec<Query>,
+    /// The table of which the query selects whole rows, if it does.
+    pub whole_rows_of: Option<String>,
     /// What becomes of rows whose keys the table has.
     pub on_conflict: Option<OnConflict>,
 }

@@ -135,7 +135,10 @@ fn scanned(stages: &Stages, by_scan: &[Option<Tally>]) -> Result<Vec<Tally>, Fin
             match (source, by_pipeline.get_mut(scan.section)) {
                 (Source::Load { load, .. }, _) => stored.merge(load.tally()),
                 (Source::Stream(at), _) => {
-                    stored.entries = stages.plan.streams()[*at].cut.counted;
+                    let stream = &stages.plan.streams()[*at];
+                    let counted = stream.cut.counted;
+                    stored.entries =
+                        if stream.has_windows { counted.min(read.entries) } else { counted };
                     if read != stored {
                         return Err(FinalError::Events {
                             stream: scan.table.clone(),

@@ -18,6 +18,15 @@ use super::planner::ViewPlan;
 /// The key and the state of a row.
 pub(super) type Group<'g> = (&'g [u8], &'g [u8]);
 
+/// Whether a page leaves out the rows that fail the view's `HAVING`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Having {
+    /// It does, as for any query.
+    Applies,
+    /// It does not, so that `DELETE` finds all keys.
+    Ignored,
+}
+
 impl View {
     /// The rows of these keys and states, for [`Recompute::add_page`](crate::Recompute::add_page). A key with an empty
     /// state has no row.
@@ -25,19 +34,34 @@ impl View {
     /// # Errors
     /// [`FinalError::Query`] if an expression over the aggregates fails; others if the bytes are not of this view.
     pub fn page(&self, groups: &[(&[u8], &[u8])]) -> Result<Bytes, FinalError> {
-        let chunks = self.encoded(groups)?;
+        self.page_with(groups, Having::Applies)
+    }
+
+    /// The same, with a choice of rows.
+    ///
+    /// # Errors
+    /// Like [`View::page`].
+    pub fn page_with(
+        &self,
+        groups: &[(&[u8], &[u8])],
+        having: Having,
+    ) -> Result<Bytes, FinalError> {
+        let chunks = self.encoded(groups, having)?;
         if !self.plan.keys.is_empty() || groups.iter().any(|(_, state)| !state.is_empty()) {
             return Ok(frame::to_postcard(&Page::Rows(chunks)));
         }
         let (mut key, mut nothing) = (Vec::new(), Vec::new());
         key::put_window(&mut key, None);
         self.merger().take(&mut nothing);
-        let row = self.encoded(&[(&key, &nothing)]).map_err(|error| error.to_string());
+        let row = self.encoded(&[(&key, &nothing)], having).map_err(|error| error.to_string());
         Ok(frame::to_postcard(&Page::Otherwise(row)))
     }
 
-    fn encoded(&self, groups: &[Group<'_>]) -> Result<Vec<Encoded>, FinalError> {
-        Ok(self.chunks(&self.shown(groups)?)?.iter().map(Encoded::of).collect())
+    fn encoded(&self, groups: &[Group<'_>], having: Having) -> Result<Vec<Encoded>, FinalError> {
+        let shown = (having == Having::Applies && self.has_having())
+            .then(|| self.shown(groups))
+            .transpose()?;
+        Ok(self.chunks(shown.as_deref().unwrap_or(groups))?.iter().map(Encoded::of).collect())
     }
 
     /// The rows of [`View::finish`]. Several groups fail if their texts together are too long, so fewer may succeed.

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::Edge;
+use crate::limits::NUMBERS;
 
 /// The last character of a piece that is not the last one. The JSON of a row never contains it.
 pub const GOES_ON: char = '\n';
@@ -31,7 +32,7 @@ pub struct Row {
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Cursor(Vec<(Edge, u64, u32)>);
 
-/// Most edges in a cursor. Each coordinator that the stream has had adds one.
+/// Most edges in a cursor. Each coordinator whose rows are kept adds one.
 const CURSOR_EDGES: usize = 10_000;
 
 impl Cursor {
@@ -44,7 +45,25 @@ impl Cursor {
     #[must_use]
     pub fn of(&self, edge: Edge) -> (u64, u32) {
         let at = self.0.binary_search_by_key(&edge, |(edge, ..)| *edge);
-        at.map_or((0, 0), |at| (self.0[at].1, self.0[at].2))
+        match at {
+            Ok(at) => (self.0[at].1, self.0[at].2),
+            Err(_) if self.has_left(edge) => (NUMBERS, 0),
+            Err(_) => (0, 0),
+        }
+    }
+
+    /// Whether it has passed an [`Edge::past`] that replaces this edge.
+    fn has_left(&self, edge: Edge) -> bool {
+        self.edges().find(|own| *own >= Edge::past(0)).is_some_and(|first| first.replaces(edge))
+    }
+
+    /// Moves behind an [`Edge::past`] with this floor. Returns the number of batches that it skips.
+    pub fn pass(&mut self, (past, floor): (Edge, u64)) -> u64 {
+        let replaced = self.0.iter().filter(|(edge, ..)| past.replaces(*edge));
+        let read =
+            replaced.fold(self.of(past).0, |read, (_, batch, _)| read.saturating_add(*batch));
+        self.advance(past, floor, 0);
+        floor.saturating_sub(read)
     }
 
     /// The edges on which it has a position.
@@ -63,7 +82,13 @@ impl Cursor {
         match self.0.binary_search_by_key(&edge, |(edge, ..)| *edge) {
             Ok(at) if (self.0[at].1, self.0[at].2) >= (batch, row) => {}
             Ok(at) => (self.0[at].1, self.0[at].2) = (batch, row),
-            Err(at) => self.0.insert(at, (edge, batch, row)),
+            Err(_) if self.has_left(edge) => {}
+            Err(at) => {
+                self.0.insert(at, (edge, batch, row));
+                if edge.is_past() {
+                    self.0.retain(|(other, ..)| !edge.replaces(*other));
+                }
+            }
         }
     }
 
@@ -175,5 +200,22 @@ mod tests {
         add(&mut pages, &mut cursor, (1, 9, "{}"));
         assert!(pages.is_whole());
         assert_eq!(pages.take().pop().unwrap().json, "{}");
+    }
+
+    #[test]
+    fn one_position_replaces_those_of_past_coordinators() {
+        let [first, second, third] = [1, 2, 3].map(|at| edge(at).in_generation(at as u32));
+        let mut old = Cursor::default();
+        [first, second, third].into_iter().for_each(|edge| old.advance(edge, 5, 0));
+        let mut new = old.clone();
+        assert_eq!(new.pass((Edge::past(2), 5)), 0);
+        assert_eq!(new.pass((Edge::past(3), 12)), 2, "the second edge had seven batches");
+        assert_eq!((new.pass((Edge::past(3), 12)), new.pass((Edge::past(2), 5))), (0, 0));
+        assert_eq!(Vec::from_iter(new.edges()), [Edge::past(3), third]);
+        assert!(new.reaches(&old) && !old.reaches(&new));
+        let mut joined = new.clone();
+        joined.join(&old);
+        old.join(&new);
+        assert_eq!((&old, &joined), (&new, &new));
     }
 }

@@ -17,6 +17,7 @@ use crate::answer::Answer;
 use crate::kind::Kind;
 use crate::listener::Event;
 use crate::rows::type_name;
+use crate::sources::KEYS_OF;
 use crate::views::named::{NamedView, OpenView};
 use crate::views::{options, requests};
 use crate::{Error, streams, terms};
@@ -83,10 +84,10 @@ impl Session {
             ViewChange::Refresh => {
                 // The stream may have another name by now.
                 let query = Query::generated(old.1.view.query().to_owned());
-                self.alias = Some((old.1.view.stream().to_owned(), named.stream.job().to_string()));
-                let drafted = self.draft(turn, &query).await;
-                self.alias = None;
-                let definition = self.define(turn, drafted?.0).await?;
+                let job = named.stream.job().to_string();
+                let alias = Some((old.1.view.stream(), &*job));
+                let (draft, _) = self.draft(Turn { alias, ..turn }, &query).await?;
+                let definition = self.define(turn, draft).await?;
                 self.succeed(turn, &old, ViewOptions::default(), definition, Vec::new()).await?;
             }
         }
@@ -138,7 +139,7 @@ impl Session {
         let joined = others.as_ref().map(|others| format!(", {others}")).unwrap_or_default();
         let from = format!(
             "FROM {} AS {}{joined} WHERE {}",
-            quoted(name),
+            quoted(&format!("{KEYS_OF}{name}")),
             quoted(alias),
             condition.as_deref().unwrap_or("true")
         );
@@ -150,9 +151,6 @@ impl Session {
         self.rows_aside(turn, query.clone()).await?.visit(usize::MAX, |row| {
             keys.push(View::hash_of_key_texts(row.fields().take(places.len())))
         })?;
-        if view.has_having() {
-            turn.listener.tell(Event::Warning("the view keeps the keys that its HAVING hides; replace it without HAVING to delete these, too"));
-        }
         for some in keys.chunks(FORGOTTEN) {
             let old = self.changed_view(name).await?.ok_or_else(Error::stale)?;
             self.succeed(turn, &old, ViewOptions::default(), Bytes::new(), some.to_vec()).await?;

@@ -42,7 +42,7 @@ impl Session {
         }
         let purpose = self.purpose_of(&ready.prepared.plan, keeps, is_explain(turn)).await?;
         let plan = &ready.prepared.plan;
-        if !self.keeps && !plan.tables().is_empty() && plan.write().is_none() {
+        if !self.keeps && !turn.is_aside && !plan.tables().is_empty() && plan.write().is_none() {
             turn.listener.tell(Event::Warning("a query over files is a job, so its result is kept; `cortado delete JOB` removes it"));
         }
         let job = match purpose {

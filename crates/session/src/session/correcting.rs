@@ -81,17 +81,16 @@ impl Session {
         let query = insert.query.as_ref().ok_or_else(|| {
             Error::coded(SqlState::UNSUPPORTED, "an event needs VALUES or a query")
         })?;
-        let copy = match insert.columns.is_empty() {
-            true => self.as_copy(query, &changed.schema).await?,
-            false => None,
-        };
+        let copy = self
+            .copied_stream(insert, &changed.schema)
+            .await?
+            .map(|name| (name, format!("{EVENTS_OF}{name}")));
+        let alias = copy.as_ref().map(|(name, events)| (*name, &**events));
         let mut results = Vec::new();
-        for query in if insert.pieces.is_empty() {
-            std::slice::from_ref(copy.as_ref().unwrap_or(query))
-        } else {
-            &insert.pieces
-        } {
-            results.push(self.rows_aside(turn, query.clone()).await?);
+        for query in
+            if insert.pieces.is_empty() { std::slice::from_ref(query) } else { &insert.pieces }
+        {
+            results.push(self.rows_aside(Turn { alias, ..turn }, query.clone()).await?);
         }
         let given = results.first().map_or(&[][..], |rows| &rows.columns);
         let form = match copy {
@@ -140,41 +139,25 @@ impl Session {
             .and_then(|of| of.repeats.get(&edge).copied()))
     }
 
-    /// The query for the whole events, if a query is `SELECT * FROM` a stream with the same columns.
-    async fn as_copy(&mut self, query: &Query, to: &StreamSchema) -> Result<Option<Query>, Error> {
-        let mut rest = query.text.trim();
-        let mut word = || {
-            let (word, behind) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
-            rest = behind.trim_start();
-            word
+    /// The stream whose whole events an `INSERT` takes, because it selects `*` from one with the same columns.
+    async fn copied_stream<'i>(
+        &mut self,
+        insert: &'i Insert,
+        to: &StreamSchema,
+    ) -> Result<Option<&'i str>, Error> {
+        let Some(name) = insert.whole_rows_of.as_deref().filter(|_| insert.columns.is_empty())
+        else {
+            return Ok(None);
         };
-        let (begins, source) = (
-            ["SELECT", "*", "FROM"].iter().all(|expected| word().eq_ignore_ascii_case(expected)),
-            word(),
-        );
-        let name = source
-            .strip_prefix('"')
-            .and_then(|name| name.strip_suffix('"'))
-            .map_or_else(|| source.to_lowercase(), str::to_owned);
-        let words = Vec::from_iter(
-            rest.split(|c: char| !c.is_alphanumeric() && c != '_').map(str::to_uppercase),
-        );
-        let is_plain = (rest.is_empty() || ["WHERE", "ORDER", "LIMIT"].contains(&&*words[0]))
-            && !words.iter().any(|word| ["UNION", "INTERSECT", "EXCEPT"].contains(&&**word));
-        if !begins || !is_plain || self.backend.kind_of(&name).await? != Some(Kind::Stream) {
+        if self.backend.kind_of(name).await? != Some(Kind::Stream) {
             return Ok(None);
         }
         let (port, directory) = self.backend.streams().await?;
-        let Some(from) = directory.stream(&name) else { return Ok(None) };
+        let Some(from) = directory.stream(name) else { return Ok(None) };
         let from = from.schema(&*port).await?;
         let is_alike = from.columns.reads_like(&to.columns)
             && from.plan.has_arrival_times() == to.plan.has_arrival_times();
-        Ok(is_alike.then(|| {
-            Query::generated(format!(
-                "SELECT * FROM {} AS {source} {rest}",
-                quoted(&format!("{EVENTS_OF}{name}"))
-            ))
-        }))
+        Ok(is_alike.then_some(name))
     }
 
     pub(super) async fn correct(
@@ -211,11 +194,7 @@ impl Session {
     pub(super) async fn rows_aside(&mut self, turn: Turn<'_>, query: Query) -> Result<Rows, Error> {
         let (listener, turn) = (turn.listener, Turn { is_aside: true, ..turn });
         let ready = self.ready(turn, PLAN, unrounded(query)).await?;
-        let has_files = !ready.prepared.plan.tables().is_empty();
-        let keeps = std::mem::replace(&mut self.keeps, has_files);
-        let rows = self.rows(turn, ready).await;
-        self.keeps = keeps;
-        let rows = rows?;
+        let rows = self.rows(turn, ready).await?;
         if let Some(job) = rows.job.filter(|job| !job.keeps_nothing())
             && let Err(error) =
                 crate::requests::delete(&*self.backend.remote()?.port, job, true).await

@@ -7,15 +7,14 @@ use cortado_engine::sql::{
     Catalog, Language, SqlError, Statement, StreamCut, StreamTable, Unprepared,
 };
 use cortado_protocol::catalog::{ObjectKind, Stripes};
-use cortado_stream::hidden_columns;
+use cortado_stream::{hidden_columns, implied_columns};
 
 use super::{Lookup, Session, Turn};
 use crate::Error;
 use crate::files::Files;
 use crate::kind::Kind;
 use crate::listener::Event;
-use crate::sources::EVENTS_OF;
-use crate::sources::{Sources, StreamSource};
+use crate::sources::{EVENTS_OF, KEYS_OF, Sources, StreamSource};
 use crate::views::named::OpenView;
 
 /// How often a name is looked up while its view is replaced.
@@ -41,7 +40,7 @@ impl Session {
         let mut files = Files::new(&options, &*finder);
         let is_query = !options.detach && matches!(turn.statement(), Some(Statement::Query(_)));
         for name in expected {
-            self.look_up(name, lookup, &mut sources).await?;
+            self.look_up(turn, name, lookup, &mut sources).await?;
         }
         let planned = loop {
             match prepare(&sources.catalog) {
@@ -73,7 +72,7 @@ impl Session {
                     files.add(pattern, survey, &mut self.pipes, &mut sources.catalog).await?;
                 }
                 Err(Unprepared::NeedsTable(name, error)) => {
-                    if !self.look_up(&name, lookup, &mut sources).await? {
+                    if !self.look_up(turn, &name, lookup, &mut sources).await? {
                         let message = self.missing(Kind::Table, &name).await?;
                         return Err(turn.script.mistake(&SqlError { message, ..error }));
                     }
@@ -103,16 +102,13 @@ impl Session {
     /// Adds the table, stream or view with a name to the sources. Returns whether there is one.
     async fn look_up(
         &mut self,
+        turn: Turn<'_>,
         name: &str,
         lookup: Lookup,
         sources: &mut Sources,
     ) -> Result<bool, Error> {
-        let alias = self
-            .alias
-            .as_ref()
-            .filter(|(alias, _)| alias == name)
-            .map(|(_, stream)| stream.clone());
-        if let Some(stream) = alias.as_deref().or_else(|| name.strip_prefix(EVENTS_OF)) {
+        let alias = turn.alias.filter(|(alias, _)| *alias == name).map(|(_, stream)| stream);
+        if let Some(stream) = alias.or_else(|| name.starts_with(EVENTS_OF).then_some(name)) {
             return self.add_stream(name, stream, sources).await;
         }
         if let Some(port) = self.backend.port() {
@@ -146,7 +142,11 @@ impl Session {
         let mut opened = None;
         // A successor may just have taken the view's place.
         for _ in 0..REPLACEMENTS {
-            let Some(named) = self.backend.streams().await?.1.view(name) else { break };
+            let Some(named) =
+                self.backend.streams().await?.1.view(name.strip_prefix(KEYS_OF).unwrap_or(name))
+            else {
+                break;
+            };
             opened = named.open(&*port).await?.map(|view| (named, view));
             if opened.is_some() {
                 break;
@@ -156,7 +156,7 @@ impl Session {
         let Some((named, view)) = opened else { return Ok(false) };
         let full_name = if name == named.name() { named.full_name() } else { name.to_owned() };
         sources.full_names.insert(name.to_owned(), full_name);
-        if view.stream.is_running() {
+        if view.stream.is_running() && !name.starts_with(KEYS_OF) {
             self.shared.views.insert(port.caller(), name, Arc::clone(&view));
         }
         add_view(sources, name, view);
@@ -171,18 +171,28 @@ impl Session {
         sources: &mut Sources,
     ) -> Result<bool, Error> {
         let (port, directory) = self.backend.streams().await?;
-        let Some(stream) = directory.readable_stream(&*port, stream).await? else {
+        let whole = stream.strip_prefix(EVENTS_OF);
+        let Some(stream) = directory.readable_stream(&*port, whole.unwrap_or(stream)).await? else {
             return Ok(false);
         };
-        let (schema, schema_set) = stream.typed_schema(&*port).await?;
-        let hidden = hidden_columns().into_iter().filter(|_| name.starts_with(EVENTS_OF));
+        let (schema, schema_set) = stream.complete_schema(&*port).await?;
+        let has_windows = !schema.plan.has_columns();
+        let (columns, time) = if has_windows {
+            self.backend.require_catalog().await?;
+            let [_, time, _] = implied_columns();
+            (implied_columns().into(), Some(time.name))
+        } else {
+            (schema.columns.typed(), schema.columns.time().map(str::to_owned))
+        };
+        let hidden = hidden_columns().into_iter().filter(|_| whole.is_some());
         let table = StreamTable {
             name: name.to_owned(),
             owner: stream.listed.owner.clone(),
             job: stream.job(),
             slots: schema.slots,
-            columns: schema.columns.typed().into_iter().chain(hidden).collect(),
-            time: schema.columns.time().map(str::to_owned),
+            columns: columns.into_iter().chain(hidden).collect(),
+            time,
+            has_windows,
             cut: StreamCut::default(),
         };
         let full_name = if name == stream.name { &stream.listed.full } else { name };

@@ -28,20 +28,15 @@ impl Session {
                 _ => {}
             },
             None => {
-                for stream in directory.streams() {
-                    if stream.is_running()
-                        && stream.listed.owner == port.caller().name
-                        && stream.schema(&*port).await?.plan.has_columns()
-                    {
-                        all.push(stream);
-                    }
-                }
+                all.extend(directory.streams().into_iter().filter(|stream| {
+                    stream.is_running() && stream.listed.owner == port.caller().name
+                }))
             }
         }
         for stream in &all {
             port.caller().may_with(Right::Change, &stream.listed.owner)?;
             stream.check_running()?;
-            stream.typed_schema(&*port).await?;
+            stream.complete_schema(&*port).await?;
             // The coordinator has read all acknowledged corrections before it answers.
             snapshots::take((&*port, &self.shared), stream, &[], &(0..0), turn.listener).await?;
             let outcome = streams::vacuum(&*port, stream.job(), LetterFilter::default()).await?;

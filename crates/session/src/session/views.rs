@@ -90,6 +90,9 @@ impl Session {
         let planned = self.plan(turn, Lookup::Fresh, &[], |catalog| Draft::new(query, catalog));
         let (draft, mut sources) = planned.await?.ok_or_else(not_planned)?;
         let source = sources.streams.remove(draft.stream()).ok_or_else(not_planned)?;
+        if sources.catalog.streams.values().any(|table| table.has_windows) {
+            return Err(source.stream.lacks_columns());
+        }
         Ok((draft.with_fingerprints(&sources.catalog), source))
     }
 

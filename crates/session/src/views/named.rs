@@ -92,17 +92,30 @@ impl NamedStream {
         Ok(StreamSchema { plan, text: spec.plan_toml, slots: spec.slots, set, files, columns })
     }
 
-    /// The schema of a stream that SQL can read, and the number of its set.
+    /// The same for a statement that needs declared columns, and the number of its set.
     pub(crate) async fn typed_schema(
+        &self,
+        cluster: &dyn Requests,
+    ) -> Result<(StreamSchema, u32), Error> {
+        let found = self.complete_schema(cluster).await?;
+        if found.0.plan.has_columns() { Ok(found) } else { Err(self.lacks_columns()) }
+    }
+
+    pub(crate) fn lacks_columns(&self) -> Error {
+        Error::BadInput(format!(
+            "the stream '{}' has no columns, because a TOML plan has made it; SQL only reads it. Use `cortado events`, \
+             or make another one with CREATE STREAM",
+            self.name
+        ))
+    }
+
+    /// The schema of a stream that SQL can read, and the number of its set.
+    pub(crate) async fn complete_schema(
         &self,
         cluster: &dyn Requests,
     ) -> Result<(StreamSchema, u32), Error> {
         let (name, schema) = (&self.name, self.schema(cluster).await?);
         match schema.set {
-            _ if !schema.plan.has_columns() => Err(Error::BadInput(format!(
-                "the stream '{name}' has no columns, because a TOML plan has made it; read it with `cortado events`, \
-                 or make another one with CREATE STREAM"
-            ))),
             Some(set) => Ok((schema, set)),
             None => Err(Error::Conflict(format!(
                 "the stream '{name}' is not complete yet. If its client was stopped, run the same CREATE STREAM again"

@@ -28,17 +28,17 @@ impl Pages {
     pub(crate) async fn fetch(
         port: &Arc<dyn Port>,
         stream: JobId,
+        kind: fn(PageRequest) -> ViewRequest,
         mut request: PageRequest,
         folder: &Path,
     ) -> Result<Option<Self>, Error> {
         let (mut pages, spool) = (Self::default(), Spool::default());
         loop {
-            let (next, page) =
-                match views::ask(&**port, stream, ViewRequest::Page(request.clone())).await? {
-                    Some((ViewResponse::Page { next }, page)) => (next, Block::from(page)),
-                    Some((ViewResponse::Expired, _)) | None => return Ok(None),
-                    Some(_) => return Err(Error::unexpected()),
-                };
+            let (next, page) = match views::ask(&**port, stream, kind(request.clone())).await? {
+                Some((ViewResponse::Page { next }, page)) => (next, Block::from(page)),
+                Some((ViewResponse::Expired, _)) | None => return Ok(None),
+                Some(_) => return Err(Error::unexpected()),
+            };
             pages.bytes += page.len() as u64;
             if pages.bytes > MEMORY_BYTES {
                 port.lengthen().await?;

@@ -1,4 +1,5 @@
-//! Parts with published rows. The rows keep their places, so the cursors of readers stay valid.
+//! Parts with published rows. The rows keep their places, so the cursors of readers stay valid. Rounds keep
+//! what they say of windows, because a new coordinator learns their last revisions from them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -13,7 +14,7 @@ use super::directory::{Holds, NewPart, PartInfo};
 use super::letters::contains;
 use crate::compressed::Compressed;
 use crate::outputs::{OutputBatch, OutputRow};
-use crate::parts::{EncodedRound, OutputEntry};
+use crate::parts::OutputEntry;
 
 /// The rows that a vacuum removes.
 #[derive(Clone, Debug, Default)]
@@ -26,7 +27,7 @@ pub struct RowFilter {
     pub text: Option<String>,
 }
 
-/// Some entries of an edge of outputs, by their numbers. Those without rows are left out.
+/// Some entries of an edge of outputs, by their numbers. Rounds without rows are left out.
 #[derive(Debug, Default)]
 pub struct Archive {
     /// The entries.
@@ -52,7 +53,8 @@ impl Archive {
     /// Adds the rows of an entry that a filter leaves.
     pub fn add(&mut self, (edge, number): (Edge, u64), entry: OutputEntry, filter: &RowFilter) {
         let view = entry.view();
-        let OutputBatch { cut, until_ms, mut rows, attachment, .. } = entry.batch;
+        let OutputEntry { batch, part } = entry;
+        let OutputBatch { cut, until_ms, mut rows, attachment, windows, outputs, .. } = batch;
         self.until_ms = self.until_ms.max(Some(until_ms));
         for row in &mut rows {
             if let Some(id) = filter.names(row) {
@@ -69,15 +71,19 @@ impl Archive {
         };
         let attachment = attachment.filter(|_| view.is_some_and(is_kept));
         let has_others = rows.iter().any(|row| !row.output.is_empty());
-        if attachment.is_some() || has_others {
+        if attachment.is_some() || has_others || part.is_some() {
             (self.has_views, self.has_others) =
                 (self.has_views || attachment.is_some(), self.has_others || has_others);
-            let round = EncodedRound::new(
-                OutputBatch { rows, attachment, ..OutputBatch::new(cut, until_ms) },
-                usize::MAX,
-            );
-            self.bytes += round.entries.iter().map(Bytes::len).sum::<usize>();
-            self.entries.extend(round.entries.into_iter().map(|entry| (number, entry)));
+            let batch = OutputBatch {
+                rows,
+                attachment,
+                windows,
+                outputs,
+                ..OutputBatch::new(cut, until_ms)
+            };
+            let entry = OutputEntry { batch, part }.encode();
+            self.bytes += entry.len();
+            self.entries.push((number, entry));
         }
     }
 

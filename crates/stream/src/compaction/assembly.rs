@@ -2,6 +2,7 @@
 //! is lost.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_protocol::frame::{self, FrameError};
@@ -14,15 +15,15 @@ use super::letters::{KeptLetter, Letters};
 use super::packing::{NewBlock, Packed, PartTerms};
 use crate::compressed::Compressed;
 use crate::letters::DeadLetter;
-use crate::plan::StreamPlan;
+use crate::plan::{StreamPlan, WindowKey};
 use crate::publish::Mismatch;
 use crate::summary::Summary;
 
 /// The meta slot of a part with events.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Contents {
-    /// For each publisher of its events, the name and the number behind the last batch.
-    pub publishers: BTreeMap<Edge, (String, u64)>,
+    /// For each publisher of its events, the name and the numbers from the first to the last batch.
+    pub publishers: BTreeMap<Edge, (String, Range<u64>)>,
     /// The number of its events, without tombstones.
     pub events: u64,
 }
@@ -75,8 +76,8 @@ pub struct Assembled {
     pub parts: Vec<NewPart>,
     /// What the batches have had, by publisher.
     pub sent: BTreeMap<Edge, Sent>,
-    /// Their valid events, by the start of the pane.
-    pub valid: BTreeMap<i64, u64>,
+    /// Their valid events, by window.
+    pub valid: BTreeMap<WindowKey, u64>,
     /// Other parts that have to be written again.
     pub outdated: BTreeSet<Edge>,
     /// The dead letters that were deleted.
@@ -89,6 +90,7 @@ pub struct Assembly {
     names: BTreeMap<Edge, String>,
     events: u64,
     letters: Vec<KeptLetter>,
+    valid: BTreeMap<WindowKey, u64>,
     sent: BTreeMap<Edge, Sent>,
 }
 
@@ -103,6 +105,9 @@ impl Assembly {
     ) {
         self.names.entry(edge).or_insert_with(|| summary.header.publisher.clone());
         self.events += u64::from(summary.valid);
+        for count in &summary.windows {
+            *self.valid.entry(count.key).or_default() += u64::from(count.events);
+        }
         *self.sent.entry(edge).or_default() += Sent {
             rows: summary.received.into(),
             dead: letters.len() as u64,
@@ -142,7 +147,7 @@ impl Assembly {
         // The n-th blocks of a step of retention make one part.
         let mut parts = BTreeMap::<_, Vec<_>>::new();
         for (slot, answer) in answers {
-            let Packed { blocks, read, valid, mut outdated, mut deleted } =
+            let Packed { blocks, read, mut outdated, mut deleted } =
                 frame::from_postcard(answer).map_err(|_| Mismatch::Part)?;
             let mut numbers = BTreeMap::<i64, usize>::new();
             for block in blocks {
@@ -150,9 +155,6 @@ impl Assembly {
                     *numbers.entry(block.step).and_modify(|number| *number += 1).or_default();
                 parts.entry((block.step, number)).or_default().push((*slot, block));
             }
-            valid
-                .into_iter()
-                .for_each(|(pane, events)| *all.valid.entry(pane).or_default() += events);
             all.outdated.append(&mut outdated);
             all.deleted.append(&mut deleted);
             found += read;
@@ -168,7 +170,7 @@ impl Assembly {
         all.deleted.extend(named.map(|letter| letter.place));
         self.letters.retain(|letter| letter.until_ms > terms.kept_ms);
         all.parts.extend(Letters::parts_of(self.letters));
-        Ok(Assembled { sent: self.sent, ..all })
+        Ok(Assembled { sent: self.sent, valid: self.valid, ..all })
     }
 
     fn part_of(
@@ -180,12 +182,10 @@ impl Assembly {
             (Contents::default(), Vec::new(), 0, (i64::MAX, i64::MIN));
         let conflicts = blocks.iter().map(|(_, block)| block.conflicts).sum();
         for (slot, block) in blocks {
-            for (edge, end) in block.ends {
-                let known = contents
-                    .publishers
-                    .entry(edge)
-                    .or_insert_with(|| (self.names.get(&edge).cloned().unwrap_or_default(), 0));
-                known.1 = known.1.max(end);
+            for (edge, batches) in block.batches {
+                let new = || (self.names.get(&edge).cloned().unwrap_or_default(), batches.clone());
+                let (_, known) = contents.publishers.entry(edge).or_insert_with(new);
+                *known = known.start.min(batches.start)..known.end.max(batches.end);
             }
             (contents.events, bytes) = (contents.events + block.events, bytes + block.sent_bytes);
             times = (times.0.min(block.times.0), times.1.max(block.times.1));

@@ -9,18 +9,20 @@ use cortado_protocol::stream::Place;
 use cortado_protocol::{Edge, PartOf};
 use serde::{Deserialize, Serialize};
 
+use crate::plan::WindowKey;
+
 /// So many small parts of about one size are merged.
 const FAN_IN: usize = 8;
 
-/// See the module's description.
+/// The parts, and what their batches had told the coordinator.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Compacted {
     /// The parts.
     pub parts: BTreeMap<Edge, PartInfo>,
     /// Those that were replaced or retired, until their generation is over.
     pub dropped: BTreeSet<Edge>,
-    /// The number of valid events in parts, by the start of the pane.
-    pub valid: BTreeMap<i64, u64>,
+    /// The number of valid events in parts, by window.
+    pub valid: BTreeMap<WindowKey, u64>,
     /// For each edge of outputs, the number behind the last entry that has gone into a part.
     pub archived: BTreeMap<Edge, u64>,
     /// The same of the entries that have lost the rows of their views in a vacuum.
@@ -33,6 +35,8 @@ pub struct Compacted {
     pub schema_set: u32,
     /// How far the watermarks of live publishers have come, and how far those of all.
     pub reached_ms: [Option<i64>; 2],
+    /// The time by which windows are retired, if the ballots have run ahead of it.
+    pub retired_ms: Option<i64>,
 }
 
 /// What a coordinator knows of a part.
@@ -103,6 +107,12 @@ impl PartInfo {
 }
 
 impl Compacted {
+    /// The number behind the entries of an edge of outputs that have gone into parts.
+    #[must_use]
+    pub fn archived_end(&self, edge: Edge) -> u64 {
+        self.archived.get(&edge).copied().unwrap_or(0)
+    }
+
     /// The parts with events, each with the starts of its first and its last pane.
     pub fn events(&self) -> impl Iterator<Item = (Edge, RangeInclusive<i64>)> {
         self.parts.iter().filter_map(|(edge, part)| match &part.holds {

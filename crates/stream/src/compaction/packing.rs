@@ -1,6 +1,8 @@
 //! The work of a slot's owner: judges the events of some batches and parts, and writes them as blocks.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use cortado_engine::FinalError;
@@ -41,8 +43,6 @@ pub(super) struct Packed {
     pub(super) blocks: Vec<NewBlock>,
     /// The number of events that it has read, without tombstones.
     pub(super) read: u64,
-    /// The number of those that come from batches, by the start of the pane.
-    pub(super) valid: BTreeMap<i64, u64>,
     /// Other parts with an event whose standing is outdated.
     pub(super) outdated: BTreeSet<Edge>,
     /// The conflicts that it has erased.
@@ -58,11 +58,11 @@ pub(super) struct NewBlock {
     pub(super) events: u64,
     pub(super) sent_bytes: u64,
     pub(super) conflicts: u64,
-    /// For each publisher of its events, the number behind the last batch.
-    pub(super) ends: BTreeMap<Edge, u64>,
+    /// For each publisher of its events, the numbers from the first to the last batch.
+    pub(super) batches: BTreeMap<Edge, Range<u64>>,
 }
 
-/// See the module's description.
+/// The sink of a fold that makes blocks.
 pub(crate) struct Packing<'p> {
     pub(crate) plan: &'p StreamPlan,
     pub(crate) columns: &'p Columns,
@@ -123,14 +123,14 @@ impl Sink for Packing<'_> {
         }
         let mut judged = judged.into_iter();
         for delta in std::mem::take(&mut state.group) {
-            Delta::open(&delta)?.for_each(|fact, line| {
+            let delta = Delta::open(&delta)?;
+            let facts = delta.facts()?;
+            let texts = Vec::from_iter(facts.texts.iter().map(|text| Arc::<str>::from(*text)));
+            let text = |at: usize| Arc::clone(&texts[facts.numbers[at] as usize]);
+            delta.for_each_of(&facts, |fact, line| {
                 let (event, mut standing, is_conflict) =
                     judged.next().flatten().ok_or(FinalError::Damaged)?;
                 state.packed.read += u64::from(!event.is_tombstone());
-                if event.kept.is_none() && !event.is_tombstone() {
-                    *state.packed.valid.entry(self.plan.window_start(event.at_ms)).or_default() +=
-                        1;
-                }
                 if event.at_ms >= self.terms.kept_ms {
                     if event.at_ms < self.terms.retired_ms {
                         standing = Standing::Erased;
@@ -146,6 +146,7 @@ impl Sink for Packing<'_> {
                         fact,
                         Kept { id: event.id.into(), place: event.place, standing },
                         line,
+                        text,
                     ));
                 }
                 Ok::<_, FinalError>(())
@@ -197,10 +198,10 @@ impl Packing<'_> {
                     .try_for_each(|half| self.write(half, (typed, conflicts), blocks));
             }
         };
-        let mut ends = BTreeMap::new();
+        let mut batches = BTreeMap::new();
         for Place { edge, batch, .. } in rows.iter().map(|row| row.kept.place) {
-            let end = ends.entry(edge).or_default();
-            *end = (batch + 1).max(*end);
+            let known = batches.entry(edge).or_insert(batch..batch);
+            *known = known.start.min(batch)..known.end.max(batch + 1);
         }
         let is_event = |row: &&block::Row| {
             !row.kept.place.edge.is_correction() || row.fact.content != TOMBSTONE
@@ -214,7 +215,7 @@ impl Packing<'_> {
             events,
             sent_bytes: sent_bytes as u64,
             conflicts: rows.iter().filter(|row| conflicts.contains(&row.kept.place)).count() as u64,
-            ends,
+            batches,
         });
         Ok(())
     }

@@ -8,6 +8,7 @@
 //! | events | all events as a batch has them, and their [`Origins`] | folds, `check`, columns that were added later |
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use cortado_engine::FinalError;
@@ -22,6 +23,7 @@ use crate::compressed::Compressed;
 use crate::decoder::{Decoder, signature};
 use crate::event::{Fact, Facts, Kept, Standing};
 use crate::plan::Columns;
+use crate::texts::Texts;
 
 /// No batch begins so, because it has at least one id.
 const MARK: [u8; 2] = [0, 0];
@@ -98,20 +100,32 @@ pub(crate) struct Row {
     pub(crate) kept: Kept,
     id: String,
     pub(crate) line: Vec<u8>,
+    /// Its keys and its paths.
+    texts: [Box<[Arc<str>]>; 2],
 }
 
 impl Row {
-    pub(crate) fn new(fact: &Fact<'_>, kept: Kept, line: &[u8]) -> Self {
-        let (id, line) = match kept.standing {
-            Standing::Erased => (format!("{:x}", kept.id as u64), Vec::new()),
-            _ => (fact.id.to_owned(), line.to_vec()),
+    /// `text` gives the text at a place of [`Facts::numbers`].
+    pub(crate) fn new(
+        fact: &Fact<'_>,
+        kept: Kept,
+        line: &[u8],
+        text: impl Fn(usize) -> Arc<str>,
+    ) -> Self {
+        let (id, line, texts) = match kept.standing {
+            Standing::Erased => (format!("{:x}", kept.id as u64), Vec::new(), Default::default()),
+            _ => (
+                fact.id.to_owned(),
+                line.to_vec(),
+                [&fact.keys, &fact.paths].map(|list| list.clone().map(&text).collect()),
+            ),
         };
         let fact = Fact {
             spelling: fact.spelling,
             horizon_ms: fact.horizon_ms,
             ..Fact::new("", fact.at_ms, fact.content, 0)
         };
-        Self { fact, kept, id, line }
+        Self { fact, kept, id, line, texts }
     }
 }
 
@@ -181,9 +195,15 @@ fn typed_chunks(
 }
 
 fn events_of(rows: &[&Row]) -> Bytes {
-    let facts =
-        (0..).zip(rows).map(|(position, row)| Fact { id: &row.id, position, ..row.fact.clone() });
-    let facts = Facts { facts: facts.collect(), ..Facts::default() };
+    let (mut texts, mut numbers) = (Texts::default(), Vec::new());
+    let facts = Vec::from_iter((0..).zip(rows).map(|(position, row)| {
+        let [keys, paths] = row.texts.each_ref().map(|list| {
+            numbers.extend(list.iter().map(|text| texts.number(text)));
+            numbers.len() - list.len()..numbers.len()
+        });
+        Fact { id: &row.id, position, keys, paths, ..row.fact.clone() }
+    }));
+    let facts = Facts { texts: texts.all().collect(), facts, numbers };
     let (mut origins, mut last) =
         (OriginColumns::default(), Place { edge: Edge(0), batch: 0, position: 0 });
     for Kept { place, standing, .. } in rows.iter().map(|row| row.kept) {

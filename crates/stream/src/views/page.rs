@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cortado_engine::view::View;
+use cortado_engine::view::{Having, View};
 use cortado_protocol::limits::BATCH_BYTES;
 use cortado_protocol::view::{KeyRange, Snapshot, ViewId};
 use serde::{Deserialize, Serialize};
@@ -76,6 +76,7 @@ impl Readable {
         &self,
         range: &KeyRange,
         from: &[u8],
+        having: Having,
         reading: Reading<'_>,
     ) -> Result<Page, TreeError> {
         let (view, mut prefixes) = (reading.view, &range.prefixes[..]);
@@ -98,7 +99,7 @@ impl Readable {
         let (mut rows, mut next) = (rows.all(), scan.skip_to(&mut prefixes)?);
         // Expressions may make rows far longer than their states.
         loop {
-            match view.page(&rows) {
+            match view.page_with(&rows, having) {
                 Ok(page) if page.len() <= BATCH_BYTES => {
                     return Ok(Page { rows: page, next: next.map(<[u8]>::to_vec) });
                 }

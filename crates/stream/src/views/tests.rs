@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cortado_engine::sql::{Catalog, Query, StreamTable, Work, prepare};
-use cortado_engine::view::{Draft, EventRows, Value, View};
+use cortado_engine::view::{Draft, EventRows, Having, Value, View};
 use cortado_protocol::view::{BatchSet, KeyRange, ViewId};
 use cortado_protocol::{Coverage, Edge, frame};
 use proptest::prelude::*;
@@ -260,8 +260,9 @@ fn pages_of_several_keys_read_only_their_segments() {
     let read = |bench: &Bench| {
         let (mut from, mut rows) = (Some(Vec::new()), 0);
         while let Some(key) = from {
-            let page =
-                bench.read(|reading| view.page(&range, &key, Reading { step_bytes: 1, ..reading }));
+            let page = bench.read(|reading| {
+                view.page(&range, &key, Having::Applies, Reading { step_bytes: 1, ..reading })
+            });
             (from, rows) = (page.next, rows + 1);
         }
         rows
@@ -281,7 +282,10 @@ fn a_missing_segment_gives_no_smaller_answer() {
     let view = bench.tree().readable();
     let reading =
         Reading { view: &bench.view, load: &|_, _| Err(TreeError::Missing), step_bytes: 100 };
-    assert_eq!(view.page(&KeyRange::all(), &[], reading).unwrap_err(), TreeError::Missing);
+    assert_eq!(
+        view.page(&KeyRange::all(), &[], Having::Applies, reading).unwrap_err(),
+        TreeError::Missing
+    );
 }
 
 #[test]

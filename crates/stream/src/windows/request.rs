@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cortado_protocol::view::BatchSet;
 
 use super::wanted::{Wanted, union};
-use crate::batch_set::{batch_of, contains};
+use crate::batch_set::contains;
 use crate::dedup::{Role, Sighting};
 use crate::plan::{StreamPlan, WindowKey, start_of};
 
@@ -35,7 +35,7 @@ impl<'r> Request<'r> {
     /// The number of that window, if it is wanted with the event's batch.
     pub(super) fn window_of(&self, kind: usize, event: &Sighting) -> Option<usize> {
         let (at, batches) = self.windows.get(&self.key_of(kind, event))?;
-        contains(batches, batch_of(event.place)).then_some(*at)
+        contains(batches, event.batch()).then_some(*at)
     }
 
     pub(super) fn role(&self, event: &Sighting) -> Role {
@@ -43,7 +43,7 @@ impl<'r> Request<'r> {
             return Role::Folded;
         }
         match self.near.get(&start_of(event.at_ms, self.plan.id_span_ms())) {
-            Some(batches) if contains(batches, batch_of(event.place)) => Role::Context,
+            Some(batches) if contains(batches, event.batch()) => Role::Context,
             _ => Role::Ignored,
         }
     }

@@ -3,7 +3,7 @@
 use cortado_engine::DeltaError;
 
 use crate::delta::BAD_FACTS;
-use crate::event::Facts;
+use crate::event::{Facts, Standing};
 use crate::texts::Texts;
 
 /// About the bytes that one text of one event takes until it is counted.
@@ -24,7 +24,10 @@ impl EventTexts {
         let before = self.bytes();
         let codes: Vec<_> = facts.texts.iter().map(|text| self.dictionary.number(text)).collect();
         for fact in &facts.facts {
-            if fact.keys.len() != keys {
+            // An erased event has no texts, and never counts.
+            if fact.kept.is_some_and(|kept| kept.standing == Standing::Erased) {
+                self.codes.extend(std::iter::repeat_n(self.dictionary.number(""), keys));
+            } else if fact.keys.len() != keys {
                 return Err(BAD_FACTS);
             }
             let numbers =

@@ -31,6 +31,9 @@ impl Core {
         let granted_ms =
             Some(before_ms).filter(|_| self.facts.retention.promised(job) < Some(before_ms));
         self.facts.retention.promise(job, before_ms, generation);
+        if granted_ms.is_some() && from != self.facts.config.node {
+            self.streams.on_outvoted(job);
+        }
         self.state_files
             .save(StateFile::Retention, Some(Then::SayRetiring { job, to: from, granted_ms }));
     }

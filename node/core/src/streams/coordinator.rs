@@ -43,10 +43,12 @@ mod age;
 pub(crate) mod barrier;
 mod close_latency;
 mod committed;
+mod compaction;
 mod deliveries;
 mod delivering;
 mod duties;
 mod events;
+mod folds;
 mod late;
 mod pace;
 mod promises;
@@ -65,7 +67,7 @@ mod vacuuming;
 mod views;
 
 use events::Reads;
-use stream::{Step, Stream};
+use stream::{Step, Stream, new_edge};
 
 /// Pause after a step that failed.
 const RETRY_AFTER: Duration = Duration::from_millis(300);
@@ -137,12 +139,12 @@ impl Streams {
         };
         let now = facts.now;
         let stream = self.all.entry(job).or_insert_with(|| {
-            let edge = Edge::output(facts.config.node, out.fresh_id());
+            let edge = new_edge(facts, out, job);
             let name = log.brief.as_ref().map(|brief| brief.plan_name());
             let span = tracing::error_span!("stream", %job, stream = name);
             Stream::new(now, edge, (Arc::clone(plan), slots), span)
         });
-        stream.follow_options(facts, out, log.stream(), plan);
+        stream.follow_options(facts, out, job, plan);
         let _within = stream.span.clone().entered();
         stream.state.expect(now, log.stream());
         let suspension =
@@ -414,6 +416,7 @@ impl Streams {
             TaskOutput::Stream(StreamOutput::Views(round, change)) => {
                 stream.on_view_task(facts, job, round, change)
             }
+            TaskOutput::Stream(StreamOutput::Parts(new)) => stream.store_parts(facts, job, *new),
             TaskOutput::Stream(StreamOutput::Output(round)) => stream.write(job, *round),
             TaskOutput::Stream(StreamOutput::Touched(touches, making)) => {
                 stream.leave_out(facts, out, job, (&touches, making));
@@ -443,13 +446,10 @@ impl Streams {
                 stream.resume_at = facts.now + RECORDED_WITHIN;
                 stream.commit_view_step(facts, key.job);
             }
-            Step::Store { entry, rest, sent } if of(entry) => match rest.pop() {
-                Some(next) => (*entry, *sent) = (next, false),
-                None => {
-                    stream.step = Step::Idle;
-                    stream.commit_view_step(facts, key.job);
-                }
-            },
+            Step::Store { entry, rest, .. } if of(entry) => {
+                let rest = std::mem::take(rest);
+                stream.store(rest);
+            }
             Step::Close { summary, written, sent } if of(summary) => {
                 (*written, *sent) = (true, false)
             }
@@ -512,9 +512,10 @@ impl Stream {
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
-        log: &StreamLog,
+        job: JobId,
         first: &Arc<StreamPlan>,
     ) {
+        let log = facts.jobs[job].stream();
         if self.set == log.newest_set() {
             return;
         }
@@ -523,7 +524,7 @@ impl Stream {
             if !matches!(self.step, Step::Idle) {
                 return;
             }
-            let edge = Edge::output(facts.config.node, out.fresh_id());
+            let edge = new_edge(facts, out, job);
             let queries = std::mem::take(&mut self.queries);
             *self = Self {
                 queries,
@@ -564,8 +565,10 @@ impl Stream {
         edges.insert(self.edge, self.state.read_of(self.edge) + 1);
         let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
         batch.end = Some(edges.into_iter().collect());
-        batch.attachment =
-            self.snapshot(log, &ALL_TIMES, |_| true).map(|views| Attachment::End(views.pack()));
+        if self.plan.has_columns() || facts.has_protocol_24() {
+            batch.attachment =
+                self.snapshot(log, &ALL_TIMES, |_| true).map(|views| Attachment::End(views.pack()));
+        }
         self.attach_late_times(facts, &mut batch);
         batch
     }

@@ -16,6 +16,7 @@ use crate::storage::reading::{Records, Stop, for_each};
 use crate::storage::record::Located;
 use crate::streams::log::StoredSets;
 
+mod archived;
 pub(crate) mod compacting;
 mod outputs;
 mod parts;
@@ -24,6 +25,7 @@ mod summary;
 mod values;
 pub(crate) mod views;
 
+pub(crate) use archived::Archived;
 pub(crate) use outputs::{OutputRun, RowsWanted};
 pub(crate) use parts::Parts;
 pub(crate) use values::{
@@ -42,6 +44,12 @@ pub enum StreamTask {
     Summaries(Vec<Located>),
     /// Read what was published.
     Published(Vec<Located>),
+    /// The same from parts.
+    Archived(Archived),
+    /// Make parts of events and dead letters.
+    Pack(Box<compacting::Packing>),
+    /// Make a part of rows.
+    Archive(Box<compacting::Archiving>),
     /// Make the rows of a round.
     Publish(Box<Making>),
     /// Make the rows of events that came too late.
@@ -102,6 +110,11 @@ pub(crate) fn execute(task: StreamTask, records: &dyn Records) -> Result<StreamO
     match task {
         StreamTask::Summaries(wanted) => summaries(&wanted, records),
         StreamTask::Published(wanted) => outputs::published(&wanted, records),
+        StreamTask::Archived(archived) => archived.rounds(records).map(StreamOutput::Published),
+        StreamTask::Pack(packing) => packing.run(records).map(Box::new).map(StreamOutput::Parts),
+        StreamTask::Archive(archiving) => {
+            archiving.run(records).map(Box::new).map(StreamOutput::Parts)
+        }
         StreamTask::Publish(making) => round(making, records),
         StreamTask::Views(task) => views::execute(*task, records),
         StreamTask::Late(telling) => late(*telling),

@@ -15,7 +15,7 @@ pub(super) fn stream(metrics: &StreamMetrics, sheet: &mut Sheet) {
     for (outcome, count) in [
         ("received", events.received),
         ("counted", events.counted),
-        ("duplicate", events.duplicates.saturating_sub(status.deleted())),
+        ("duplicate", status.duplicates()),
         ("deleted", status.deleted()),
         ("dead", events.dead),
         ("open", events.open),

@@ -7,6 +7,7 @@ mod keys;
 mod late;
 mod messages;
 mod names;
+
 mod payloads;
 mod rules;
 mod sql;

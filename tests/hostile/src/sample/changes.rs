@@ -6,7 +6,9 @@ use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::{
     Floors, LetterFilter, Place, StreamRequest, StreamResponse, Vacuum, Vacuumed,
 };
-use cortado_protocol::view::{Succession, ViewId, ViewOptions, ViewRequest, ViewResponse};
+use cortado_protocol::view::{
+    KeyRange, PageRequest, Succession, ViewId, ViewOptions, ViewRequest, ViewResponse,
+};
 use cortado_protocol::{Edge, JobId, NodeId, PartOf, Slot};
 
 use super::views::view_spec;
@@ -58,7 +60,7 @@ pub(super) fn messages(job: JobId) -> [PeerMessage; 2] {
     [PeerMessage::Purge { job, floors: floors() }, PeerMessage::Purged { job, before_ms: -1 }]
 }
 
-pub(super) fn requests() -> [ClientRequest; 6] {
+pub(super) fn requests() -> [ClientRequest; 7] {
     let options = ViewOptions {
         name: Some("v".into()),
         retention_ms: Some(1),
@@ -76,6 +78,12 @@ pub(super) fn requests() -> [ClientRequest; 6] {
         StreamRequest::Rename("calls".into()),
         StreamRequest::View(ViewRequest::Alter(ViewId(2), options.clone())),
         StreamRequest::View(ViewRequest::Replace(succession(), options, "query".into())),
+        StreamRequest::View(ViewRequest::UnfilteredPage(PageRequest {
+            snapshot: 1,
+            view: ViewId(2),
+            range: KeyRange::all(),
+            from: vec![3],
+        })),
     ]
     .map(|request| ClientRequest::Stream(JobId(1), request))
 }

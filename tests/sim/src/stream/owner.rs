@@ -84,6 +84,8 @@ pub(crate) struct StreamOwner {
     /// The newest schema set, and when each later one is put in force.
     pub(super) set: u32,
     reloads: Vec<Duration>,
+    /// Whether these sets also change the options and the columns.
+    alters: bool,
     /// When all publishers were seen to have ended.
     ended_at: Option<Duration>,
     /// How the stream stood at its end.
@@ -115,6 +117,7 @@ impl StreamOwner {
             gone: [0; 2],
             set: 0,
             reloads: Vec::new(),
+            alters: false,
             ended_at: None,
             end: None,
             seals: BTreeMap::new(),
@@ -145,8 +148,8 @@ impl StreamOwner {
     }
 
     /// The same, of a stream with columns. Of the outputs, it reads only the dead letters.
-    pub(crate) fn with_columns(self, ending: Rc<Ending>) -> Self {
-        Self { ending: Some(ending), output: 1, ended: [true, false, true], ..self }
+    pub(crate) fn with_columns(self, ending: Rc<Ending>, alters: bool) -> Self {
+        Self { alters, ending: Some(ending), output: 1, ended: [true, false, true], ..self }
     }
 
     pub(super) fn has_columns(&self) -> bool {
@@ -218,6 +221,11 @@ impl StreamOwner {
             Owning::PutSchemas => {
                 let (set, has_schemas) = (self.set, !self.reloads.is_empty());
                 let files = if has_schemas { schemas::files(set) } else { Vec::new() };
+                let files = if self.alters {
+                    plans::altered(self.retention, set, files, self.progress.is_some())
+                } else {
+                    files
+                };
                 StreamRequest::PutSchemas { set, files }
             }
             Owning::Look | Owning::Last => StreamRequest::Status,
@@ -244,11 +252,9 @@ impl StreamOwner {
                 self.asking.rest_until = now + Duration::from_millis(500);
                 return;
             }
-            // Scans and the rows of views show what the parts have.
+            // Scans and the published rows show what the parts have.
             Err(message)
-                if self.has_columns()
-                    && matches!(self.step, Owning::Events)
-                    && message.contains("compacted") =>
+                if matches!(self.step, Owning::Events) && message.contains("compacted") =>
             {
                 let gone =
                     StreamResponse::Events { next: NUMBERS, prefix: NUMBERS, lost: 0, gone: 1 };

@@ -1,5 +1,9 @@
 //! The plans of simulated streams.
 
+use cortado_engine::sql::{Statement, parse};
+use cortado_protocol::stream::SchemaFile;
+use cortado_stream::{StreamPlan, alter};
+
 use super::schemas::ENVELOPE;
 use crate::scenario::Retention;
 
@@ -86,4 +90,34 @@ pub(super) fn with_columns(retention: Retention, has_schemas: bool) -> String {
     head(retention, has_schemas)
         .replace("time = \"at\"", &format!("time = \"ts\"\npane = \"{PANE_MS}ms\""))
         + COLUMNS
+}
+
+/// The files of a schema set, with what `ALTER STREAM` has changed up to that set. Under lasting load, windows have to
+/// be retired all the time.
+pub(super) fn altered(
+    retention: Retention,
+    set: u32,
+    files: Vec<SchemaFile>,
+    must_retire: bool,
+) -> Vec<SchemaFile> {
+    let options = match retention {
+        Retention::Time if must_retire => ["retention = '4s'", "retention = '2500ms'"],
+        Retention::Time => ["retention = 'forever'", "retention = '3s'"],
+        Retention::None | Retention::Bytes => ["lateness = '100ms'", "idle = '3s'"],
+    };
+    let plan = StreamPlan::parse(&with_columns(retention, true)).expect("the plan is valid");
+    let script = String::from_iter((0..set as usize).map(|at| {
+        format!(
+            "ALTER STREAM sim SET ({}); ALTER STREAM sim ADD COLUMN added_{at} text AS (key);",
+            options[at % 2]
+        )
+    }));
+    parse(&script).expect("the script is valid").iter().fold(files, |files, statement| {
+        match statement {
+            Statement::AlterStream { change, .. } => {
+                alter(&plan, &files, change, &[], 0).expect("the change is valid")
+            }
+            other => panic!("{other:?} alters no stream"),
+        }
+    })
 }

@@ -1,6 +1,8 @@
 //! Reads the statements that change rows, and those that begin and end transactions.
 
-use sqlparser::ast::{TransactionAccessMode, TransactionMode};
+use sqlparser::ast::{
+    self, GroupByExpr, SelectItem, SetExpr, TableFactor, TransactionAccessMode, TransactionMode,
+};
 use sqlparser::keywords::Keyword::{
     ABORT, AS, BEGIN, BY, COMMIT, CONFLICT, DEFAULT, DELETE, DO, END, FROM, INSERT, INTO, NAME,
     NOTHING, NoKeyword, ON, RETURNING, ROLLBACK, SET, START, TABLE, TRANSACTION, TRUNCATE, UPDATE,
@@ -11,6 +13,7 @@ use sqlparser::tokenizer::Token;
 
 use super::{Problem, Reader, Statement};
 use crate::changes::{Assignment, Change, Insert, OnConflict};
+use crate::syntax::catalog_key;
 
 impl Reader<'_> {
     /// `None` if the statement is about something else.
@@ -66,7 +69,11 @@ impl Reader<'_> {
     fn insert(&mut self) -> Result<Insert, Problem> {
         let ((name, alias), by_name) = (self.target()?, self.takes(&[BY, NAME]));
         let columns = if by_name { Vec::new() } else { self.column_names()? };
-        let query = if self.takes(&[DEFAULT, VALUES]) { None } else { Some(self.query()?) };
+        let mut whole_rows_of = None;
+        let parse = |parser: &mut Parser<'_>| {
+            parser.parse_query().map(|query| whole_rows_of = source_of(&query))
+        };
+        let query = if self.takes(&[DEFAULT, VALUES]) { None } else { Some(self.text_of(parse)?) };
         let on_conflict = self.takes(&[ON, CONFLICT]).then(|| self.on_conflict()).transpose()?;
         Ok(Insert {
             name,
@@ -75,6 +82,7 @@ impl Reader<'_> {
             by_name,
             query,
             pieces: self.pieces.to_vec(),
+            whole_rows_of,
             on_conflict,
         })
     }
@@ -119,4 +127,29 @@ impl Reader<'_> {
     fn condition(&mut self) -> Result<Option<String>, Problem> {
         self.takes(&[WHERE]).then(|| self.fragment(Parser::parse_expr)).transpose()
     }
+}
+
+/// The table of a query that selects all columns of one table, and may filter, order and limit its rows.
+fn source_of(query: &ast::Query) -> Option<String> {
+    let name = match &*query.body {
+        SetExpr::Query(inner) => source_of(inner)?,
+        SetExpr::Select(select) => {
+            let is_whole = match &select.projection[..] {
+                [] => true,
+                [SelectItem::Wildcard(options) | SelectItem::QualifiedWildcard(_, options)] => {
+                    options.to_string().is_empty()
+                }
+                _ => false,
+            };
+            let is_plain = select.distinct.is_none()
+                && matches!(&select.group_by, GroupByExpr::Expressions(keys, _) if keys.is_empty());
+            let [from] = &select.from[..] else { return None };
+            let TableFactor::Table { name, args: None, .. } = &from.relation else { return None };
+            let name = name.0.last()?.as_ident().filter(|name| name.quote_style != Some('\''))?;
+            (is_whole && is_plain && from.joins.is_empty()).then(|| catalog_key(&name.value))?
+        }
+        _ => return None,
+    };
+    let mut named = query.with.iter().flat_map(|with| &with.cte_tables);
+    named.all(|of| catalog_key(&of.alias.name.value) != name).then_some(name)
 }

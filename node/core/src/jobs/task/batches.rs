@@ -6,10 +6,9 @@ use cortado_engine::FinalError;
 use cortado_engine::blocks::in_memory;
 use cortado_engine::stages::{Batches, Held, Source};
 use cortado_engine::view::{EventColumn, VisitEvents};
-use cortado_protocol::Slot;
-use cortado_protocol::SlotSet;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::JobEntry;
+use cortado_protocol::{Rules, Slot, SlotSet};
 use cortado_stream::VisitBlock;
 use cortado_stream::rekey::Rekeying;
 use cortado_stream::{Columns, Scan, StreamPlan, VisitDelta, scan_slot};
@@ -178,6 +177,9 @@ impl LoggedBatches<'_> {
         let (mut plan, mut set) = (None, None);
         self.entries(records, SlotSet::META, |entry, _| {
             match job_entry(&entry) {
+                Some(JobEntry::Spec(spec)) => {
+                    plan = StreamPlan::parse_under(&spec.plan_toml, Rules::V1).ok()
+                }
                 Some(JobEntry::SpecUnder(rules, spec)) => {
                     plan = StreamPlan::parse_under(&spec.plan_toml, rules).ok()
                 }
@@ -188,8 +190,8 @@ impl LoggedBatches<'_> {
             }
             Ok(())
         })?;
-        let untyped = || FinalError::Spec("only a stream with columns can be queried".to_owned());
-        let (plan, files) = plan.filter(StreamPlan::has_columns).zip(set).ok_or_else(untyped)?;
+        let unreadable = || FinalError::Spec("the stream's plan can't be read".to_owned());
+        let (plan, files) = plan.zip(set).ok_or_else(unreadable)?;
         plan.columns_in(&files).map(|columns| (plan, columns)).map_err(FinalError::Spec)
     }
 }

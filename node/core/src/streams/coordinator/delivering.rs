@@ -95,6 +95,10 @@ impl Stream {
         for place in 0..self.deliveries.all.len() {
             let Deliveries { all, letters, .. } = &mut self.deliveries;
             let of = &mut all[place];
+            if let Some((past, floor)) = self.state.last_checkpoint().and_then(|of| of.past()) {
+                of.done.advance(past, floor, 0);
+                of.ahead.advance(past, floor, 0);
+            }
             if is_halted {
                 let latest = facts.now + HALTED_PAUSE;
                 of.paused_until = of.paused_until.min(latest);

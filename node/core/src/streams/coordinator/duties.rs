@@ -8,7 +8,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::{Coverage, Edge, JobId};
 
 use super::events::Reads;
-use super::stream::{Duty, Step, Stream};
+use super::stream::{Duty, Step, Stream, new_edge};
 use super::{Next, reading};
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
@@ -32,6 +32,7 @@ impl Stream {
         reads: &mut Reads,
     ) -> Next {
         self.end_view_step();
+        self.end_compaction_step();
         let is_suspended = self.is_suspended();
         let crashes = log.blame().into_iter().flat_map(|blame| blame.open());
         if is_suspended && crashes.into_iter().any(|crash| crash.task == READ_STREAM) {
@@ -42,8 +43,9 @@ impl Stream {
             return self.read(out, job, task);
         }
         // Only a member that had lost its promise can have let such a round become durable.
-        if self.state.has_void_round(self.edge) {
-            self.edge = Edge::output(facts.config.node, out.fresh_id());
+        let is_void = self.state.has_void_round(self.edge) || self.state.is_over(self.edge);
+        if std::mem::take(&mut self.must_leave_edge) || is_void {
+            self.edge = new_edge(facts, out, job);
         }
         self.committed.look(facts, out, reads, (job, &self.state));
         let may_write =
@@ -75,6 +77,7 @@ impl Stream {
             Duty::Seal => return self.seal(facts, out, (job, log), reads),
             Duty::Pardon => return self.pardon(facts, (job, log)),
             Duty::Views => self.maintain(facts, out, job),
+            Duty::Compact => self.compact(facts, out, job),
             Duty::Round => self.begin_round(facts, out, (job, log)),
             // An output batch includes all batches that were read, so only a round may follow dead letters.
             Duty::Late | Duty::Deliveries if self.state.has_letters() => false,
@@ -118,6 +121,7 @@ impl Stream {
         missing.extend(self.missing_outputs(facts, job));
         missing.extend(self.missing_rows(facts, job));
         missing.extend(self.missing_of_views(facts, job));
+        missing.extend(self.missing_of_compaction(facts, job));
         let before = std::mem::replace(&mut self.missing, missing.clone());
         let is_quiet = facts.now >= self.progress_at + MISSING_FOR;
         let lasts = |(edge, numbers): &(Edge, Coverage)| {

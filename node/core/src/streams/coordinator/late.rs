@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_protocol::{Coverage, JobId, Slot};
+use cortado_protocol::{Coverage, JobId, Slot, SlotSet};
 use cortado_stream::{LateEvents, OutputBatch};
 
 use super::rounds::packing;
@@ -21,7 +21,9 @@ impl Stream {
     pub(super) fn read_late(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> bool {
         let Some(late) = self.state.next_late() else { return false };
         let numbers: Coverage = late.batches.iter().map(|batch| batch.number).collect();
-        let mut slots = Box::new(SlotRound::events(self.slots, late.edge, &numbers));
+        // The meta slot of a part has the names of its publishers.
+        let slots = if late.edge.is_part() { self.slots.or(SlotSet::META) } else { self.slots };
+        let mut slots = Box::new(SlotRound::events(slots, late.edge, &numbers));
         slots.ask(facts, out, job);
         self.step = Step::Fold { slots, then: Folded::Late(late) };
         true

@@ -80,8 +80,10 @@ impl Asked {
 
 /// The retirement of windows.
 pub(super) struct Retiring {
-    /// The windows that end by this time.
+    /// The time that the members promise.
     pub(super) before_ms: i64,
+    /// The windows that end by this time are retired. It is no later than the promised one.
+    pub(super) retired_ms: i64,
     /// Only publishers with this generation or a later one are accepted.
     pub(super) generation: u32,
     /// Whether the time is a ballot, so that only new promises count.
@@ -104,6 +106,7 @@ impl Retiring {
     pub(super) fn new(before_ms: i64, generation: u32, is_ballot: bool) -> Self {
         Self {
             before_ms,
+            retired_ms: before_ms,
             generation,
             is_ballot,
             beaten_ms: None,

@@ -10,9 +10,9 @@ use cortado_stream::views::Run;
 
 use super::state::State;
 use crate::facts::Facts;
-use crate::streams::task::Parts;
+
 use crate::streams::task::views::Segments;
-use crate::streams::task::{OutputRun, StreamTask};
+use crate::streams::task::{Archived, OutputRun, Parts, StreamTask};
 use crate::streams::view_log::StoredView;
 
 /// Most entries that one task reads.
@@ -24,6 +24,13 @@ pub(super) fn published(facts: &Facts, job: JobId, state: &State) -> Option<Stre
         let (end, last) = (run_end(facts, job, edge, first), state.round_end(edge, first));
         (last < end).then(|| (edge, Coverage::range(first, end.min(last + AT_ONCE as u64))))
     };
+    if awaited_checkpoint(facts, job, state).is_none()
+        && let Some((edge, numbers, parts)) = state.unread_archives().next()
+    {
+        let parts =
+            parts.into_iter().map(|part| facts.located_at(job, part, 0)).collect::<Option<_>>()?;
+        return Some(StreamTask::Archived(Archived { edge, numbers, parts }));
+    }
     let wanted: Vec<_> = match awaited_checkpoint(facts, job, state) {
         Some((edge, first)) => {
             let only = |(edge, _)| (edge, Coverage::range(first, state.round_end(edge, first) + 1));
@@ -169,13 +176,20 @@ pub(super) fn segments(
 }
 
 /// Where this node has the parts with letters or rows, if the stream has any.
-pub(super) fn parts(facts: &Facts, job: JobId) -> Option<Parts> {
+pub(super) fn parts(facts: &Facts, job: JobId, state: Option<&State>) -> Option<Parts> {
     let floors = facts.retention.floors(job)?;
     let all = Vec::from_iter(floors.parts(PartOf::Letters).chain(floors.parts(PartOf::Rows)));
     let located =
         all.iter().filter_map(|part| Some((*part, facts.located_at(job, *part, 0)?))).collect();
-    (!all.is_empty()).then(|| Parts {
-        checkpoint: facts.located_at(job, floors.checkpoint.0, floors.checkpoint.1),
-        located,
-    })
+    let known =
+        state.and_then(State::last_checkpoint).filter(|of| of.before_ms == floors.before_ms);
+    let entries = || {
+        let (edge, first) = floors.checkpoint;
+        facts.located(
+            job,
+            [(edge, Coverage::range(first, run_end(facts, job, edge, first)))].iter(),
+            SlotSet::META,
+        )
+    };
+    (!all.is_empty()).then(|| Parts { checkpoint: known.cloned().ok_or_else(entries), located })
 }

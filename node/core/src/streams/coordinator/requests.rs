@@ -8,7 +8,7 @@ use cortado_protocol::crash::Crash;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::stream::{
-    Cursor, Place, Publisher, SchemaFile, StreamRequest, StreamResponse,
+    Cursor, Floors, Place, Publisher, SchemaFile, StreamRequest, StreamResponse,
 };
 use cortado_protocol::{Coverage, Edge, JobId, Rules, SlotSet};
 
@@ -121,7 +121,10 @@ impl Streams {
                         .retention
                         .floors(job)
                         .is_some_and(|floors| floors.is_gone(edge, batch));
-                    if let Some(parts) = reading::parts(facts, job).filter(|_| is_gone) {
+                    if let Some(parts) =
+                        reading::parts(facts, job, self.all.get(&job).map(|of| &of.state))
+                            .filter(|_| is_gone)
+                    {
                         out.run(Task::Stream(job, StreamTask::Compacted(parts, place)), purpose);
                         return Answer::Later;
                     }
@@ -158,7 +161,7 @@ impl Streams {
                 let (edge, batch) = followers::batch_with_cut(facts, job, edge, batch);
                 let found = facts.located_at(job, edge, batch).filter(|_| edge.is_output());
                 let compacted = || {
-                    reading::parts(facts, job)
+                    reading::parts(facts, job, self.all.get(&job).map(|of| &of.state))
                         .map(|parts| StreamTask::CompactedCut(parts, edge, batch))
                 };
                 let Some(task) = found.map(StreamTask::Cut).or_else(compacted) else {
@@ -288,7 +291,9 @@ pub(super) fn rows(
     mut after: Cursor,
     stream: Option<&Stream>,
 ) -> RowsWanted {
-    let (mut gone, mut runs, mut parts) = (0, Vec::new(), None);
+    let past = facts.retention.floors(job).and_then(Floors::past);
+    let (mut gone, mut runs, mut parts) =
+        (past.map_or(0, |past| after.pass(past)), Vec::new(), None);
     let has_ended = facts.jobs.get(job).is_some_and(JobLog::is_done);
     let retired = facts.retention.floors(job).map(|floors| floors.before_ms);
     let lacks_checkpoint =
@@ -296,7 +301,7 @@ pub(super) fn rows(
     for (edge, index) in facts.ledger.edges(job, Edge::is_output) {
         let (read, floor) = (after.of(edge).0, index.floor());
         if read < floor && parts.is_none() {
-            parts = reading::parts(facts, job);
+            parts = reading::parts(facts, job, stream.map(|of| &of.state));
         }
         if read < floor && parts.is_none() {
             gone += floor - read;

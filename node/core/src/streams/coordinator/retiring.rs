@@ -8,7 +8,8 @@ use cortado_stream::views::Stage;
 use cortado_stream::{Fence, OutputBatch};
 
 use super::promises::Retiring;
-use super::stream::{Step, Stream};
+use super::state::compacting::whole;
+use super::stream::{Step, Stream, new_edge};
 use super::vacuuming::Vacuuming;
 use super::{Streams, reading};
 use crate::facts::Facts;
@@ -18,6 +19,14 @@ use crate::streams::log::StreamLog;
 use crate::streams::retention::Promised;
 
 impl Streams {
+    /// This node has promised a ballot to another coordinator. That includes to leave its own edge, so that a later
+    /// checkpoint can drop it.
+    pub(crate) fn on_outvoted(&mut self, job: JobId) {
+        if let Some(stream) = self.all.get_mut(&job) {
+            stream.must_leave_edge = true;
+        }
+    }
+
     /// A member has promised that it stores no revision of windows that end by a time.
     pub(crate) fn on_retiring(&mut self, from: NodeId, job: JobId, promised: &Promised) {
         let retiring = self.all.get_mut(&job).and_then(|stream| stream.retiring.as_mut());
@@ -53,7 +62,8 @@ impl Stream {
         retiring.waits_for_views = is_ready && self.state.manifest().is_some();
         let is_ready = is_ready && has_views;
         // Events that these windows do not include get their rows first.
-        retiring.waits_for_rows = is_ready && self.state.settle_late(&self.plan, before_ms);
+        let retired_ms = retiring.retired_ms.max(self.state.retired_ms().unwrap_or(i64::MIN));
+        retiring.waits_for_rows = is_ready && self.state.settle_late(&self.plan, retired_ms);
         if !is_ready || retiring.waits_for_rows || self.state.has_letters() {
             return false;
         }
@@ -61,7 +71,17 @@ impl Stream {
         let generation = retiring.asked.is_complete(facts).then_some(generation);
         let is_ballot = retiring.is_ballot;
         self.note_deliveries();
-        let left = self.state.checkpoint((log.stream(), &self.plan), before_ms, generation);
+        let mut left = self.state.checkpoint((log.stream(), &self.plan), retired_ms, generation);
+        left.before_ms = before_ms;
+        left.compacted.retired_ms =
+            Some(retired_ms).filter(|at| !self.retires_alike(*at, before_ms));
+        if generation.is_some() && facts.has_protocol_24() {
+            let limit = Edge::past(left.cut.generation()).min(self.edge.past_before());
+            left.drop_outputs(limit, |edge| self.state.read_of(edge));
+        }
+        if let Some(done) = self.state.compacting.as_mut().filter(|of| of.is_complete) {
+            done.committed_ms = Some(before_ms);
+        }
         let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
         batch.retired = Some(Box::new(left));
         if is_ballot {
@@ -92,41 +112,66 @@ impl Stream {
             promised = promised.max(Some(retiring.before_ms)).max(retiring.beaten_ms);
         }
         let doubted = gone.filter(|_| self.doubts_checkpoint(facts, job));
-        let due = match promised.filter(|_| promised > gone).or(doubted) {
-            Some(promised) => Some(promised.saturating_add(is_ballot.into())),
-            None if log.stream().stopping
-                || self.state.manifest().is_some_and(Manifest::is_filling) =>
-            {
-                None
-            }
-            // A retirement would make the compaction void, so both share a checkpoint.
-            None if self.state.compacting().is_some_and(|of| !of.is_complete) => None,
-            None if self.state.retirement_hold(log.stream(), &self.plan, facts.now).is_some() => {
-                self.state.postpone_retirement();
-                None
-            }
-            None => self.state.next_retirement(log.stream(), &self.plan, facts.now),
+        let unfinished = promised.filter(|_| promised > gone).or(doubted);
+        let due =
+            if unfinished.is_some() { None } else { self.due_retirement(facts, log.stream()) };
+        let ballot = match (unfinished, due) {
+            (Some(promised), _) => Some(promised.saturating_add(is_ballot.into())),
+            (None, Some(_)) => due.max(gone.map(|last| last.saturating_add(1))),
+            (None, None) if self.wants_checkpoint(log.stream()) => self.next_ballot(facts, job),
+            (None, None) => None,
         };
-        let due = due.or_else(|| {
-            self.wants_checkpoint(log.stream()).then(|| self.next_ballot(facts, job))?
-        });
         let generation = facts.retention.generation(job).max(self.state.next_generation());
-        self.retiring = due.map(|before_ms| Retiring::new(before_ms, generation, is_ballot));
-        if due.is_none() {
+        self.retiring = ballot.map(|before_ms| Retiring {
+            retired_ms: if self.has_free_ballots(facts) {
+                due.unwrap_or(Floors::NOTHING_RETIRED.start)
+            } else {
+                before_ms
+            },
+            ..Retiring::new(before_ms, generation, is_ballot)
+        });
+        if ballot.is_none() {
             self.retired_at = facts.now;
         }
     }
 
+    /// The time by which windows are retired now, if any are due.
+    fn due_retirement(&mut self, facts: &Facts, log: &StreamLog) -> Option<i64> {
+        // A retirement would make the compaction void, so both share a checkpoint.
+        if log.stopping
+            || self.state.manifest().is_some_and(Manifest::is_filling)
+            || self.state.compacting().is_some_and(|of| !of.is_complete)
+        {
+            return None;
+        }
+        if self.state.retirement_hold(log, &self.plan, facts.now).is_some() {
+            self.state.postpone_retirement();
+            return None;
+        }
+        self.state.next_retirement(log, &self.plan, facts.now)
+    }
+
+    /// Whether a ballot may pass the ends of kept windows. The rows of views claim [the last ballot](Self::row_ballot)
+    /// instead of their windows, so a promise freezes none of these.
+    fn has_free_ballots(&self, facts: &Facts) -> bool {
+        self.plan.has_columns() && facts.has_protocol_24()
+    }
+
+    /// Whether the same windows end by two times.
+    fn retires_alike(&self, earlier_ms: i64, later_ms: i64) -> bool {
+        Floors::NOTHING_RETIRED.contains(&later_ms)
+            || self.plan.last_end_by(earlier_ms) == self.plan.last_end_by(later_ms)
+    }
+
     /// Whether something waits for a checkpoint, although no windows may be due.
     fn wants_checkpoint(&self, log: &StreamLog) -> bool {
-        let Some(manifest) =
-            self.state.manifest().filter(|manifest| !manifest.is_filling() && !log.stopping)
-        else {
+        let manifest = self.state.manifest();
+        if log.stopping || manifest.map_or(self.plan.has_columns(), Manifest::is_filling) {
             return false;
-        };
+        }
         let has_successor = manifest
-            .trees
-            .values()
+            .iter()
+            .flat_map(|manifest| manifest.trees.values())
             .any(|tree| matches!(tree.succession(), Some((_, Stage::Complete))));
         self.state.compacting().map_or(
             has_successor || self.vacuum.as_ref().is_some_and(Vacuuming::wants_checkpoint),
@@ -135,7 +180,7 @@ impl Stream {
     }
 
     /// The time of a checkpoint that retires nothing more. There is none without a quorum, since a promise holds up the
-    /// rows of views, or if the ballots have reached the end of the next window.
+    /// rows of views, or if the ballots have reached the end of a window that they must not pass.
     pub(super) fn next_ballot(&self, facts: &Facts, job: JobId) -> Option<i64> {
         let last = self
             .state
@@ -143,8 +188,7 @@ impl Stream {
             .max(facts.retention.promised(job))
             .unwrap_or(Floors::NOTHING_RETIRED.start);
         let next = last.saturating_add(1);
-        let retires_nothing = Floors::NOTHING_RETIRED.contains(&next)
-            || self.plan.last_end_by(next) == self.plan.last_end_by(last);
+        let retires_nothing = self.has_free_ballots(facts) || self.retires_alike(last, next);
         (retires_nothing && !facts.misses_too_many()).then_some(next)
     }
 
@@ -176,20 +220,25 @@ impl Stream {
             (edge, Coverage::range(first, self.state.round_end(edge, first) + 1))
         });
         let unknown = self.retiring.iter().filter_map(|retiring| retiring.unknown(facts, job));
-        let lacking = unread.chain(checkpoint).filter_map(|of| reading::lacks(facts, job, of));
+        let archives = self.state.unread_archives().flat_map(|(.., parts)| parts).map(whole);
+        let lacking = unread
+            .chain(checkpoint)
+            .chain(archives)
+            .filter_map(|of| reading::lacks(facts, job, of));
         lacking.chain(unknown).collect()
     }
 
-    /// The batch that is to be sent has revisions of windows that get none any more, by a promise made
+    /// The batch that is to be sent has revisions of windows that get none any more, or none on its edge, by a promise made
     /// meanwhile. It is given up. The next batches go to another edge, because some members may have stored
     /// it.
     pub(super) fn give_up_frozen(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
         let promised = facts.retention.promised(job);
         if let Step::Write { batch, sent: false, .. } = &self.step
-            && promised.is_some_and(|promised| batch.oldest_ms <= promised)
+            && (promised.is_some_and(|promised| batch.oldest_ms <= promised)
+                || self.must_leave_edge && !batch.windows.is_empty())
         {
             self.step = Step::Idle;
-            self.edge = Edge::output(facts.config.node, out.fresh_id());
+            self.edge = new_edge(facts, out, job);
         }
     }
 }

@@ -101,6 +101,7 @@ impl Stream {
             match then {
                 Folded::Round(round) => self.publish(facts, out, job, round, parts),
                 Folded::Views => self.absorb(facts, out, job, parts),
+                Folded::Parts => _ = self.assemble(facts, out, job, parts),
                 Folded::Late(late) => self.tell_late(facts, out, job, late, parts),
             }
         }
@@ -206,10 +207,8 @@ impl Stream {
         }
         self.close_latency.published(now, batch.windows.iter().map(|window| window.key));
         if let Some(left) = &batch.retired {
-            let retires = !Floors::NOTHING_RETIRED.contains(&left.before_ms)
-                && self.state.gone_before().is_none_or(|at| {
-                    self.plan.last_end_by(at) < self.plan.last_end_by(left.before_ms)
-                });
+            let retires = self.plan.last_end_by(left.retired_ms())
+                > self.state.retired_ms().unwrap_or(Floors::NOTHING_RETIRED.end);
             let what = if retires { "windows are retired" } else { "a checkpoint is written" };
             tracing::info!(job = %key.job, before_ms = left.before_ms, parts = left.compacted.parts.len(), "{what}");
             self.advance_vacuum(facts.jobs[key.job].stream(), left.before_ms);

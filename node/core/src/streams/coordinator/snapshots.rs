@@ -10,8 +10,8 @@ use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::stream::StreamResponse;
 use cortado_protocol::view::{Snapshot, ViewId, ViewResponse, ViewStatus};
 use cortado_protocol::{JobId, frame};
-use cortado_stream::StreamPlan;
 use cortado_stream::views::{Manifest, Pinned, Readable};
+use cortado_stream::{Cut, StreamPlan};
 
 use super::barrier::Query;
 use super::state::State;
@@ -101,20 +101,30 @@ pub(super) fn statuses(log: &StreamLog, manifest: &Manifest) -> Vec<ViewStatus> 
 }
 
 /// What a query waits for, if anything.
-fn obstacle(state: &State, log: &StreamLog, query: &Query) -> Option<&'static str> {
+fn obstacle(
+    state: &State,
+    plan: &StreamPlan,
+    log: &StreamLog,
+    query: &Query,
+) -> Option<&'static str> {
     let Some(held) = query.needs() else {
         return Some(
             "too few nodes answer, and the others may have acknowledged events: start them, or cortado forget",
         );
     };
-    let Some(manifest) = state.manifest().filter(|_| state.gone_before() >= held.retired_ms) else {
+    let manifest = state.manifest();
+    let has_begun = if plan.has_columns() { manifest.is_some() } else { state.has_caught_up() };
+    if !has_begun || state.gone_before() < held.retired_ms {
         return Some("the stream's coordinator has just begun");
-    };
+    }
+    let is_whole = |cut: &Cut| cut.reaches(&held.ends) && !state.is_torn(cut);
+    if !manifest.map_or_else(|| is_whole(&state.cut()), |of| is_whole(&of.cut)) {
+        return Some("not all acknowledged events are counted yet: see `cortado events status`");
+    }
+    let manifest = manifest?;
     let is_missing =
         |view: &ViewId| log.views.get(*view).is_some() && !manifest.trees.contains_key(view);
-    if !manifest.cut.reaches(&held.ends) || state.is_torn(&manifest.cut) {
-        Some("not all acknowledged events are counted yet: see `cortado events status`")
-    } else if !query.scope.views.is_empty() && manifest.has_displaced() {
+    if !query.scope.views.is_empty() && manifest.has_displaced() {
         Some("an event has displaced a counted one, and its pane is being counted again")
     } else {
         query.scope.views.iter().any(is_missing).then_some("the view is being created")
@@ -140,7 +150,8 @@ impl Stream {
             return;
         }
         let (log, read) = (facts.jobs[job].stream(), self.state.cut());
-        let ready = self.queries.take(|query| obstacle(&self.state, log, query).is_none());
+        let ready =
+            self.queries.take(|query| obstacle(&self.state, &self.plan, log, query).is_none());
         for alike in ready.chunk_by(|a, b| a.scope.times == b.scope.times) {
             let is_wanted = |view| alike.iter().any(|query| query.scope.views.contains(&view));
             if let Some(pinned) = self.snapshot(log, &alike[0].scope.times, is_wanted) {
@@ -151,7 +162,7 @@ impl Stream {
         for query in self.queries.take(|query| query.is_overdue(facts.now)) {
             let message = format!(
                 "there is no exact answer yet: {}",
-                obstacle(&self.state, log, &query).unwrap_or_default()
+                obstacle(&self.state, &self.plan, log, &query).unwrap_or_default()
             );
             out.answer(
                 query.origin,
@@ -163,6 +174,32 @@ impl Stream {
         self.queries.go_on(facts, out, job, &read);
     }
 
+    /// The batches of a cut that have the events of some times from `from_ms` on, without their number.
+    fn events_snapshot(
+        &self,
+        log: &StreamLog,
+        cut: &Cut,
+        times: &Range<i64>,
+        from_ms: Option<i64>,
+    ) -> Snapshot {
+        let times = kept_panes(&self.plan, times, from_ms);
+        let kept = self.state.kept_batches(&self.plan, &times, cut);
+        Snapshot {
+            id: 0,
+            cut: cut.hash_text(),
+            batches: cut.batches(),
+            kept: self.state.mark_mixed_keys(log, &self.plan, kept, false),
+            from_ms,
+            counted: 0,
+            times,
+            schema_set: log.newest_set().unwrap_or(0),
+            ended: false,
+            views: Vec::new(),
+            late: self.state.late_times(&self.plan),
+            unknown: BTreeMap::new(),
+        }
+    }
+
     /// The stream as it is folded, with the events of some times and with some of its views.
     pub(super) fn snapshot(
         &self,
@@ -170,29 +207,33 @@ impl Stream {
         times: &Range<i64>,
         is_wanted: impl Fn(ViewId) -> bool,
     ) -> Option<Pinned> {
+        if !self.plan.has_columns() {
+            let retired = self.state.last_checkpoint().is_some_and(|of| of.windows > 0)
+                || self.state.counts().retired > 0;
+            let from_ms =
+                self.state.retired_ms().filter(|_| retired).map(|at| self.plan.window_start(at));
+            let cut = self.state.cut();
+            let events = self.events_snapshot(log, &cut, times, from_ms);
+            let snapshot = Snapshot { counted: self.state.valid_in(&events.times), ..events };
+            return Some(Pinned { snapshot, cut, views: BTreeMap::new() });
+        }
         let manifest @ Manifest { cut, trees, panes, .. } = self.state.manifest()?;
         let from_ms = manifest
             .retired_ms()
             .or_else(|| (self.state.counts().retired > 0).then_some(manifest.progress.final_ms));
-        let times = kept_panes(&self.plan, times, from_ms);
-        let kept = self.state.kept_batches(&self.plan, &times, cut);
+        let events = self.events_snapshot(log, cut, times, from_ms);
         let snapshot = Snapshot {
-            id: 0,
-            cut: cut.hash_text(),
-            batches: cut.batches(),
-            kept: self.state.mark_mixed_keys(log, &self.plan, kept, false),
-            from_ms,
-            counted: panes.range(times.clone()).map(|(_, pane)| pane.counted.unsigned_abs()).sum(),
-            times,
-            schema_set: log.newest_set().unwrap_or(0),
-            ended: false,
+            counted: panes
+                .range(events.times.clone())
+                .map(|(_, pane)| pane.counted.unsigned_abs())
+                .sum(),
             views: statuses(log, manifest),
-            late: self.state.late_times(&self.plan),
             unknown: trees
                 .iter()
                 .filter(|(_, tree)| !tree.unknown().is_empty())
                 .map(|(view, tree)| (*view, tree.unknown().to_vec()))
                 .collect(),
+            ..events
         };
         let views = trees.iter().filter(|(view, _)| is_wanted(**view) && manifest.is_exact(**view));
         Some(Pinned {

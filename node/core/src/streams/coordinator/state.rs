@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::stream::{Cursor, EventCounts, LateTimes, Publisher, Seal};
+use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::views::StatementCounts;
 use cortado_stream::{Checkpoint, Cut, Fence, SharedTexts, StreamPlan, Tally, WindowKey};
@@ -70,9 +72,20 @@ struct Published {
 }
 
 impl Window {
-    /// Whether the window has batches that its last revision does not include, or is affected by
-    /// others.
+    /// Whether the window has events that its last revision does not include, or is affected by others.
     fn is_dirty(&self, touched: Option<&Cut>) -> bool {
+        // Only their number tells of the events in parts.
+        self.open() > 0 || self.lacks_batches(touched)
+    }
+
+    /// The number of its events that its last revision does not include.
+    fn open(&self) -> u64 {
+        let settled = |of: &Published| of.counted + of.duplicates + of.conflicts;
+        self.valid.saturating_sub(self.published.as_ref().map_or(0, settled))
+    }
+
+    /// Whether its last revision lacks one of its batches, or of these others.
+    fn lacks_batches(&self, touched: Option<&Cut>) -> bool {
         let Some(Published { cut, .. }) = &self.published else { return true };
         if touched.is_some_and(|touched| !cut.contains(touched)) {
             return true;
@@ -137,7 +150,11 @@ pub(super) struct State {
     /// Sealed publishers whose seals were applied.
     sealed: BTreeSet<Edge>,
     /// The checkpoint of the retired windows.
-    gone: Option<Box<Checkpoint>>,
+    gone: Option<Arc<Checkpoint>>,
+    /// The compaction in progress.
+    pub(super) compacting: Option<Box<compacting::Compacting>>,
+    /// The entries of outputs with checkpoints and with the states of views. No part needs them.
+    pub(super) rowless: BatchSet,
     /// Bytes of the events in its parts, as they were sent.
     compacted_bytes: u64,
     /// Number of events that came too late for retired windows, and that the checkpoint does not
@@ -232,18 +249,26 @@ impl State {
         cursor
     }
 
-    /// How many batches of a publisher or of an output were read. For a publisher that is over, this is
-    /// more than any publisher has.
+    /// How many batches of a publisher or of an output were read. For an edge that is over, this is
+    /// more than any edge has.
     pub(super) fn read_of(&self, edge: Edge) -> u64 {
         let of_output = self.outputs.get(&edge).copied();
         let read = of_output.or_else(|| Some(self.sources.get(&edge)?.read));
-        read.or_else(|| Some(self.gone.as_ref()?.cut.of(edge))).unwrap_or_default()
+        read.unwrap_or_else(|| {
+            if self.is_over(edge) {
+                NUMBERS
+            } else {
+                self.gone.as_ref().map_or(0, |gone| gone.cut.of(edge))
+            }
+        })
     }
 
-    /// Whether a publisher has ended and nothing of it is kept. The job log may still contain it for a
+    /// Whether a publisher or a coordinator has ended and nothing of it is kept. The job log may still contain it for a
     /// moment.
     pub(super) fn is_over(&self, edge: Edge) -> bool {
-        self.gone.as_ref().is_some_and(|gone| gone.cut.is_over(edge))
+        self.gone.as_ref().is_some_and(|gone| {
+            gone.cut.is_over(edge) || gone.past().is_some_and(|(past, _)| past.replaces(edge))
+        })
     }
 
     /// The publishers that are not over.
@@ -265,10 +290,10 @@ impl State {
         &self.included
     }
 
-    /// Whether all batches were read that any output includes. A coordinator that has just begun may
+    /// Whether the rounds in parts were read, and all batches that any output includes. A coordinator that has just begun may
     /// have read outputs before their batches.
     pub(super) fn has_caught_up(&self) -> bool {
-        self.cut().contains(&self.included)
+        self.cut().contains(&self.included) && self.unread_archives().next().is_none()
     }
 
     /// Whether so many dead letters or late events wait for publication that no more batches are read. Batches
@@ -334,10 +359,8 @@ impl State {
         if fresh.into_iter().any(unread) {
             let (fence, late_times) =
                 (self.fence.take(), std::mem::take(&mut self.gone_late_times));
-            *self = self
-                .gone
-                .take()
-                .map_or_else(Self::default, |left| Self::resumed(now, *left, fence));
+            *self =
+                self.gone.take().map_or_else(Self::default, |left| Self::resumed(now, left, fence));
             self.gone_late_times = late_times;
         }
         let known: Vec<_> = self.publishers(log).map(Publisher::edge).collect();
@@ -435,14 +458,12 @@ impl State {
             counts.dead += source.dead;
         }
         for window in self.windows.range(..(1, i64::MIN)).map(|(_, window)| window) {
-            let mut settled = 0;
             if let Some(published) = &window.published {
                 counts.counted += published.counted;
                 counts.duplicates += published.duplicates;
                 counts.dead += published.conflicts;
-                settled = published.counted + published.duplicates + published.conflicts;
             }
-            counts.open += window.valid.saturating_sub(settled);
+            counts.open += window.open();
         }
         counts
     }

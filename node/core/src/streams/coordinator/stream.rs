@@ -11,7 +11,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::stream::StallCause;
 use cortado_protocol::stream::Vacuumed;
 use cortado_protocol::view::{ViewId, ViewSpec};
-use cortado_protocol::{Coverage, Edge, NodeId, SlotSet};
+use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
 use cortado_stream::{LateEvents, OutputBatch, StreamPlan};
 use tracing::Span;
 
@@ -25,7 +25,9 @@ use super::refusals::Refusals;
 use super::state::State;
 use super::state::rounds::Round;
 use super::vacuuming::Vacuuming;
+use crate::facts::Facts;
 use crate::jobs::slot_round::SlotRound;
+use crate::outbox::Outbox;
 
 /// One stream.
 pub(super) struct Stream {
@@ -40,8 +42,9 @@ pub(super) struct Stream {
     pub(super) step: Step,
     /// The duty whose turn is next.
     pub(super) duty: Duty,
-    /// The edge that this node publishes on.
+    /// The edge that this node publishes on, and whether its next step has to take a new one.
     pub(super) edge: Edge,
+    pub(super) must_leave_edge: bool,
     /// When this node began to coordinate it.
     pub(super) since: Duration,
     /// No step is taken before this time.
@@ -87,6 +90,8 @@ pub(super) struct Stream {
     /// The vacuum in progress, and the last outcomes by their ids.
     pub(super) vacuum: Option<Vacuuming>,
     pub(super) vacuumed: VecDeque<(u64, Vacuumed)>,
+    /// When the need for a compaction is looked at next.
+    pub(super) compact_at: Duration,
     /// The number of parts that this coordinator has written.
     pub(super) parts_written: u64,
     /// The successors whose entries are being written, by the numbers of their statements.
@@ -124,6 +129,8 @@ pub(super) enum Duty {
     Seal,
     /// Take a step of the views.
     Views,
+    /// Take a step of a compaction.
+    Compact,
     /// Publish closed windows and dead letters.
     Round,
     /// Publish the rows of events that came too late.
@@ -135,11 +142,12 @@ pub(super) enum Duty {
 }
 
 impl Duty {
-    pub(super) const ALL: [Self; 9] = [
+    pub(super) const ALL: [Self; 10] = [
         Self::Read,
         Self::Gather,
         Self::Seal,
         Self::Views,
+        Self::Compact,
         Self::Round,
         Self::Late,
         Self::Deliveries,
@@ -204,6 +212,13 @@ pub(super) enum Folded {
     Late(LateEvents),
     /// Views take in events.
     Views,
+    /// Events go into parts.
+    Parts,
+}
+
+/// An edge of outputs that nobody has written, and that no checkpoint has dropped.
+pub(super) fn new_edge(facts: &Facts, out: &mut Outbox, job: JobId) -> Edge {
+    Edge::output(facts.config.node, out.fresh_id()).in_generation(facts.retention.generation(job))
 }
 
 impl Stream {
@@ -221,6 +236,8 @@ impl Stream {
             step: Step::Idle,
             duty: Duty::Read,
             edge,
+            must_leave_edge: false,
+            compact_at: now,
             since: now,
             resume_at: now,
             progress_at: now,

@@ -20,7 +20,6 @@ use crate::streams::log::StreamLog;
 use crate::streams::task::views::{Absorbing, ViewTask};
 use crate::streams::task::{Change, StreamTask};
 
-mod compacting;
 mod folding;
 mod membership;
 mod saving;
@@ -66,12 +65,7 @@ impl Stream {
     /// No step of the views is in progress. One that has not taken effect is taken again.
     pub(super) fn end_view_step(&mut self) {
         if let Some(live) = &mut self.state.views.live {
-            if let (Some(Doing::Pack(_) | Doing::Archive(_)), Some(compacting)) =
-                (live.doing.take(), &mut live.compacting)
-            {
-                compacting.failures += 1;
-            }
-            live.outcome = None;
+            (live.doing, live.outcome) = (None, None);
         }
     }
 
@@ -83,14 +77,6 @@ impl Stream {
         job: JobId,
         answers: Vec<(Slot, Bytes)>,
     ) {
-        if let Some(Live { doing: Some(Doing::Pack(batches)), .. }) =
-            self.state.views.live.as_deref()
-        {
-            let batches = batches.clone();
-            return self
-                .with_views(facts, job, |views| Ok(views.assemble(out, batches, answers)))
-                .map_or((), drop);
-        }
         let (until_ms, told) = (self.state.until_ms(), self.state.views.told.clone());
         let Some(Live { doing: Some(Doing::Fold(fold)), manifest, growth, .. }) =
             self.state.views.live.as_deref_mut()
@@ -124,19 +110,10 @@ impl Stream {
         facts: &Facts,
         job: JobId,
         round: Option<Box<EncodedRound>>,
-        mut change: Change,
+        change: Change,
     ) {
-        let mut parts = if let Change::Parts(new) = &mut change {
-            self.entries_of(facts, job, std::mem::take(&mut new.parts))
-        } else {
-            Vec::new()
-        };
         let Some(live) = &mut self.state.views.live else { return };
         live.outcome = Some(change);
-        if let Some(entry) = parts.pop() {
-            self.step = Step::Store { entry, rest: parts, sent: false };
-            return;
-        }
         match round {
             Some(round) => self.write(job, *round),
             None => self.commit_view_step(facts, job),
@@ -175,17 +152,10 @@ impl Stream {
                 .chain(set.map(JobEntry::number_of_set))
                 .collect(),
         );
-        let compacted = self
-            .state
-            .compacting()
-            .into_iter()
-            .flat_map(|of| of.todo.iter().chain(&of.outputs))
-            .map(|(edge, numbers)| (*edge, numbers.clone()));
         self.state
             .segments()
             .cloned()
             .chain([definitions])
-            .chain(compacted)
             .filter_map(|wanted| reading::lacks(facts, job, wanted))
             .collect()
     }
@@ -204,20 +174,12 @@ impl Maintenance<'_> {
         self.install();
         self.plan_folds()?;
         self.plan_heritages();
-        self.plan_compaction();
+
         self.plan_sweeps();
         if self.is_save_due() {
             return Ok(self.save(out));
         }
-        let turns = [
-            Self::fold,
-            Self::compact,
-            Self::fold,
-            Self::sweep,
-            Self::fold,
-            Self::fill,
-            Self::pack,
-        ];
+        let turns = [Self::fold, Self::compact, Self::fold, Self::sweep, Self::fold, Self::fill];
         for _ in turns {
             let work = turns[self.live.turn];
             self.live.turn = (self.live.turn + 1) % turns.len();
@@ -245,8 +207,6 @@ impl Maintenance<'_> {
                 self.live.manifest.swept(view, next, digests);
                 self.commit_sweep(view, rows);
             }
-            (Doing::Pack(batches), Some(Change::Parts(new))) => self.commit_parts(&batches, new),
-            (Doing::Archive(source), Some(Change::Parts(new))) => self.commit_archive(source, new),
             (Doing::Succeed, _) => {}
             (Doing::Save(manifest), _) => {
                 (self.live.manifest, self.live.unsaved) = (*manifest, None)

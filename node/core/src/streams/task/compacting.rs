@@ -10,14 +10,11 @@ use cortado_stream::compaction::{
 };
 use cortado_stream::{Fence, OutputEntry, StreamPlan};
 
-use super::parts::{meta_of, unreadable};
+use super::parts::{READ_BYTES, meta_of, unreadable};
 use super::summary::{explained, summary_of};
 use crate::storage::reading::{Records, Stop};
 use crate::storage::record::Located;
 use crate::streams::log::StoredSets;
-
-/// Bytes of entries after which a task ends its part.
-const READ_BYTES: u64 = 32 << 20;
 
 /// Makes the parts for some batches and older parts.
 #[derive(Debug)]
@@ -67,7 +64,7 @@ impl Packing {
 pub struct Archiving {
     pub(crate) edge: Edge,
     pub(crate) numbers: std::ops::Range<u64>,
-    /// These entries, of which the part may take only the first ones. Or one older part, which has them all.
+    /// Those of these entries that may have rows, of which the part may take only the first ones. Or one older part, which has them all.
     pub(crate) sources: Vec<Located>,
     pub(crate) filter: Arc<RowFilter>,
     pub(crate) fence: Option<Arc<Fence>>,

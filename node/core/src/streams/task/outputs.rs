@@ -2,21 +2,19 @@
 
 use std::sync::Arc;
 
-use cortado_protocol::stream::{Cursor, GOES_ON, Place, Row};
+use cortado_protocol::stream::{Cursor, Place, Row};
 use cortado_protocol::view::ViewId;
 use cortado_protocol::{Edge, EntryKey};
 use cortado_stream::compaction::Holds;
-use cortado_stream::{Fence, OutputBatch, OutputEntry, OutputRow, ROW_OVERHEAD, for_readers};
+use cortado_stream::{Fence, OutputEntry, ROW_OVERHEAD, for_readers};
 
-use super::parts::{Parts, meta_of, unreadable};
+use super::parts::{Parts, READ_BYTES, read, row_of, state_of, unreadable};
 use super::values::{PublishedBatch, StreamOutput, Unfinished};
 use crate::storage::reading::{Records, Stop};
 use crate::storage::record::Located;
 
 /// Bytes of rows after which an answer to a reader is complete.
 const ROWS_BYTES: usize = 1 << 20;
-/// Bytes of entries after which a task ends as soon as it can.
-const READ_BYTES: u64 = 32 << 20;
 
 /// The rows that a reader wants.
 #[derive(Debug)]
@@ -56,10 +54,6 @@ pub struct OutputRun {
     pub held: u64,
 }
 
-pub(super) fn read(located: &Located, records: &dyn Records) -> Result<OutputEntry, Stop> {
-    OutputEntry::decode(&meta_of(Some(located), records)?).map_err(unreadable)
-}
-
 /// Reads rounds for a coordinator. Each run of entries begins with a round.
 pub(super) fn published(wanted: &[Located], records: &dyn Records) -> Result<StreamOutput, Stop> {
     let (mut rounds, mut unfinished, mut bytes) = (Vec::new(), Vec::new(), 0);
@@ -88,23 +82,6 @@ pub(super) fn published(wanted: &[Located], records: &dyn Records) -> Result<Str
     })
 }
 
-/// What coordinators keep of the round with this first entry and these further ones.
-fn state_of(
-    first: OutputEntry,
-    more: &[Located],
-    records: &dyn Records,
-) -> Result<OutputBatch, Stop> {
-    let Some(part) = first.part else { return Ok(first.batch) };
-    let mut state = part.state.to_vec();
-    for located in more {
-        state.extend_from_slice(
-            &read(located, records)?.part.map(|part| part.state).unwrap_or_default(),
-        );
-        records.between();
-    }
-    OutputBatch::decode(&state).map_err(unreadable)
-}
-
 pub(super) fn cut(located: &Located, records: &dyn Records) -> Result<StreamOutput, Stop> {
     Ok(StreamOutput::Cut(read(located, records)?.batch.cut))
 }
@@ -118,21 +95,12 @@ pub(super) fn row_at(
     let Some((located, before)) = entries.split_last() else {
         return Err(Stop::Unreadable(Vec::new()));
     };
-    let entry = read(located, records)?;
-    let is_part = entry.part.is_some();
-    let mut found = entry.into_rows().map_err(unreadable)?.into_iter().nth(row as usize);
-    if let Some(OutputRow { json, .. }) = found.as_mut().filter(|_| row == 0 && is_part) {
-        for located in before.iter().rev() {
-            let last = read(located, records)?.batch.rows.pop();
-            let Some(piece) = last.as_ref().and_then(|row| row.json.strip_suffix(GOES_ON)) else {
-                break;
-            };
-            json.insert_str(0, piece);
-        }
-    }
-    let EntryKey { edge, number, .. } = located.0;
-    let found = found.map(|row| OutputRow { output: row.output.clone(), json: for_readers(row) });
-    Ok(StreamOutput::Row(Place { edge, batch: number, position: row }, found))
+    let place = Place { edge: located.0.edge, batch: located.0.number, position: row };
+    row_of(
+        place,
+        read(located, records)?,
+        before.iter().rev().map(|located| read(located, records)),
+    )
 }
 
 /// For each coordinator that ended a stream: how many batches of each edge of outputs it had read.
@@ -242,7 +210,7 @@ impl Page {
         is_delivery: bool,
         records: &dyn Records,
     ) -> Result<(), Stop> {
-        let directory = parts.directory(records)?;
+        let directory = &parts.checkpoint(records)?.compacted;
         for &OutputRun { edge, floor, .. } in runs {
             if self.view.is_some() && !is_delivery {
                 self.skip_to(edge, directory.erased.get(&edge).map_or(0, |end| floor.min(*end)));

@@ -1,21 +1,28 @@
 //! Reads the dead letters and the rows that have gone into parts.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_protocol::stream::Place;
+use cortado_protocol::stream::{GOES_ON, Place};
 use cortado_protocol::{Edge, META_SLOT};
-use cortado_stream::compaction::{Archive, Compacted, Letters};
-use cortado_stream::{DeadLetter, Kind, OutputEntry, OutputRow, for_readers};
+use cortado_stream::compaction::{Archive, Letters};
+use cortado_stream::{
+    Checkpoint, DeadLetter, Kind, OutputBatch, OutputEntry, OutputRow, for_readers,
+};
 
 use super::values::StreamOutput;
 use crate::storage::reading::{Records, Stop, for_each};
 use crate::storage::record::Located;
 
+/// Bytes of entries after which a task ends as soon as it can.
+pub(super) const READ_BYTES: u64 = 32 << 20;
+
 /// Where this node has the newest checkpoint of a stream, and its parts with letters or rows.
 #[derive(Debug)]
 pub struct Parts {
-    pub(crate) checkpoint: Option<Located>,
+    /// That checkpoint if the coordinator has read it, or else the entries from its first one on.
+    pub(crate) checkpoint: Result<Arc<Checkpoint>, Vec<Located>>,
     pub(crate) located: BTreeMap<Edge, Located>,
 }
 
@@ -33,11 +40,57 @@ pub(super) fn meta_of(located: Option<&Located>, records: &dyn Records) -> Resul
     Ok(delta.unwrap_or_default())
 }
 
+pub(super) fn read(located: &Located, records: &dyn Records) -> Result<OutputEntry, Stop> {
+    OutputEntry::decode(&meta_of(Some(located), records)?).map_err(unreadable)
+}
+
+/// What coordinators keep of the round with this first entry and these further ones.
+pub(super) fn state_of(
+    first: OutputEntry,
+    more: &[Located],
+    records: &dyn Records,
+) -> Result<OutputBatch, Stop> {
+    let Some(part) = first.part else { return Ok(first.batch) };
+    let mut state = part.state.to_vec();
+    for located in more {
+        state.extend_from_slice(
+            &read(located, records)?.part.map(|part| part.state).unwrap_or_default(),
+        );
+        records.between();
+    }
+    OutputBatch::decode(&state).map_err(unreadable)
+}
+
+/// A row of an entry. The entries `before` it, nearest first, may have its first pieces.
+pub(super) fn row_of(
+    place: Place,
+    entry: OutputEntry,
+    before: impl Iterator<Item = Result<OutputEntry, Stop>>,
+) -> Result<StreamOutput, Stop> {
+    let may_go_on = entry.part.is_some() && place.position == 0;
+    let found = entry.into_rows().map_err(unreadable)?.into_iter().nth(place.position as usize);
+    let mut found = found.filter(|row| !row.output.is_empty());
+    if let Some(OutputRow { json, .. }) = found.as_mut().filter(|_| may_go_on) {
+        for entry in before {
+            let last = entry?.batch.rows.pop();
+            let Some(piece) = last.as_ref().and_then(|row| row.json.strip_suffix(GOES_ON)) else {
+                break;
+            };
+            json.insert_str(0, piece);
+        }
+    }
+    let found = found.map(|row| OutputRow { output: row.output.clone(), json: for_readers(row) });
+    Ok(StreamOutput::Row(place, found))
+}
+
 impl Parts {
-    pub(super) fn directory(&self, records: &dyn Records) -> Result<Compacted, Stop> {
-        let entry = OutputEntry::decode(&meta_of(self.checkpoint.as_ref(), records)?)
-            .map_err(unreadable)?;
-        Ok(entry.batch.retired.map(|checkpoint| checkpoint.compacted).unwrap_or_default())
+    pub(super) fn checkpoint(&self, records: &dyn Records) -> Result<Arc<Checkpoint>, Stop> {
+        let missing = || Stop::Unreadable(Vec::new());
+        self.checkpoint.as_ref().map(Arc::clone).or_else(|entries| {
+            let first = read(entries.first().ok_or_else(missing)?, records)?;
+            let more = entries[1..].get(..first.more() as usize).ok_or_else(missing)?;
+            Ok(state_of(first, more, records)?.retired.unwrap_or_default().into())
+        })
     }
 
     /// The entries of a part with rows.
@@ -55,7 +108,7 @@ impl Parts {
         number: u64,
         records: &dyn Records,
     ) -> Result<Option<OutputEntry>, Stop> {
-        let directory = self.directory(records)?;
+        let directory = &self.checkpoint(records)?.compacted;
         let Some((_, part, _)) = directory.rows_from(edge, number).into_iter().next() else {
             return Ok(None);
         };
@@ -77,23 +130,20 @@ impl Parts {
     /// The row or the dead letter at a place.
     pub(super) fn at(&self, place: Place, records: &dyn Records) -> Result<StreamOutput, Stop> {
         if place.edge.is_output() {
-            let rows = self
-                .entry(place.edge, place.batch, records)?
-                .map(OutputEntry::into_rows)
-                .transpose()
-                .map_err(unreadable)?;
-            let row = rows
-                .into_iter()
-                .flatten()
-                .nth(place.position as usize)
-                .filter(|row| !row.output.is_empty());
-            return Ok(StreamOutput::Row(
+            let entry = |number| self.entry(place.edge, number, records);
+            let Some(last) = entry(place.batch)? else { return Ok(StreamOutput::Row(place, None)) };
+            return row_of(
                 place,
-                row.map(|row| OutputRow { output: row.output.clone(), json: for_readers(row) }),
-            ));
+                last,
+                (0..place.batch).rev().map_while(|number| entry(number).transpose()),
+            );
         }
-        for (part, _) in
-            self.directory(records)?.parts.iter().filter(|(_, part)| part.may_have_letter(place))
+        for (part, _) in self
+            .checkpoint(records)?
+            .compacted
+            .parts
+            .iter()
+            .filter(|(_, part)| part.may_have_letter(place))
         {
             let letters =
                 Letters::decode(&meta_of(self.located.get(part), records)?).map_err(unreadable)?;

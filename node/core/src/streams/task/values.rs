@@ -46,6 +46,8 @@ pub enum StreamOutput {
     },
     /// Of a step of the views: what has to be written, and what changes once that is durable.
     Views(Option<Box<EncodedRound>>, Change),
+    /// Of a step of a compaction.
+    Parts(Box<Assembled>),
     /// Rows of a view for a client.
     Page(Page),
     /// The baseline of a view, unless the view is newer than the checkpoint.
@@ -78,8 +80,6 @@ pub enum Change {
         /// Their digests.
         digests: Run,
     },
-    /// Of a step of the stream's own compaction.
-    Parts(Assembled),
 }
 
 /// Dead letters by class of their reasons.

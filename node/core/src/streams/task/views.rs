@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cortado_engine::view::Having;
 use cortado_protocol::stream::Cursor;
 use cortado_protocol::view::{PageRequest, ViewId};
 use cortado_protocol::{Edge, JobId, Slot};
@@ -14,8 +15,7 @@ use cortado_stream::views::{
 };
 use cortado_stream::{Attachment, Cut, EncodedRound, OutputBatch, PackedRows};
 
-use super::compacting::{Archiving, Packing};
-use super::outputs::read;
+use super::parts::read;
 use super::values::{Change, StreamOutput};
 use crate::storage::reading::{Records, Stop};
 use crate::storage::record::Located;
@@ -35,14 +35,10 @@ pub enum ViewTask {
     Compact(Segments, Compaction, OutputBatch),
     /// Take a step of a compaction that reads another view, for this one.
     Inherit(Segments, Arc<StoredView>, Compaction, OutputBatch),
-    /// Make parts of events and dead letters.
-    Pack(Packing),
-    /// Make a part of rows.
-    Archive(Archiving),
     /// Take a step of a sweep.
     Sweep(Segments, Sweep, OutputBatch),
     /// Read a page for a client.
-    Page(Segments, Readable, PageRequest),
+    Page(Segments, Readable, PageRequest, Having),
     /// Find the views of a stream that has ended, in the last batch of each edge of outputs.
     End(Vec<Located>),
     /// Find the baseline of a view in a checkpoint.
@@ -128,12 +124,6 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
             let merged = segments.read(records, |reading| compaction.inherit(reading, heir))?;
             Ok(compacted(merged, &compaction, &pattern))
         }
-        ViewTask::Pack(packing) => {
-            Ok(StreamOutput::Views(None, Change::Parts(packing.run(records)?)))
-        }
-        ViewTask::Archive(archiving) => {
-            Ok(StreamOutput::Views(None, Change::Parts(archiving.run(records)?)))
-        }
         ViewTask::Sweep(segments, sweep, pattern) => {
             let StoredView { rows_of, spec, .. } = &*segments.view;
             let (swept, mut bytes) =
@@ -153,8 +143,8 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
                 Change::Swept { next: swept.next, rows, digests: swept.digests },
             ))
         }
-        ViewTask::Page(segments, view, PageRequest { range, from, .. }) => segments
-            .read(records, |reading| view.page(&range, &from, reading))
+        ViewTask::Page(segments, view, PageRequest { range, from, .. }, having) => segments
+            .read(records, |reading| view.page(&range, &from, having, reading))
             .map(StreamOutput::Page),
         ViewTask::Checkpoint(located, view) => baseline_in(read(&located, records)?.batch, view),
         ViewTask::Baseline { segments, baseline, after: mut cursor, kept_from } => {

@@ -12,7 +12,7 @@ use cortado_protocol::job::Manifest;
 use cortado_protocol::stream::Vacuum;
 use cortado_protocol::stream::{Cursor, Row, RowPages, StreamRequest, StreamResponse};
 use cortado_protocol::view::{
-    PageRequest, Snapshot, ViewId, ViewRequest, ViewResponse, ViewSpec, ViewStatus,
+    PageRequest, Snapshot, ViewId, ViewOptions, ViewRequest, ViewResponse, ViewSpec, ViewStatus,
 };
 use cortado_protocol::{JobId, NodeId, frame};
 use cortado_stream::Cut;
@@ -21,7 +21,7 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 
-use super::definitions::{self, Definition, Life};
+use super::definitions::{self, Definition, Grouping, Life};
 use super::journal::Journal;
 use super::queries::{self, Filter};
 use super::rows::{self, Published, Table};
@@ -93,6 +93,7 @@ enum Step {
     Drop(usize),
     /// The flag says whether the successor is recorded.
     Replace(usize, bool),
+    Alter(usize),
     Vacuum,
     Rows(usize),
     Snapshot,
@@ -185,6 +186,11 @@ impl Analyst {
         let mut rng = StdRng::seed_from_u64(seed ^ 0xa4a1_7575);
         let mut all = definitions::ALL;
         all.shuffle(&mut rng);
+        let kinds = &mut StdRng::seed_from_u64(seed ^ 0x7015_7a31);
+        for view in all.iter_mut().filter(|view| view.grouping == Grouping::Key && !view.fails) {
+            view.joins = kinds.random_bool(0.2);
+            view.threshold = if scenario.changes && kinds.random_bool(0.2) { 3 } else { 1 };
+        }
         let chosen = &all[..rng.random_range(1..=5)];
         let mut views =
             Vec::from_iter(chosen.iter().map(|view| Followed::drawn(&mut rng, job, *view)));
@@ -228,6 +234,7 @@ impl Analyst {
             Some(Step::Create(view) | Step::Identify(view)) => format!("creating {}", name(view)),
             Some(Step::Drop(view)) => format!("dropping {}", name(view)),
             Some(Step::Replace(view, _)) => format!("replacing {}", name(view)),
+            Some(Step::Alter(view)) => format!("altering {}", name(view)),
             Some(Step::Vacuum) => "vacuuming".to_owned(),
             Some(Step::Rows(view)) => format!("reading the rows of {}", name(view)),
             Some(Step::Snapshot) => "asking for a snapshot".to_owned(),
@@ -286,7 +293,7 @@ impl Analyst {
             } else if view.drop_at.take_if(|due| *due <= now).is_some() {
                 self.steps.push_back(Step::Drop(at));
             } else if view.replace_at.take_if(|due| *due <= now).is_some() {
-                self.steps.push_back(Step::Replace(at, false));
+                self.steps.extend([Step::Alter(at), Step::Replace(at, false)]);
             }
         }
         self.steps.extend(self.vacuum_at.take_if(|due| *due <= now).map(|_| Step::Vacuum));
@@ -317,9 +324,14 @@ impl Analyst {
                 StreamRequest::View(ViewRequest::Create(self.views[*view].spec.clone()))
             }
             Some(Step::Replace(view, _)) => StreamRequest::View(queries::refresh(
+                self.job,
                 &self.views[*view].spec,
                 self.views[*view].id(),
             )),
+            Some(Step::Alter(view)) => {
+                let options = ViewOptions { refresh_ms: Some(500), ..ViewOptions::default() };
+                StreamRequest::View(ViewRequest::Alter(self.views[*view].id(), options))
+            }
             Some(Step::Vacuum) => StreamRequest::Vacuum(Vacuum { id: 1, ..Vacuum::default() }),
             Some(Step::Identify(_)) => StreamRequest::View(ViewRequest::List),
             Some(Step::Drop(view)) => {
@@ -378,6 +390,7 @@ impl Analyst {
                     self.asking.rest_until = now + Duration::from_millis(200);
                 }
             }
+            (Some(Step::Alter(_)), ClientResponse::Status(_)) => {}
             (Some(Step::Drop(view)), ClientResponse::Status(_)) => self.views[view].exists = false,
             (
                 Some(Step::Rows(at)),

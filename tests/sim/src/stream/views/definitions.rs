@@ -1,5 +1,10 @@
 //! The views of a simulated stream.
 
+use crate::stream::feed::key_of;
+
+/// The keys in the table that views join.
+pub(super) const JOINED: [&str; 3] = ["k0", "k2", "k7"];
+
 /// What a view groups by, beside its window.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Grouping {
@@ -29,6 +34,10 @@ pub(super) struct Definition {
     pub(super) grouping: Grouping,
     /// Whether its filter divides by zero for some events, and rejects others.
     pub(super) fails: bool,
+    /// Whether it joins a table that has only some of the keys.
+    pub(super) joins: bool,
+    /// The number of events that a row needs.
+    pub(super) threshold: usize,
     pub(super) retention_ms: Option<i64>,
     pub(super) has_webhook: bool,
     pub(super) life: Life,
@@ -41,6 +50,8 @@ pub(super) const SECONDS: Definition = Definition {
     slide_ms: None,
     grouping: Grouping::Key,
     fails: false,
+    joins: false,
+    threshold: 1,
     retention_ms: None,
     has_webhook: false,
     life: Life::Always,
@@ -87,9 +98,15 @@ impl Definition {
             Grouping::Content => "n AS who, ",
         };
         let filter = if self.fails { "WHERE 12 % (n % 7) = 0" } else { "" };
+        let join = if self.joins { "JOIN plans ON who = customer" } else { "" };
+        let having = if self.threshold > 1 {
+            format!("HAVING count(*) >= {}", self.threshold)
+        } else {
+            String::new()
+        };
         format!(
             "SELECT {window}{group}count(*) AS events, sum(n * 1000000000000.000001) AS price, \
-             count(DISTINCT n % 5) AS kinds, arg_max(n, ts) AS newest FROM {from} {filter} GROUP BY ALL"
+             count(DISTINCT n % 5) AS kinds, arg_max(n, ts) AS newest FROM {from} {join} {filter} GROUP BY ALL {having}"
         )
     }
 
@@ -102,6 +119,12 @@ impl Definition {
 
     /// Whether an event with this content passes its filter; `None` if the filter fails.
     pub(super) fn accepts(&self, content: u64) -> Option<bool> {
-        if self.fails { 12_u64.checked_rem(content % 7).map(|rest| rest == 0) } else { Some(true) }
+        if self.joins {
+            Some(JOINED.contains(&&*key_of(content)))
+        } else if self.fails {
+            12_u64.checked_rem(content % 7).map(|rest| rest == 0)
+        } else {
+            Some(true)
+        }
     }
 }

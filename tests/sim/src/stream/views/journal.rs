@@ -53,7 +53,7 @@ impl Journal {
         checkpoints.map(|batch| &batch.cut).find(|cut| row.json.contains(&cut.hash_text()))
     }
 
-    /// The checkpoints on which the last one before `limit_ms` builds.
+    /// The checkpoints on which the end of the stream builds. They retire less than `limit_ms`.
     pub(super) fn checkpoints(&self, limit_ms: i64) -> Checkpoints {
         let (mut written, mut states) = (BTreeMap::new(), BTreeMap::<Edge, Vec<u8>>::new());
         for (&(edge, number), OutputEntry { batch, part }) in &self.outputs {
@@ -73,12 +73,14 @@ impl Journal {
                 written.insert((checkpoint.before_ms, edge, number), (*checkpoint, fence));
             }
         }
+        let marks = Vec::from_iter(self.outputs.values().flat_map(|of| &of.batch.end).flatten());
+        let is_marked = |edge, number| marks.iter().any(|(of, end)| *of == edge && number < *end);
         let mut chain: Vec<(Checkpoint, Fence)> = Vec::new();
         for ((before_ms, edge, number), checkpoint) in written.into_iter().rev() {
-            if chain
-                .last()
-                .map_or(before_ms < limit_ms, |(_, next)| !next.bars(edge, number, before_ms))
-            {
+            if chain.last().map_or(
+                checkpoint.0.retired_ms() < limit_ms && is_marked(edge, number),
+                |(_, next)| !next.bars(edge, number, before_ms),
+            ) {
                 chain.push(checkpoint);
             }
         }
@@ -88,11 +90,18 @@ impl Journal {
     /// The rows of an output that retention has dropped.
     pub(super) fn dropped_rows(&self, output: &str, Checkpoints(chain): &Checkpoints) -> Vec<Row> {
         let mut pages = RowPages::default();
-        for gone in chain.first().into_iter().flat_map(|(newest, _)| &newest.outputs) {
-            for (&(edge, batch), entry) in
-                self.outputs.range((gone.edge, 0)..(gone.edge, gone.floor))
-            {
-                if chain.iter().any(|(_, fence)| fence.bars(edge, batch, entry.batch.oldest_ms)) {
+        // A later checkpoint does not list the edges that are over.
+        let floors = chain.iter().rev().flat_map(|(of, _)| of.floors((Edge::JOB, 0)).floors);
+        let floors = BTreeMap::from_iter(floors.filter(|(edge, _)| edge.is_output()));
+        let is_over =
+            |of: &Checkpoint, edge| of.past().is_some_and(|(past, _)| past.replaces(edge));
+        for (&(edge, batch), entry) in &self.outputs {
+            let fences = chain.iter().rposition(|(of, _)| is_over(of, edge));
+            if fences.is_some() || floors.get(&edge).is_some_and(|floor| batch < *floor) {
+                if chain[fences.unwrap_or(0)..]
+                    .iter()
+                    .any(|(_, fence)| fence.bars(edge, batch, entry.batch.oldest_ms))
+                {
                     continue;
                 }
                 let rows = OutputEntry { batch: entry.batch.clone(), part: None }.into_rows();
@@ -117,8 +126,10 @@ impl Checkpoints {
     pub(super) fn retirements(&self, pane_ms: i64) -> Retirements {
         let mut retirements = Retirements::new();
         for (checkpoint, _) in &self.0 {
-            retirements
-                .insert(checkpoint.before_ms.div_euclid(pane_ms) * pane_ms, checkpoint.cut.clone());
+            retirements.insert(
+                checkpoint.retired_ms().div_euclid(pane_ms) * pane_ms,
+                checkpoint.cut.clone(),
+            );
         }
         retirements
     }

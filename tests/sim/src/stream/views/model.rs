@@ -143,6 +143,7 @@ pub(super) fn table(view: &Definition, events: &[Event]) -> Table {
             groups.entry(Group { since_ms, who: who.clone() }).or_default().push(event);
         }
     }
+    groups.retain(|_, events| events.len() >= view.threshold);
     groups.into_iter().map(|(group, events)| (group, aggregates(&events))).collect()
 }
 

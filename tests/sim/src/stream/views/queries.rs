@@ -3,10 +3,12 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use cortado_engine::sql::{Catalog, Prepared, Query, StreamCut, StreamTable, Work, prepare};
+use cortado_engine::sql::{
+    Catalog, Prepared, Query, StoredColumn, StoredTable, StreamCut, StreamTable, Work, prepare,
+};
 use cortado_engine::view::Heir;
 use cortado_engine::view::{Draft, View};
-use cortado_engine::{Durability, Plan, Recompute};
+use cortado_engine::{Durability, Plan, Recompute, Type};
 use cortado_protocol::JobId;
 use cortado_protocol::view::{ALL_TIMES, KeyRange, Snapshot, ViewSpec};
 use cortado_protocol::view::{Succession, ViewId, ViewOptions, ViewRequest};
@@ -14,7 +16,7 @@ use cortado_stream::{StreamPlan, time_text};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use super::definitions::{Definition, Grouping, SECONDS};
+use super::definitions::{Definition, Grouping, JOINED, SECONDS};
 use super::rows::{self, Group, Table};
 use crate::data::{Dataset, SLOTS};
 use crate::scenario::Retention;
@@ -58,7 +60,20 @@ fn catalog_of(job: JobId, cut: StreamCut) -> Catalog {
         cut,
         ..StreamTable::unplaced("sim", columns, time)
     };
-    Catalog { streams: [(stream.name.clone(), stream)].into(), ..Catalog::default() }
+    let customer = StoredColumn {
+        name: "customer".to_owned(),
+        ty: Type::Text,
+        range: None,
+        declared: None,
+        constraints: Default::default(),
+    };
+    let plans =
+        StoredTable { name: "plans".to_owned(), columns: vec![customer], ..StoredTable::default() };
+    Catalog {
+        streams: [(stream.name.clone(), stream)].into(),
+        stored: [(plans.name.clone(), plans)].into(),
+        ..Catalog::default()
+    }
 }
 
 fn prepared(sql: String, catalog: &Catalog) -> Prepared {
@@ -66,28 +81,34 @@ fn prepared(sql: String, catalog: &Catalog) -> Prepared {
     prepare("sql", &work, catalog).expect("the query is valid")
 }
 
+fn definition_of(stream: JobId, sql: String) -> Bytes {
+    let draft = Draft::new(&Query::new(sql), &catalog_of(stream, StreamCut::default()))
+        .expect("the view is valid");
+    let rows = format!("customer\n{}\n", JOINED.join("\n"));
+    let tables = vec![rows.as_bytes(); draft.queries().len()];
+    draft.define(tables).expect("these are the rows of its table")
+}
+
 /// What creates a view of the stream with this id.
 pub(super) fn spec(stream: JobId, view: &Definition, refresh_ms: u64) -> ViewSpec {
-    let draft = Draft::new(&Query::new(view.sql()), &catalog_of(stream, StreamCut::default()));
     ViewSpec {
         name: view.name.to_owned(),
-        definition: draft
-            .expect("the view is valid")
-            .define(Vec::<&[u8]>::new())
-            .expect("it joins no table"),
+        definition: definition_of(stream, view.sql()),
         retention_ms: view.retention_ms,
         refresh_ms,
         webhook: view.has_webhook.then(|| WEBHOOK.to_owned()),
     }
 }
 
-/// What replaces a view by one with the same query.
-pub(super) fn refresh(spec: &ViewSpec, of: ViewId) -> ViewRequest {
+/// What replaces a view by one with the same meaning. Half of them get another text, and so are folded again.
+pub(super) fn refresh(stream: JobId, spec: &ViewSpec, of: ViewId) -> ViewRequest {
     let view = View::open(&spec.definition).expect("the view is valid");
     let columns = Heir::new(&view, &view).ok().flatten().expect("it has its own keys").columns();
     let succession =
         Succession { statement: of.0, of, has_same_keys: true, columns, forgotten: Vec::new() };
-    ViewRequest::Replace(succession, ViewOptions::default(), Bytes::new())
+    let definition = (spec.refresh_ms >= 1_000)
+        .then(|| definition_of(stream, view.query().replacen(' ', "  ", 1)));
+    ViewRequest::Replace(succession, ViewOptions::default(), definition.unwrap_or_default())
 }
 
 /// The plan of a query over a view, and the rows that it needs.

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use cortado_engine::Budget;
 use cortado_engine::sql::SqlState;
+use cortado_engine::view::Having;
 use cortado_protocol::catalog::NameId;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
@@ -87,10 +88,17 @@ impl Streams {
                     ..spec
                 })))
             }
-            ViewRequest::Page(page) => match self.page(facts, job, page) {
-                Some(task) => run(out, job, task, Purpose::Rows(origin)),
-                None => now(response(ViewResponse::Expired)),
-            },
+            ViewRequest::Page(ref page) | ViewRequest::UnfilteredPage(ref page) => {
+                let having = if matches!(request, ViewRequest::Page(_)) {
+                    Having::Applies
+                } else {
+                    Having::Ignored
+                };
+                match self.page(facts, job, page.clone(), having) {
+                    Some(task) => run(out, job, task, Purpose::Rows(origin)),
+                    None => now(response(ViewResponse::Expired)),
+                }
+            }
             ViewRequest::List | ViewRequest::Snapshot { .. } if log.is_done() => {
                 let edges = facts.ledger.edges(job, Edge::is_output);
                 let ends = edges.filter_map(|(edge, held)| {
@@ -112,7 +120,7 @@ impl Streams {
             }
             ViewRequest::Snapshot { query, mut views, times } => {
                 views.truncate(VIEWS);
-                let stream = self.with_columns(log, job)?;
+                let stream = self.running(log, job)?;
                 if !stream.queries.add(facts, origin, query, Scope { views, times }) {
                     return Err(ClientError::new(
                         ErrorKind::Unavailable,
@@ -146,7 +154,7 @@ impl Streams {
         job: JobId,
         request: Vacuum,
     ) -> Result<ClientResponse, ClientError> {
-        let stream = self.with_columns(&facts.jobs[job], job)?;
+        let stream = self.running(&facts.jobs[job], job)?;
         changes::may_checkpoint(facts, job, stream)?;
         if request.letters.text.as_ref().is_some_and(String::is_empty) {
             return Err(bad_input("the text of the dead letters is empty".to_owned()));
@@ -154,17 +162,26 @@ impl Streams {
         Ok(ClientResponse::Stream(StreamResponse::Vacuumed(stream.ask_for_vacuum(request))))
     }
 
-    fn with_columns(&mut self, log: &JobLog, job: JobId) -> Result<&mut Stream, ClientError> {
+    fn running(&mut self, log: &JobLog, job: JobId) -> Result<&mut Stream, ClientError> {
         not_ended(log)?;
-        let stream = self.all.get_mut(&job);
-        let stream = stream.ok_or_else(|| {
+        self.all.get_mut(&job).ok_or_else(|| {
             ClientError::new(ErrorKind::Unavailable, "the stream's coordinator has just begun")
-        })?;
+        })
+    }
+
+    fn with_columns(&mut self, log: &JobLog, job: JobId) -> Result<&mut Stream, ClientError> {
+        let stream = self.running(log, job)?;
         if stream.plan.has_columns() { Ok(stream) } else { Err(no_columns()) }
     }
 
     /// The task that reads a page, if its snapshot is still there.
-    fn page(&mut self, facts: &Facts, job: JobId, page: PageRequest) -> Option<ViewTask> {
+    fn page(
+        &mut self,
+        facts: &Facts,
+        job: JobId,
+        page: PageRequest,
+        having: Having,
+    ) -> Option<ViewTask> {
         let view = facts.jobs[job].stream().views.get(page.view)?;
         let readable = self.pins.get(facts.now, job, page.snapshot, page.view)?;
         let is_kept = |(edge, numbers): &(Edge, Coverage)| {
@@ -176,11 +193,12 @@ impl Streams {
                 reading::segments(facts, job, view, &readable.runs),
                 readable.clone(),
                 page,
+                having,
             )
         })
     }
 
-    /// The views of a stream that has ended were read, if it had columns. The client wants their list, or a snapshot.
+    /// The views of a stream that has ended were read, if its end has them. The client wants their list, or a snapshot.
     pub(crate) fn on_ended_views(
         &mut self,
         facts: &Facts,
@@ -190,7 +208,13 @@ impl Streams {
         is_list: bool,
     ) {
         match end {
-            None => out.answer(origin, ClientResponse::Error(no_columns()), Bytes::new()),
+            None if is_list => {
+                out.answer(origin, ClientResponse::Error(no_columns()), Bytes::new())
+            }
+            None => {
+                let why = "the stream has no columns, and has ended under an earlier release: `cortado events audit` reads its events";
+                out.answer(origin, ClientResponse::error(ErrorKind::BadInput, why), Bytes::new());
+            }
             Some(end) if is_list => {
                 out.answer(origin, response(ViewResponse::Views(end.snapshot.views)), Bytes::new())
             }

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cortado_protocol::Edge;
 use cortado_protocol::stream::{LetterFilter, Place};
 use cortado_protocol::view::{BatchSet, ViewId};
-use cortado_stream::Cut;
-use cortado_stream::compaction::{PartInfo, RowFilter, Sent};
+use cortado_protocol::{Coverage, Edge};
+use cortado_stream::compaction::{Assembled, Holds, PartInfo, RowFilter, Sent};
+use cortado_stream::{Cut, WindowKey, batch_set};
 
-/// It belongs to the views' state, and so is given up with that. Its parts are then garbage of an old generation.
+/// Only the memory of its coordinator has it. If it is given up, its parts are garbage of an old generation.
 #[derive(Debug, Default)]
 pub(crate) struct Compacting {
     /// The checkpoint that it follows from. Any other one makes it void.
@@ -21,11 +21,12 @@ pub(crate) struct Compacting {
     pub(crate) todo: BatchSet,
     /// The old parts that it writes again.
     pub(crate) replaced: BTreeSet<Edge>,
-    /// The new parts: those that are durable, and those of the present step.
+    /// The new parts that are durable.
     pub(crate) made: Vec<(Edge, PartInfo)>,
-    pub(crate) writing: Vec<(Edge, PartInfo)>,
+    /// The step in progress.
+    pub(crate) step: Option<Step>,
     pub(crate) sent: BTreeMap<Edge, Sent>,
-    pub(crate) valid: BTreeMap<i64, u64>,
+    pub(crate) valid: BTreeMap<WindowKey, u64>,
     /// The entries of outputs below these numbers go into parts, and those that are left.
     pub(crate) output_floors: BTreeMap<Edge, u64>,
     pub(crate) outputs: BatchSet,
@@ -43,4 +44,48 @@ pub(crate) struct Compacting {
     /// Whether only its checkpoint is missing, and the time of that checkpoint once it is being written.
     pub(crate) is_complete: bool,
     pub(crate) committed_ms: Option<i64>,
+}
+
+/// A step of a compaction.
+#[derive(Debug, Default)]
+pub(crate) struct Step {
+    /// The batches and the old parts that it reads. The new parts say which entries of outputs they have.
+    pub(crate) input: BatchSet,
+    /// The parts that are being stored, and the rest of its outcome.
+    pub(crate) parts: Vec<(Edge, PartInfo)>,
+    pub(crate) outcome: Assembled,
+}
+
+/// A part as a batch.
+pub(crate) fn whole(part: Edge) -> (Edge, Coverage) {
+    (part, Coverage::range(0, 1))
+}
+
+impl Compacting {
+    /// The parts of the step are durable.
+    pub(crate) fn commit_step(&mut self) {
+        let Some(Step { input: mut done, mut parts, outcome }) = self.step.take() else { return };
+        for (_, part) in &parts {
+            if let Holds::Rows { edge, numbers, .. } = &part.holds {
+                done.insert(*edge, Coverage::range(numbers.start, numbers.end));
+            }
+        }
+        self.todo = batch_set::minus(&self.todo, &done);
+        self.outputs = batch_set::minus(&self.outputs, &done);
+        self.todo.extend(
+            outcome.outdated.into_iter().filter(|part| self.replaced.insert(*part)).map(whole),
+        );
+        outcome
+            .sent
+            .into_iter()
+            .for_each(|(edge, sent)| *self.sent.entry(edge).or_default() += sent);
+        outcome
+            .valid
+            .into_iter()
+            .for_each(|(window, events)| *self.valid.entry(window).or_default() += events);
+        Arc::make_mut(&mut self.rows).letters.extend(&outcome.deleted);
+        self.deleted_letters.extend(outcome.deleted);
+        self.made.append(&mut parts);
+        self.failures = 0;
+    }
 }

@@ -1,9 +1,9 @@
 //! What the checkpoint of a compaction changes.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
-use cortado_protocol::stream::Floors;
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::compaction::{Compacted, Holds, Sent};
 use cortado_stream::{Checkpoint, StreamPlan};
@@ -22,12 +22,7 @@ impl State {
 
     /// The compaction that follows from the checkpoint in force.
     pub(crate) fn compacting(&self) -> Option<&Compacting> {
-        self.views
-            .live
-            .as_ref()?
-            .compacting
-            .as_deref()
-            .filter(|of| of.checkpoint_ms == self.gone_before())
+        self.compacting.as_deref().filter(|of| of.checkpoint_ms == self.gone_before())
     }
 
     /// The same, if the next checkpoint commits it.
@@ -55,7 +50,22 @@ impl State {
             .map(|source| &source.age)
             .or(self.ages.get(&edge))
             .map_or(0, |age| age.floor);
-        kept.max(self.compacted().archived.get(&edge).copied().unwrap_or(0))
+        kept.max(self.compacted().archived_end(edge))
+    }
+
+    /// The entries of outputs that have to be read from parts, with these parts.
+    pub(crate) fn unread_archives(&self) -> impl Iterator<Item = (Edge, Range<u64>, Vec<Edge>)> {
+        self.compacted().archived.iter().filter_map(|(edge, end)| {
+            let read = self.read_of(*edge);
+            let parts = || {
+                self.compacted()
+                    .rows_from(*edge, read)
+                    .into_iter()
+                    .map(|(_, part, _)| part)
+                    .collect()
+            };
+            (read < *end).then(|| (*edge, read..*end, parts()))
+        })
     }
 
     /// Bytes of the batches that are in no part.
@@ -65,8 +75,7 @@ impl State {
 
     /// Whether the rows that views have published are all there, in the log or in parts.
     pub(crate) fn has_all_rows(&self) -> bool {
-        self.gone_before().is_some_and(|at| Floors::NOTHING_RETIRED.contains(&at))
-            && self.compacted().erased.is_empty()
+        self.gone.is_some() && self.retired_ms().is_none() && self.compacted().erased.is_empty()
     }
 
     /// The ages of a publisher's batches after the next checkpoint has committed its compaction, and what they lose by that.
@@ -87,13 +96,13 @@ impl State {
         before_ms: i64,
         known_below: u32,
     ) -> Compacted {
-        let mut next = self.compacted().clone();
+        let mut next = Compacted { retired_ms: None, ..self.compacted().clone() };
         if let Some(done) = self.complete_compaction() {
             next.remove(|part, _| done.replaced.contains(&part));
             next.parts.extend(done.made.iter().cloned());
             done.valid
                 .iter()
-                .for_each(|(pane, events)| *next.valid.entry(*pane).or_default() += events);
+                .for_each(|(window, events)| *next.valid.entry(*window).or_default() += events);
             next.archived.extend(&done.output_floors);
             next.erased.extend(done.output_floors.iter().filter(|_| done.deletions.is_some()));
             // Rows that wait for a webhook are left to the next vacuum.
@@ -106,6 +115,10 @@ impl State {
         }
         let hooks = Vec::from_iter(self.delivered_to_webhooks(log, plan));
         next.remove(|_, part| match &part.holds {
+            // A new coordinator reads the rounds of windows from their floor on.
+            Holds::Rows { edge, numbers, .. } if !plan.has_columns() => {
+                numbers.end <= self.retired_outputs(*edge, before_ms, &hooks).0
+            }
             Holds::Rows { edge, numbers, .. } => {
                 part.until_ms <= before_ms
                     && hooks.iter().all(|done| done.of(*edge).0 >= numbers.end)
@@ -113,7 +126,7 @@ impl State {
             _ => part.until_ms <= before_ms.saturating_sub(plan.reach_ms()),
         });
         next.dropped.retain(|part| part.generation() >= Some(known_below));
-        next.valid.retain(|pane, _| plan.end_of((0, *pane)) > before_ms);
+        next.valid.retain(|window, _| plan.end_of(*window) > before_ms);
         if next != Compacted::default() {
             next.reached_ms = [false, true].map(|backfill| self.reached_ms(log, backfill));
         }
@@ -122,14 +135,10 @@ impl State {
 
     /// Lets the batches go that a checkpoint has in parts. Returns `false` if this coordinator does not know what they had.
     pub(super) fn take_parts(&mut self, plan: &StreamPlan, left: &Checkpoint) -> bool {
-        // A compaction of empty batches raises floors, and leaves no part.
-        if !plan.has_columns() {
-            return true;
-        }
         let is_own = self
             .complete_compaction()
             .is_some_and(|done| done.committed_ms == Some(left.before_ms));
-        let kept_ms = left.before_ms.saturating_sub(plan.reach_ms());
+        let kept_ms = left.retired_ms().saturating_sub(plan.reach_ms());
         let ages = self.sources.iter().map(|(edge, source)| {
             (
                 *edge,
@@ -155,7 +164,7 @@ impl State {
             window
                 .published
                 .iter_mut()
-                .filter(|_| !self.dirty.contains(key))
+                .filter(|_| plan.has_columns() && !self.dirty.contains(key))
                 .for_each(|of| of.cut = Arc::clone(&cut));
         }
         self.behind.values_mut().for_each(|batches| batches.retain(trim));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cortado_protocol::stream::{LateSpan, LateTimes};
 use cortado_protocol::{Coverage, Edge};
-use cortado_stream::{LateBatch, LateEvents, StreamPlan};
+use cortado_stream::{Cut, LateBatch, LateEvents, StreamPlan};
 
 use super::State;
 
@@ -18,7 +18,7 @@ impl State {
         // A checkpoint of protocol 23 has only their number.
         if let Some(gone) = self.gone.as_ref().filter(|gone| gone.late > all.events()) {
             all.add(LateSpan {
-                times: i64::MIN..plan.last_end_by(gone.before_ms),
+                times: i64::MIN..plan.last_end_by(gone.retired_ms()),
                 events: gone.late - all.events(),
             });
         }
@@ -50,9 +50,12 @@ impl State {
     /// Returns whether there are any without rows.
     pub(crate) fn settle_late(&mut self, plan: &StreamPlan, before_ms: i64) -> bool {
         let is_settled = |key: &&(u16, i64)| key.0 == 0 && plan.end_of(**key) <= before_ms;
-        let mut late = Vec::new();
-        for key in self.dirty.iter().filter(is_settled) {
+        let keys = Vec::from_iter(self.dirty.iter().filter(is_settled).copied());
+        let (parts, mut late) = (self.parts_near(plan, &keys), Vec::new());
+        for key in &keys {
             let Some(window) = self.windows.get(key) else { continue };
+            let parts = parts.within(key.1..plan.end_of(*key)).filter(|_| window.open() > 0);
+            late.extend(parts.map(|(part, _)| ((part, 0), key.1)));
             for edge in window.batches.keys() {
                 let numbers = window.unpublished(*edge);
                 late.extend(numbers.iter().map(|number| ((*edge, number), key.1)));
@@ -81,7 +84,17 @@ impl State {
             let windows = late.windows.keys().copied().collect();
             batches.push(LateBatch { number: *number, windows });
         }
-        Some(LateEvents { edge, publisher, batches, events })
+        let cut_of = |start: &i64| {
+            Some((*start, Cut::clone(&self.windows.get(&(0, *start))?.published.as_ref()?.cut)))
+        };
+        let of_part = batches.iter().filter(|_| edge.is_part()).flat_map(|batch| &batch.windows);
+        Some(LateEvents {
+            included: of_part.filter_map(cut_of).collect(),
+            edge,
+            publisher,
+            batches,
+            events,
+        })
     }
 
     /// Rows of late events were published.

@@ -3,6 +3,7 @@
 //! affect are published again.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::{Cut, IdSpan, StreamPlan, Touch, WindowKey};
@@ -17,10 +18,43 @@ impl Published {
     }
 }
 
+/// Some parts, each with the times of its events.
+pub(super) struct NearParts(Vec<(Edge, Range<i64>)>);
+
+impl NearParts {
+    /// Those that may have events of these times, as batches.
+    pub(super) fn within(&self, times: Range<i64>) -> impl Iterator<Item = (Edge, Coverage)> {
+        let met =
+            self.0.iter().filter(move |(_, own)| own.start < times.end && times.start < own.end);
+        met.map(|(part, _)| (*part, Coverage::range(0, 1)))
+    }
+}
+
 impl State {
+    /// The parts that may have events of some windows, or within their horizon.
+    pub(super) fn parts_near(&self, plan: &StreamPlan, keys: &[WindowKey]) -> NearParts {
+        let (starts, reach) = (BTreeSet::from_iter(keys.iter().map(|key| key.1)), plan.reach_ms());
+        let all = self
+            .compacted()
+            .events()
+            .map(|(part, panes)| (part, plan.span_of(*panes.start(), *panes.end())));
+        let is_near = |times: &Range<i64>| {
+            starts
+                .range(times.start.saturating_sub(reach)..=times.end.saturating_add(reach))
+                .next()
+                .is_some()
+        };
+        NearParts(all.filter(|(_, times)| is_near(times)).collect())
+    }
+
     /// Where to look for the ids of some windows: the batches with events near them. Of later windows, only
     /// published ones matter.
-    pub(super) fn near(&self, plan: &StreamPlan, keys: &[WindowKey]) -> Vec<IdSpan> {
+    pub(super) fn near(
+        &self,
+        plan: &StreamPlan,
+        keys: &[WindowKey],
+        parts: &NearParts,
+    ) -> Vec<IdSpan> {
         let horizon = plan.horizon_ms();
         let mut starts = BTreeSet::new();
         for key in keys {
@@ -34,7 +68,7 @@ impl State {
             let windows =
                 windows.filter(|((_, start), of)| *start < last || of.published.is_some());
             let behind = self.behind.range(times.clone()).map(|(_, batches)| batches);
-            let mut all: BTreeMap<Edge, Coverage> = BTreeMap::new();
+            let mut all = BTreeMap::from_iter(parts.within(times.clone()));
             for (edge, numbers) in windows.map(|(_, of)| &of.batches).chain(behind).flatten() {
                 all.entry(*edge).or_default().union(numbers);
             }
@@ -114,7 +148,7 @@ impl State {
         batches: impl IntoIterator<Item = (Edge, Coverage)>,
     ) {
         let Some(gone) = self.gone.as_ref() else { return };
-        let kept_ms = gone.before_ms.saturating_sub(plan.reach_ms());
+        let kept_ms = gone.retired_ms().saturating_sub(plan.reach_ms());
         if kind == 0 && plan.end_of((kind, start_ms)) > kept_ms {
             let known = self.behind.entry(start_ms).or_default();
             for (edge, numbers) in batches {

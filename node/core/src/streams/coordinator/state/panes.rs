@@ -34,6 +34,8 @@ impl State {
         };
         self.dirty = self.windows.keys().copied().collect();
         self.settle(&manifest, [])?;
+        // It has counted on the runs of another manifest.
+        self.compacting = None;
         Ok(Some(Box::new(Live { manifest, ..Live::default() })))
     }
 
@@ -54,10 +56,19 @@ impl State {
             .or_else(|| self.behind.get(&pane))
     }
 
-    /// The batches of a cut that have events in these panes.
+    /// The batches of a cut that have events in these panes, and are in no part.
+    pub(crate) fn tail_of(&self, panes: &BTreeSet<i64>, cut: &Cut) -> BatchSet {
+        union(panes.iter().filter_map(|pane| self.batches_in(*pane)), cut)
+    }
+
+    /// The same, and the parts with such events.
     pub(crate) fn batches_of(&self, panes: &BTreeSet<i64>, cut: &Cut) -> BatchSet {
-        let batches = union(panes.iter().filter_map(|pane| self.batches_in(*pane)), cut);
-        self.with_parts(batches, |of| panes.range(of).next().is_some())
+        self.with_parts(self.tail_of(panes, cut), |of| panes.range(of).next().is_some())
+    }
+
+    /// The number of valid events in the panes that start in these times.
+    pub(crate) fn valid_in(&self, times: &Range<i64>) -> u64 {
+        self.windows.range((0, times.start)..(0, times.end)).map(|(_, window)| window.valid).sum()
     }
 
     /// Adds the parts whose panes pass a test.
@@ -73,7 +84,12 @@ impl State {
 
     /// The panes with events of batches or parts, retired or not.
     pub(crate) fn all_panes(&self) -> BTreeSet<i64> {
-        self.windows.keys().map(|(_, start)| start).chain(self.behind.keys()).copied().collect()
+        self.windows
+            .range(..(1, i64::MIN))
+            .map(|((_, start), _)| start)
+            .chain(self.behind.keys())
+            .copied()
+            .collect()
     }
 
     /// The batches of a cut that decide which events count in the panes of these times.
@@ -166,7 +182,7 @@ impl State {
             });
             let (found, valid) =
                 (counted.saturating_add(duplicates).saturating_add(conflicts), window.valid);
-            if window.is_dirty(None) {
+            if window.lacks_batches(None) {
                 self.dirty.insert(key);
             } else if found != valid {
                 self.dirty = self.windows.keys().copied().collect();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cortado_protocol::Edge;
 use cortado_stream::compaction::Sent;
-use cortado_stream::{Cut, Fence, OutputBatch, PublishedWindow, StreamPlan, group_key};
+use cortado_stream::{Attachment, Cut, Fence, OutputBatch, PublishedWindow, StreamPlan, group_key};
 
 use super::span::OutputsRead;
 use super::{Published, State};
@@ -21,9 +21,14 @@ impl State {
     ) {
         let PublishedBatch { edge, numbers, mut batch } = round;
         let (first, last, fence) = (*numbers.start(), *numbers.end(), Fence::of(&batch));
+        let is_rowless = batch.retired.is_some()
+            || matches!(
+                batch.attachment,
+                Some(Attachment::Segment(_) | Attachment::Manifest { .. })
+            );
         if let Some(gone) = batch.retired.take() {
             let before = self.gone_before();
-            self.take_checkpoint(now, plan, *gone, fence.map(Arc::new));
+            self.take_checkpoint(now, plan, gone.into(), fence.map(Arc::new));
             if self.gone_before() > before {
                 self.gone_late_times = std::mem::take(&mut batch.late_times);
                 self.views.take_checkpoint(edge, self.gone_before());
@@ -31,11 +36,17 @@ impl State {
             }
         }
         self.unfinished.remove(&(edge, first));
+        if self.is_over(edge) {
+            return;
+        }
         let read = self.outputs.entry(edge).or_default();
         if *read != first {
             return;
         }
         *read = last + 1;
+        if is_rowless {
+            self.rowless.entry(edge).or_default().insert_range(first, last + 1);
+        }
         let is_void =
             self.fence.as_ref().is_some_and(|fence| fence.bars(edge, first, batch.oldest_ms));
         let rows = if is_void { 0 } else { batch.windows.len() as u64 };

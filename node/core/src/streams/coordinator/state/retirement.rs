@@ -4,10 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cortado_protocol::Edge;
-use cortado_protocol::stream::Cursor;
-use cortado_protocol::stream::Floors;
-use cortado_protocol::stream::{LateSpan, LateTimes, Publisher, Retirement};
+use cortado_protocol::stream::{Cursor, Floors, LateSpan, LateTimes, Publisher, Retirement};
+use cortado_protocol::{Coverage, Edge};
 use cortado_stream::compaction::Compacted;
 use cortado_stream::compaction::Sent;
 use cortado_stream::{
@@ -26,19 +24,29 @@ const SEALS: usize = 4_096;
 impl State {
     /// Whether a window is retired.
     pub(super) fn is_gone(&self, plan: &StreamPlan, window: WindowKey) -> bool {
-        self.gone.as_ref().is_some_and(|gone| plan.end_of(window) <= gone.before_ms)
+        self.gone.as_ref().is_some_and(|gone| plan.end_of(window) <= gone.retired_ms())
     }
 
-    /// Windows that end by this time are retired.
+    /// The checkpoint in force.
+    pub(crate) fn last_checkpoint(&self) -> Option<&Arc<Checkpoint>> {
+        self.gone.as_ref()
+    }
+
+    /// Its ballot.
     pub(crate) fn gone_before(&self) -> Option<i64> {
         self.gone.as_ref().map(|gone| gone.before_ms)
+    }
+
+    /// Windows that end by this time are retired, unless the checkpoints have only committed parts.
+    pub(crate) fn retired_ms(&self) -> Option<i64> {
+        Some(self.gone.as_ref()?.retired_ms()).filter(|at| !Floors::NOTHING_RETIRED.contains(at))
     }
 
     /// What is retired, for clients.
     pub(crate) fn retirement(&self, plan: &StreamPlan) -> Option<Retirement> {
         let gone = self.gone.as_ref()?;
         Some(Retirement {
-            before_ms: plan.last_end_by(gone.before_ms),
+            before_ms: plan.last_end_by(gone.retired_ms()),
             counted: gone.counted,
             publishers: gone.over.publishers,
             batches: gone.cut.over(),
@@ -50,12 +58,12 @@ impl State {
     pub(crate) fn next_generation(&self) -> u32 {
         let ended = self.sources.iter().filter(|(_, source)| source.ended);
         let next = ended.filter_map(|(edge, _)| Some(edge.generation()? + 1)).max();
-        // Parts that were written in vain go with their generation.
+        // Past coordinators, and parts that were written in vain, go with their generation.
         let has_parts = self.compacting().is_some() || *self.compacted() != Compacted::default();
         self.gone
             .as_ref()
             .map_or(0, |gone| gone.generation)
-            .saturating_add(has_parts.into())
+            .saturating_add((has_parts || self.outputs.len() > 2).into())
             .max(next.unwrap_or(0))
     }
 
@@ -102,8 +110,18 @@ impl State {
         let watermark = self.watermark(log, plan, now)?;
         let reached = self.reached_ms(log, false).or_else(|| self.reached_ms(log, true))?;
         let at = watermark.min(reached);
+        // The ballots of a stream with windows must not pass the end of a kept one, so that is retired ahead of its step.
+        let lacks_ballots = !plan.has_columns()
+            && self
+                .retired_ms()
+                .is_some_and(|last| plan.last_end_by(last.saturating_add(1)) > last);
+        let aged = plan
+            .retention_ms()
+            .filter(|_| lacks_ballots)
+            .map(|ms| plan.last_end_by(at.saturating_sub(ms)));
         // A publisher that promises nothing has the least watermark.
         plan.retires_before(at)
+            .max(aged)
             .max(self.retires_for_size(plan, at))
             .filter(|at| *at >= Floors::NOTHING_RETIRED.end)
     }
@@ -162,7 +180,7 @@ impl State {
         plan: &StreamPlan,
         now: Duration,
     ) -> Option<i64> {
-        let gone = self.gone_before();
+        let gone = self.retired_ms();
         let Some(latest_ms) = self.retires_before(log, plan, now).filter(|at| Some(*at) > gone)
         else {
             self.due = None;
@@ -180,6 +198,46 @@ impl State {
         (awaited.is_empty() || plan.has_columns()).then_some(*before_ms)
     }
 
+    /// The first entry of an edge of outputs that stays when the windows that end by a time are retired, and what goes.
+    /// Rows are kept until they are `delivered`, and segments while a view has them.
+    pub(super) fn retired_outputs(
+        &self,
+        edge: Edge,
+        before_ms: i64,
+        delivered: &[Cursor],
+    ) -> (u64, Sent) {
+        let segments = self
+            .segments()
+            .filter(|(of, _)| *of == edge)
+            .filter_map(|(_, numbers)| numbers.iter().next());
+        let needed =
+            delivered.iter().map(|done| done.of(edge).0).chain(segments).min().unwrap_or(u64::MAX);
+        self.ages
+            .get(&edge)
+            .map_or_else(Default::default, |age| age.after(before_ms.min(age.keeping(needed))))
+    }
+
+    /// What the windows that end by a time add to the spans that go on.
+    fn retired_spans(&self, plan: &StreamPlan, before_ms: i64) -> Vec<GoneSpan> {
+        let is_cut = |span: &WindowKey| span.1 < before_ms && plan.span_end(*span) > before_ms;
+        let span = |(key, sum): (&WindowKey, &SpanSum)| {
+            let mut sum = sum.clone();
+            let kept =
+                self.windows.range((0, plan.window_start(before_ms))..(0, plan.span_end(*key)));
+            kept.filter_map(|(_, window)| window.published.as_ref())
+                .for_each(|of| sum.remove(*key, &of.paths));
+            let paths = sum.paths.iter().filter(|(_, count)| **count > 0);
+            let paths = paths.map(|(path, count)| (path.to_string(), *count)).collect();
+            GoneSpan { key: *key, windows: sum.windows, paths }
+        };
+        self.spans
+            .iter()
+            .filter(|(key, _)| is_cut(key))
+            .map(span)
+            .filter(|span| span.windows > 0)
+            .collect()
+    }
+
     /// The checkpoint of the windows that end by a time. Everything that was published of them was read.
     /// `generation` is the lowest one of new publishers, if all members have promised that.
     pub(crate) fn checkpoint(
@@ -193,18 +251,14 @@ impl State {
         let delivered = self.delivered.iter();
         left.delivered = delivered.map(|(output, at)| (output.clone(), at.clone())).collect();
         left.late += self.late;
-        let mut sums = self.spans.clone();
-        for (key, window) in &self.windows {
+        if self.retired_ms().is_none_or(|at| at < plan.last_end_by(before_ms)) {
+            left.spans = self.retired_spans(plan, before_ms);
+        }
+        for (key, window) in self.windows.iter().filter(|(key, _)| plan.end_of(**key) <= before_ms)
+        {
             let published = window.published.as_ref();
-            if plan.end_of(*key) > before_ms {
-                for (span, of) in plan.spans_of(*key).filter_map(|span| Some((span, published?))) {
-                    sums.entry(span).or_default().remove(span, &of.paths);
-                }
-                continue;
-            }
             if key.0 == 0 {
-                let settled = published.map_or(0, |of| of.counted + of.duplicates + of.conflicts);
-                left.late += window.valid.saturating_sub(settled);
+                left.late += window.open();
                 left.counted += published.map_or(0, |of| of.counted);
                 left.duplicates += published.map_or(0, |of| of.duplicates);
                 left.conflicts += published.map_or(0, |of| of.conflicts);
@@ -265,36 +319,20 @@ impl State {
         let read = sources.iter().map(|of| (of.edge, self.read_of(of.edge)));
         left.cut = Cut::new(known_below, batches, read);
         let before: BTreeMap<_, _> = left.outputs.iter().map(|of| (of.edge, of.rows)).collect();
+        let delivered = Vec::from_iter(self.delivered_to_webhooks(log, plan));
         let output = |edge: &Edge| {
-            // Rows are kept until they are delivered, and segments while a view has them.
-            let undelivered =
-                self.delivered_to_webhooks(log, plan).map(|done| done.of(*edge).0).min();
-            let segments = self
-                .segments()
-                .filter(|(of, _)| of == edge)
-                .filter_map(|(_, numbers)| numbers.iter().next());
-            let segment = segments.min().unwrap_or(u64::MAX);
-            let after = |age: &Age| {
-                age.after(before_ms.min(age.keeping(segment.min(undelivered.unwrap_or(u64::MAX)))))
+            let (floor, held) = self.retired_outputs(*edge, before_ms, &delivered);
+            // The manifest has all that the coordinator of views needs of archived entries.
+            let floor = if plan.has_columns() {
+                floor.max(left.compacted.archived_end(*edge))
+            } else {
+                floor
             };
-            let (floor, held) = self.ages.get(edge).map_or_else(Default::default, after);
-            let floor =
-                floor.max(left.compacted.archived.get(edge).map_or(0, |end| segment.min(*end)));
             let rows = held.rows + before.get(edge).copied().unwrap_or_default();
             GoneOutput { edge: *edge, floor, rows }
         };
         let outputs = self.outputs.keys().map(output).collect();
         (left.sources, left.outputs) = (sources, outputs);
-        let kept = |(span, sum): &(WindowKey, SpanSum)| {
-            plan.span_end(*span) > before_ms && sum.windows > 0
-        };
-        let sums = sums.into_iter().filter(kept);
-        let span = |(key, sum): (WindowKey, SpanSum)| {
-            let paths = sum.paths.iter().filter(|(_, count)| **count > 0);
-            let paths = paths.map(|(path, count)| (path.to_string(), *count)).collect();
-            GoneSpan { key, windows: sum.windows, paths }
-        };
-        left.spans = sums.map(span).collect();
         left
     }
 
@@ -305,7 +343,7 @@ impl State {
         &mut self,
         now: Duration,
         plan: &StreamPlan,
-        left: Checkpoint,
+        left: Arc<Checkpoint>,
         fence: Option<Arc<Fence>>,
     ) {
         if self.gone.as_ref().is_some_and(|gone| gone.before_ms >= left.before_ms) {
@@ -326,8 +364,8 @@ impl State {
             self.sources.values_mut().for_each(|source| source.too_late = None);
         }
         self.compacted_bytes = left.compacted.sent().map(|part| part.bytes).sum();
-        let before_ms = left.before_ms;
-        (self.gone, self.fence) = (Some(Box::new(left.clone())), fence);
+        let before_ms = left.retired_ms();
+        (self.gone, self.fence) = (Some(Arc::clone(&left)), fence);
         let kept_ms = before_ms.saturating_sub(plan.reach_ms());
         self.behind.retain(|start, _| plan.end_of((0, *start)) > kept_ms);
         let retired = self.windows.extract_if(.., |key, _| plan.end_of(*key) <= before_ms);
@@ -345,10 +383,15 @@ impl State {
             if let Some(age) = age.filter(|age| *floor > age.floor) {
                 age.retire(before_ms.min(age.keeping(*floor)));
             }
-            if left.compacted.archived.contains_key(edge) {
+            if plan.has_columns() && left.compacted.archived.contains_key(edge) {
                 self.ages.entry(*edge).or_default().compact(*floor, Sent::default());
             }
-            self.void.retain(|of, first| of != edge || *first >= *floor);
+            let gone = Coverage::range(0, left.compacted.archived_end(*edge).max(*floor));
+            self.void.retain(|of, first| of != edge || !gone.contains(*first));
+            self.rowless.entry(*edge).and_modify(|numbers| *numbers = numbers.minus(&gone));
+        }
+        if let Some(past) = left.past() {
+            self.forget_outputs(past);
         }
         (self.late, self.late_times) = (0, LateTimes::default());
         self.late_batches.clear();
@@ -356,9 +399,22 @@ impl State {
         self.texts.drop_unused();
     }
 
+    /// Puts an [`Edge::past`] in the place of its edges.
+    fn forget_outputs(&mut self, (past, floor): (Edge, u64)) {
+        self.outputs.retain(|edge, _| !past.replaces(*edge));
+        self.ages.retain(|edge, _| !past.replaces(*edge));
+        self.void.retain(|edge, _| !past.replaces(*edge));
+        self.rowless.retain(|edge, _| !past.replaces(*edge));
+        self.unfinished.retain(|(edge, _), _| !past.replaces(*edge));
+        self.views.forget(past);
+        self.delivered.values_mut().for_each(|cursor| cursor.advance(past, floor, 0));
+        self.outputs.insert(past, floor);
+        self.ages.insert(past, Age::from(floor));
+    }
+
     /// The state that begins with a checkpoint. Reading continues from the floors.
-    pub(super) fn resumed(now: Duration, left: Checkpoint, fence: Option<Arc<Fence>>) -> Self {
-        let (included, until_ms) = (left.cut.clone(), left.before_ms);
+    pub(super) fn resumed(now: Duration, left: Arc<Checkpoint>, fence: Option<Arc<Fence>>) -> Self {
+        let (included, until_ms) = (left.cut.clone(), left.retired_ms());
         let mut state =
             Self { lettered: included.clone(), included, until_ms, fence, ..Self::default() };
         state.take_delivered(&left.delivered);
@@ -387,7 +443,7 @@ impl State {
             left.compacted
                 .valid
                 .iter()
-                .map(|(pane, valid)| ((0, *pane), Window { valid: *valid, ..Window::default() })),
+                .map(|(key, valid)| (*key, Window { valid: *valid, ..Window::default() })),
         );
         state.until_ms = left
             .compacted
@@ -395,7 +451,8 @@ impl State {
             .map(|(part, _)| left.compacted.parts[&part].until_ms)
             .fold(until_ms, i64::max);
         state.compacted_bytes = left.compacted.sent().map(|part| part.bytes).sum();
-        state.gone = Some(Box::new(left));
+        state.dirty = state.windows.keys().copied().collect();
+        state.gone = Some(left);
         state
     }
 }

@@ -64,11 +64,17 @@ impl State {
         if keys.is_empty() && self.dead.is_empty() {
             return None;
         }
+        let parts = self.parts_near(plan, &keys);
         let windows = keys.iter().map(|key| {
             let Window { batches, valid, published } = &self.windows[key];
             let batches = batches.iter().map(|(edge, coverage)| (*edge, coverage.clone()));
             let before = published.as_ref().map(|before| Cut::clone(&before.cut));
-            WantedWindow { key: *key, batches: batches.collect(), valid: *valid, before }
+            WantedWindow {
+                key: *key,
+                batches: parts.within(key.1..plan.end_of(*key)).chain(batches).collect(),
+                valid: *valid,
+                before,
+            }
         });
         let mut fresh: BTreeMap<Edge, Coverage> = BTreeMap::new();
         for (edge, number) in self.dead.keys() {
@@ -76,7 +82,7 @@ impl State {
         }
         Some(Round {
             cut: self.cut(),
-            wanted: Wanted { windows: windows.collect(), near: self.near(plan, &keys) },
+            wanted: Wanted { windows: windows.collect(), near: self.near(plan, &keys, &parts) },
             fresh: fresh.into_iter().collect(),
             known: self.known(plan, &keys),
         })
@@ -117,7 +123,7 @@ impl State {
     /// The time from which the rows of a round age: that of the newest valid event. If that says nothing about the
     /// next watermark, the rows of dead letters age from their arrival.
     fn age_of_rows(&self, plan: &StreamPlan) -> i64 {
-        let is_by_arrival = plan.has_arrival_times() || self.until_ms == 0;
+        let is_by_arrival = plan.has_arrival_times() || self.until_ms <= 0;
         let senders = self.dead.keys().filter_map(|(edge, _)| self.sources.get(edge));
         senders
             .filter(|_| is_by_arrival)

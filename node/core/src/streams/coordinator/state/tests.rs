@@ -277,7 +277,7 @@ fn the_state_from_a_checkpoint_equals_the_state_from_all_entries() {
         assert_eq!(dead.values().sum::<u64>(), counts.dead);
         let sum = &state.spans[&(0, 0)];
         assert_eq!((sum.windows, sum.paths.values().sum::<u64>()), (19, 190));
-        let near = state.near(&plan, &[(0, 11_000)]);
+        let near = state.near(&plan, &[(0, 11_000)], &state.parts_near(&plan, &[(0, 11_000)]));
         let near = near.iter().map(|span| (span.start_ms, span.batches[0].1.intervals()[0].0));
         let expected = (9..14).map(|number| (number * 1_000, number as u64));
         assert!(near.eq(expected));
@@ -290,7 +290,7 @@ fn the_state_from_a_checkpoint_equals_the_state_from_all_entries() {
     let mut left = left;
     left.sources[0].dead = 5;
     left.conflicts = 2;
-    let dead = State::resumed(seconds(1), left, None).dead_by_reason();
+    let dead = State::resumed(seconds(1), left.into(), None).dead_by_reason();
     assert_eq!((dead["retired"], dead["conflict"], dead["schema"]), (5, 2, 0));
 }
 
@@ -331,7 +331,7 @@ fn publishers_that_have_ended_leave_two_checkpoints_later_and_their_counts_stay(
     assert!(state.cut().contains(&before) && state.cut().batches() == before.batches());
     assert_eq!((state.counts(), state.publishers(&log).count()), (counts, 2));
     assert_eq!(state.retirement(&plan).map(|of| (of.publishers, of.batches)), Some((1, 2)));
-    let mut other = State::resumed(seconds(2), second, None);
+    let mut other = State::resumed(seconds(2), second.into(), None);
     other.expect(seconds(2), &log);
     assert_eq!(other.cut().over(), 2);
     assert!(other.is_over(gone.edge()) && other.has_ended(gone) && !other.has_ended(quiet));

@@ -9,7 +9,6 @@ use cortado_protocol::view::{BatchSet, ViewId};
 use cortado_stream::views::{Manifest, Progress};
 use cortado_stream::{Attachment, Compressed, Cut, OutputBatch};
 
-use super::compacting::Compacting;
 use crate::streams::task::Change;
 
 /// Most cuts of published rows that are kept for one edge.
@@ -72,9 +71,6 @@ pub(crate) struct Live {
     pub(crate) unsaved: Option<(u64, Duration)>,
     /// Whether the stream ends, so that all rows become final.
     pub(crate) is_ending: bool,
-    /// The compaction of the stream, and when the need for one is looked at next.
-    pub(crate) compacting: Option<Box<Compacting>>,
-    pub(crate) compact_at: Duration,
     /// Whether a compaction waits for rows, so that sweeps take no pauses.
     pub(crate) is_awaited: bool,
 }
@@ -99,9 +95,6 @@ pub(crate) enum Doing {
         first: (Edge, u64),
     },
     Sweep(ViewId),
-    /// These batches and parts, or the next rows, go into new parts.
-    Pack(BatchSet),
-    Archive(Edge),
     /// This manifest is written.
     Save(Box<Manifest>),
     /// The entry that creates or drops the view is written again. Nothing may depend on it before it is on W disks.
@@ -188,6 +181,11 @@ impl Views {
     pub(super) fn take_checkpoint(&mut self, edge: Edge, checkpoint_ms: Option<i64>) {
         self.saved = self.saved.split_off(&checkpoint_ms);
         self.live.take_if(|live| live.edge != Some(edge));
+    }
+
+    /// Forgets the coordinators that an [`Edge::past`] replaces.
+    pub(super) fn forget(&mut self, past: Edge) {
+        self.swept.retain(|edge, _| !past.replaces(*edge));
     }
 
     /// Whether any rows of a view were read.

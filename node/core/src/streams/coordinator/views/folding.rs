@@ -1,27 +1,24 @@
 //! Folds: of new batches, of panes with displaced events, and for new views.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cortado_protocol::view::BatchSet;
-use cortado_protocol::view::ViewId;
-use cortado_protocol::{Coverage, Edge, frame};
+
+use cortado_protocol::Coverage;
 use cortado_stream::views::{Absorbed, FoldRequest, Refold, Scope, Tree};
 use cortado_stream::{Cut, batch_set};
 
 use super::Maintenance;
 use crate::config::PlantedBug;
-use crate::jobs::slot_round::SlotRound;
+
 use crate::outbox::Outbox;
 use crate::streams::coordinator::state::views::{Doing, Fold};
-use crate::streams::coordinator::stream::{Folded, Step};
 
 /// Pause between two folds that nobody waits for.
 const FOLD_EVERY: Duration = Duration::from_millis(250);
 /// How many times the bytes of their events new views are assumed to answer with.
 const FIRST_GROWTH: u64 = 16;
-/// A batch costs as much as this share of a fold, however small it is.
-const BATCHES_PER_FOLD: u64 = 2_048;
 
 impl Maintenance<'_> {
     /// Sets the next target if the last one is complete, and passes batches without events.
@@ -71,11 +68,10 @@ impl Maintenance<'_> {
     }
 
     fn new_batches(&self, panes: &BTreeSet<i64>) -> BatchSet {
-        let mut batches = self.stream.state.batches_of(panes, &self.live.target);
+        let mut batches = self.stream.state.tail_of(panes, &self.live.target);
         batches.retain(|edge, numbers| {
             *numbers = numbers.minus(&Coverage::range(0, self.live.manifest.cut.of(*edge)));
-            // Every manifest has the events of the parts.
-            !numbers.is_empty() && !edge.is_part()
+            !numbers.is_empty()
         });
         batches
     }
@@ -94,7 +90,7 @@ impl Maintenance<'_> {
         }
         let (panes, target) = (self.stream.state.unfolded_panes(), &self.live.target);
         let new = self.new_batches(&panes);
-        let (batches, bytes) = self.first_of(&new, self.fold_bytes());
+        let (batches, bytes) = self.stream.first_of(self.facts, self.job, &new, self.fold_bytes());
         let left = batch_set::minus(&new, &batches);
         let first_left = |edge| left.get(&edge)?.iter().next();
         let cut = Cut::new(
@@ -112,7 +108,8 @@ impl Maintenance<'_> {
     pub(super) fn fill(&mut self, out: &mut Outbox) -> bool {
         let refold = self.live.manifest.refolds.front().filter(|_| self.has_room());
         let Some(Refold { views, cut, panes, batches, .. }) = refold.cloned() else { return false };
-        let (batches, bytes) = self.first_of(&batches, self.fold_bytes());
+        let (batches, bytes) =
+            self.stream.first_of(self.facts, self.job, &batches, self.fold_bytes());
         let fold = Fold { cut, views, bytes, refolded: Some(batches.clone()) };
         self.ask(out, fold, batches, &panes, Scope::Panes(panes.clone()));
         true
@@ -120,33 +117,6 @@ impl Maintenance<'_> {
 
     fn fold_bytes(&self) -> u64 {
         self.facts.config.memory.view_fold() / self.live.growth.unwrap_or(FIRST_GROWTH).max(1)
-    }
-
-    /// The batches that have about so many bytes, from the start of each edge in turn, and their bytes.
-    pub(super) fn first_of(&self, batches: &BatchSet, limit: u64) -> (BatchSet, u64) {
-        let parts = &self.stream.state.compacted().parts;
-        let bytes_of = |edge: Edge, number| {
-            let source =
-                self.facts.ledger.edge(self.job, edge).and_then(|held| held.sources(number).next());
-            let bytes = parts
-                .get(&edge)
-                .map(|part| part.bytes)
-                .or(source.map(|(_, source)| source.bytes.into()));
-            bytes.unwrap_or(0).max(limit / BATCHES_PER_FOLD)
-        };
-        let mut edges: VecDeque<_> =
-            batches.iter().map(|(edge, numbers)| (*edge, numbers.iter())).collect();
-        let (mut first, mut bytes) = (BatchSet::new(), 0);
-        while bytes <= limit
-            && let Some((edge, mut numbers)) = edges.pop_front()
-        {
-            if let Some(number) = numbers.next() {
-                first.entry(edge).or_default().insert(number);
-                bytes += bytes_of(edge, number);
-                edges.push_back((edge, numbers));
-            }
-        }
-        (first, bytes)
     }
 
     fn ask(
@@ -157,37 +127,14 @@ impl Maintenance<'_> {
         panes: &BTreeSet<i64>,
         scope: Scope,
     ) {
-        self.ask_slots(out, (fold.cut.clone(), fold.views.clone()), batches, panes, scope);
-        self.live.doing = Some(Doing::Fold(fold));
-    }
-
-    /// Asks the slots to fold the events that some batches have in these panes.
-    pub(super) fn ask_slots(
-        &mut self,
-        out: &mut Outbox,
-        (cut, views): (Cut, Vec<ViewId>),
-        batches: BatchSet,
-        panes: &BTreeSet<i64>,
-        scope: Scope,
-    ) {
-        let near = self.stream.state.near_batches(&self.stream.plan, panes, &batches, &cut);
-        let near = self.stream.state.mark_mixed_keys(
-            self.log,
-            &self.stream.plan,
-            near,
-            matches!(scope, Scope::Compact(_)),
+        let request = self.stream.fold_request(self.log, fold.cut.clone(), batches, panes, scope);
+        self.stream.ask_slots(
+            self.facts,
+            out,
+            self.job,
+            &FoldRequest { views: fold.views.clone(), ..request },
         );
-        let request = FoldRequest {
-            cut,
-            batches,
-            near,
-            scope,
-            schema_set: self.log.newest_set().unwrap_or(0),
-            views,
-        };
-        let mut slots = Box::new(SlotRound::views(self.stream.slots, frame::to_postcard(&request)));
-        slots.ask(self.facts, out, self.job);
-        self.stream.step = Step::Fold { slots, then: Folded::Views };
+        self.live.doing = Some(Doing::Fold(fold));
     }
 
     pub(super) fn commit_fold(&mut self, fold: Fold, mut absorbed: Absorbed) -> Result<(), String> {

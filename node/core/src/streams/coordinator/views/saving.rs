@@ -141,18 +141,14 @@ impl Stream {
                     .zip(self.plan.retention_ms());
                 retentions.map_or(0, |(own, events)| own.saturating_sub(events).max(0))
             };
-            let retired_ms = self.plan.last_end_by(left.before_ms);
+            let retired_ms = self.plan.last_end_by(left.retired_ms());
             // A checkpoint that only commits parts changes no view.
-            if left.before_ms >= Floors::NOTHING_RETIRED.end
+            if left.retired_ms() >= Floors::NOTHING_RETIRED.end
                 && (retired_ms > manifest.progress.final_ms || self.plan.retention_ms().is_some())
             {
                 manifest.retire(retired_ms, aged_ms, outlives_ms);
             }
             manifest.checkpoint(left.cut.clone());
-            live.compacting
-                .iter_mut()
-                .filter(|of| of.is_complete)
-                .for_each(|of| of.committed_ms = Some(left.before_ms));
             live.edge = Some(self.edge);
             batch.attachment = Some(attach(live, manifest, Some(left.before_ms)));
         }
@@ -175,14 +171,15 @@ impl Stream {
         job: JobId,
     ) -> bool {
         let floors = facts.retention.floors(job).map(|floors| floors.before_ms);
-        self.plan.has_columns() && self.state.gone_before() > floors.max(self.own_checkpoint_ms)
+        (self.plan.has_columns() || facts.has_protocol_24())
+            && self.state.gone_before() > floors.max(self.own_checkpoint_ms)
     }
 
     /// The oldest window that entries with rows claim, so that any later promise to retire bars them; `None` while a
     /// retirement is unfinished. So no row of an unseen coordinator can supersede a final one.
     pub(super) fn row_ballot(&self, facts: &Facts, job: JobId) -> Option<i64> {
         let gone = self.state.gone_before();
-        // Rows that its own promise bars would cost a new edge, which the stream keeps for good.
+        // Rows that its own promise bars would cost a new edge.
         let promised =
             facts.retention.promised(job).max(self.retiring.as_ref().map(|of| of.before_ms));
         let is_settled = promised <= gone && !self.doubts_checkpoint(facts, job);

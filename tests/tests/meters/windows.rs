@@ -1,0 +1,89 @@
+//! A stream that a TOML plan has made gets parts, too, and SQL reads it.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use serde_json::{Value, json};
+use tests::cluster::{Cluster, wait_for};
+
+use super::erasure::{ERASED, files_with};
+use super::meter::{Meter, prompt};
+
+const PLAN: &str = r#"
+name = "usage"
+[stream]
+id = "id"
+time = "time"
+idle = "1s"
+horizon = "2d"
+[[windows]]
+output = "hours"
+every = "1h"
+group_by = ["subject"]
+[[windows]]
+output = "days"
+every = "1d"
+group_by = ["type"]
+[[rollups]]
+output = "metrics.daily"
+every = "1d"
+per = ["subject"]
+by = "type"
+"#;
+
+fn start(cluster: Cluster) -> Meter {
+    let meter = Meter::on(cluster, &["SELECT 1"]);
+    meter.events(&["start",  &meter.write("usage.toml", PLAN)]);
+    meter
+}
+
+/// The second count, once so many events are received and all windows are published.
+fn check(meter: &Meter, received: u32) -> Value {
+    wait_for("all windows", 60, || {
+        let events = &meter.events(&["status", "--json"]).json()["events"];
+        (events["received"] == received && events["open"] == 0).then_some(())
+    });
+    meter.events(&["check", "--json"]).json()
+}
+
+#[test]
+fn windows_get_revisions_from_parts_after_a_restart() {
+    let meter = start(Cluster::up_with(3, "memory_mib = 32"));
+    let event = |id: u32| prompt(id, &format!("11-{:02}T10:00", 2 + id % 10), "acme", id);
+    (0..600).for_each(|id| drop(meter.post(&[event(id)])));
+    wait_for("a compaction", 60, || {
+        (1..=3).find(|node| meter.cluster.log(&format!("node-{node}")).contains("a checkpoint is written"))
+    });
+    check(&meter, 600);
+    meter.csv("VACUUM usage");
+    meter.cluster.kill_all();
+    meter.cluster.local("up").run().ok();
+    // A copy, a new event, and one that displaces an event of a part.
+    meter.post(&[event(1), event(601), prompt(0, "11-01T10:00", "birch", 0)]);
+    let days = "SELECT time::date, count(*) FROM usage WHERE time < '2024-11-04' GROUP BY 1";
+    let expected = ["2024-11-01,1", "2024-11-02,59", "2024-11-03,61"];
+    assert_eq!(meter.csv(days), expected);
+    assert_eq!(meter.rows("SELECT event FROM usage WHERE id = '7'"), json!([[event(7).to_string()]]));
+    let checked = check(&meter, 603);
+    assert_eq!([&checked["recounted"], &checked["duplicates"], &checked["dead"]], [601, 1, 1]);
+    let audit = meter.events(&["audit", "--out", &meter.write("audit.db", ""), "--json"]).json();
+    assert_eq!([&audit["counted"], &audit["duplicates"], &audit["conflicts"]], [601, 1, 1]);
+
+    meter.events(&["stop"]);
+    wait_for("the end", 60, || (meter.events(&["status", "--json"]).json()["ended"] == true).then_some(()));
+    assert_eq!(meter.csv(days), expected);
+    assert_eq!(check(&meter, 603)["recounted"], 601);
+}
+
+#[test]
+fn dead_letters_are_erased_and_sql_changes_nothing() {
+    let meter = start(Cluster::up(1));
+    meter.post(&[prompt(1, "11-01T10:00", "acme", 1), prompt(1, "11-01T11:00", ERASED, 1), json!({ "subject": ERASED })]);
+    assert_eq!(check(&meter, 3)["dead"], 2);
+    assert_eq!(meter.events(&["dead", "delete", "--containing", ERASED, "--json"]).json()["left"], 0);
+    assert!(files_with(&meter.cluster.dir(), ERASED).is_empty());
+    meter.post(&[prompt(2, "11-01T11:00", "acme", 1)]);
+    assert_eq!(check(&meter, 4)["recounted"].as_u64().unwrap(), 2);
+    for statement in ["DELETE FROM usage", "CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM usage"] {
+        meter.sql(statement).run().exits(2, &["SQL only reads it"]);
+    }
+}
