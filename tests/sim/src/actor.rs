@@ -25,6 +25,15 @@ pub(crate) enum Actor {
 }
 
 impl Actor {
+    /// A node appends a record to its log.
+    pub(crate) fn note(&mut self, record: &Bytes) {
+        match self {
+            Self::Analyst(analyst) => analyst.journal.note(record),
+            Self::Owner(owner) => owner.note(record),
+            _ => {}
+        }
+    }
+
     /// Its present job.
     pub(crate) fn job(&self) -> JobId {
         match self {

@@ -298,9 +298,9 @@ impl World {
 
     /// A batch is acknowledged: from now on it must survive.
     pub(crate) fn promise(&mut self, node: usize, key: EntryKey) {
-        let core = self.nodes[node].process.as_ref().map(|process| &process.core);
-        let retired = core.is_some_and(|core| key.number < core.floor(key.job, key.edge));
-        // Peers may retire a repeated batch while its acknowledgement is under way.
+        let mut processes = self.nodes.iter().filter_map(|node| node.process.as_ref());
+        let retired = processes.any(|of| key.number < of.core.floor(key.job, key.edge));
+        // Peers may retire or compact a repeated batch while its acknowledgement is under way.
         if retired || self.copies.is_retired(&key) || self.copies.completed.contains_key(&key.job) {
             return;
         }

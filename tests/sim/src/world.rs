@@ -577,9 +577,7 @@ impl World {
                 self.plan_at(at, Event::Ack { from, to: node, conn, next });
             }
             Effect::Append { ticket, group, reserved, bytes, head } => {
-                if let Some(journal) = self.clients.iter_mut().find_map(Actor::journal) {
-                    journal.note(&bytes);
-                }
+                self.clients.iter_mut().for_each(|client| client.note(&bytes));
                 self.append(node, ticket, group, reserved, (&bytes, head));
             }
             Effect::Forget(group) => self.forget(node, group),

@@ -478,3 +478,8 @@ fn streams_and_views_go_on_after_a_recovery_of_the_catalog() {
         run(seed, Scenario::drawn(seed));
     }
 }
+
+#[test]
+fn a_restored_member_acknowledges_no_batch_of_a_publisher_that_it_has_sealed() {
+    run(421, Scenario::drawn(421));
+}

@@ -116,9 +116,14 @@ fn a_threshold_is_published_once_and_a_new_webhook_goes_on() {
 
 #[test]
 fn a_stream_has_256_views() {
-    let view = |n: u32| format!("CREATE MATERIALIZED VIEW v{n} AS SELECT sum(tokens + {n}) AS tokens FROM usage;");
+    let view = |n: u32| {
+        format!("CREATE MATERIALIZED VIEW v{n} AS SELECT sum(tokens + {n}) AS tokens FROM usage;")
+    };
     let meter = Meter::up(1, &[&usage("horizon = '1h'"), &String::from_iter((0..256).map(view))]);
     meter.sql(&view(256)).run().exits(2, &["at most 256 views"]);
     meter.post(&[prompt(1, "11-01T10:00", "acme", 1_000)]);
-    assert_eq!(meter.csv("VACUUM usage; SELECT v0.tokens, v255.tokens AS last FROM v0, v255"), ["1000,1255"]);
+    assert_eq!(
+        meter.csv("VACUUM usage; SELECT v0.tokens, v255.tokens AS last FROM v0, v255"),
+        ["1000,1255"]
+    );
 }

@@ -66,5 +66,8 @@ fn checkpoints_go_on_and_retire_nothing_once_events_are_kept_for_ever() {
     assert!(before.contains("lacks the events before 2024-11-01T0"), "{before}");
     // Each takes two ballots, and a pane has ten milliseconds.
     meter.csv(&"VACUUM usage;".repeat(8));
-    assert_eq!((warnings(), meter.csv("SELECT * FROM totals")), (before, vec!["acme,11".to_owned()]));
+    assert_eq!(
+        (warnings(), meter.csv("SELECT * FROM totals")),
+        (before, vec!["acme,11".to_owned()])
+    );
 }

@@ -38,7 +38,8 @@ pub(super) fn files_with(path: &Path, text: &str) -> Vec<PathBuf> {
 #[test]
 fn no_file_has_an_erased_customer() {
     let hiding = TOTALS.replace("totals", "large") + " HAVING count(*) > 5";
-let meter = Meter::up(3, &[&usage("retention = '2d', horizon = '1h'"), HOURLY, TOTALS, &hiding]);
+    let meter =
+        Meter::up(3, &[&usage("retention = '2d', horizon = '1h'"), HOURLY, TOTALS, &hiding]);
     meter.post(&[prompt(0, "11-01T10:00", ERASED, 1)]);
     let events = Vec::from_iter(
         (1..=200).map(|id| prompt(id, "11-20T10:00", [ERASED, KEPT][id as usize % 2], 1)),

@@ -32,7 +32,7 @@ by = "type"
 
 fn start(cluster: Cluster) -> Meter {
     let meter = Meter::on(cluster, &["SELECT 1"]);
-    meter.events(&["start",  &meter.write("usage.toml", PLAN)]);
+    meter.events(&["start", &meter.write("usage.toml", PLAN)]);
     meter
 }
 
@@ -51,7 +51,9 @@ fn windows_get_revisions_from_parts_after_a_restart() {
     let event = |id: u32| prompt(id, &format!("11-{:02}T10:00", 2 + id % 10), "acme", id);
     (0..600).for_each(|id| drop(meter.post(&[event(id)])));
     wait_for("a compaction", 60, || {
-        (1..=3).find(|node| meter.cluster.log(&format!("node-{node}")).contains("a checkpoint is written"))
+        (1..=3).find(|node| {
+            meter.cluster.log(&format!("node-{node}")).contains("a checkpoint is written")
+        })
     });
     check(&meter, 600);
     meter.csv("VACUUM usage");
@@ -62,14 +64,19 @@ fn windows_get_revisions_from_parts_after_a_restart() {
     let days = "SELECT time::date, count(*) FROM usage WHERE time < '2024-11-04' GROUP BY 1";
     let expected = ["2024-11-01,1", "2024-11-02,59", "2024-11-03,61"];
     assert_eq!(meter.csv(days), expected);
-    assert_eq!(meter.rows("SELECT event FROM usage WHERE id = '7'"), json!([[event(7).to_string()]]));
+    assert_eq!(
+        meter.rows("SELECT event FROM usage WHERE id = '7'"),
+        json!([[event(7).to_string()]])
+    );
     let checked = check(&meter, 603);
     assert_eq!([&checked["recounted"], &checked["duplicates"], &checked["dead"]], [601, 1, 1]);
     let audit = meter.events(&["audit", "--out", &meter.write("audit.db", ""), "--json"]).json();
     assert_eq!([&audit["counted"], &audit["duplicates"], &audit["conflicts"]], [601, 1, 1]);
 
     meter.events(&["stop"]);
-    wait_for("the end", 60, || (meter.events(&["status", "--json"]).json()["ended"] == true).then_some(()));
+    wait_for("the end", 60, || {
+        (meter.events(&["status", "--json"]).json()["ended"] == true).then_some(())
+    });
     assert_eq!(meter.csv(days), expected);
     assert_eq!(check(&meter, 603)["recounted"], 601);
 }
@@ -77,13 +84,22 @@ fn windows_get_revisions_from_parts_after_a_restart() {
 #[test]
 fn dead_letters_are_erased_and_sql_changes_nothing() {
     let meter = start(Cluster::up(1));
-    meter.post(&[prompt(1, "11-01T10:00", "acme", 1), prompt(1, "11-01T11:00", ERASED, 1), json!({ "subject": ERASED })]);
+    meter.post(&[
+        prompt(1, "11-01T10:00", "acme", 1),
+        prompt(1, "11-01T11:00", ERASED, 1),
+        json!({ "subject": ERASED }),
+    ]);
     assert_eq!(check(&meter, 3)["dead"], 2);
-    assert_eq!(meter.events(&["dead", "delete", "--containing", ERASED, "--json"]).json()["left"], 0);
+    assert_eq!(
+        meter.events(&["dead", "delete", "--containing", ERASED, "--json"]).json()["left"],
+        0
+    );
     assert!(files_with(&meter.cluster.dir(), ERASED).is_empty());
     meter.post(&[prompt(2, "11-01T11:00", "acme", 1)]);
     assert_eq!(check(&meter, 4)["recounted"].as_u64().unwrap(), 2);
-    for statement in ["DELETE FROM usage", "CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM usage"] {
+    for statement in
+        ["DELETE FROM usage", "CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM usage"]
+    {
         meter.sql(statement).run().exits(2, &["SQL only reads it"]);
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_engine::mebi;
 use cortado_protocol::client::{BatchOutcome, ClientError, ClientResponse, ErrorKind};
-use cortado_protocol::entry::Entry;
+use cortado_protocol::entry::{Entry, EntryHead};
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::ENTRY_BYTES;
@@ -76,6 +76,33 @@ impl Outstanding {
         let slots = self.entry.head.slots;
         let copies = |slot| self.copies.values().filter(|(_, set)| set.contains(slot)).count();
         slots.iter().map(copies).min().unwrap_or(0) as u8
+    }
+
+    /// Whether the copies of a publisher's batch may all lie beside the promise to seal that publisher. A member in
+    /// doubt may have lost its promise, so W others have to confirm the batch, or else all its owners.
+    fn may_miss_seal(&self, facts: &Facts) -> bool {
+        let EntryHead { key, slots, .. } = self.entry.head;
+        if !key.edge.is_publisher()
+            || !facts.has_protocol_24()
+            || self.copies.keys().all(|node| facts.vouches(*node))
+        {
+            return false;
+        }
+        let has =
+            |node: &NodeId, slot| self.copies.get(node).is_some_and(|(_, set)| set.contains(slot));
+        let placement = facts.placement(key.job);
+        slots.iter().any(|slot| {
+            let vouching =
+                self.copies.keys().filter(|node| facts.vouches(**node) && has(node, slot));
+            let lacks_owner = || {
+                placement
+                    .by_owner
+                    .iter()
+                    .any(|(owner, own)| own.contains(slot) && !has(owner, slot))
+            };
+            vouching.count() < facts.config.min_copies.into()
+                && (facts.misses_too_many() || lacks_owner())
+        })
     }
 
     fn is_durable(&self, min_copies: u8) -> bool {
@@ -182,7 +209,7 @@ impl Replicator {
         let outstanding = self.outstanding.get_mut(&key)?;
         let copies = outstanding.copies.entry(from).or_insert((log, SlotSet::EMPTY));
         copies.1 = copies.1.or(slots);
-        if !outstanding.is_durable(facts.config.min_copies) {
+        if !outstanding.is_durable(facts.config.min_copies) || outstanding.may_miss_seal(facts) {
             return None;
         }
         let done = self.outstanding.remove(&key).expect("looked up just now");
@@ -282,6 +309,9 @@ impl Replicator {
             (Ok(()), Some(lack)) => {
                 let lack = lack.lack().unwrap_or_default();
                 format!("a node takes no batches: {lack}")
+            }
+            (Ok(()), None) if outstanding.is_durable(needed) => {
+                "waiting for replicas: a member is being refilled, and another does not answer; start it, or cortado forget".to_owned()
             }
             (Ok(()), None) => {
                 format!("waiting for replicas: {} of {needed}", outstanding.fewest_copies())

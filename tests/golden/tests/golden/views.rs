@@ -1,10 +1,10 @@
 //! What streams with columns store and send. Compressed bytes may change with zstd, so samples have the plain ones.
 
 use bytes::Bytes;
-use cortado_protocol::{Coverage, Edge, PartOf};
 use cortado_protocol::frame::from_postcard;
 use cortado_protocol::stream::{LetterFilter, Place};
 use cortado_protocol::view::{BatchSet, ViewId};
+use cortado_protocol::{Coverage, Edge, PartOf};
 use cortado_stream::compaction::{Compacted, Contents, KeptLetter, PartTerms};
 use cortado_stream::views::{FoldRequest, Folded, Manifest, Pinned, Scope};
 use cortado_stream::{
@@ -127,12 +127,25 @@ fn what_a_compaction_stores_has_its_released_bytes() {
     let range = |start: u64| json!({ "start": start, "end": start + 1 });
     let part = |kind| Edge::part(kind, 2, (output(), 3));
     let holds = [
-        (PartOf::Events, json!({ "Events": { "panes": range(4), "events": 6, "conflicts": 7, "retired_ms": -8, "layout": 9 } })),
-        (PartOf::Letters, json!({ "Letters": { "letters": 10, "generations": range(11), "batches": range(13) } })),
-        (PartOf::Rows, json!({ "Rows": { "edge": output(), "numbers": range(15), "has_views": true, "has_others": false } })),
+        (
+            PartOf::Events,
+            json!({ "Events": { "panes": range(4), "events": 6, "conflicts": 7, "retired_ms": -8, "layout": 9 } }),
+        ),
+        (
+            PartOf::Letters,
+            json!({ "Letters": { "letters": 10, "generations": range(11), "batches": range(13) } }),
+        ),
+        (
+            PartOf::Rows,
+            json!({ "Rows": { "edge": output(), "numbers": range(15), "has_views": true, "has_others": false } }),
+        ),
     ];
     let compacted = Compacted {
-        parts: holds.map(|(kind, holds)| (part(kind), of_json(json!({ "until_ms": 17, "bytes": 18, "holds": holds })))).into(),
+        parts: holds
+            .map(|(kind, holds)| {
+                (part(kind), of_json(json!({ "until_ms": 17, "bytes": 18, "holds": holds })))
+            })
+            .into(),
         dropped: [part(PartOf::Rows)].into(),
         valid: [((1, -19), 20)].into(),
         archived: [(output().in_generation(2), 21)].into(),
@@ -144,9 +157,14 @@ fn what_a_compaction_stores_has_its_released_bytes() {
         retired_ms: Some(27),
     };
     golden.value("Compacted", &compacted);
-    golden.value("Contents", &Contents { publishers: [(publisher(), ("p".to_owned(), 2..3))].into(), events: 4 });
+    golden.value(
+        "Contents",
+        &Contents { publishers: [(publisher(), ("p".to_owned(), 2..3))].into(), events: 4 },
+    );
     let place = Place { edge: publisher(), batch: 2, position: 3 };
-    let letter: KeptLetter = of_json(json!({ "place": place, "until_ms": 4, "reason": "why", "path": "/a", "raw": "{" }));
+    let letter: KeptLetter = of_json(
+        json!({ "place": place, "until_ms": 4, "reason": "why", "path": "/a", "raw": "{" }),
+    );
     golden.value("KeptLetter", &letter);
     golden.check();
 
@@ -154,7 +172,9 @@ fn what_a_compaction_stores_has_its_released_bytes() {
     let batch = OutputBatch { retired, ..OutputBatch::new(cut(), 7) };
     for limit in [20, usize::MAX] {
         let entries = EncodedRound::new(batch.clone(), limit).entries;
-        let state = entries.iter().flat_map(|entry| OutputEntry::decode(entry).unwrap().part.unwrap().state);
+        let state = entries
+            .iter()
+            .flat_map(|entry| OutputEntry::decode(entry).unwrap().part.unwrap().state);
         assert_eq!(OutputBatch::decode(&Vec::from_iter(state)).unwrap(), batch);
     }
 }

@@ -9,11 +9,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::job::JobSpec;
+use cortado_protocol::entry::{Entry, EntryHead};
+use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::stream::{
     Cursor, Place, Row, RowPages, Seal, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
 };
-use cortado_protocol::{Edge, JobId, NodeId, frame};
+use cortado_protocol::{Edge, JobId, META_SLOT, NodeId, frame};
 use serde_json::Value;
 
 use super::asking::Asking;
@@ -90,7 +91,7 @@ pub(crate) struct StreamOwner {
     ended_at: Option<Duration>,
     /// How the stream stood at its end.
     pub(super) end: Option<StreamStatus>,
-    /// Which batches count of publishers that were sealed. They leave the status with the publishers.
+    /// Which batches count of publishers that were sealed.
     seals: BTreeMap<Edge, Seal>,
     /// The publisher whose events are read.
     reads: usize,
@@ -406,6 +407,17 @@ impl StreamOwner {
     /// The rows of windows that were read.
     pub(crate) fn rows(&self) -> impl Iterator<Item = String> {
         self.rows[0].values().map(Value::to_string)
+    }
+
+    /// A node appends a record to its log. A sealed publisher may leave the status before anybody has looked.
+    pub(crate) fn note(&mut self, record: &Bytes) {
+        if EntryHead::decode(record)
+            .is_ok_and(|head| (head.key.job, head.key.edge) == (self.job, Edge::JOB))
+            && let Some(meta) = Entry::decode(record).ok().and_then(|entry| entry.delta(META_SLOT))
+            && let Ok(JobEntry::Seal { edge, seal }) = frame::from_postcard(&meta)
+        {
+            self.seals.entry(edge).or_insert(seal);
+        }
     }
 
     /// Which batches of a publisher count, if it was sealed.

@@ -170,14 +170,18 @@ impl Followed {
         self.status.as_ref().expect("a view is identified before it is used").id
     }
 
-    /// Whether these rows, or rows of a later cut, were published.
-    fn has_published(&self, table: &Table, is_later: impl Fn(&Row) -> bool) -> bool {
+    /// Describes one of these rows that is not published, unless rows of a later cut are.
+    fn unpublished(&self, table: &Table, is_later: impl Fn(&Row) -> bool) -> Option<String> {
+        if self.has_gap || self.rows.iter().any(is_later) {
+            return None;
+        }
         let read: Vec<_> = self.rows.iter().flat_map(|row| Published::parse(&row.json)).collect();
         let winners = rows::winners(&read);
-        let has = |(group, values)| {
-            winners.get(group).is_some_and(|row| row.values.as_ref() == Some(values))
-        };
-        self.has_gap || self.rows.iter().any(is_later) || table.iter().all(has)
+        let (group, values) = table.iter().find(|(group, values)| {
+            winners.get(group).is_none_or(|row| row.values.as_ref() != Some(values))
+        })?;
+        let all = Vec::from_iter(read.iter().filter(|row| row.group == *group));
+        Some(format!("{} has {values} for {group:?}, and has published {all:?}", self.spec.name))
     }
 }
 
@@ -241,28 +245,40 @@ impl Analyst {
             Some(Step::Pages(paging)) => format!("reading the pages of {}", name(&paging.view)),
             Some(Step::Scan(client, _)) => format!("scanning: {}", client.describe()),
         };
-        format!("analyst, {:?}, {step}; last refusal: {}", self.phase, self.asking.refusal)
+        let awaited = self.unpublished().filter(|_| self.phase == Phase::Awaiting);
+        format!(
+            "analyst, {:?}, {step}; awaits {awaited:?}; last refusal: {}",
+            self.phase, self.asking.refusal
+        )
     }
 
     fn existing(&self) -> impl Iterator<Item = (usize, &Followed)> {
         self.views.iter().enumerate().filter(|(_, view)| view.exists)
     }
 
+    /// A row of the last answers that the published rows lack.
+    fn unpublished(&self) -> Option<String> {
+        let reading = self.readings.last()?;
+        let is_later = |row: &Row| {
+            self.journal.cut_of(row).is_some_and(|cut| {
+                !reading.cut.reaches(cut) || cut.batches() > reading.cut.batches()
+            })
+        };
+        reading.answers.iter().find_map(|of| self.views[of.view].unpublished(&of.rows, is_later))
+    }
+
     fn next_phase(&self) -> Phase {
         let is_planned = |view: &Followed| {
             view.create_at.or(view.drop_at).or(view.replace_at).or(self.vacuum_at).is_none()
-        };
-        let is_published = |reading: &Reading| {
-            let is_later =
-                |row: &Row| self.journal.cut_of(row).is_some_and(|cut| !reading.cut.reaches(cut));
-            reading.answers.iter().all(|of| self.views[of.view].has_published(&of.rows, is_later))
         };
         match self.phase {
             Phase::Running if self.ending.is_due.get() && self.views.iter().all(is_planned) => {
                 Phase::Settling
             }
             Phase::Settling => Phase::Awaiting,
-            Phase::Awaiting if self.readings.last().is_some_and(is_published) => Phase::Draining,
+            Phase::Awaiting if !self.readings.is_empty() && self.unpublished().is_none() => {
+                Phase::Draining
+            }
             Phase::Draining
                 if self.ending.has_come.get()
                     && self.existing().all(|(_, view)| view.has_ended) =>

@@ -36,11 +36,7 @@ impl Analyst {
         let end = owner.end.as_ref().ok_or("the stream has not ended")?;
         let model = Model::of(&owner.feeds, |feed, batch| {
             let edge = owner.feeds[feed].edge();
-            let seal = owner.seal_of(edge).or(self
-                .journal
-                .seals
-                .get(&edge)
-                .filter(|_| owner.has_left(feed)));
+            let seal = owner.seal_of(edge);
             batch < owner.end_of(feed) && seal.is_none_or(|seal| seal.counts(batch))
         });
         let checkpoints =

@@ -1,13 +1,13 @@
 //! What nodes have written about a stream. Retention drops these records within seconds, and the model needs all of
-//! them: the cuts of rows, the cuts of retirements, the seals, and the rows that no reader was quick enough for.
+//! them: the cuts of rows, the cuts of retirements,  and the rows that no reader was quick enough for.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cortado_protocol::entry::{Entry, EntryHead};
-use cortado_protocol::job::JobEntry;
-use cortado_protocol::stream::{Cursor, Row, RowPages, Seal};
-use cortado_protocol::{Edge, META_SLOT, frame};
+
+use cortado_protocol::stream::{Cursor, Row, RowPages};
+use cortado_protocol::{Edge, META_SLOT};
 use cortado_stream::views::Baseline;
 use cortado_stream::{Checkpoint, Cut, Fence, OutputBatch, OutputEntry};
 
@@ -17,7 +17,7 @@ use super::model::Retirements;
 #[derive(Default)]
 pub(crate) struct Journal {
     outputs: BTreeMap<(Edge, u64), OutputEntry>,
-    pub(super) seals: BTreeMap<Edge, Seal>,
+
     /// The acknowledged batches, in the order of their acknowledgements.
     pub(crate) acknowledged: Vec<(Edge, u64)>,
 }
@@ -34,11 +34,6 @@ impl Journal {
         if key.edge.is_output() && !self.outputs.contains_key(&place) {
             self.outputs
                 .extend(meta().and_then(|meta| Some((place, OutputEntry::decode(&meta).ok()?))));
-        } else if key.edge == Edge::JOB
-            && let Some(Ok(JobEntry::Seal { edge, seal })) =
-                meta().map(|meta| frame::from_postcard(&meta))
-        {
-            self.seals.insert(edge, seal);
         }
     }
 
