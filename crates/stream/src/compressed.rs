@@ -1,14 +1,34 @@
-//! Values that a coordinator stores compressed.
+//! Compression with zstd, and values that a coordinator stores compressed.
+
+use std::cell::RefCell;
 
 use bytes::Bytes;
 use cortado_protocol::frame::{self, FrameError};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use zstd::bulk::{Compressor, Decompressor};
 
-/// The fastest level of zstd that still codes by entropy.
+/// The fastest level of zstd that still codes by entropy. Higher ones make small blocks no smaller.
 const LEVEL: i32 = 1;
 /// Most bytes before compression.
 const PLAIN_BYTES: u64 = 256 << 20;
+
+thread_local! {
+    // Making a context takes longer than compressing a small block.
+    static COMPRESSOR: RefCell<Compressor<'static>> = RefCell::new(Compressor::new(LEVEL).expect("zstd has this level"));
+    static DECOMPRESSOR: RefCell<Decompressor<'static>> = RefCell::default();
+}
+
+pub(crate) fn compress(plain: &[u8]) -> Vec<u8> {
+    COMPRESSOR
+        .with_borrow_mut(|zstd| zstd.compress(plain))
+        .expect("the buffer has the greatest size of a frame")
+}
+
+/// `None` unless it is a frame of at most so many bytes.
+pub(crate) fn decompress(frame: &[u8], most: usize) -> Option<Vec<u8>> {
+    DECOMPRESSOR.with_borrow_mut(|zstd| zstd.decompress(frame, most)).ok()
+}
 
 /// A frame of zstd.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,9 +41,7 @@ impl Compressed {
     }
 
     pub(crate) fn of_bytes(plain: &[u8]) -> Self {
-        let frame = zstd::bulk::compress(plain, LEVEL)
-            .expect("the buffer has the greatest size of a frame");
-        Self(frame.into_boxed_slice().into())
+        Self(compress(plain).into_boxed_slice().into())
     }
 
     /// Reads what [`Compressed::of`] made.
@@ -52,7 +70,7 @@ impl Compressed {
     pub(crate) fn bytes(&self) -> Result<Vec<u8>, FrameError> {
         let len = zstd::zstd_safe::get_frame_content_size(&self.0).ok().flatten();
         len.filter(|len| *len <= PLAIN_BYTES)
-            .and_then(|len| zstd::bulk::decompress(&self.0, len as usize).ok())
+            .and_then(|len| decompress(&self.0, len as usize))
             .ok_or(FrameError::Malformed("not a compressed value"))
     }
 }

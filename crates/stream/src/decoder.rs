@@ -2,7 +2,7 @@
 
 use cortado_engine::view::{EventChunk, EventColumn, EventRows, Value};
 use cortado_engine::{DeltaError, Type};
-use cortado_json::Document;
+use cortado_json::{Document, Node};
 use cortado_protocol::{content_hash, frame};
 
 use crate::event::Fact;
@@ -138,6 +138,17 @@ impl<'c> Decoder<'c> {
         fact: &Fact<'_>,
         line: &[u8],
     ) -> Result<(), DeltaError> {
+        self.push_inspected(pane, fact, line, |_| ())
+    }
+
+    /// The same, and shows the event to the caller if any column is read from it.
+    pub(crate) fn push_inspected(
+        &mut self,
+        pane: i64,
+        fact: &Fact<'_>,
+        line: &[u8],
+        inspect: impl FnOnce(Node<'_>),
+    ) -> Result<(), DeltaError> {
         let (at_ms, horizon) =
             (fact.at_ms, fact.horizon_ms.map_or(Value::Null, |ms| Value::Number(ms.into())));
         let (id, json) = (Value::Text(fact.id.as_bytes()), Value::Text(line));
@@ -150,6 +161,7 @@ impl<'c> Decoder<'c> {
         }
         let mut document = std::mem::replace(&mut self.spare, Document::exact());
         let event = document.read(line).map_err(|_| DeltaError::Malformed("line of an event"))?;
+        inspect(event);
         let number = self.rows.len();
         let values =
             self.inputs.iter_mut().map(|input| match input.column.read(event, &mut input.buffer) {

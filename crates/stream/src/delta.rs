@@ -1,6 +1,7 @@
 //! The delta of a slot: the facts and the lines of its events in one batch. Its first byte tells its form.
 
 pub(crate) mod block;
+mod key_column;
 mod packed;
 mod plain;
 mod terms;

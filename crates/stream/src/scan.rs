@@ -19,7 +19,8 @@ use crate::batch_set::Batch;
 use crate::decoder::{Decoder, signature};
 use crate::dedup::{Run, Sighting, merged};
 use crate::delta::Delta;
-use crate::delta::block::{Block, ReadBytes};
+use crate::delta::block::{Block, ReadBytes, short_key};
+use crate::event::Facts;
 use crate::plan::Columns;
 
 /// Most runs that are open at once.
@@ -75,9 +76,11 @@ pub fn scan_slot(
     if !decoder.is_empty() {
         emit(decoder.take())?;
     }
+    let signatures =
+        Vec::from_iter(scan.wanted.iter().map(|column| signature(scan.columns, column)));
     (scan.blocks)(&mut |part, read| {
         scan.scratch.between()?;
-        chunks_of(scan, &Block::open(read)?, repeats.get(&part))?
+        chunks_of(scan, &signatures, &Block::open(read)?, repeats.get(&part))?
             .into_iter()
             .try_for_each(&mut *emit)
     })
@@ -86,6 +89,7 @@ pub fn scan_slot(
 /// The wanted columns of the events that count in a block, without those that are `displaced`.
 fn chunks_of(
     scan: Scan<'_>,
+    signatures: &[u64],
     block: &Block<'_>,
     displaced: Option<&Positions>,
 ) -> Result<Vec<EventChunk>, FinalError> {
@@ -94,23 +98,31 @@ fn chunks_of(
     if last_ms < times.start || first_ms >= times.end {
         return Ok(Vec::new());
     }
-    let (mut typed, mut others) = (Vec::new(), Vec::new());
-    for column in scan.wanted {
-        match head.columns.iter().position(|stored| *stored == signature(scan.columns, column)) {
-            Some(at) => typed.push((at, column.clone())),
-            None => others.push(column.clone()),
+    let (mut typed, mut key, mut others) = (Vec::new(), None, Vec::new());
+    for (column, signature) in scan.wanted.iter().zip(signatures) {
+        match (head.columns.iter().position(|stored| stored == signature), head.key) {
+            (Some(at), _) => typed.push((at, column.clone())),
+            (None, Some((of, segment))) if of == *signature => key = Some((column, segment)),
+            (None, _) => others.push(column.clone()),
         }
     }
-    let mut rows =
-        Vec::from_iter((0..head.counted).filter(|row| !displaced.is_some_and(|of| of.has(*row))));
-    if first_ms < times.start || last_ms >= times.end {
-        let events = block.events()?;
-        let facts = events.facts()?.facts;
-        rows.retain(|row| facts.get(*row as usize).is_some_and(|fact| times.contains(&fact.at_ms)));
+    let mut rows = Vec::from_iter(0..head.counted);
+    if let Some(displaced) = displaced {
+        rows.retain(|row| !displaced.has(*row));
     }
-    let decoded = (!others.is_empty() || head.chunks.is_empty())
-        .then(|| decode(scan, block, &others, &rows))
-        .transpose()?;
+    let (needs_lines, mut decoded) = (!others.is_empty() || head.chunks.is_empty(), None);
+    if needs_lines || key.is_some() || first_ms < times.start || last_ms >= times.end {
+        let events = block.events()?;
+        let all = events.facts()?;
+        rows.retain(|row| {
+            all.facts.get(*row as usize).is_some_and(|fact| times.contains(&fact.at_ms))
+        });
+        let keys = key.map(|(column, segment)| {
+            segment.column(column, rows.iter().map(|row| all.facts[*row as usize].id))
+        });
+        let rest = needs_lines.then(|| decode(scan, &events, &all, &others, &rows)).transpose()?;
+        decoded = keys.into_iter().chain(rest).reduce(EventChunk::beside);
+    }
     if typed.is_empty() && decoded.is_some() {
         return Ok(Vec::from_iter(decoded));
     }
@@ -118,9 +130,10 @@ fn chunks_of(
     for (number, (len, _)) in head.chunks.iter().enumerate() {
         let [from, to] = [start, start + len].map(|bound| rows.partition_point(|row| *row < bound));
         if from < to {
-            let chunk = block
-                .chunk(number, &typed)?
-                .select(&Vec::from_iter(rows[from..to].iter().map(|row| row - start)));
+            let mut chunk = block.chunk(number, &typed)?;
+            if to - from < chunk.len() {
+                chunk = chunk.select(&Vec::from_iter(rows[from..to].iter().map(|row| row - start)));
+            }
             let rest =
                 decoded.as_ref().map(|all| all.select(&Vec::from_iter(from as u32..to as u32)));
             chunks.push(rest.into_iter().fold(chunk, EventChunk::beside));
@@ -133,13 +146,14 @@ fn chunks_of(
 /// Reads columns that a block does not store from the lines of some rows.
 fn decode(
     scan: Scan<'_>,
-    block: &Block<'_>,
+    events: &Delta<'_>,
+    facts: &Facts<'_>,
     wanted: &[EventColumn],
     rows: &[u32],
 ) -> Result<EventChunk, FinalError> {
     let (mut decoder, mut rows) =
         (Decoder::new(scan.columns, wanted).map_err(FinalError::Query)?, rows.iter().peekable());
-    block.events()?.for_each(|fact, line| match rows.next_if_eq(&&fact.position) {
+    events.for_each_of(facts, |fact, line| match rows.next_if_eq(&&fact.position) {
         Some(_) => decoder.push_fact(0, fact, line),
         None => Ok(()),
     })?;
@@ -148,21 +162,21 @@ fn decode(
 
 /// The ids and the times of the events in batches.
 struct Tail {
-    /// The high halves of the hashes; `None` if they are too many for the memory.
-    keys: Option<HashSet<u64>>,
+    /// Their [`short_key`]s; `None` if they are too many for the memory.
+    keys: Option<HashSet<u32>>,
     times: (i64, i64),
     horizon_ms: i64,
 }
 
 impl Tail {
     fn add(&mut self, event: &Sighting, memory: usize) {
-        self.keys.iter_mut().for_each(|keys| _ = keys.insert(event.id.high));
+        self.keys.iter_mut().for_each(|keys| _ = keys.insert(short_key(event.id.high)));
         self.keys.take_if(|keys| keys.len() > memory / 64);
         self.times = (self.times.0.min(event.at_ms), self.times.1.max(event.at_ms));
         self.horizon_ms = self.horizon_ms.max(event.horizon_ms);
     }
 
-    fn may_have(&self, key: u64) -> bool {
+    fn may_have(&self, key: u32) -> bool {
         self.keys.as_ref().is_none_or(|keys| keys.contains(&key))
     }
 
@@ -220,7 +234,7 @@ fn repeats(
                 .facts
                 .into_iter()
                 .map(|of| Sighting::new(part, &of, scan.horizon_ms));
-            all.filter(|of| tail.may_have(of.id.high)).try_for_each(&mut add)?;
+            all.filter(|of| tail.may_have(short_key(of.id.high))).try_for_each(&mut add)?;
         }
         Ok(())
     })?;

@@ -8,12 +8,16 @@ use std::time::Duration;
 use sim::{Retention, Scenario, Views, World};
 
 /// The bytes of all cores after so many seconds, in which two publishers a second come and go.
-fn bytes_at(seconds: u64) -> i64 {
-    let views =
-        Some(Views { round_part: 4 << 10, head_start: Duration::ZERO, pace: Duration::ZERO });
+fn bytes_at(seconds: u64, has_views: bool) -> i64 {
+    let views = has_views.then_some(Views {
+        round_part: 4 << 10,
+        head_start: Duration::ZERO,
+        pace: Duration::ZERO,
+    });
     let scenario = Scenario {
         publishers: 2 * seconds as usize + 10,
         short: true,
+        round_part: Some(4 << 10),
         views,
         retention: Retention::Time,
         ..Scenario::calm(3, 0)
@@ -24,10 +28,13 @@ fn bytes_at(seconds: u64) -> i64 {
 
 #[test]
 fn cores_do_not_grow_with_the_age_of_a_stream() {
-    let (young, old) = (bytes_at(100), bytes_at(300));
-    // Buffers and the cache of ids are still filling.
-    assert!(
-        young > 0 && old < young + young / 2,
-        "{young} bytes, and {old} at three times the age"
-    );
+    for has_views in [true, false] {
+        let (young, old) = (bytes_at(100, has_views), bytes_at(300, has_views));
+        eprintln!("{young} {old}");
+        // Buffers and the cache of ids are still filling.
+        assert!(
+            young > 0 && old < young + young / 2,
+            "{young} bytes, and {old} at three times the age"
+        );
+    }
 }

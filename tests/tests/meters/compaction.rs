@@ -71,3 +71,40 @@ fn checkpoints_go_on_and_retire_nothing_once_events_are_kept_for_ever() {
         (before, vec!["acme,11".to_owned()])
     );
 }
+
+#[test]
+fn a_part_gives_each_key_back_as_it_was_sent() {
+    let meter = Meter::up(1, &[&usage("horizon = '1h'")]);
+    let ids = [
+        "0F8FAD5B-D9CB-469F-A165-70867728950E",
+        "7c9e6679-7425-40de-944b-e07fc1f90ae7",
+        "a/b%2F/cdef",
+        "x",
+        "ééé",
+    ];
+    for id in ids {
+        let mut event = prompt(0, "11-01T10:00", "acme", 1);
+        (event["id"], event["source"]) = (id.into(), "a/i".into());
+        meter.post(&[event]);
+        meter.csv("VACUUM usage");
+    }
+    assert_eq!(meter.csv("SELECT id, source FROM usage"), ids.map(|id| format!("{id},a/i")));
+}
+
+#[test]
+fn a_cursor_does_not_grow_with_the_coordinators_of_its_stream() {
+    let meter = Meter::up(1, &[&usage("retention = '2d', horizon = '1h'"), TOTALS]);
+    for month in 1..=6 {
+        meter.cluster.kill_all();
+        meter.cluster.local("up").run().ok();
+        meter.post(&[prompt(month, &format!("{month:02}-01T10:00"), "acme", 1)]);
+        meter.await_retirement(1);
+        meter.csv("VACUUM usage");
+    }
+    meter.post(&[prompt(7, "06-01T10:00", "acme", 1)]);
+    meter.events(&["stop"]);
+    let last = meter.events(&["tail", "totals", "--json"]).json_lines().pop().unwrap();
+    assert_eq!(last["tokens"], 7);
+    // The baseline, all past coordinators, and the last two.
+    assert!(last["cursor"].as_str().unwrap().split('_').count() <= 4, "{last}");
+}

@@ -207,6 +207,6 @@ fn clients_have_their_own_names_and_readers_query_only_views() {
     assert_eq!((meter.ask(of_alice).status, meter.rows(total)), (400, json!([[127]])));
 
     meter.cluster.cortado(&["events", "start"]).run().ok();
-    meter.sql("FROM events").run().exits(2, &["the stream 'events' has no columns"]);
+    assert_eq!(meter.sql("FROM events").run().ok().stdout, "id,time,event\n");
     assert_eq!((meter.csv("SHOW STREAMS").len(), meter.csv("SHOW VIEWS").is_empty()), (2, false));
 }

@@ -1,7 +1,5 @@
 //! A stream that a TOML plan has made gets parts, too, and SQL reads it.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, wait_for};
 
@@ -96,7 +94,7 @@ fn dead_letters_are_erased_and_sql_changes_nothing() {
     );
     assert!(files_with(&meter.cluster.dir(), ERASED).is_empty());
     meter.post(&[prompt(2, "11-01T11:00", "acme", 1)]);
-    assert_eq!(check(&meter, 4)["recounted"].as_u64().unwrap(), 2);
+    assert_eq!(check(&meter, 4)["recounted"], 2);
     for statement in
         ["DELETE FROM usage", "CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM usage"]
     {

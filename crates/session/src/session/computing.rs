@@ -23,8 +23,8 @@ use crate::{Error, local, terms};
 
 /// Most bytes of tables that a plan reads in this process, unless no node can take it.
 const TABLE_BYTES: u64 = 4 << 20;
-/// The same of views: on this thread, and on another one.
-const VIEW_BYTES: (u64, u64) = (256 << 10, 32 << 20);
+/// The same of views: on this thread, and on another one. Sending rows to the nodes costs more than most queries.
+const VIEW_BYTES: (u64, u64) = (256 << 10, 512 << 20);
 /// How long that other thread computes.
 const TIME: Duration = Duration::from_secs(5);
 

@@ -20,7 +20,7 @@ use crate::publish::Mismatch;
 use crate::summary::Summary;
 
 /// The meta slot of a part with events.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contents {
     /// For each publisher of its events, the name and the numbers from the first to the last batch.
     pub publishers: BTreeMap<Edge, (String, Range<u64>)>,

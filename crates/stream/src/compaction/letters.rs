@@ -13,7 +13,7 @@ use crate::compressed::Compressed;
 const PART_BYTES: usize = 2 << 20;
 
 /// A dead letter in a part.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeptLetter {
     /// Where it was sent.
     pub place: Place,

@@ -187,11 +187,11 @@ impl Packing<'_> {
         let sent_bytes = rows.iter().map(|row| row.line.len() + 1).sum::<usize>();
         // A reader takes no section that is larger than an entry before compression.
         let bytes = (sent_bytes <= ENTRY_BYTES / 2)
-            .then(|| block::encode(rows, self.columns, typed))
+            .then(|| block::encode(rows, self.plan, self.columns, typed))
             .transpose()?;
         let bytes = match bytes.filter(|bytes| bytes.len() <= self.terms.block_bytes) {
             Some(bytes) => bytes,
-            None if rows.len() == 1 => block::encode(rows, self.columns, &[])?,
+            None if rows.len() == 1 => block::encode(rows, self.plan, self.columns, &[])?,
             None => {
                 return rows
                     .chunks(rows.len().div_ceil(2))

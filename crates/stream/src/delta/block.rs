@@ -3,8 +3,8 @@
 //! | section | holds | read by |
 //! |---|---|---|
 //! | head | the mark, the length and the hash of the [`Head`], and that head | all |
-//! | columns | the typed values of the events that count, in the format of tables | queries |
-//! | keys | half of the hash of each id | queries, to find the events that later batches displace |
+//! | columns | the typed values of the events that count, in the format of tables, without a [key](super::key_column) that the ids spell | queries |
+//! | keys | four bytes of the hash of each id | queries, to find the events that later batches displace |
 //! | events | all events as a batch has them, and their [`Origins`] | folds, `check`, columns that were added later |
 
 use std::ops::Range;
@@ -12,17 +12,18 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cortado_engine::FinalError;
-use cortado_engine::view::{EventChunk, EventColumn};
+use cortado_engine::view::{EventChunk, EventColumn, Value};
 use cortado_protocol::stream::Place;
 use cortado_protocol::{Edge, content_hash, frame, wide_hash};
 use serde::{Deserialize, Serialize};
 
+use super::key_column::Segment;
 use super::packed::{Packed, Unpacked};
 use super::terms::Terms;
 use crate::compressed::Compressed;
 use crate::decoder::{Decoder, signature};
 use crate::event::{Fact, Facts, Kept, Standing};
-use crate::plan::Columns;
+use crate::plan::{Column, Columns, StreamPlan};
 use crate::texts::Texts;
 
 /// No batch begins so, because it has at least one id.
@@ -46,6 +47,8 @@ pub(crate) struct Head {
     pub(crate) horizon_ms: Option<i64>,
     /// The [`signature`] of each typed column.
     pub(crate) columns: Vec<u64>,
+    /// The same of the column that is read from the ids.
+    pub(crate) key: Option<(u64, Segment)>,
     /// The rows and the bytes of each chunk of these columns. There are none if they would be too large.
     pub(crate) chunks: Vec<(u32, u32)>,
     /// The length and the hash of these two sections.
@@ -54,13 +57,8 @@ pub(crate) struct Head {
 }
 
 /// Where the events of a block were sent, and their standings.
-pub(super) struct Origins {
-    columns: OriginColumns,
-    keys: Bytes,
-}
-
 #[derive(Default, Serialize, Deserialize)]
-struct OriginColumns {
+pub(super) struct Origins {
     /// Each has the difference to the event before.
     edges: Vec<i64>,
     batches: Vec<i64>,
@@ -70,7 +68,7 @@ struct OriginColumns {
 
 impl Origins {
     pub(super) fn apply(&self, facts: &mut [Fact<'_>]) -> Option<()> {
-        let OriginColumns { edges, batches, positions, standings } = &self.columns;
+        let Self { edges, batches, positions, standings } = self;
         let mut place = Place { edge: Edge(0), batch: 0, position: 0 };
         for (at, fact) in facts.iter_mut().enumerate() {
             place = Place {
@@ -79,12 +77,9 @@ impl Origins {
                 position: place.position.wrapping_add_signed(*positions.get(at)?),
             };
             let standing = *standings.get(at)?;
-            // In the place of its id, an erased event has the other half of the hash.
+            // In the place of its id, an erased event has the hash.
             let id = match standing {
-                Standing::Erased => {
-                    u128::from(u64::from_le_bytes(*self.keys.as_chunks().0.get(at)?)) << 64
-                        | u128::from(u64::from_str_radix(fact.id, 16).ok()?)
-                }
+                Standing::Erased => u128::from_str_radix(fact.id, 16).ok()?,
                 _ => wide_hash(fact.id.as_bytes()),
             };
             fact.kept = Some(Kept { id, place, standing });
@@ -113,7 +108,7 @@ impl Row {
         text: impl Fn(usize) -> Arc<str>,
     ) -> Self {
         let (id, line, texts) = match kept.standing {
-            Standing::Erased => (format!("{:x}", kept.id as u64), Vec::new(), Default::default()),
+            Standing::Erased => (format!("{:x}", kept.id), Vec::new(), Default::default()),
             _ => (
                 fact.id.to_owned(),
                 line.to_vec(),
@@ -129,22 +124,37 @@ impl Row {
     }
 }
 
+/// What the section of keys has of the high half of a hash.
+pub(crate) fn short_key(high: u64) -> u32 {
+    (high >> u32::BITS) as u32
+}
+
 /// Encodes some rows, with their values in the `typed` columns.
 pub(crate) fn encode(
     rows: &[Row],
+    plan: &StreamPlan,
     columns: &Columns,
     typed: &[EventColumn],
 ) -> Result<Bytes, FinalError> {
     let mut rows = Vec::from_iter(rows);
     rows.sort_by_key(|row| (row.kept.standing != Standing::Counts, row.fact.at_ms));
     let counted = &rows[..rows.partition_point(|row| row.kept.standing == Standing::Counts)];
-    let chunks = if typed.is_empty() {
-        Vec::new()
-    } else {
-        typed_chunks(counted, columns, typed)?.unwrap_or_default()
-    };
-    let keys =
-        Vec::from_iter(rows.iter().flat_map(|row| ((row.kept.id >> 64) as u64).to_le_bytes()));
+    let key = counted.first().and_then(|row| Segment::longest(&row.id, plan, columns));
+    let (of_key, mut stored): (Vec<_>, Vec<_>) =
+        typed.iter().cloned().partition(|of| key.is_some_and(|(_, key)| key.name() == of.name));
+    let mut chunks = typed_chunks(counted, columns, &stored, key)?;
+    let key = of_key
+        .first()
+        .zip(key)
+        .filter(|_| chunks.is_some())
+        .map(|(column, (segment, _))| (signature(columns, column), segment));
+    if key.is_none() && !of_key.is_empty() {
+        (chunks, stored) = (typed_chunks(counted, columns, typed, None)?, typed.to_vec());
+    }
+    let chunks = chunks.unwrap_or_default();
+    let keys = Vec::from_iter(
+        rows.iter().flat_map(|row| short_key((row.kept.id >> 64) as u64).to_le_bytes()),
+    );
     let events = events_of(&rows);
     let times = |rows: &[&Row]| {
         rows.iter().fold((i64::MAX, i64::MIN), |(first, last), row| {
@@ -156,7 +166,8 @@ pub(crate) fn encode(
         counted_times: times(counted),
         times: times(&rows),
         horizon_ms: rows.iter().filter_map(|row| row.fact.horizon_ms).max(),
-        columns: typed
+        key,
+        columns: stored
             .iter()
             .filter(|_| !chunks.is_empty())
             .map(|column| signature(columns, column))
@@ -176,16 +187,29 @@ pub(crate) fn encode(
     Ok(block.into())
 }
 
-/// The number of rows and the bytes of each chunk; `None` if one is too large.
+/// The number of rows and the bytes of each chunk; `None` without columns, if one is too large, or if an id does not
+/// spell the value of the `key`.
 fn typed_chunks(
     rows: &[&Row],
     columns: &Columns,
     typed: &[EventColumn],
+    key: Option<(Segment, &Column)>,
 ) -> Result<Option<Vec<(u32, Bytes)>>, FinalError> {
+    if typed.is_empty() {
+        return Ok(None);
+    }
     let (mut decoder, mut chunks) =
         (Decoder::new(columns, typed).map_err(FinalError::Query)?, Vec::new());
     for (number, row) in (1..).zip(rows) {
-        decoder.push(0, row.fact.at_ms, &row.line)?;
+        let mut is_spelled = key.is_none();
+        decoder.push_inspected(0, &row.fact, &row.line, |event| {
+            is_spelled = key.is_none_or(|(segment, column)| {
+                matches!(column.read(event, &mut Vec::new()), Some(Value::Text(text)) if text == segment.text(&row.id))
+            });
+        })?;
+        if !is_spelled {
+            return Ok(None);
+        }
         if decoder.is_full() || number == rows.len() {
             let chunk = decoder.take();
             chunks.push(chunk.pack().map(|bytes| (chunk.len() as u32, bytes)));
@@ -205,7 +229,7 @@ fn events_of(rows: &[&Row]) -> Bytes {
     }));
     let facts = Facts { texts: texts.all().collect(), facts, numbers };
     let (mut origins, mut last) =
-        (OriginColumns::default(), Place { edge: Edge(0), batch: 0, position: 0 });
+        (Origins::default(), Place { edge: Edge(0), batch: 0, position: 0 });
     for Kept { place, standing, .. } in rows.iter().map(|row| row.kept) {
         origins.edges.push(place.edge.0.wrapping_sub(last.edge.0).cast_signed());
         origins.batches.push(place.batch.wrapping_sub(last.batch).cast_signed());
@@ -272,23 +296,20 @@ impl<'r> Block<'r> {
         }
     }
 
-    /// Whether the high half of the hash of some id passes a test.
-    pub(crate) fn has_key(&self, test: impl Fn(u64) -> bool) -> Result<bool, FinalError> {
-        Ok(self.keys()?.as_chunks().0.iter().any(|key| test(u64::from_le_bytes(*key))))
-    }
-
-    fn keys(&self) -> Result<Bytes, FinalError> {
-        self.section(self.start_of(usize::MAX), self.head.keys)
+    /// Whether the [`short_key`] of some id passes a test.
+    pub(crate) fn has_key(&self, test: impl Fn(u32) -> bool) -> Result<bool, FinalError> {
+        let keys = self.section(self.start_of(usize::MAX), self.head.keys)?;
+        Ok(keys.as_chunks().0.iter().any(|key| test(u32::from_le_bytes(*key))))
     }
 
     /// Its events, which are read like those of a batch.
     pub(super) fn opened(&self) -> Result<Opened, FinalError> {
-        let (keys, start) = (self.keys()?, self.start_of(usize::MAX) + self.head.keys.0 as usize);
+        let start = self.start_of(usize::MAX) + self.head.keys.0 as usize;
         let bytes = self.section(start, self.head.events)?;
         let open = || {
             let (packed, rest): (Packed, Compressed) = frame::from_postcard(&bytes).ok()?;
-            let (unpacked, (terms, columns)) = (packed.unpack()?, rest.value().ok()?);
-            Some(Box::new((packed, unpacked, terms, Some(Origins { columns, keys }))))
+            let (unpacked, (terms, origins)) = (packed.unpack()?, rest.value().ok()?);
+            Some(Box::new((packed, unpacked, terms, Some(origins))))
         };
         open().ok_or(FinalError::Damaged)
     }

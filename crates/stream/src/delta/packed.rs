@@ -3,14 +3,12 @@
 //! Deduplication reads only the facts. The id is usually the part of an event that compresses worst, so it is stored
 //! once: in the facts, with a hole in the line.
 
-use std::cell::RefCell;
-
 use bytes::Bytes;
 use cortado_protocol::limits::{ENTRY_BYTES, EVENTS_PER_BATCH};
 use cortado_protocol::{content_hash, frame};
 use serde::{Deserialize, Serialize};
-use zstd::bulk::{Compressor, Decompressor};
 
+use crate::compressed::{compress, decompress};
 use crate::event::{Fact, Facts};
 
 /// The first byte. A delta of rules 1 begins with the number of its texts, and has at least one.
@@ -19,14 +17,6 @@ pub(crate) const MARK: u8 = 0;
 const HOLE: u8 = 0;
 /// A shorter part stays in the line.
 const HOLE_BYTES: usize = 6;
-/// Higher levels take longer, and make small deltas no smaller.
-const LEVEL: i32 = 1;
-
-thread_local! {
-    // Making a context takes longer than compressing a small delta.
-    static COMPRESSOR: RefCell<Option<Compressor<'static>>> = RefCell::new(Compressor::new(LEVEL).ok());
-    static DECOMPRESSOR: RefCell<Decompressor<'static>> = RefCell::default();
-}
 
 /// Some bytes of a delta. They are compressed if that makes them fewer.
 #[derive(Serialize, Deserialize)]
@@ -37,18 +27,15 @@ struct Section {
 
 impl Section {
     fn new(plain: Bytes) -> Self {
-        let packed = COMPRESSOR.with_borrow_mut(|zstd| zstd.as_mut()?.compress(&plain).ok());
-        let len = plain.len();
-        Self { len, stored: packed.filter(|packed| packed.len() < len).map_or(plain, Bytes::from) }
+        let (len, packed) = (plain.len(), compress(&plain));
+        Self { len, stored: if packed.len() < len { packed.into() } else { plain } }
     }
 
     fn plain(&self) -> Option<Bytes> {
         if self.len == self.stored.len() {
             return Some(self.stored.clone());
         }
-        let most = self.len.min(ENTRY_BYTES);
-        let plain =
-            DECOMPRESSOR.with_borrow_mut(|zstd| zstd.decompress(&self.stored, most)).ok()?;
+        let plain = decompress(&self.stored, self.len.min(ENTRY_BYTES))?;
         (plain.len() == self.len).then(|| plain.into())
     }
 }

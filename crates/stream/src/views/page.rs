@@ -86,8 +86,10 @@ impl Readable {
         let mut scan =
             Scan::new(runs, prefixes.first().map_or(from, |first| from.max(first)), reading)?;
         let (mut rows, mut group, mut read) = (Rows::new(view), Group::default(), 0);
-        while read < 8 * reading.step_bytes
-            && rows.bytes() <= reading.step_bytes
+        // Each page opens all runs, so a long read takes larger ones.
+        let bytes = if from.is_empty() { reading.step_bytes } else { 6 * reading.step_bytes };
+        while read < 8 * bytes
+            && rows.bytes() <= bytes
             && scan.skip_to(&mut prefixes)?.is_some()
             && scan.next(&mut group)?
         {

@@ -175,7 +175,8 @@ impl<'s> Scan<'s> {
         prefixes: &mut &[Vec<u8>],
     ) -> Result<Option<&[u8]>, TreeError> {
         while let (Some(key), [prefix, later @ ..]) = (self.peek(), *prefixes) {
-            if key.starts_with(prefix) {
+            // `memcmp` is slow on the dangling address of an empty vector.
+            if prefix.is_empty() || key.starts_with(prefix) {
                 return Ok(self.peek());
             } else if key > &prefix[..] {
                 *prefixes = later;

@@ -20,6 +20,8 @@ use crate::streams::log::StreamLog;
 const QUIET_AFTER: Duration = Duration::from_secs(2);
 /// Most steps of a compaction, so that a long tail holds up no retirement and survives a change of coordinator.
 const STEPS: u64 = 32;
+/// Fewer entries of outputs are not worth a compaction.
+const FEW_OUTPUTS: u64 = 64;
 
 /// What a look at a stream finds.
 pub(super) enum Planned {
@@ -91,7 +93,7 @@ impl Planner<'_> {
     }
 
     /// Whether enough entries of outputs could go. A compaction writes those of the views' runs again, so these do not
-    /// count, and at least as many others have to go.
+    /// count, and at least as many others have to go. A quiet stream also frees the runs that merges have replaced.
     fn has_many_outputs(&self) -> bool {
         let all =
             self.above_floors(self.stream.state.outputs.iter().map(|(edge, end)| (*edge, *end)));
@@ -99,12 +101,19 @@ impl Planner<'_> {
             self.manifest.iter().flat_map(|of| of.trees.values()).flat_map(|tree| tree.live_runs());
         let of_runs: u64 =
             runs.flat_map(|run| &run.logged).map(|(_, numbers)| numbers.count()).sum();
+        let rowless: u64 = self.stream.state.rowless.values().map(Coverage::count).sum();
         all.saturating_sub(of_runs)
-            >= (self.facts.config.memory.stream_tail() / 4).max(64).max(of_runs)
+            >= (self.facts.config.memory.stream_tail() / 4).max(FEW_OUTPUTS).max(of_runs)
+            || self.is_quiet() && rowless.saturating_sub(of_runs) >= FEW_OUTPUTS + of_runs / 2
+    }
+
+    fn is_quiet(&self) -> bool {
+        self.facts.now >= self.stream.progress_at + QUIET_AFTER
+            && self.cut.reaches(&self.stream.state.cut())
     }
 
     fn is_due(&self) -> bool {
-        let (state, memory, folded) = (&self.stream.state, &self.facts.config.memory, &self.cut);
+        let (state, memory) = (&self.stream.state, &self.facts.config.memory);
         let (most, batches) =
             (memory.stream_tail(), self.above_floors(self.ends(false).into_iter()));
         let promised = Some(self.facts.retention.generation(self.job));
@@ -113,8 +122,7 @@ impl Planner<'_> {
             .iter()
             .filter(|(edge, source)| source.ended && edge.generation() >= promised)
             .count() as u64;
-        let is_quiet =
-            self.facts.now >= self.stream.progress_at + QUIET_AFTER && folded.reaches(&state.cut());
+        let is_quiet = self.is_quiet();
         let is_crowded = self.facts.ledger.bytes().0 > memory.index / 2;
         let share = if is_quiet || is_crowded { 32 } else { 1 };
         let is_long = batches >= (most / share).max(2)
