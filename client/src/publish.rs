@@ -105,22 +105,16 @@ impl Publishing<'_> {
             let edge = publisher.edge();
             let (sent, _) = stream::known(cluster, job, (edge, false)).await?;
             let (known, floor) = stream::known(cluster, job, (edge, true)).await?;
-            if floor > 0 && known.is_empty() {
+            let lateness =
+                if floor > 0 { stream::status(cluster, job).await?.lateness } else { None };
+            let compacted =
+                lateness.and_then(|mut of| of.digests.remove(&edge)).unwrap_or_default();
+            if floor > 0 && known.is_empty() && compacted.batches.is_empty() {
                 let why = format!(
-                    "the batches that publisher '{}' has sent are vacuumed or retired, so this input can't be compared with them",
+                    "the batches that publisher '{}' has sent are retired, so this input can't be compared with them; its first {floor} batches are skipped",
                     publisher.name
                 );
-                if !self.plan.id_fields().is_empty()
-                    && !stream::status(cluster, job).await?.has_retired_events()
-                {
-                    return Err(Error::BadInput(format!(
-                        "{why}: use another name; events with one key count once"
-                    )));
-                }
-                cortado_publisher::Port::waits(
-                    &self.port,
-                    &format!("{why}; its first {floor} batches are skipped"),
-                );
+                cortado_publisher::Port::waits(&self.port, &why);
             }
             let newest = known.keys().max().copied().or(floor.checked_sub(1));
             let (sender, mut reads) = mpsc::channel(AHEAD);
@@ -136,6 +130,7 @@ impl Publishing<'_> {
                 before: before.iter().map(|seal| (seal.clone(), 0)).collect(),
                 known,
                 floor,
+                compacted,
                 newest,
                 schemas,
                 set: Arc::clone(&self.set),

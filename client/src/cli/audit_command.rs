@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use cortado_audit::{AuditError, AuditFile, LateLetters, Table, query};
 use cortado_protocol::JobId;
-use cortado_protocol::stream::{Cursor, Publisher, StoredEvent};
+use cortado_protocol::stream::{Cursor, Publisher, StoredEvent, StreamStatus};
 use cortado_stream::{Cut, StreamPlan};
 use serde_json::{Map, Value, json};
 use tokio::signal::unix::{SignalKind, signal};
@@ -137,9 +137,12 @@ async fn until_signal() -> Result<Infallible, Error> {
 
 /// The number of valid events that the file lacks.
 async fn lag_of(cluster: &Cluster, job: JobId, written: &AtomicU64) -> Result<u64, Error> {
-    let now = stream::status(cluster, job).await?;
-    let dead = now.publishers.iter().map(|of| of.dead).sum::<u64>();
-    Ok(now.events.received.saturating_sub(dead).saturating_sub(written.load(Relaxed)))
+    Ok(valid_events(&stream::status(cluster, job).await?).saturating_sub(written.load(Relaxed)))
+}
+
+/// It includes the invalid events of the publishers that the status does not list.
+fn valid_events(status: &StreamStatus) -> u64 {
+    status.events.received.saturating_sub(status.publishers.iter().map(|of| of.dead).sum())
 }
 
 /// Reports the lag by the clock: a step takes the longer, the further the file is behind.
@@ -257,6 +260,9 @@ pub(super) async fn add_events(
         file.add_events(publisher, &events, next).map_err(wrong)
     };
     let stood = history::all_events(cluster, job, (before, &cut), add).await?;
+    // The file has all of that status that can be read.
+    let had = written.fetch_max(valid_events(&stood.status), Relaxed);
+    let missed = stood.status.events.received.saturating_sub(stood.status.events.dead + had);
     if late.cursor != known {
         file.add_late(&late).map_err(wrong)?;
     }
@@ -274,6 +280,9 @@ pub(super) async fn add_events(
         output::note(&format!(
             "{gone} batches of events are missing: their time of retention is over"
         ));
+    } else if missed > 0 && stood.status.has_retired_events() {
+        let missed = grouped(missed);
+        output::note(&format!("at least {missed} events are missing: they are retired or erased"));
     }
     Ok((stood, added))
 }

@@ -65,7 +65,12 @@ pub(super) async fn show(
             let all = letters::rows(cluster, job, None).await?;
             let row = all.iter().find(|row| text_of(row, "dead_id") == id);
             let row = row.ok_or_else(|| Error::NotFound(gone.clone()))?;
-            let shortened = || Error::NotFound(format!("{gone}: {}", text_of(row, "raw")));
+            let shortened = || {
+                Error::NotFound(match text_of(row, "raw") {
+                    "" => gone,
+                    raw => format!("{gone}: {raw}"),
+                })
+            };
             let raw = whole(row).ok_or_else(shortened)?;
             (text_of(row, "reason").to_owned(), text_of(row, "path").to_owned(), raw)
         }

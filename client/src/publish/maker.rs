@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_protocol::stream::{Publisher, Seal};
+use cortado_protocol::stream::{Digest, Publisher, Seal};
 use cortado_protocol::{JobId, Rules, content_hash};
 use cortado_publisher::{Events, Framer, Line, Stamp, Watermark, now_ms};
 use cortado_stream::{SchemaSet, StreamPlan};
@@ -32,8 +32,11 @@ pub(super) struct Maker {
     pub(super) before: Vec<(Seal, u64)>,
     /// Batches that have arrived.
     pub(super) known: Known,
-    /// All batches below it have arrived and are retired.
+    /// All batches below it have arrived, and are retired or compacted.
     pub(super) floor: u64,
+    /// The compacted ones, and those of them that were made again so far.
+    pub(super) compacted: Digest,
+    pub(super) remade: Digest,
     /// The last batch that has arrived.
     pub(super) newest: Option<u64>,
     /// The newest schema set.
@@ -99,6 +102,8 @@ impl Maker {
             before: Vec::new(),
             known: Known::new(),
             floor: 0,
+            compacted: Digest::default(),
+            remade: Digest::default(),
             newest: None,
             set: Arc::default(),
             schemas: None,
@@ -195,7 +200,9 @@ impl Maker {
     /// Whether the next batch has arrived and need not be compared: comparing the first and the
     /// last one is enough.
     fn is_settled(&self) -> bool {
-        let is_end = self.number == 0 || self.newest == Some(self.number);
+        let is_end = self.number == 0
+            || self.newest == Some(self.number)
+            || self.number + 1 == self.compacted.batches.end;
         !is_end && (self.number < self.floor || self.known.contains_key(&self.number))
     }
 
@@ -274,23 +281,26 @@ impl Maker {
         }
         let (number, content) = (self.number, content_hash(&payload));
         self.number += 1;
-        let read = match self.known.get(&number) {
-            Some(known) if *known == content => Read::Known { bytes: payload.len() as u64 },
-            Some(_) => {
-                let message = format!(
-                    "publisher '{}' has sent other events before: use the same options as before, or another \
-                     name",
-                    self.publisher.name
-                );
-                return Err(Stop::Failed(Error::BadInput(message)));
-            }
-            None if number < self.floor => Read::Known { bytes: payload.len() as u64 },
-            None => {
-                let stamp = Stamp { number, schema_set, low_watermark_ms, sent_at_ms, last };
-                let header = stamp.header(self.job, &self.publisher, &payload);
-                let lines = memchr::memchr_iter(b'\n', &payload).count() as u64;
-                Read::Batch(Batch { header, payload, lines })
-            }
+        if self.compacted.batches.contains(&number) {
+            self.remade.push(number, content);
+        }
+        let known = self.known.get(&number);
+        if known.is_some_and(|known| *known != content)
+            || self.number == self.compacted.batches.end && self.remade.contradicts(&self.compacted)
+        {
+            let message = format!(
+                "publisher '{}' has sent other events before: use the same options as before, or another name",
+                self.publisher.name
+            );
+            return Err(Stop::Failed(Error::BadInput(message)));
+        }
+        let read = if known.is_some() || number < self.floor {
+            Read::Known { bytes: payload.len() as u64 }
+        } else {
+            let stamp = Stamp { number, schema_set, low_watermark_ms, sent_at_ms, last };
+            let header = stamp.header(self.job, &self.publisher, &payload);
+            let lines = memchr::memchr_iter(b'\n', &payload).count() as u64;
+            Read::Batch(Batch { header, payload, lines })
         };
         self.hand_over(read)
     }

@@ -10,7 +10,7 @@ use cortado_protocol::stream::StoredEvent;
 use cortado_stream::recount_views::KeptEvents;
 use rusqlite::{Connection, params};
 
-use crate::labels::{COUNTED, DELETED, DUPLICATE, LABEL, place_of};
+use crate::labels::{CONFLICT, COUNTED, DELETED, DUPLICATE, LABEL, place_of};
 use crate::{AuditError, AuditFile};
 
 const EVENTS: &str =
@@ -50,6 +50,8 @@ impl AuditFile {
 
     fn relabel(&self) -> rusqlite::Result<()> {
         let (mut kept, mut terms, mut labels) = (KeptEvents::default(), HashMap::new(), Vec::new());
+        // The number of events with each content.
+        let mut copies = HashMap::<u64, u32>::new();
         let mut exceptions = self.db.prepare("SELECT edge, event, facts FROM exceptions")?;
         for row in exceptions.query_map([], |row| row.try_into())? {
             let (edge, number, facts): (i64, Option<i64>, Vec<u8>) = row?;
@@ -59,6 +61,7 @@ impl AuditFile {
                 Some(number) => terms.extend(events.iter().map(|event| (number, event.terms))),
                 None => {
                     kept.add(&self.plan, Edge(edge.cast_unsigned()), &events);
+                    events.iter().for_each(|event| *copies.entry(event.content).or_default() += 1);
                     labels.extend(events.iter().map(|_| None));
                 }
             }
@@ -76,16 +79,21 @@ impl AuditFile {
                 raw: row.get::<_, String>(8)?.into(),
                 terms: terms.get(&number).copied().unwrap_or_default(),
             };
+            let content = event.content;
+            *copies.entry(content).or_default() += 1;
             kept.add(&self.plan, place.edge, &[event]);
-            labels.push(Some((number, row.get_ref(9)?.as_str()? == COUNTED)));
+            labels.push(Some((number, content, row.get_ref(9)?.as_str()? == COUNTED)));
         }
         let (events, mut label) = (kept.finish(None), self.db.prepare(LABEL)?);
         for (at, row) in labels.into_iter().enumerate() {
-            let Some((number, was_counted)) = row else { continue };
+            let Some((number, content, was_counted)) = row else { continue };
             match events.outcome(at) {
                 (true, _) if !was_counted => label.execute(params![number, COUNTED])?,
                 (false, true) => label.execute(params![number, DELETED])?,
-                (false, false) if was_counted => label.execute(params![number, DUPLICATE])?,
+                (false, false) if was_counted => label.execute(params![
+                    number,
+                    if copies[&content] > 1 { DUPLICATE } else { CONFLICT }
+                ])?,
                 _ => 0,
             };
         }

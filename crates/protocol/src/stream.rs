@@ -10,12 +10,14 @@ use serde::{Deserialize, Serialize};
 use crate::view::{ViewRequest, ViewResponse};
 use crate::{Coverage, Edge, NodeId, PartOf, Rules, Slot, frame};
 
+mod digest;
 mod late;
 mod place;
 mod rows;
 mod stall;
 mod vacuum;
 
+pub use digest::Digest;
 pub use late::{LateSpan, LateTimes, Lateness, RetirementHold};
 pub use place::Place;
 pub use rows::{Cursor, GOES_ON, Row, RowPages};
@@ -563,7 +565,7 @@ impl StreamStatus {
 }
 
 /// A publisher, as the stream's coordinator sees it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct PublisherStatus {
     /// What its entry in the job log says.
     pub publisher: Publisher,

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use cortado_protocol::Edge;
 use cortado_protocol::stream::{Cursor, Place, Row};
 use cortado_stream::ViewRow;
+use cortado_stream::views::Baseline;
 use serde_json::{Map, Value};
 
 use crate::text::{metric_key, object_of, rank_of};
@@ -64,6 +65,7 @@ impl News {
 
     /// The lines of an answer, which began where the one before ended.
     pub fn take(&mut self, rows: Vec<Row>, end: &Cursor) -> Vec<Line> {
+        self.pass_rowless_edges(&rows, end);
         let news = merged(rows).into_iter().filter_map(|Parsed { place, revision, content }| {
             self.at.advance(place.edge, place.batch, place.position + 1);
             revision.is_none_or(|revision| self.is_news(revision)).then(|| {
@@ -74,6 +76,21 @@ impl News {
         let news = news.collect();
         self.at = end.clone();
         news
+    }
+
+    /// A reader that goes on from the cursor of a line must pass the last batches of earlier coordinators. Otherwise it
+    /// would take them for a gap once they are retired.
+    fn pass_rowless_edges(&mut self, rows: &[Row], end: &Cursor) {
+        let has_rows = |edge| rows.iter().any(|row| row.edge == edge);
+        // Any other edge in a cursor ends the baseline.
+        if has_rows(Baseline::EDGE) {
+            return;
+        }
+        let has_begun = self.at != Cursor::default();
+        for edge in end.edges().filter(|edge| (has_begun || edge.is_past()) && !has_rows(*edge)) {
+            let (batch, row) = end.of(edge);
+            self.at.advance(edge, batch, row);
+        }
     }
 
     /// Whether a row is news: of several revisions, only a newer one is.
@@ -218,6 +235,22 @@ mod tests {
         let read =
             |line: &Line| (line.place.position, Cursor::from_text(&line.cursor).unwrap().of(edge));
         assert_eq!(lines.iter().map(read).collect::<Vec<_>>(), [(0, (0, 1)), (1, (0, 2))]);
+    }
+
+    #[test]
+    fn a_cursor_passes_the_last_batches_of_an_earlier_coordinator_but_no_baseline() {
+        let earlier = Edge::output("b".parse().unwrap(), 1);
+        for (edge, expected) in
+            [(Edge::output("a".parse().unwrap(), 1), (7, 0)), (Baseline::EDGE, (0, 0))]
+        {
+            let mut before = Cursor::default();
+            before.advance(edge, 1, 0);
+            let mut end = before.clone();
+            end.advance(earlier, 7, 0);
+            let row = Row { edge, batch: 1, row: 0, json: "{}".to_owned() };
+            let lines = News::after(before).take(vec![row], &end);
+            assert_eq!(Cursor::from_text(&lines[0].cursor).unwrap().of(earlier), expected);
+        }
     }
 
     #[test]

@@ -96,7 +96,7 @@ impl<'p> Recount<'p> {
             .id_hash
             .filter(|_| event.raw.is_empty())
         {
-            // A conflict whose dead letter was deleted.
+            // An event whose dead letter was deleted.
             Some(id) => (event.at_ms, id, event.content, Default::default()),
             None => {
                 let json: Value =

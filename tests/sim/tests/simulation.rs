@@ -483,3 +483,8 @@ fn streams_and_views_go_on_after_a_recovery_of_the_catalog() {
 fn a_restored_member_acknowledges_no_batch_of_a_publisher_that_it_has_sealed() {
     run(421, Scenario::drawn(421));
 }
+
+#[test]
+fn a_sum_comes_to_rest_when_a_past_coordinator_has_published_some_of_its_windows() {
+    run(4214, Scenario::drawn(4214));
+}

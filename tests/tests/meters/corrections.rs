@@ -77,7 +77,7 @@ fn an_import_is_all_or_nothing_and_a_copy_is_faithful() {
     event["region"] = "eu".into();
     meter.post(&[event]);
     meter.csv(&usage("horizon = '1d'").replace("usage", "copy"));
-    meter.csv("INSERT INTO copy SELECT u.* FROM usage AS u WHERE u.tokens > 0; ALTER STREAM copy ADD region text");
+    meter.csv("INSERT INTO copy SELECT u.* FROM usage AS u WHERE EXISTS (FROM usage EXCEPT FROM copy); INSERT INTO copy FROM usage; ALTER STREAM copy ADD region text");
     assert_eq!(
         meter.csv("SELECT count(*), sum(tokens), max(region) FROM copy"),
         ["10001,20005,eu"]

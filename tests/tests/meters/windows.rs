@@ -1,7 +1,7 @@
 //! A stream that a TOML plan has made gets parts, too, and SQL reads it.
 
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, wait_for};
+use tests::cluster::{Cluster, path_text, wait_for};
 
 use super::erasure::{ERASED, files_with};
 use super::meter::{Meter, prompt};
@@ -28,9 +28,9 @@ per = ["subject"]
 by = "type"
 "#;
 
-fn start(cluster: Cluster) -> Meter {
+fn start(cluster: Cluster, plan: &str) -> Meter {
     let meter = Meter::on(cluster, &["SELECT 1"]);
-    meter.events(&["start", &meter.write("usage.toml", PLAN)]);
+    meter.events(&["start", &meter.write("usage.toml", plan)]);
     meter
 }
 
@@ -45,7 +45,7 @@ fn check(meter: &Meter, received: u32) -> Value {
 
 #[test]
 fn windows_get_revisions_from_parts_after_a_restart() {
-    let meter = start(Cluster::up_with(3, "memory_mib = 32"));
+    let meter = start(Cluster::up_with(3, "memory_mib = 32"), PLAN);
     let event = |id: u32| prompt(id, &format!("11-{:02}T10:00", 2 + id % 10), "acme", id);
     (0..600).for_each(|id| drop(meter.post(&[event(id)])));
     wait_for("a compaction", 60, || {
@@ -81,7 +81,7 @@ fn windows_get_revisions_from_parts_after_a_restart() {
 
 #[test]
 fn dead_letters_are_erased_and_sql_changes_nothing() {
-    let meter = start(Cluster::up(1));
+    let meter = start(Cluster::up(1), PLAN);
     meter.post(&[
         prompt(1, "11-01T10:00", "acme", 1),
         prompt(1, "11-01T11:00", ERASED, 1),
@@ -95,9 +95,61 @@ fn dead_letters_are_erased_and_sql_changes_nothing() {
     assert!(files_with(&meter.cluster.dir(), ERASED).is_empty());
     meter.post(&[prompt(2, "11-01T11:00", "acme", 1)]);
     assert_eq!(check(&meter, 4)["recounted"], 2);
+    for _ in 0..2 {
+        let audit = meter
+            .events(&["audit", "--out", &path_text(&meter.cluster.path("audit.db")), "--json"])
+            .json();
+        assert_eq!([&audit["counted"], &audit["lag"]], [2, 0]);
+    }
     for statement in
         ["DELETE FROM usage", "CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM usage"]
     {
         meter.sql(statement).run().exits(2, &["SQL only reads it"]);
     }
+}
+
+#[test]
+fn an_event_that_came_too_late_is_erased_with_its_letter() {
+    let meter = start(Cluster::up(1), &PLAN.replace("[stream]", "[stream]\nretention = '4d'"));
+    meter.post(&[prompt(1, "11-01T10:00", "acme", 1)]);
+    meter.post(&[prompt(2, "11-07T10:00", "acme", 1)]);
+    meter.await_retirement(1);
+    meter.post(&[prompt(3, "11-02T10:00", ERASED, 1)]);
+    meter.csv("VACUUM usage");
+    assert_eq!(
+        meter.events(&["dead", "delete", "--containing", ERASED, "--json"]).json()["deleted"],
+        1
+    );
+    assert!(files_with(&meter.cluster.dir(), ERASED).is_empty());
+    meter.events(&["stop"]).ok();
+    meter.sql("SELECT count(*) FROM usage").run().exits(0, &["leaves out 1 event"]);
+}
+
+#[test]
+fn a_publisher_resumes_only_the_input_that_has_gone_into_parts() {
+    let cluster = Cluster::up(1);
+    cluster.cortado(&["events", "start"]).run().ok();
+    let publish = |seed, count| {
+        cluster.cortado(&[
+            "events",
+            "publish",
+            "--publisher",
+            "north",
+            "--rate",
+            "100",
+            "--seed",
+            seed,
+            "--count",
+            count,
+        ])
+    };
+    let received = || cluster.json(&["events", "status"])["events"]["received"].as_u64().unwrap();
+    let running = publish("1", "1000000").spawn();
+    wait_for("events", 30, || (received() >= 100).then_some(()));
+    drop(running);
+    cluster.cortado(&["sql", "VACUUM events"]).run().ok();
+    let count = (received() + 100).to_string();
+    publish("2", &count).run().exits(2, &["has sent other events before"]);
+    publish("1", &count).run().ok();
+    wait_for("the other events", 30, || (received().to_string() == count).then_some(()));
 }

@@ -3,7 +3,7 @@
 use cortado_logical::Constraints;
 use serde::{Deserialize, Serialize};
 
-use crate::query::Query;
+use crate::query::{Query, quoted};
 
 /// `CREATE TABLE`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,9 +36,26 @@ pub struct Insert {
     /// The same rows as several short queries, if they are a long list of `VALUES`.
     pub pieces: Vec<Query>,
     /// The table of which the query selects whole rows, if it does.
-    pub whole_rows_of: Option<String>,
+    pub whole_rows: Option<WholeRows>,
     /// What becomes of rows whose keys the table has.
     pub on_conflict: Option<OnConflict>,
+}
+
+/// A query that selects all columns of one table, and may filter, order and limit its rows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WholeRows {
+    /// The table.
+    pub name: String,
+    /// The text of the query before that name and behind it, with an alias for the table.
+    pub(crate) around: [String; 2],
+}
+
+impl WholeRows {
+    /// The same query over another table.
+    #[must_use]
+    pub fn of(&self, table: &str) -> Query {
+        Query::generated(self.around.join(&quoted(table)))
+    }
 }
 
 /// `ON CONFLICT`.

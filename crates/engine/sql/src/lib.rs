@@ -19,7 +19,7 @@ mod values;
 
 pub use self::binder::window::function_names;
 pub use self::catalog::{Catalog, NamedQuery, Parameter, RESULT_FILE, TABLE_FILE};
-pub use self::changes::{Assignment, Change, Insert, NewTable, OnConflict, TableChange};
+pub use self::changes::{Assignment, Change, Insert, NewTable, OnConflict, TableChange, WholeRows};
 pub use self::definitions::{
     NewStream, NewView, Setting, Shown, StreamChange, StreamColumn, ViewChange,
 };

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+use super::digest::Digest;
 use crate::Edge;
 
 /// Most spans of [`LateTimes`].
@@ -23,6 +24,8 @@ pub struct Lateness {
     pub deleted: u64,
     /// For each `INSERT` that has any, its events that did not count when they were folded.
     pub repeats: BTreeMap<Edge, u64>,
+    /// For each open publisher that has any, its batches in parts.
+    pub digests: BTreeMap<Edge, Digest>,
 }
 
 /// Backfills that have not ended keep all windows from being retired.

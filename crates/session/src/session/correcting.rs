@@ -81,16 +81,14 @@ impl Session {
         let query = insert.query.as_ref().ok_or_else(|| {
             Error::coded(SqlState::UNSUPPORTED, "an event needs VALUES or a query")
         })?;
-        let copy = self
-            .copied_stream(insert, &changed.schema)
-            .await?
-            .map(|name| (name, format!("{EVENTS_OF}{name}")));
-        let alias = copy.as_ref().map(|(name, events)| (*name, &**events));
+        let copy = self.as_copy(insert, &changed.schema).await?;
         let mut results = Vec::new();
-        for query in
-            if insert.pieces.is_empty() { std::slice::from_ref(query) } else { &insert.pieces }
-        {
-            results.push(self.rows_aside(Turn { alias, ..turn }, query.clone()).await?);
+        for query in if insert.pieces.is_empty() {
+            std::slice::from_ref(copy.as_ref().unwrap_or(query))
+        } else {
+            &insert.pieces
+        } {
+            results.push(self.rows_aside(turn, query.clone()).await?);
         }
         let given = results.first().map_or(&[][..], |rows| &rows.columns);
         let form = match copy {
@@ -139,16 +137,16 @@ impl Session {
             .and_then(|of| of.repeats.get(&edge).copied()))
     }
 
-    /// The stream whose whole events an `INSERT` takes, because it selects `*` from one with the same columns.
-    async fn copied_stream<'i>(
+    /// The query for the whole events, if an `INSERT` selects `*` from a stream with the same columns.
+    async fn as_copy(
         &mut self,
-        insert: &'i Insert,
+        insert: &Insert,
         to: &StreamSchema,
-    ) -> Result<Option<&'i str>, Error> {
-        let Some(name) = insert.whole_rows_of.as_deref().filter(|_| insert.columns.is_empty())
-        else {
+    ) -> Result<Option<Query>, Error> {
+        let Some(rows) = insert.whole_rows.as_ref().filter(|_| insert.columns.is_empty()) else {
             return Ok(None);
         };
+        let name = &rows.name;
         if self.backend.kind_of(name).await? != Some(Kind::Stream) {
             return Ok(None);
         }
@@ -157,7 +155,7 @@ impl Session {
         let from = from.schema(&*port).await?;
         let is_alike = from.columns.reads_like(&to.columns)
             && from.plan.has_arrival_times() == to.plan.has_arrival_times();
-        Ok(is_alike.then_some(name))
+        Ok(is_alike.then(|| rows.of(&format!("{EVENTS_OF}{name}"))))
     }
 
     pub(super) async fn correct(

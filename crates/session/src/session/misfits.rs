@@ -33,7 +33,9 @@ impl Session {
     ) -> Result<(), Error> {
         let Some(port) = self.backend.port() else { return Ok(()) };
         for (name, source) in &sources.streams {
-            let Some(table) = sources.catalog.streams.get(name) else { continue };
+            let Some(table) = sources.catalog.streams.get(name).filter(|of| !of.has_windows) else {
+                continue;
+            };
             let added = unchecked_columns(&*port, &source.stream, table, plan).await?;
             if added.is_empty() {
                 continue;

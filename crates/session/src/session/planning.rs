@@ -108,7 +108,7 @@ impl Session {
         sources: &mut Sources,
     ) -> Result<bool, Error> {
         let alias = turn.alias.filter(|(alias, _)| *alias == name).map(|(_, stream)| stream);
-        if let Some(stream) = alias.or_else(|| name.starts_with(EVENTS_OF).then_some(name)) {
+        if let Some(stream) = alias.or_else(|| name.strip_prefix(EVENTS_OF)) {
             return self.add_stream(name, stream, sources).await;
         }
         if let Some(port) = self.backend.port() {
@@ -171,8 +171,8 @@ impl Session {
         sources: &mut Sources,
     ) -> Result<bool, Error> {
         let (port, directory) = self.backend.streams().await?;
-        let whole = stream.strip_prefix(EVENTS_OF);
-        let Some(stream) = directory.readable_stream(&*port, whole.unwrap_or(stream)).await? else {
+
+        let Some(stream) = directory.readable_stream(&*port, stream).await? else {
             return Ok(false);
         };
         let (schema, schema_set) = stream.complete_schema(&*port).await?;
@@ -184,7 +184,7 @@ impl Session {
         } else {
             (schema.columns.typed(), schema.columns.time().map(str::to_owned))
         };
-        let hidden = hidden_columns().into_iter().filter(|_| whole.is_some());
+        let hidden = hidden_columns().into_iter().filter(|_| name.starts_with(EVENTS_OF));
         let table = StreamTable {
             name: name.to_owned(),
             owner: stream.listed.owner.clone(),

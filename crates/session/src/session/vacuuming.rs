@@ -36,14 +36,18 @@ impl Session {
         for stream in &all {
             port.caller().may_with(Right::Change, &stream.listed.owner)?;
             stream.check_running()?;
-            stream.complete_schema(&*port).await?;
+            let has_columns = stream.complete_schema(&*port).await?.0.plan.has_columns();
             // The coordinator has read all acknowledged corrections before it answers.
             snapshots::take((&*port, &self.shared), stream, &[], &(0..0), turn.listener).await?;
             let outcome = streams::vacuum(&*port, stream.job(), LetterFilter::default()).await?;
             turn.warn(streams::left_by(&outcome).iter().map(String::as_str));
-            if outcome.letters > 0 {
+            // In a stream with windows, the events that came too late lie among the others.
+            let has_late =
+                !has_columns && streams::status(&*port, stream.job()).await?.events.retired > 0;
+            if outcome.letters > 0 || has_late {
+                let late = if has_late { ", besides the events that came too late" } else { "" };
                 turn.listener.tell(Event::Warning(&format!(
-                    "the stream keeps {} dead letters; `cortado events dead delete --stream {} --containing TEXT` removes those with a text",
+                    "the stream keeps {} dead letters{late}; `cortado events dead delete --stream {} --containing TEXT` removes those with a text",
                     outcome.letters, stream.name)));
             }
         }

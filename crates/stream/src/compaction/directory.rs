@@ -5,7 +5,7 @@ use std::ops::{Range, RangeInclusive};
 
 use bytes::Bytes;
 use cortado_protocol::Slot;
-use cortado_protocol::stream::Place;
+use cortado_protocol::stream::{Digest, Place};
 use cortado_protocol::{Edge, PartOf};
 use serde::{Deserialize, Serialize};
 
@@ -37,6 +37,8 @@ pub struct Compacted {
     pub reached_ms: [Option<i64>; 2],
     /// The time by which windows are retired, if the ballots have run ahead of it.
     pub retired_ms: Option<i64>,
+    /// For each open publisher that has any, its batches in parts.
+    pub digests: BTreeMap<Edge, Digest>,
 }
 
 /// What a coordinator knows of a part.

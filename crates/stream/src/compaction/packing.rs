@@ -19,7 +19,7 @@ use crate::dedup::{Dedup, Outcome, Role, Sighting};
 use crate::delta::{Delta, block};
 use crate::event::{Facts, Kept, Standing};
 use crate::fold::Sink;
-use crate::plan::{Columns, StreamPlan};
+use crate::plan::{Columns, StreamPlan, start_of};
 use crate::statement::TOMBSTONE;
 
 /// How parts are written. Times are milliseconds since the Unix epoch.
@@ -33,7 +33,7 @@ pub struct PartTerms {
     pub step_ms: Option<i64>,
     /// Most bytes of a block.
     pub block_bytes: usize,
-    /// The conflicts that are erased, like other dead letters.
+    /// The conflicts and the retired events that are erased, like other dead letters.
     pub letters: LetterFilter,
 }
 
@@ -141,6 +141,11 @@ impl Sink for Packing<'_> {
                         } else {
                             state.conflicts.insert(event.place);
                         }
+                    } else if self.is_retired(event.at_ms)
+                        && letters::names(&self.terms.letters, event.place, line)
+                    {
+                        // It may have come too late, and so be a dead letter.
+                        standing = Standing::Erased;
                     }
                     state.rows.push(block::Row::new(
                         fact,
@@ -172,6 +177,12 @@ impl Sink for Packing<'_> {
 }
 
 impl Packing<'_> {
+    /// Whether all windows with this time are retired.
+    fn is_retired(&self, at_ms: i64) -> bool {
+        let retired_ms = self.terms.kept_ms.saturating_add(self.plan.reach_ms());
+        self.plan.windows().iter().all(|window| at_ms < start_of(retired_ms, window.every_ms))
+    }
+
     fn step_of(&self, row: &block::Row) -> i64 {
         self.terms.step_ms.map_or(0, |step| row.fact.at_ms.div_euclid(step.max(1)))
     }

@@ -10,7 +10,7 @@ use super::request::Request;
 use super::texts::EventTexts;
 use crate::cut::Cut;
 use crate::dedup::{Dedup, History, Outcome, Seen, Sighting};
-use crate::event::SEPARATOR;
+use crate::event::{SEPARATOR, Standing};
 use crate::plan::{StreamPlan, WindowKey};
 use crate::text_list::TextList;
 use crate::totals::{Conflict, WindowPart};
@@ -128,8 +128,10 @@ impl<'p> Parts<'p> {
                 Outcome::Counted => {}
                 Outcome::Duplicate | Outcome::Deleted => part.duplicates += 1,
                 Outcome::Conflict => {
+                    let is_deleted =
+                        event.kept.is_some_and(|(.., standing)| standing == Standing::Erased);
                     let (origin, is_news) =
-                        (event.place, has_news || !(had(event) && had(original)));
+                        (event.place, !is_deleted && (has_news || !(had(event) && had(original))));
                     part.conflicts.push(Conflict {
                         origin,
                         id: id.to_owned(),

@@ -89,6 +89,7 @@ async fn request(
     let frame = tokio::time::timeout(FRAME_TIMEOUT, reader.next()).await;
     let Some(frame) = frame.map_err(|_| Ended::ClientLeft)?? else { return Ok(()) };
     let request = versions::read(&frame, shared.protocols).map_err(ReadError::from)?;
+    let lacks_parts = versions::lacks_parts(&frame, shared.protocols);
     drop(frame);
     let request = match request.and_then(|request| caller.may(request.right()).map(|()| request)) {
         Ok(request) => request,
@@ -123,7 +124,9 @@ async fn request(
     tokio::select! {
         frame = answered => {
             // The sender is dropped only after an answer, or when the node stops.
-            answer(writer, frame.map_err(|_| Ended::Stopped)?).await
+            let frame = frame.map_err(|_| Ended::Stopped)?;
+            let adapted = lacks_parts.then(|| versions::with_stand_in(&frame)).flatten();
+            answer(writer, adapted.unwrap_or(frame)).await
         }
         () = &mut gone => {
             if lock(&shared.waiting).remove(&ticket).is_some() {

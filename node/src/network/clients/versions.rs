@@ -1,8 +1,9 @@
 //! Reads a request, and answers a client whose version does not fit this node's.
 
 use bytes::Bytes;
-use cortado_protocol::client::{ClientError, ClientRequest, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::frame::{self, FrameError};
+use cortado_protocol::stream::{Publisher, PublisherStatus, StreamResponse};
 use cortado_protocol::version::Protocols;
 
 /// The request in a frame, or the error that answers it. Every released client can read that answer.
@@ -37,8 +38,37 @@ pub(super) fn read(
     }
 }
 
+/// Whether the client that has sent this frame can't read the parts that this node's streams may have.
+pub(super) fn lacks_parts(frame: &Bytes, speaks: Protocols) -> bool {
+    let client =
+        frame::split(frame).and_then(|(_, tail)| frame::first_of_postcard::<Protocols>(&tail));
+    speaks.newest >= 24 && client.is_ok_and(|client| client.newest < 24)
+}
+
+/// An answer for such a client, if it needs another one. The client would take the events of unlisted publishers for
+/// retired. So a status lists a stand-in for these, and a request for its events says to update if there are parts.
+pub(super) fn with_stand_in(answer: &Bytes) -> Option<Bytes> {
+    let answer = answer.slice(frame::PREFIX_BYTES..);
+    let (head, tail) = frame::split(&answer).ok()?;
+    let ClientResponse::Stream(StreamResponse::Status(mut status)) =
+        frame::from_postcard(head).ok()?
+    else {
+        return None;
+    };
+    let prefix = status.retired.filter(|retired| retired.publishers > 0)?.batches;
+    let events =
+        status.events.received.saturating_sub(status.publishers.iter().map(|of| of.events).sum());
+    let publisher = Publisher { name: "(earlier publishers)".to_owned(), ..Publisher::default() };
+    status.publishers.insert(
+        0,
+        PublisherStatus { publisher, prefix, events, ended: true, ..PublisherStatus::default() },
+    );
+    Some(frame::encode(&ClientResponse::Stream(StreamResponse::Status(status)), &tail))
+}
+
 #[cfg(test)]
 mod tests {
+    use cortado_protocol::stream::{Retirement, StreamStatus};
     use cortado_protocol::{JobId, OLDEST_PROTOCOL, PROTOCOL_VERSION};
 
     use super::*;
@@ -61,6 +91,30 @@ mod tests {
             let both = format!("protocol {version}, and the node {}", Protocols::ALL);
             assert!(message.ends_with(&format!("{both}: update the {older}")), "{message}");
         }
+    }
+
+    #[test]
+    fn a_client_without_parts_sees_a_stand_in_for_unlisted_publishers() {
+        let old =
+            frame::encode(&ClientRequest::Cluster, &frame::to_postcard(&Protocols::up_to(23)));
+        let lacks = |frame: Bytes| lacks_parts(&frame.slice(frame::PREFIX_BYTES..), Protocols::ALL);
+        assert!(lacks(old) && !lacks(ClientRequest::Cluster.encode()));
+        let shown = |publishers| {
+            let retired = Some(Retirement {
+                before_ms: 0,
+                counted: 0,
+                publishers,
+                batches: 5,
+                known_below: 1,
+            });
+            let status = StreamResponse::Status(Box::new(StreamStatus {
+                retired,
+                ..StreamStatus::default()
+            }));
+            with_stand_in(&frame::encode(&ClientResponse::Stream(status), b""))
+        };
+        assert_eq!(shown(0), None);
+        assert!(String::from_utf8_lossy(&shown(2).unwrap()).contains("(earlier publishers)"));
     }
 
     #[test]

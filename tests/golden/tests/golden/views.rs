@@ -5,7 +5,7 @@ use cortado_protocol::frame::from_postcard;
 use cortado_protocol::stream::{LetterFilter, Place};
 use cortado_protocol::view::{BatchSet, ViewId};
 use cortado_protocol::{Coverage, Edge, PartOf};
-use cortado_stream::compaction::{Compacted, Contents, KeptLetter, PartTerms};
+use cortado_stream::compaction::{Compacted, Contents, Holds, KeptLetter, PartTerms};
 use cortado_stream::views::{FoldRequest, Folded, Manifest, Pinned, Scope};
 use cortado_stream::{
     Attachment, Checkpoint, Compressed, EncodedRound, OutputBatch, OutputEntry, delta_identity,
@@ -137,7 +137,7 @@ fn what_a_compaction_stores_has_its_released_bytes() {
         ),
         (
             PartOf::Rows,
-            json!({ "Rows": { "edge": output(), "numbers": range(15), "has_views": true, "has_others": false } }),
+            json!({ "Rows": { "edge": output(), "numbers": range(15), "has_views": true, "has_others": true } }),
         ),
     ];
     let compacted = Compacted {
@@ -155,8 +155,14 @@ fn what_a_compaction_stores_has_its_released_bytes() {
         schema_set: 24,
         reached_ms: [Some(25), Some(26)],
         retired_ms: Some(27),
+        digests: [(publisher(), of_json(json!({ "batches": range(28), "hash": 30, "last": 31 })))]
+            .into(),
     };
     golden.value("Compacted", &compacted);
+    golden.value(
+        "Holds",
+        &Holds::Rows { edge: output(), numbers: 1..2, has_views: true, has_others: false },
+    );
     golden.value(
         "Contents",
         &Contents { publishers: [(publisher(), ("p".to_owned(), 2..3))].into(), events: 4 },

@@ -12,7 +12,7 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 
 use super::{Problem, Reader, Statement};
-use crate::changes::{Assignment, Change, Insert, OnConflict};
+use crate::changes::{Assignment, Change, Insert, OnConflict, WholeRows};
 use crate::syntax::catalog_key;
 
 impl Reader<'_> {
@@ -69,11 +69,23 @@ impl Reader<'_> {
     fn insert(&mut self) -> Result<Insert, Problem> {
         let ((name, alias), by_name) = (self.target()?, self.takes(&[BY, NAME]));
         let columns = if by_name { Vec::new() } else { self.column_names()? };
-        let mut whole_rows_of = None;
-        let parse = |parser: &mut Parser<'_>| {
-            parser.parse_query().map(|query| whole_rows_of = source_of(&query))
-        };
+        let (start, mut source) = (self.parser.peek_token_ref().span.start, None);
+        let parse =
+            |parser: &mut Parser<'_>| parser.parse_query().map(|query| source = source_of(&query));
         let query = if self.takes(&[DEFAULT, VALUES]) { None } else { Some(self.text_of(parse)?) };
+        let whole_rows = source.zip(query.as_ref()).and_then(|((name, has_alias), query)| {
+            let [from, to] =
+                [name.span.start, name.span.end].map(|at| self.script.between(start, at).len());
+            let behind = if has_alias {
+                query.text.get(to..)?.to_owned()
+            } else {
+                format!(" AS {}", query.text.get(from..)?)
+            };
+            Some(WholeRows {
+                name: catalog_key(&name.value),
+                around: [query.text.get(..from)?.to_owned(), behind],
+            })
+        });
         let on_conflict = self.takes(&[ON, CONFLICT]).then(|| self.on_conflict()).transpose()?;
         Ok(Insert {
             name,
@@ -82,7 +94,7 @@ impl Reader<'_> {
             by_name,
             query,
             pieces: self.pieces.to_vec(),
-            whole_rows_of,
+            whole_rows,
             on_conflict,
         })
     }
@@ -129,9 +141,9 @@ impl Reader<'_> {
     }
 }
 
-/// The table of a query that selects all columns of one table, and may filter, order and limit its rows.
-fn source_of(query: &ast::Query) -> Option<String> {
-    let name = match &*query.body {
+/// The table of a query that selects [`WholeRows`], and whether it has an alias.
+fn source_of(query: &ast::Query) -> Option<(ast::Ident, bool)> {
+    let (name, has_alias) = match &*query.body {
         SetExpr::Query(inner) => source_of(inner)?,
         SetExpr::Select(select) => {
             let is_whole = match &select.projection[..] {
@@ -144,12 +156,17 @@ fn source_of(query: &ast::Query) -> Option<String> {
             let is_plain = select.distinct.is_none()
                 && matches!(&select.group_by, GroupByExpr::Expressions(keys, _) if keys.is_empty());
             let [from] = &select.from[..] else { return None };
-            let TableFactor::Table { name, args: None, .. } = &from.relation else { return None };
+            let TableFactor::Table { name, alias, args: None, .. } = &from.relation else {
+                return None;
+            };
             let name = name.0.last()?.as_ident().filter(|name| name.quote_style != Some('\''))?;
-            (is_whole && is_plain && from.joins.is_empty()).then(|| catalog_key(&name.value))?
+            (is_whole && is_plain && from.joins.is_empty())
+                .then(|| (name.clone(), alias.is_some()))?
         }
         _ => return None,
     };
     let mut named = query.with.iter().flat_map(|with| &with.cte_tables);
-    named.all(|of| catalog_key(&of.alias.name.value) != name).then_some(name)
+    named
+        .all(|of| catalog_key(&of.alias.name.value) != catalog_key(&name.value))
+        .then_some((name, has_alias))
 }

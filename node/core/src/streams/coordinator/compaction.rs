@@ -111,9 +111,24 @@ impl Stream {
         }
     }
 
-    fn begin_step(&mut self, input: BatchSet) {
+    fn begin_step(&mut self, facts: &Facts, job: JobId, input: BatchSet) {
+        let batches = input.iter().filter(|(edge, _)| edge.is_publisher());
+        let hashes = batches.flat_map(|(edge, numbers)| {
+            let hash = |number| {
+                Some((
+                    *edge,
+                    number,
+                    facts.ledger.edge(job, *edge)?.sources(number).next()?.1.content,
+                ))
+            };
+            numbers.iter().filter_map(hash)
+        });
         if let Some(compacting) = &mut self.state.compacting {
-            compacting.step = Some(compacting::Step { input, ..compacting::Step::default() });
+            compacting.step = Some(compacting::Step {
+                hashes: hashes.collect(),
+                input,
+                ..compacting::Step::default()
+            });
         }
     }
 
@@ -134,7 +149,7 @@ impl Stream {
         let (batches, _) = self.first_of(facts, job, next, facts.config.memory.stream_part());
         sources(facts, job, &batches)?;
         let (cut, scope) = (compacting.cut.clone(), Scope::Compact(self.part_terms(compacting)));
-        self.begin_step(batches.clone());
+        self.begin_step(facts, job, batches.clone());
         if events.is_empty() {
             return self.assemble(facts, out, job, Vec::new());
         }
@@ -196,7 +211,7 @@ impl Stream {
             until_ms,
             bytes: facts.config.memory.round_part,
         };
-        self.begin_step(BatchSet::from_iter(source.is_part().then(|| whole(source))));
+        self.begin_step(facts, job, BatchSet::from_iter(source.is_part().then(|| whole(source))));
         self.run_step(out, job, StreamTask::Archive(Box::new(archiving)));
         Some(())
     }

@@ -70,7 +70,8 @@ impl Reads {
             .retention
             .floors(job)
             .is_some_and(|floors| floors.parts(PartOf::Events).next().is_some());
-        if has_parts && from < facts.ledger.floor(job, edge) {
+        let is_over = facts.retention.floors(job).is_some_and(|floors| floors.is_over(edge));
+        if has_parts && (is_over || from < facts.ledger.floor(job, edge)) {
             return Some(compacted());
         }
         if facts.ledger.is_over(job, edge) {

@@ -31,7 +31,7 @@ impl Stream {
 
     /// Stores the times of late events with the views in a batch, after which their summaries are not read again.
     pub(super) fn attach_late_times(&self, facts: &Facts, batch: &mut OutputBatch) {
-        if self.plan.has_columns() && facts.has_protocol_24() {
+        if (self.plan.has_columns() || batch.end.is_some()) && facts.has_protocol_24() {
             batch.late_times = self.state.late_times(&self.plan);
         }
     }

@@ -43,6 +43,7 @@ pub(super) fn live_status(
         unlettered: unlettered.collect(),
         deleted: stream.state.statements().deleted,
         repeats: stream.state.statements().repeats,
+        digests: stream.state.compacted().digests.clone(),
     });
     StreamStatus { coordinator: Some(facts.config.node), waits_for, stall, lateness, ..status }
 }

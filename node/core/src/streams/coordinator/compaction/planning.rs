@@ -134,7 +134,7 @@ impl Planner<'_> {
     }
 
     /// For each publisher, the number behind the batches that can go into parts. Unless `all` must, one that may resume
-    /// keeps its last batch, by whose hash it knows that it still has the same input.
+    /// keeps its last batch, since a client of protocol 23 compares its input with no digest.
     fn ends(&self, all: bool) -> BTreeMap<Edge, u64> {
         let end = |(edge, end): (Edge, u64)| {
             let source = self.stream.state.sources.get(&edge)?;
@@ -189,7 +189,10 @@ impl Planner<'_> {
             .map(Manifest::deletions)
             .filter(|all| vacuum.is_some() && *all != compacted.vacuumed);
         let is_filtered = |holds: &Holds| match *holds {
-            Holds::Events { conflicts, .. } => conflicts > 0 && !letters.is_empty(),
+            Holds::Events { conflicts, ref panes, retired_ms, .. } => {
+                let may_have_late = Some(retired_ms.max(*panes.start())) < state.retired_ms();
+                (conflicts > 0 || may_have_late) && !letters.is_empty()
+            }
             Holds::Letters { .. } => !letters.is_empty(),
             Holds::Rows { has_views, has_others, .. } => {
                 has_views && deletions.is_some() || has_others && !letters.is_empty()
@@ -235,6 +238,7 @@ impl Planner<'_> {
         };
         Compacting {
             checkpoint_ms: state.gone_before(),
+            digests: compacted.digests.clone(),
             cut: self.cut.clone(),
             views: self
                 .manifest

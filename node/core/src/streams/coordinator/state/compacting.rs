@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cortado_protocol::stream::{LetterFilter, Place};
+use cortado_protocol::stream::{Digest, LetterFilter, Place};
 use cortado_protocol::view::{BatchSet, ViewId};
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::compaction::{Assembled, Holds, PartInfo, RowFilter, Sent};
@@ -27,6 +27,7 @@ pub(crate) struct Compacting {
     pub(crate) step: Option<Step>,
     pub(crate) sent: BTreeMap<Edge, Sent>,
     pub(crate) valid: BTreeMap<WindowKey, u64>,
+    pub(crate) digests: BTreeMap<Edge, Digest>,
     /// The entries of outputs below these numbers go into parts, and those that are left.
     pub(crate) output_floors: BTreeMap<Edge, u64>,
     pub(crate) outputs: BatchSet,
@@ -51,6 +52,8 @@ pub(crate) struct Compacting {
 pub(crate) struct Step {
     /// The batches and the old parts that it reads. The new parts say which entries of outputs they have.
     pub(crate) input: BatchSet,
+    /// The number and the hash of each of these batches, in order.
+    pub(crate) hashes: Vec<(Edge, u64, u64)>,
     /// The parts that are being stored, and the rest of its outcome.
     pub(crate) parts: Vec<(Edge, PartInfo)>,
     pub(crate) outcome: Assembled,
@@ -64,12 +67,17 @@ pub(crate) fn whole(part: Edge) -> (Edge, Coverage) {
 impl Compacting {
     /// The parts of the step are durable.
     pub(crate) fn commit_step(&mut self) {
-        let Some(Step { input: mut done, mut parts, outcome }) = self.step.take() else { return };
+        let Some(Step { input: mut done, hashes, mut parts, outcome }) = self.step.take() else {
+            return;
+        };
         for (_, part) in &parts {
             if let Holds::Rows { edge, numbers, .. } = &part.holds {
                 done.insert(*edge, Coverage::range(numbers.start, numbers.end));
             }
         }
+        hashes.into_iter().for_each(|(edge, number, hash)| {
+            self.digests.entry(edge).or_default().push(number, hash)
+        });
         self.todo = batch_set::minus(&self.todo, &done);
         self.outputs = batch_set::minus(&self.outputs, &done);
         self.todo.extend(

@@ -103,6 +103,7 @@ impl State {
             done.valid
                 .iter()
                 .for_each(|(window, events)| *next.valid.entry(*window).or_default() += events);
+            next.digests.clone_from(&done.digests);
             next.archived.extend(&done.output_floors);
             next.erased.extend(done.output_floors.iter().filter(|_| done.deletions.is_some()));
             // Rows that wait for a webhook are left to the next vacuum.
@@ -113,6 +114,7 @@ impl State {
             next.vacuumed = done.deletions.filter(|_| !has_rows).unwrap_or(next.vacuumed);
             (next.has_corrections, next.schema_set) = (self.has_corrections(), self.newest_set());
         }
+        next.digests.retain(|edge, _| self.sources.get(edge).is_some_and(|of| !of.ended));
         let hooks = Vec::from_iter(self.delivered_to_webhooks(log, plan));
         next.remove(|_, part| match &part.holds {
             // A new coordinator reads the rounds of windows from their floor on.

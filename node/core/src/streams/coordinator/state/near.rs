@@ -8,15 +8,8 @@ use std::ops::Range;
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::{Cut, IdSpan, StreamPlan, Touch, WindowKey};
 
-use super::{Published, State};
-
-impl Published {
-    /// Whether the coordinator of this revision had read the revision of another window.
-    fn had_read(&self, other: &Self) -> bool {
-        let of = self.outputs.iter().find(|(edge, _)| *edge == other.place.0);
-        of.is_some_and(|(_, read)| *read > other.place.1)
-    }
-}
+use super::State;
+use super::span::has_read;
 
 /// Some parts, each with the times of its events.
 pub(super) struct NearParts(Vec<(Edge, Range<i64>)>);
@@ -119,7 +112,7 @@ impl State {
             }
             let (earlier, later, at) =
                 if *other < key { (of, own, key) } else { (own, of, *other) };
-            if !later.cut.contains(&earlier.cut) && !earlier.had_read(later) {
+            if !later.cut.contains(&earlier.cut) && !has_read(&earlier.outputs, later.place) {
                 touched.push((at, Cut::clone(&earlier.cut)));
             }
         }

@@ -9,6 +9,11 @@ use cortado_stream::{Span, Tally, WindowKey};
 /// How many output batches of each edge the coordinator of a round had read.
 pub(super) type OutputsRead = Arc<[(Edge, u64)]>;
 
+/// Whether that coordinator had read an output batch, or a checkpoint that has replaced its edge.
+pub(super) fn has_read(outputs: &OutputsRead, (edge, number): (Edge, u64)) -> bool {
+    outputs.iter().any(|(other, read)| *other == edge && *read > number || other.replaces(edge))
+}
+
 /// The sum over the published windows of a span of a roll-up.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SpanSum {
@@ -51,11 +56,10 @@ impl SpanSum {
 
     /// Whether no coordinator had read what all others published of the span.
     pub(super) fn is_split(&self) -> bool {
-        let has_read = |by: &Last, edge: &Edge, of: &Last| {
-            by.outputs.iter().any(|(other, read)| other == edge && *read > of.number)
-        };
         let knows_all = |own: &Edge, by: &Last| {
-            self.last.iter().all(|(edge, of)| edge == own || has_read(by, edge, of))
+            self.last
+                .iter()
+                .all(|(edge, of)| edge == own || has_read(&by.outputs, (*edge, of.number)))
         };
         !self.last.is_empty() && !self.last.iter().any(|(own, by)| knows_all(own, by))
     }
