@@ -488,3 +488,18 @@ fn a_restored_member_acknowledges_no_batch_of_a_publisher_that_it_has_sealed() {
 fn a_sum_comes_to_rest_when_a_past_coordinator_has_published_some_of_its_windows() {
     run(4214, Scenario::drawn(4214));
 }
+
+#[test]
+fn a_row_that_only_a_baseline_had_is_published_as_deleted() {
+    run(7_755_261, Scenario::drawn(7_755_261));
+}
+
+#[test]
+fn a_compaction_ends_although_a_successor_takes_over_runs() {
+    run(7_770_591, Scenario::with_views(7_770_591));
+}
+
+#[test]
+fn a_successor_inherits_although_small_merges_never_end() {
+    run(7_770_226, Scenario::with_views(7_770_226));
+}

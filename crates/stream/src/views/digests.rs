@@ -20,6 +20,9 @@ pub(super) struct Digests {
     pub(super) are_doubted: bool,
     /// Which keys that sweep has to look at.
     pub(super) owed: Owed,
+    /// The stamp of the first checkpoint whose [baseline](super::Baseline) shows unpublished changes. Some readers may
+    /// have those, so a key that changes later is published even if its digest is the same.
+    pub(super) shown: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -416,10 +416,18 @@ impl Manifest {
     pub fn checkpoint(&mut self, cut: Cut) {
         self.statements.repeats.retain(|edge, _| !cut.is_over(*edge));
         self.cut = cut;
-        self.trees
-            .values_mut()
-            .filter_map(|tree| tree.history.succession.as_mut())
-            .for_each(|(_, stage)| *stage = Stage::Saved);
+        self.trees.values_mut().for_each(|tree| tree.checkpoint(self.progress.stamp));
+    }
+
+    /// Whether the successor of a view waits until the view has published what their checkpoint shows. Otherwise the
+    /// successor could not rely on the digests, and would publish all rows.
+    #[must_use]
+    pub fn owes_sweep(&self, view: ViewId) -> bool {
+        let shown = self.trees.get(&view).and_then(|tree| tree.history.digests.shown);
+        let waits = |tree: &Tree| {
+            tree.succession() == Some((view, Stage::Saved)) && shown <= tree.history.digests.shown
+        };
+        shown.is_some() && self.trees.values().any(waits)
     }
 
     /// Retires the events before a time. Those before `aged_ms` are older than the retention; a limit of bytes may

@@ -58,6 +58,8 @@ pub struct Sweep {
     /// The key of the next step.
     pub(super) from: Vec<u8>,
     pub(super) digests: Digests,
+    /// [`Digests::shown`] for the next sweep.
+    pub(super) next_shown: Option<u64>,
 }
 
 /// What a step has made.
@@ -83,7 +85,7 @@ impl Sweep {
         let kept = self.purged_ms.map_or(i64::MIN, |at| view.first_open(at));
         let passed = before.into_iter().zip(now).filter(|(from, to)| from < to);
         let passed: Vec<_> = passed.map(|(from, to)| (from as i64, (to - 1) as i64)).collect();
-        let Digests { are_kept, are_doubted, owed } = self.digests;
+        let Digests { are_kept, are_doubted, owed, shown } = self.digests;
         let has_news = |run: &&Run| {
             owed > Owed::Changes
                 || !run.has_digests()
@@ -94,7 +96,7 @@ impl Sweep {
         let mut scan = Scan::new(scanned, &self.from, reading)?;
         let mut others: Vec<_> = others.into_iter().map(|run| Cursor::new(run, reading)).collect();
         let (mut rows, mut group, mut read) = (Rows::new(view), Group::default(), 0);
-        // For each row, whether it may have changed, and the digest that it had.
+        // For each row, whether it may have changed, whether its digest is in doubt, and that digest.
         let mut known = Vec::new();
         let (mut opened, most_opened) = (0, others.len() + LOOKUP_BLOCKS);
         while read < 8 * reading.step_bytes
@@ -115,7 +117,13 @@ impl Sweep {
                 }
                 opened = others.iter().map(|cursor| cursor.opened).sum();
                 rows.push(&group)?;
-                known.push((is_changed || is_passed, group.digest.take().unwrap_or_default().1));
+                let is_doubted = are_doubted
+                    || shown.is_some_and(|at| group.parts.iter().any(|part| part.stamp > at));
+                known.push((
+                    is_changed || is_passed,
+                    is_doubted,
+                    group.digest.take().unwrap_or_default().1,
+                ));
             }
             read += group.bytes();
         }
@@ -123,10 +131,12 @@ impl Sweep {
         let all = rows.all();
         let next = all.get(json.len()).map(|(key, _)| *key).or(scan.peek()).map(<[u8]>::to_vec);
         let (mut published, mut digests) = (Vec::new(), Vec::new());
-        for ((json, (key, _)), (may_differ, before)) in json.into_iter().zip(&all).zip(known) {
+        for ((json, (key, _)), (may_differ, is_doubted, before)) in
+            json.into_iter().zip(&all).zip(known)
+        {
             let digest = digest_of(&json);
             let differs = digest != before;
-            published.extend((may_differ && (differs || are_doubted || !are_kept)).then_some(json));
+            published.extend((may_differ && (differs || is_doubted || !are_kept)).then_some(json));
             digests.extend((differs && are_kept).then_some((*key, digest)));
         }
         let records = digests.iter().map(|(key, state)| Record {

@@ -106,8 +106,21 @@ impl Tree {
                 are_kept: true,
                 are_doubted: has_rows,
                 owed: if has_rows { Owed::Digests } else { Owed::Changes },
+                shown: None,
             };
             self.sweep = None;
+        }
+    }
+
+    /// A checkpoint with this stamp has it, and new readers begin with that.
+    pub(super) fn checkpoint(&mut self, stamp: u64) {
+        self.history.succession.iter_mut().for_each(|(_, stage)| *stage = Stage::Saved);
+        let changed = self.states().map(|run| run.bounds.stamp).max();
+        if self.history.digests.are_kept && changed > Some(self.published.stamp) {
+            self.history.digests.shown.get_or_insert(stamp);
+            if let Some(sweep) = self.sweep.as_mut().filter(|of| changed > Some(of.until.stamp)) {
+                sweep.next_shown.get_or_insert(stamp);
+            }
         }
     }
 
@@ -210,9 +223,8 @@ impl Tree {
                 self.history.rows_of == Some(old.history.rows_of.unwrap_or(of))
             });
         if has_its_readers {
-            self.history.digests.are_doubted |=
-                old.history.digests.are_doubted || !old.history.digests.are_kept;
-
+            let Digests { are_kept, are_doubted, shown, .. } = old.history.digests;
+            self.history.digests.are_doubted |= are_doubted || !are_kept || shown.is_some();
             self.runs.extend(old.runs.into_iter().filter(Run::has_digests));
         }
         self.history.digests.owed = Owed::Rows;
@@ -237,6 +249,7 @@ impl Tree {
         let Progress { stamp, closed_ms, final_ms } = self.published;
         let has_passed = now.closed_ms > closed_ms.max(final_ms) || now.final_ms > final_ms;
         self.history.digests.owed > Owed::Changes
+            || self.history.digests.shown.is_some()
             || self.states().any(|run| has_passed || run.bounds.stamp > stamp)
     }
 
@@ -252,6 +265,7 @@ impl Tree {
             purged_ms,
             from: Vec::new(),
             digests: self.history.digests,
+            next_shown: None,
         });
     }
 
@@ -261,8 +275,11 @@ impl Tree {
             (Some(sweep), Some(from)) => self.sweep = Some(Sweep { from, ..sweep }),
             (Some(sweep), None) => {
                 (self.published, self.published_cut) = (sweep.until, sweep.cut);
-                self.history.digests =
-                    Digests { are_kept: sweep.digests.are_kept, ..Digests::default() };
+                self.history.digests = Digests {
+                    are_kept: sweep.digests.are_kept,
+                    shown: sweep.next_shown,
+                    ..Digests::default()
+                };
             }
             (None, _) => {}
         }

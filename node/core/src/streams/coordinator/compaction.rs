@@ -14,6 +14,7 @@ use cortado_protocol::{Coverage, Edge, EntryKey, JobId, PartOf, Slot, SlotSet};
 use cortado_stream::batch_set;
 use cortado_stream::compaction::{Assembled, Holds, NewPart, PartInfo, PartTerms};
 use cortado_stream::views::Scope;
+use cortado_stream::views::Tree;
 
 use self::planning::Planned;
 use super::reading;
@@ -84,17 +85,28 @@ impl Stream {
         };
         let has_moved_runs = self.state.views.live.as_mut().is_none_or(|live| {
             let manifest = &mut live.manifest;
-            compacting
-                .views
-                .retain(|view| !manifest.begin_major_compaction(*view, &self.plan, until_ms));
+
             let is_old = |(edge, numbers): &(Edge, Coverage)| {
                 numbers.iter().next() < compacting.output_floors.get(edge).copied()
                     && !numbers.is_empty()
             };
-            let runs = manifest.trees.values().flat_map(|tree| tree.live_runs());
+            let has_old_runs =
+                |tree: &Tree| tree.live_runs().flat_map(|run| &run.logged).any(is_old);
+            if compacting.views.is_empty() {
+                // A successor may have taken over runs since it has moved its own.
+                let is_due = |tree: &Tree| {
+                    tree.sweep.is_none() && tree.compactions.is_empty() && has_old_runs(tree)
+                };
+                compacting.views.extend(
+                    manifest.trees.iter().filter(|(_, tree)| is_due(tree)).map(|(view, _)| *view),
+                );
+            }
+            compacting
+                .views
+                .retain(|view| !manifest.begin_major_compaction(*view, &self.plan, until_ms));
             compacting.views.is_empty()
                 && !manifest.has_major_compaction()
-                && !runs.flat_map(|run| &run.logged).any(is_old)
+                && !manifest.trees.values().any(has_old_runs)
         });
         compacting.is_complete =
             compacting.todo.is_empty() && compacting.outputs.is_empty() && has_moved_runs;

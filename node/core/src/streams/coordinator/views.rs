@@ -179,7 +179,8 @@ impl Maintenance<'_> {
         if self.is_save_due() {
             return Ok(self.save(out));
         }
-        let turns = [Self::fold, Self::compact, Self::fold, Self::sweep, Self::fold, Self::fill];
+        let turns =
+            [Self::fold, Self::compact, Self::fold, Self::sweep, Self::fold, Self::catch_up];
         for _ in turns {
             let work = turns[self.live.turn];
             self.live.turn = (self.live.turn + 1) % turns.len();

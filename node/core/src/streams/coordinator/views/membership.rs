@@ -50,8 +50,9 @@ impl Maintenance<'_> {
         let is_saved = tree
             .is_some_and(|tree| tree.succession().is_none_or(|(_, stage)| stage == Stage::Saved));
         if is_saved && !is_orphan {
-            return (!self.stream.doubts_checkpoint(self.facts, self.job))
-                .then_some((Doing::Succeed, JobEntry::Succeeded(view.id, old)));
+            let waits =
+                self.stream.doubts_checkpoint(self.facts, self.job) || manifest.owes_sweep(old);
+            return (!waits).then_some((Doing::Succeed, JobEntry::Succeeded(view.id, old)));
         }
         let would_lose_rows = tree.is_none()
             && manifest.has_retired_events(old)

@@ -49,7 +49,7 @@ impl Maintenance<'_> {
             self.note_unsaved(UNSAVED_FOLDS * self.facts.config.memory.view_fold());
         }
         if self.live.manifest.resident_bytes() > 0 {
-            return self.merge(out, true);
+            return self.merge(out, true, |of| of.inputs.iter().any(Run::is_resident));
         }
         let (state, manifest) = (&self.stream.state, self.live.manifest.clone());
         let mut batch = OutputBatch::new(manifest.cut.clone(), state.until_ms());
@@ -63,17 +63,32 @@ impl Maintenance<'_> {
     pub(super) fn compact(&mut self, out: &mut Outbox) -> bool {
         let is_over =
             self.live.is_ending && self.live.manifest.has_folded(&self.stream.state.cut());
-        !is_over && self.merge(out, false)
+        !is_over && self.merge(out, false, |_| true)
     }
 
-    fn merge(&mut self, out: &mut Outbox, flush: bool) -> bool {
+    /// Takes a step that a new view, a successor or the stream's compaction waits for. Under load, smaller merges would
+    /// always come first.
+    pub(super) fn catch_up(&mut self, out: &mut Outbox) -> bool {
+        let moves_runs =
+            self.stream.state.compacting().is_some_and(|of| !of.output_floors.is_empty());
+        let is_awaited = |of: &Compaction| {
+            of.heritage.is_some() || moves_runs && !of.inputs.iter().all(Run::is_resident)
+        };
+        self.fill(out) || !self.live.is_ending && self.merge(out, false, is_awaited)
+    }
+
+    fn merge(
+        &mut self,
+        out: &mut Outbox,
+        flush: bool,
+        is_wanted: impl Fn(&Compaction) -> bool,
+    ) -> bool {
         let (manifest, until_ms) = (&mut self.live.manifest, self.stream.state.until_ms());
         manifest.plan_compactions(&self.stream.plan, until_ms, flush);
         let all = manifest.trees.iter().flat_map(|(view, tree)| {
             tree.compactions.iter().enumerate().map(|(at, of)| (*view, at, of))
         });
-        let is_open =
-            |of: &Compaction| !of.is_done() && (!flush || of.inputs.iter().any(Run::is_resident));
+        let is_open = |of: &Compaction| !of.is_done() && is_wanted(of);
         let next = all.filter(|(.., of)| is_open(of)).min_by_key(|(.., of)| of.bytes());
         let Some((view, at, compaction)) = next else { return false };
         let read = compaction.heritage.as_ref().map_or(view, |heritage| heritage.of);

@@ -36,7 +36,10 @@ impl Maintenance<'_> {
             let has_news = |tree: &Tree| {
                 tree.sweep.is_none() && tree.succession().is_none() && tree.has_news(progress)
             };
-            if (now >= pace.next_at || live.is_ending || live.is_awaited)
+            if (now >= pace.next_at
+                || live.is_ending
+                || live.is_awaited
+                || manifest.owes_sweep(view))
                 && !is_torn
                 && manifest.is_exact(view)
                 && manifest.cut.reaches(least)
