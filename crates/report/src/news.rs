@@ -65,7 +65,13 @@ impl News {
 
     /// The lines of an answer, which began where the one before ended.
     pub fn take(&mut self, rows: Vec<Row>, end: &Cursor) -> Vec<Line> {
-        self.pass_rowless_edges(&rows, end);
+        // Otherwise a reader that goes on from the cursor of a line would keep all edges for good. Within a baseline,
+        // another edge in a cursor would end the baseline.
+        if let Some(past) = end.edges().find(|edge| edge.is_past())
+            && rows.iter().all(|row| row.edge != Baseline::EDGE)
+        {
+            self.at.advance(past, end.of(past).0, 0);
+        }
         let news = merged(rows).into_iter().filter_map(|Parsed { place, revision, content }| {
             self.at.advance(place.edge, place.batch, place.position + 1);
             revision.is_none_or(|revision| self.is_news(revision)).then(|| {
@@ -76,21 +82,6 @@ impl News {
         let news = news.collect();
         self.at = end.clone();
         news
-    }
-
-    /// A reader that goes on from the cursor of a line must pass the last batches of earlier coordinators. Otherwise it
-    /// would take them for a gap once they are retired.
-    fn pass_rowless_edges(&mut self, rows: &[Row], end: &Cursor) {
-        let has_rows = |edge| rows.iter().any(|row| row.edge == edge);
-        // Any other edge in a cursor ends the baseline.
-        if has_rows(Baseline::EDGE) {
-            return;
-        }
-        let has_begun = self.at != Cursor::default();
-        for edge in end.edges().filter(|edge| (has_begun || edge.is_past()) && !has_rows(*edge)) {
-            let (batch, row) = end.of(edge);
-            self.at.advance(edge, batch, row);
-        }
     }
 
     /// Whether a row is news: of several revisions, only a newer one is.
@@ -238,11 +229,12 @@ mod tests {
     }
 
     #[test]
-    fn a_cursor_passes_the_last_batches_of_an_earlier_coordinator_but_no_baseline() {
-        let earlier = Edge::output("b".parse().unwrap(), 1);
-        for (edge, expected) in
-            [(Edge::output("a".parse().unwrap(), 1), (7, 0)), (Baseline::EDGE, (0, 0))]
-        {
+    fn a_cursor_passes_past_coordinators_but_no_baseline() {
+        let earlier = Edge::past(1);
+        for (edge, expected) in [
+            (Edge::output("a".parse().unwrap(), 1).in_generation(1), (7, 0)),
+            (Baseline::EDGE, (0, 0)),
+        ] {
             let mut before = Cursor::default();
             before.advance(edge, 1, 0);
             let mut end = before.clone();

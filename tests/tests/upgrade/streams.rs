@@ -123,16 +123,8 @@ fn assert_cursors(cluster: &Released) {
     let (old, all) = (old_rows(cluster, "events", WINDOWS), rows(cluster, "events", WINDOWS, None));
     assert!(read.len() < old.len() && old.len() < all.len(), "{} rows", all.len());
     assert_keeps("the old windows", &old.clone().into(), &all[..old.len()].into(), &[]);
-    // The cursor of a row also says which batches without rows its reader has passed.
-    let contents = |rows: &[Value]| {
-        let mut rows = rows.to_vec();
-        rows.iter_mut().for_each(|row| row["cursor"] = Value::Null);
-        rows
-    };
     for read in [read, old] {
-        let rest = rows(cluster, "events", WINDOWS, read.last());
-        assert_eq!(contents(&rest), contents(&all[read.len()..]));
-        assert!(rows(cluster, "events", WINDOWS, rest.last()).is_empty());
+        assert_eq!(rows(cluster, "events", WINDOWS, read.last()), all[read.len()..]);
     }
 }
 
