@@ -147,10 +147,7 @@ class Bench:
         millis: dict[str, list[float]] = {view: [] for view in VIEWS}
         peer = []
         with self.meter() as meter, start_clickhouse(self.work) as clickhouse:
-            began = time.perf_counter()
-            meter.publish(file)
-            meter.catch_up()
-            yield Figure(f"{usage.events:,} events, per s: in the views", usage.events / (time.perf_counter() - began))
+            yield Figure(f"{usage.events:,} events, per s: in the views", usage.events / meter.seconds_into_views(file))
             meter.await_free_space()
             clickhouse.insert(file)
             clickhouse.settle()
@@ -216,10 +213,7 @@ class Bench:
         [file], peer = usage.files(self.work), parquet(usage, self.work)
         prompts = TOTALS.format("usage WHERE type = 'prompt'")
         with self.meter() as meter:
-            began = time.perf_counter()
-            meter.publish(file)
-            meter.catch_up()
-            yield Figure(f"{usage.events:,} events, per s: in the views", usage.events / (time.perf_counter() - began))
+            yield Figure(f"{usage.events:,} events, per s: in the views", usage.events / meter.seconds_into_views(file))
             meter.await_free_space()
             disk = mean(node.disk for node in meter.footprints())
             yield Figure("disk, MB: a node's data folder ÷ sent", disk / 1e6, file.stat().st_size / 1e6)
@@ -278,10 +272,7 @@ class Bench:
         for _ in range(self.runs):
             for program, own in zip(programs, rates, strict=True):
                 with start_meter(program, self.work / "cluster-meter") as meter:
-                    began = time.perf_counter()
-                    meter.publish(file)
-                    meter.catch_up()
-                    own.append(usage.events / (time.perf_counter() - began))
+                    own.append(usage.events / meter.seconds_into_views(file))
                     check("the totals", meter.totals("monthly"), totals)
         yield Figure(f"{usage.events:,} events, per s: in the views ÷ with the other programs", *map(median, rates))
 

@@ -103,6 +103,13 @@ class Meter:
         """Waits until the views have all acknowledged batches, as every query does. Returns their number."""
         return int(self.request("sql", b"SELECT * FROM monthly WHERE subject = ''")["cuts"][0]["batches"])
 
+    def seconds_into_views(self, file: Path) -> float:
+        """Publishes a file, and returns the time until the views have its events."""
+        began = time.perf_counter()
+        self.publish(file)
+        self.catch_up()
+        return time.perf_counter() - began
+
     def settle(self) -> None:
         """Also waits until all rows are published, and the nodes use less than a fifth of a core."""
         batches = self.catch_up()

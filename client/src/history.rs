@@ -251,12 +251,10 @@ pub(crate) async fn events_of(
     loop {
         let status = stream::status(cluster, job).await?;
         let parts = Parts::of(cluster, job, &status).await?;
-        let wanted =
-            |edge, name: &str| if is_wanted(name) { read.of(edge)..u64::MAX } else { 0..0 };
         let add = |publisher: &Publisher, events| {
             tokio::task::block_in_place(|| visit(publisher, events, read.of(publisher.edge())))
         };
-        parts.visit(wanted, add).await?;
+        parts.visit_after(&read, &is_wanted, add).await?;
         let (kept, floors) = (parts.publishers(), parts.floors());
         if status.has_retired_events() {
             let first_kept =

@@ -106,6 +106,17 @@ impl<'c> Parts<'c> {
         Some(self.publishers().remove(&edge).map_or(floor..floor, |(_, batches)| batches))
     }
 
+    /// Visits the events behind a cut, of the publishers whose names are wanted.
+    pub(crate) async fn visit_after(
+        &self,
+        read: &Cut,
+        is_wanted: impl Fn(&str) -> bool,
+        visit: impl FnMut(&Publisher, Vec<StoredEvent>) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        self.visit(|edge, name| if is_wanted(name) { read.of(edge)..u64::MAX } else { 0..0 }, visit)
+            .await
+    }
+
     /// Visits the events of the batches that are `wanted` of the publisher with an edge and a name.
     pub(crate) async fn visit(
         &self,

@@ -8,9 +8,8 @@ use bytes::Bytes;
 use cortado_protocol::stream::StoredEvent;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, JobId};
-
 use cortado_stream::rekey::rekeyed;
-use cortado_stream::{StreamPlan, batch_set};
+use cortado_stream::{Cut, StreamPlan, batch_set};
 
 use super::marks::REPLAY;
 use crate::parts::Parts;
@@ -94,9 +93,7 @@ impl<'p> Candidates<'p> {
                 events.into_iter().for_each(|event| self.supersede(event));
                 Ok(())
             };
-            parts
-                .visit(|_, name| if is_wanted(name) { 0..u64::MAX } else { 0..0 }, compare)
-                .await?;
+            parts.visit_after(&Cut::default(), is_wanted, compare).await?;
             let mut publishers = status.publishers;
             publishers.retain(|of| is_wanted(&of.publisher.name));
             for of in publishers {
@@ -151,7 +148,7 @@ impl<'p> Candidates<'p> {
                 (edge, Coverage::range(floors.of(edge).min(of.prefix), of.prefix))
             });
             return Ok(tail
-                .chain(parts.all.iter().map(|(part, _)| (*part, Coverage::range(0, 1))))
+                .chain(parts.all.iter().map(|(part, _)| batch_set::whole(*part)))
                 .collect());
         }
         let mut spans: Vec<_> = self.by_key.values().flatten().map(|of| &of.reach).collect();

@@ -23,6 +23,11 @@ pub(crate) const EVENTS_OF: &str = "#events of ";
 /// Before the name of a view, this names its rows with those that `HAVING` hides.
 pub(crate) const KEYS_OF: &str = "#keys of ";
 
+/// The name of the view that a name of a query reads.
+pub(crate) fn view_name(name: &str) -> &str {
+    name.strip_prefix(KEYS_OF).unwrap_or(name)
+}
+
 /// The files, tables, streams and views of a statement, by the names that it gives them.
 #[derive(Default)]
 pub(crate) struct Sources {
@@ -170,7 +175,7 @@ impl Sources {
                 plan.key_range(name)?,
                 snapshot.unknown.get(&open.id).map_or(&[][..], Vec::as_slice),
             );
-            let name = name.strip_prefix(KEYS_OF).unwrap_or(name);
+            let name = view_name(name);
             let unknown =
                 unknown.iter().filter_map(|of| gaps::of_columns(name, &open.view, of, &range));
             Some(Vec::from_iter(
@@ -181,12 +186,7 @@ impl Sources {
         let too_late = self
             .views_of(stream.job())
             .filter_map(|(name, open)| {
-                late::of_view(
-                    name.strip_prefix(KEYS_OF).unwrap_or(name),
-                    &open.view,
-                    &plan.key_range(name)?,
-                    &snapshot.late,
-                )
+                late::of_view(view_name(name), &open.view, &plan.key_range(name)?, &snapshot.late)
             })
             .chain(late::of_stream(
                 &stream.name,

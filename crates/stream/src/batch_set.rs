@@ -14,6 +14,12 @@ pub(crate) fn insert(set: &mut BatchSet, (edge, number): Batch) {
     set.entry(edge).or_default().insert(number);
 }
 
+/// A part as a batch.
+#[must_use]
+pub fn whole(part: Edge) -> (Edge, Coverage) {
+    (part, Coverage::range(0, 1))
+}
+
 /// Adds batches to a set.
 pub fn extend<'m>(set: &mut BatchSet, more: impl IntoIterator<Item = (&'m Edge, &'m Coverage)>) {
     more.into_iter().for_each(|(edge, numbers)| set.entry(*edge).or_default().union(numbers));

@@ -5,7 +5,6 @@ use std::time::Duration;
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::version::{Protocols, Terms};
 use cortado_protocol::{LogId, NodeId};
-
 use cortado_stream::{Destinations, Webhook};
 
 use crate::memory::Budget;

@@ -12,7 +12,6 @@ use std::sync::LazyLock;
 use bytes::Bytes;
 use cortado_engine::{COFFEE, Plan, map_batch};
 use cortado_protocol::access::{Access, AccessRequest, Token};
-
 use cortado_protocol::chaos::Order;
 use cortado_protocol::client::{
     BatchOutcome, BatchReply, ClientError, ClientRequest, ClientResponse, ClusterView, ErrorKind,

@@ -11,12 +11,11 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 
-use crate::versions::Upgraded;
-
 use crate::checked::Checked;
 use crate::loss::{self, Loss, Step};
 use crate::scratch::BadScratch;
 use crate::sql::{Changes, Statements};
+use crate::versions::Upgraded;
 
 /// How a stream forgets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -29,7 +29,7 @@ fn bytes_at(seconds: u64, has_views: bool) -> i64 {
 #[test]
 fn cores_do_not_grow_with_the_age_of_a_stream() {
     for has_views in [true, false] {
-        let (young, old) = (bytes_at(100, has_views), bytes_at(300, has_views));
+        let (young, old) = (bytes_at(150, has_views), bytes_at(450, has_views));
 
         // Buffers and the cache of ids are still filling.
         assert!(

@@ -2,7 +2,6 @@
 
 use cortado_expr::fuel::{self, Budget};
 use cortado_expr::{Aggregate, AggregateKind};
-
 use cortado_logical::{Logical, Output, Relation, SortKey, Table, Upload};
 use cortado_sql::binder::{bind, corrections};
 use cortado_sql::optimizer::optimize;

@@ -10,7 +10,6 @@ use cortado_protocol::wide_hash;
 use cortado_types::{Field, Type, Value, ValueReader};
 
 use super::meaning::Meaning;
-
 use super::{View, key};
 use crate::{DeltaError, FinalError};
 

@@ -14,7 +14,7 @@ use crate::Error;
 use crate::files::Files;
 use crate::kind::Kind;
 use crate::listener::Event;
-use crate::sources::{EVENTS_OF, KEYS_OF, Sources, StreamSource};
+use crate::sources::{EVENTS_OF, Sources, StreamSource, view_name};
 use crate::views::named::OpenView;
 
 /// How often a name is looked up while its view is replaced.
@@ -142,9 +142,7 @@ impl Session {
         let mut opened = None;
         // A successor may just have taken the view's place.
         for _ in 0..REPLACEMENTS {
-            let Some(named) =
-                self.backend.streams().await?.1.view(name.strip_prefix(KEYS_OF).unwrap_or(name))
-            else {
+            let Some(named) = self.backend.streams().await?.1.view(view_name(name)) else {
                 break;
             };
             opened = named.open(&*port).await?.map(|view| (named, view));
@@ -156,7 +154,7 @@ impl Session {
         let Some((named, view)) = opened else { return Ok(false) };
         let full_name = if name == named.name() { named.full_name() } else { name.to_owned() };
         sources.full_names.insert(name.to_owned(), full_name);
-        if view.stream.is_running() && !name.starts_with(KEYS_OF) {
+        if view.stream.is_running() && view_name(name) == name {
             self.shared.views.insert(port.caller(), name, Arc::clone(&view));
         }
         add_view(sources, name, view);

@@ -197,7 +197,7 @@ impl Assembly {
             panes,
             events: contents.events,
             conflicts,
-            retired_ms: terms.retired_ms,
+            retired_ms: terms.erased_ms,
             layout,
         };
         NewPart {

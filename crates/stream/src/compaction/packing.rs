@@ -25,8 +25,10 @@ use crate::statement::TOMBSTONE;
 /// How parts are written. Times are milliseconds since the Unix epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartTerms {
-    /// Earlier events are erased.
+    /// The windows that end by this time are retired.
     pub retired_ms: i64,
+    /// Earlier events are erased.
+    pub erased_ms: i64,
     /// Earlier events are left out, since they are beyond the horizon of all others.
     pub kept_ms: i64,
     /// Events that retire in different steps of this length go to different parts.
@@ -132,7 +134,7 @@ impl Sink for Packing<'_> {
                     judged.next().flatten().ok_or(FinalError::Damaged)?;
                 state.packed.read += u64::from(!event.is_tombstone());
                 if event.at_ms >= self.terms.kept_ms {
-                    if event.at_ms < self.terms.retired_ms {
+                    if event.at_ms < self.terms.erased_ms {
                         standing = Standing::Erased;
                     } else if is_conflict && standing == Standing::Repeats {
                         if letters::names(&self.terms.letters, event.place, line) {
@@ -179,7 +181,7 @@ impl Sink for Packing<'_> {
 impl Packing<'_> {
     /// Whether all windows with this time are retired.
     fn is_retired(&self, at_ms: i64) -> bool {
-        let retired_ms = self.terms.kept_ms.saturating_add(self.plan.reach_ms());
+        let retired_ms = self.terms.retired_ms;
         self.plan.windows().iter().all(|window| at_ms < start_of(retired_ms, window.every_ms))
     }
 

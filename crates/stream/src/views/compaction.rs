@@ -9,7 +9,6 @@ use cortado_protocol::view::ViewId;
 
 use super::digests::DIGESTS;
 use super::error::TreeError;
-
 use super::run::{Bounds, Reading, Run};
 use super::scan::{Group, Scan};
 use super::segment::SegmentWriter;

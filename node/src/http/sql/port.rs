@@ -17,14 +17,13 @@ use cortado_session::{Allowance, Error, Observer, Port, Reply, Requests};
 use tempfile::TempDir;
 
 use super::abandoned;
-use crate::http::publisher::InsidePort;
-use crate::session::WAIT_MS;
-
 use super::turns::RequestTurn;
 use crate::http::datasets::queried::{Hold, Queried};
 use crate::http::datasets::sending::{End, Sending};
 use crate::http::datasets::store::Datasets;
+use crate::http::publisher::InsidePort;
 use crate::network::clients::Inside;
+use crate::session::WAIT_MS;
 use crate::system::lock::lock;
 
 /// See the module's description.

@@ -8,17 +8,17 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::frame;
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::rights::Caller;
+use cortado_protocol::stream::StreamRequest;
 use cortado_transport::{FrameReader, FrameWriter, Handshake, Identity, ReadError, Refusal};
 use quinn::{RecvStream, SendStream};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use crate::chaos;
-
 use super::share::Share;
 use super::shared::{ClientEvent, Ended, FRAME_TIMEOUT, Shared, Waiting, next_ticket, report};
 use super::upload::{self, Upload};
 use super::versions;
+use crate::chaos;
 use crate::system::lock::lock;
 
 /// Serves one client from its first packet to its end.
@@ -89,7 +89,8 @@ async fn request(
     let frame = tokio::time::timeout(FRAME_TIMEOUT, reader.next()).await;
     let Some(frame) = frame.map_err(|_| Ended::ClientLeft)?? else { return Ok(()) };
     let request = versions::read(&frame, shared.protocols).map_err(ReadError::from)?;
-    let lacks_parts = versions::lacks_parts(&frame, shared.protocols);
+    let needs_stand_in = matches!(request, Ok(ClientRequest::Stream(_, StreamRequest::Status)))
+        && versions::lacks_parts(&frame, shared.protocols);
     drop(frame);
     let request = match request.and_then(|request| caller.may(request.right()).map(|()| request)) {
         Ok(request) => request,
@@ -125,7 +126,7 @@ async fn request(
         frame = answered => {
             // The sender is dropped only after an answer, or when the node stops.
             let frame = frame.map_err(|_| Ended::Stopped)?;
-            let adapted = lacks_parts.then(|| versions::with_stand_in(&frame)).flatten();
+            let adapted = needs_stand_in.then(|| versions::with_stand_in(&frame)).flatten();
             answer(writer, adapted.unwrap_or(frame)).await
         }
         () = &mut gone => {

@@ -7,7 +7,6 @@ mod keys;
 mod late;
 mod messages;
 mod names;
-
 mod payloads;
 mod rules;
 mod sql;

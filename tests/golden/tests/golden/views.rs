@@ -53,7 +53,14 @@ fn folds_have_their_released_bytes() {
         ids: vec![Place { edge: publisher(), batch: 2, position: 3 }],
         text: Some("acme".into()),
     };
-    let terms = PartTerms { retired_ms: 4, kept_ms: 5, step_ms: Some(6), block_bytes: 7, letters };
+    let terms = PartTerms {
+        retired_ms: 3,
+        erased_ms: 4,
+        kept_ms: 5,
+        step_ms: Some(6),
+        block_bytes: 7,
+        letters,
+    };
     for scope in [Scope::New { from_ms: -2 }, Scope::Panes([3].into()), Scope::Compact(terms)] {
         let request = FoldRequest {
             cut: cut(),

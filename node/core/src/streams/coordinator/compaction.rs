@@ -11,18 +11,15 @@ use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::limits::{BATCH_BYTES, ENTRY_BYTES};
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, PartOf, Slot, SlotSet};
-use cortado_stream::batch_set;
+use cortado_stream::batch_set::{self, whole};
 use cortado_stream::compaction::{Assembled, Holds, NewPart, PartInfo, PartTerms};
-use cortado_stream::views::Scope;
-use cortado_stream::views::Tree;
+use cortado_stream::views::{Scope, Tree};
 
 use self::planning::Planned;
 use super::reading;
-use super::state::compacting::{self, Compacting, whole};
+use super::state::compacting::{self, Compacting};
 use super::stream::{Step, Stream};
 use crate::facts::Facts;
-use crate::jobs::purpose::Purpose;
-use crate::jobs::task::Task;
 use crate::outbox::Outbox;
 use crate::storage::record::Located;
 use crate::streams::task::StreamTask;
@@ -85,7 +82,6 @@ impl Stream {
         };
         let has_moved_runs = self.state.views.live.as_mut().is_none_or(|live| {
             let manifest = &mut live.manifest;
-
             let is_old = |(edge, numbers): &(Edge, Coverage)| {
                 numbers.iter().next() < compacting.output_floors.get(edge).copied()
                     && !numbers.is_empty()
@@ -115,7 +111,8 @@ impl Stream {
     fn part_terms(&self, compacting: &Compacting) -> PartTerms {
         let retired_ms = self.state.retired_ms().map_or(i64::MIN, |at| self.plan.last_end_by(at));
         PartTerms {
-            retired_ms: self.erased_ms(),
+            retired_ms,
+            erased_ms: self.erased_ms(),
             kept_ms: retired_ms.saturating_sub(self.plan.reach_ms()),
             step_ms: self.plan.retention_step_ms(),
             block_bytes: (ENTRY_BYTES / 2 / self.slots.len().max(1)).min(BATCH_BYTES),
@@ -142,11 +139,6 @@ impl Stream {
                 ..compacting::Step::default()
             });
         }
-    }
-
-    fn run_step(&mut self, out: &mut Outbox, job: JobId, task: StreamTask) {
-        self.step = Step::Publish;
-        out.run(Task::Stream(job, task), Purpose::Stream(job));
     }
 
     /// Begins to pack the next events or dead letters, unless this node lacks some.

@@ -10,9 +10,7 @@ use cortado_stream::{LateEvents, OutputBatch};
 use super::rounds::packing;
 use super::stream::{Folded, Step, Stream};
 use crate::facts::Facts;
-use crate::jobs::purpose::Purpose;
 use crate::jobs::slot_round::SlotRound;
-use crate::jobs::task::Task;
 use crate::outbox::Outbox;
 use crate::streams::task::{StreamTask, Telling};
 
@@ -49,7 +47,6 @@ impl Stream {
             (Arc::clone(&self.plan), self.state.cut(), self.state.until_ms());
         let telling =
             Box::new(Telling { plan, cut, until_ms, late, parts, packing: packing(facts) });
-        self.step = Step::Publish;
-        out.run(Task::Stream(job, StreamTask::Late(telling)), Purpose::Stream(job));
+        self.run_step(out, job, StreamTask::Late(telling));
     }
 }

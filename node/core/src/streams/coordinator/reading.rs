@@ -10,7 +10,6 @@ use cortado_stream::views::Run;
 
 use super::state::State;
 use crate::facts::Facts;
-
 use crate::streams::task::views::Segments;
 use crate::streams::task::{Archived, OutputRun, Parts, StreamTask};
 use crate::streams::view_log::StoredView;

@@ -3,12 +3,12 @@
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::Floors;
 use cortado_protocol::{Coverage, Edge, JobId, NodeId};
+use cortado_stream::batch_set::whole;
 use cortado_stream::views::Manifest;
 use cortado_stream::views::Stage;
 use cortado_stream::{Fence, OutputBatch};
 
 use super::promises::Retiring;
-use super::state::compacting::whole;
 use super::stream::{Step, Stream, new_edge};
 use super::vacuuming::Vacuuming;
 use super::{Streams, reading};

@@ -17,9 +17,7 @@ use super::stream::{Folded, Step, Stream};
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
-use crate::jobs::purpose::Purpose;
 use crate::jobs::slot_round::SlotRound;
-use crate::jobs::task::Task;
 use crate::outbox::Outbox;
 use crate::streams::log::StreamLog;
 use crate::streams::task::{Making, Packing, PublishedBatch, StreamTask};
@@ -152,8 +150,7 @@ impl Stream {
     }
 
     fn make(&mut self, out: &mut Outbox, job: JobId, making: Box<Making>) {
-        self.step = Step::Publish;
-        out.run(Task::Stream(job, StreamTask::Publish(making)), Purpose::Stream(job));
+        self.run_step(out, job, StreamTask::Publish(making));
     }
 
     /// Starts the round over, after a pause.

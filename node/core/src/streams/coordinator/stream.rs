@@ -1,15 +1,13 @@
 //! What a coordinator knows of one stream, and its current step.
 
-use std::collections::VecDeque;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::stream::StallCause;
-use cortado_protocol::stream::Vacuumed;
+use cortado_protocol::stream::{StallCause, Vacuumed};
 use cortado_protocol::view::{ViewId, ViewSpec};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
 use cortado_stream::{LateEvents, OutputBatch, StreamPlan};
@@ -26,8 +24,11 @@ use super::state::State;
 use super::state::rounds::Round;
 use super::vacuuming::Vacuuming;
 use crate::facts::Facts;
+use crate::jobs::purpose::Purpose;
 use crate::jobs::slot_round::SlotRound;
+use crate::jobs::task::Task;
 use crate::outbox::Outbox;
+use crate::streams::task::StreamTask;
 
 /// One stream.
 pub(super) struct Stream {
@@ -286,5 +287,11 @@ impl Stream {
     /// Whether it folds and publishes nothing, because it has crashed nodes.
     pub(super) fn is_suspended(&self) -> bool {
         self.held.as_ref().is_some_and(|held| held.cause == StallCause::Suspended)
+    }
+
+    /// Begins a step that a task computes.
+    pub(super) fn run_step(&mut self, out: &mut Outbox, job: JobId, task: StreamTask) {
+        self.step = Step::Publish;
+        out.run(Task::Stream(job, task), Purpose::Stream(job));
     }
 }

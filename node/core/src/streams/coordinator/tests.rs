@@ -11,7 +11,6 @@ use cortado_protocol::stream::{
     Cursor, Publisher, Row, Seal, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
 };
 use cortado_protocol::{META_SLOT, frame};
-
 use cortado_stream::{Cut, OutputRow, PublishedWindow, WindowCount};
 
 use super::*;

@@ -6,15 +6,12 @@
 use bytes::Bytes;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::{Coverage, Edge, JobId, Slot};
-
 use cortado_stream::{EncodedRound, OutputBatch};
 
 use super::reading;
 use super::state::views::{Doing, Live};
 use super::stream::{Step, Stream};
 use crate::facts::Facts;
-use crate::jobs::purpose::Purpose;
-use crate::jobs::task::Task;
 use crate::outbox::Outbox;
 use crate::streams::log::StreamLog;
 use crate::streams::task::views::{Absorbing, ViewTask};
@@ -100,8 +97,7 @@ impl Stream {
     }
 
     fn run_on_views(&mut self, out: &mut Outbox, job: JobId, task: ViewTask) {
-        self.step = Step::Publish;
-        out.run(Task::Stream(job, StreamTask::Views(Box::new(task))), Purpose::Stream(job));
+        self.run_step(out, job, StreamTask::Views(Box::new(task)));
     }
 
     /// The task of a step has ended.

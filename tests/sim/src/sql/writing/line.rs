@@ -15,7 +15,6 @@ use rand::rngs::StdRng;
 
 use super::caches::Caches;
 use super::journal::Journal;
-
 use crate::data::Dataset;
 
 /// Why an attempt does not go on.

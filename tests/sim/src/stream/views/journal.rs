@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cortado_protocol::entry::{Entry, EntryHead};
-
 use cortado_protocol::stream::{Cursor, Row, RowPages};
 use cortado_protocol::{Edge, META_SLOT};
 use cortado_stream::views::Baseline;

@@ -7,12 +7,13 @@ use std::time::Duration;
 use cortado_protocol::stream::Vacuum;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, JobId, PartOf};
+use cortado_stream::batch_set::whole;
 use cortado_stream::compaction::{Holds, RowFilter};
 use cortado_stream::views::Manifest;
 use cortado_stream::{Cut, batch_set, layout_of};
 
 use crate::facts::Facts;
-use crate::streams::coordinator::state::compacting::{Compacting, whole};
+use crate::streams::coordinator::state::compacting::Compacting;
 use crate::streams::coordinator::stream::Stream;
 use crate::streams::log::StreamLog;
 
@@ -49,10 +50,13 @@ impl Stream {
             && self.retiring.is_none()
             && !manifest.is_some_and(Manifest::is_filling)
             && self.next_ballot(facts, job).is_some();
+        if !may_begin {
+            return Planned::Nothing;
+        }
         let cut = manifest.map_or_else(|| self.state.cut(), |of| of.cut.clone());
         let planner = Planner { facts, job, log, stream: self, manifest, cut };
         let vacuum = self.vacuum.as_ref().and_then(|vacuum| vacuum.waiting());
-        if !may_begin || vacuum.is_none() && !planner.is_due() {
+        if vacuum.is_none() && !planner.is_due() {
             Planned::Nothing
         } else if planner.is_ready(vacuum.map(|(_, cut)| cut)) {
             Planned::Begins(Box::new(planner.begin(vacuum.map(|(request, _)| request))))

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cortado_protocol::stream::{Digest, LetterFilter, Place};
 use cortado_protocol::view::{BatchSet, ViewId};
 use cortado_protocol::{Coverage, Edge};
+use cortado_stream::batch_set::whole;
 use cortado_stream::compaction::{Assembled, Holds, PartInfo, RowFilter, Sent};
 use cortado_stream::{Cut, WindowKey, batch_set};
 
@@ -57,11 +58,6 @@ pub(crate) struct Step {
     /// The parts that are being stored, and the rest of its outcome.
     pub(crate) parts: Vec<(Edge, PartInfo)>,
     pub(crate) outcome: Assembled,
-}
-
-/// A part as a batch.
-pub(crate) fn whole(part: Edge) -> (Edge, Coverage) {
-    (part, Coverage::range(0, 1))
 }
 
 impl Compacting {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use cortado_protocol::{Coverage, Edge};
+use cortado_stream::batch_set::whole;
 use cortado_stream::{Cut, IdSpan, StreamPlan, Touch, WindowKey};
 
 use super::State;
@@ -19,7 +20,7 @@ impl NearParts {
     pub(super) fn within(&self, times: Range<i64>) -> impl Iterator<Item = (Edge, Coverage)> {
         let met =
             self.0.iter().filter(move |(_, own)| own.start < times.end && times.start < own.end);
-        met.map(|(part, _)| (*part, Coverage::range(0, 1)))
+        met.map(|(part, _)| whole(*part))
     }
 }
 

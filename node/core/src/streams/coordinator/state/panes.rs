@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge};
+use cortado_stream::batch_set::whole;
 use cortado_stream::views::{Counts, Manifest};
 use cortado_stream::{Cut, StreamPlan, batch_set};
 
@@ -78,7 +79,7 @@ impl State {
         test: impl Fn(RangeInclusive<i64>) -> bool,
     ) -> BatchSet {
         let parts = self.compacted().events().filter(|(_, panes)| test(panes.clone()));
-        batches.extend(parts.map(|(part, _)| (part, Coverage::range(0, 1))));
+        batches.extend(parts.map(|(part, _)| whole(part)));
         batches
     }
 

@@ -3,15 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cortado_protocol::view::BatchSet;
-
 use cortado_protocol::Coverage;
+use cortado_protocol::view::BatchSet;
 use cortado_stream::views::{Absorbed, FoldRequest, Refold, Scope, Tree};
 use cortado_stream::{Cut, batch_set};
 
 use super::Maintenance;
 use crate::config::PlantedBug;
-
 use crate::outbox::Outbox;
 use crate::streams::coordinator::state::views::{Doing, Fold};
 
