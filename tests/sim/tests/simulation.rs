@@ -503,3 +503,8 @@ fn a_compaction_ends_although_a_successor_takes_over_runs() {
 fn a_successor_inherits_although_small_merges_never_end() {
     run(7_770_226, Scenario::with_views(7_770_226));
 }
+
+#[test]
+fn a_result_replaces_the_failure_of_protocol_22() {
+    run(7_762_585, Scenario::drawn(7_762_585));
+}

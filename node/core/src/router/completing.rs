@@ -1,10 +1,12 @@
 //! The end of a job: each node drops the job's batches.
 
 use bytes::Bytes;
+use cortado_protocol::job::JobEntry;
 use cortado_protocol::{JobId, NodeId};
 
 use super::Core;
 use crate::effect::Effect;
+use crate::jobs::log::{drops_batches, job_entry};
 use crate::storage::intake;
 use crate::storage::record::Group;
 
@@ -24,7 +26,19 @@ impl Core {
         }
         let coordinates = self.coordination.has(job);
         if let Some(offered) = intake::manifest(&self.facts, (from, job), bytes, coordinates) {
+            self.let_result_win(job, job_entry(&offered.entry).as_ref());
             self.facts.ledger.store(&self.facts.config, &mut self.out, offered);
+        }
+    }
+
+    /// Under protocol 22 a failure has the number of the manifest. Frees that number if an entry `says` that there is a result.
+    pub(super) fn let_result_win(&mut self, job: JobId, says: Option<&JobEntry>) {
+        let has_failed =
+            self.facts.jobs.get(job).is_some_and(|log| log.has_manifest() && !log.is_done());
+        if has_failed
+            && matches!(says, Some(JobEntry::Manifest(manifest)) if drops_batches(job, manifest))
+        {
+            self.facts.ledger.job_mut(job).drop_entry(JobEntry::MANIFEST);
         }
     }
 

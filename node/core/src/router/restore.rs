@@ -121,6 +121,7 @@ impl Core {
             self.restored_in_vain(Group::of(&head.key));
             return Ok(());
         }
+        self.let_result_win(job, says.as_ref());
         match self.facts.ledger.restore(head, record) {
             Restored::Conflict => says = None,
             Restored::Retired(Some(group)) => self.restored_in_vain(group),
